@@ -95,7 +95,7 @@ export interface Checkpoint extends FileIdentity {
   readonly mayComeRound?: boolean;
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly cameRoundAtMs?: number;
-  /** The stream replaced another in the same file, and started no later than this mtime. */
+  /** Orders the streams of a path: the mtime when its first bytes were seen, adjusted to lie between its neighbors. */
   readonly startedAtMs?: number;
   /** Files that may be older generations of this path, or other programs' logs. They are not shipped. */
   readonly unclear?: readonly string[];

@@ -207,3 +207,192 @@ suite("there is no false alarm", () => {
   test("if an unreadable file is reopened, without creation times", () =>
     assertHolds({ hasBirthTimes: false, ops: [append, failReads, poll, { op: "change topic" }] }));
 });
+
+suite("with copies, unseen files and reused inode numbers, the agent", () => {
+  test("ships an unseen rotated file that reuses a known inode number, without creation times", () =>
+    assertHolds({
+      hasBirthTimes: false,
+      ops: [append, poll, rotate, { op: "crash" }, { op: "compress" }, start, poll, rotate, append, rotate],
+    }));
+  test("ships a shorter copy that was made after the file was rewritten", () =>
+    assertHolds({
+      ops: [longLine, longLine, poll, ackAll, { op: "truncate", keep: 0.6, refill: 0.9 }, copytruncate],
+    }));
+  test("resumes in the copy, not in an older file that starts with the same lines", () =>
+    assertHolds({
+      ops: [longLine, longLine, longLine, poll, repeat, longLine, poll, copytruncate],
+    }));
+  test("resumes in the copy of a file that is then rotated and compressed", () =>
+    assertHolds({
+      ops: [append, poll, { op: "change topic" }, copytruncate, rotate, { op: "compress", file: 1 }],
+    }));
+  test("ships repeated lines after a copytruncate, if more lines follow", () =>
+    assertHolds({
+      ops: [...shipped, repeat, append],
+    }));
+  test("reports an unreadable file that is rewritten and compressed while the entry is removed", () =>
+    assertHolds({
+      ops: [
+        { op: "append", lines: 2 },
+        failReads,
+        poll,
+        { op: "truncate", refill: 0.3 },
+        rotate,
+        rotate,
+        { op: "remove entry" },
+        { op: "compress", file: 1 },
+      ],
+    }));
+  test("keeps a copy before its original's next stream, across a crash", () =>
+    assertHolds({
+      ops: [poll, append, copytruncate, poll, append, poll, rotate, poll, { op: "crash" }],
+    }));
+  test("keeps the order of known files after the clock was set back", () =>
+    assertHolds({
+      ops: [append, poll, clockBack, rotate, append, poll, stop, rotate],
+    }));
+  test("keeps the order of files from one kernel tick, across a restart", () =>
+    assertHolds({
+      pauseMs: 0,
+      delivery: "at-least-once",
+      ops: [poll, append, rotate, append, poll, rotate, stop],
+    }));
+  test("reports a random-named file that was rotated just before a stop, beside another log", () =>
+    assertHolds({
+      naming: "random",
+      ops: [append, { op: "append", log: "b.log" }, { op: "poll", ms: 2_500 }, rotate, append, rotate, stop],
+    }));
+  test("reports a random-named file that follows a truncated one", () =>
+    assertHolds({ naming: "random", ops: [append, poll, copytruncate, poll, rotate, append, rotate] }));
+  test("reports the random-named copy of a file that was never seen", () =>
+    assertHolds({
+      naming: "random",
+      ops: [append, poll, rotate, append, copytruncate, { op: "append", lines: 3 }],
+    }));
+  test("reports a random-named file without creation times", () =>
+    assertHolds({
+      naming: "random",
+      hasBirthTimes: false,
+      pauseMs: 0,
+      ops: [append, poll, rotate, append, rotate],
+    }));
+  test("reports an unseen archive without creation times", () =>
+    assertHolds({
+      glob: "*.log*",
+      hasBirthTimes: false,
+      ops: [append, poll, rotate, append, rotate, { op: "compress" }],
+    }));
+  test("reports a former target of a dangling symlink", () =>
+    assertHolds({
+      glob: "current",
+      ops: (["append", "poll", "rotate", "append", "rotate", "delete"] as const).map((op) => ({
+        op,
+        log: "current",
+      })),
+    }));
+  test("raises no alarm for a symlink that is switched long after the last write", () =>
+    assertHolds({
+      glob: "current",
+      ops: [
+        { op: "append", log: "current" },
+        poll,
+        stop,
+        { op: "wait", ms: 60_000 },
+        { op: "rotate", log: "current" },
+      ],
+    }));
+  test("resumes in the copy of a file that was truncated and deleted while it was closed", () =>
+    assertHolds({ ops: [append, poll, { op: "remove entry" }, copytruncate, { op: "delete" }] }));
+  test("resumes in the copy of a file that was truncated and rotated while it was closed, without creation times", () =>
+    assertHolds({ hasBirthTimes: false, ops: [...shipped, stop, copytruncate, rotate] }));
+  test("ships a file that reuses the inode number of another log's compressed file", () =>
+    assertHolds({
+      glob: "**/*.log",
+      hasBirthTimes: false,
+      ops: [
+        { op: "append", log: "sub/c.log" },
+        append,
+        poll,
+        { op: "rotate", log: "sub/c.log" },
+        { op: "change topic" },
+        { op: "compress" },
+        rotate,
+        append,
+        rotate,
+      ],
+    }));
+  test("ships the copy of an empty log before the lines that followed it", () =>
+    assertHolds({ ops: [{ op: "create" }, poll, append, copytruncate, append, rotate] }));
+  test("ships an unseen copy before its unseen original", () =>
+    assertHolds({ glob: "*.log*", ops: [poll, append, copytruncate, append, rotate] }));
+  test("waits for an older copy that lacks a descriptor", () =>
+    assertHolds({
+      openFilesMax: 3,
+      ops: [
+        append,
+        poll,
+        append,
+        copytruncate,
+        append,
+        { op: "create", log: "b.log" },
+        { op: "create", log: "c.log" },
+        rotate,
+      ],
+    }));
+  test("ships repeated lines in a wide task", () =>
+    assertHolds({ isWide: true, ops: [append, poll, repeat] }));
+  test("ships repeated lines that were written while no agent ran", () =>
+    assertHolds({ ops: [append, poll, stop, repeat, append] }));
+  test("ships repeated lines in a file that waits for a descriptor", () =>
+    assertHolds({ openFilesMax: 1, ops: [append, { op: "append", log: "b.log" }, poll, repeat] }));
+  test("accounts for repeated lines that are truncated before the search", () =>
+    assertHolds({ ops: [append, poll, repeat, poll, truncate] }));
+  test("writes loss records that the audit accepts for a waiting file that shrinks twice", () =>
+    assertHolds({
+      ops: [
+        { op: "append", part: 0.5 },
+        poll,
+        rotate,
+        { op: "append", lines: 4, width: 0.89 },
+        poll,
+        { op: "truncate", keep: 0.3 },
+        poll,
+        truncate,
+      ],
+    }));
+  test("reports an unreadable file that shrinks and grows again", () =>
+    assertHolds({
+      ops: [append, failReads, poll, { op: "poll", during: [{ op: "truncate", keep: 0.66 }] }, append],
+    }));
+  test("does not ship the copy of an unreadable file twice", () =>
+    assertHolds({ ops: [append, poll, poll, failReads, poll, copytruncate, append, rotate] }));
+  test("ships a rotated file that was rewritten to the same size while it was unreadable", () =>
+    assertHolds({
+      naming: "dated",
+      ops: [
+        append,
+        poll,
+        { op: "truncate", refill: 1 },
+        failReads,
+        rotate,
+        ackAll,
+        { op: "poll", during: [{ op: "rename" }] },
+        stop,
+        append,
+        rotate,
+        { op: "heal reads" },
+      ],
+    }));
+  test('with "from: end", ships what was written while a file was unreadable', () =>
+    assertHolds({ from: "end", ops: [append, failReads, poll, append] }));
+  test("takes the first text in a preallocated file for growth, whenever it arrives", async () => {
+    for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
+      await assertHolds({
+        ops: [
+          { op: "create" },
+          { op: "preallocate", blocks: 2 },
+          { op: "poll", afterCalls, during: [append] },
+        ],
+      });
+  });
+});

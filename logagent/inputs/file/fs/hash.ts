@@ -39,7 +39,9 @@ export function hashBefore(file: FileBytes, offset: number): BytesHash {
 export function hashHead(file: FileBytes): BytesHash {
   const head = readScratch(file, 0, FINGERPRINT_BYTES);
   if (head.at(-1) !== 0) return hashOf(head);
-  return hashOf(head.subarray(0, writtenSize(file, fstatSync(descriptorOf(file)).size)));
+  // Text may have replaced the zeros meanwhile, so they are read again.
+  const size = writtenSize(file, fstatSync(descriptorOf(file)).size);
+  return hashOf(readScratch(descriptorOf(file), 0, Math.min(size, FINGERPRINT_BYTES)));
 }
 
 /**

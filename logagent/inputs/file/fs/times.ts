@@ -70,7 +70,7 @@ export function mayBeGrowing(archive: FileTimes, wallMs: number): boolean {
 }
 
 /** Whether the compressor preserved the original's mtime. If not, the mtime is the time of compression. */
-export function keepsMtime({ birthtimeNs, mtimeNs }: FileTimes): boolean {
+function keepsMtime({ birthtimeNs, mtimeNs }: FileTimes): boolean {
   return mtimeNs < birthtimeNs;
 }
 
@@ -106,8 +106,10 @@ export function timesFitCheckpoint(
   if (hasMtimeOf(archive, checkpoint)) return true;
   const { birthtimeNs, seenAtMs, writtenAtMs, isResting } = checkpoint;
   const writtenNs = lastWriteNs(archive);
+  const isClockSetBack = msOf(birthtimeNs - MTIME_ROUNDING_NS) > seenAtMs;
   // logrotate gives a compressed copy the time of the log, which may have been idle long before it was copied.
-  if (writtenNs + MTIME_ROUNDING_NS < birthtimeNs) return mayBeCopy && archive.birthtimeNs >= birthtimeNs;
+  if (writtenNs + MTIME_ROUNDING_NS < birthtimeNs && !isClockSetBack)
+    return mayBeCopy && archive.birthtimeNs >= birthtimeNs;
   if (hasMore || !keepsMtime(archive)) return true;
   // Every byte was seen, so the last write is no later than the last poll. For a resting file, its exact time is known.
   if (isResting === true && writtenAtMs !== undefined)

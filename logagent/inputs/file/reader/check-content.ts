@@ -4,7 +4,6 @@ import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/
 import {
   type Checkpoint,
   hasEndedInPlace,
-  hasSeenPastHeader,
   isHole,
   isWrittenUnseen,
   type LossReason,
@@ -25,7 +24,7 @@ import { descriptorOf, type FileBytes, isNoise } from "../fs/probe.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { lastAtPathMs } from "../stream/blind-window.ts";
-import { continues } from "../stream/compare.ts";
+import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { createSuccessor } from "../task/new-checkpoints.ts";
 import { IDLE_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
@@ -52,8 +51,9 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   // So may a file that got the same bytes again: a header, or all that it had.
   const isSameSize =
     file.size === poll.sizeBefore && file.size === checkpoint.seen && file.paddedTo === undefined;
-  const mayRepeat = isWritten && (isSameSize || !hasSeenPastHeader(checkpoint));
-  const { fingerprint: formerHead, writtenAtMs = 0 } = checkpoint;
+  const mayRepeat = isWritten && (isSameSize || checkpoint.seen <= REPEAT_BYTES_MAX);
+  const { writtenAtMs = 0 } = checkpoint;
+  const formerHead = checkpoint.leftAtMs === undefined ? checkpoint.fingerprint : NO_BYTES;
 
   const reason = observePoll(file, poll, streams);
   if (reason !== undefined) {
@@ -62,13 +62,14 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   }
   file.usage = usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
-  if (!stream.isActive || !(wasEmpty || mayRepeat)) return;
+  if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
   // The last search has explained all older files.
   const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
-  const waits = wasEmpty && isCopiedSince(checkpoint, sinceMs, streams.context) !== false;
+  const waits = isCopiedSince(checkpoint, sinceMs, streams.context) ?? wasEmpty;
+  if (waits) streams.dispatch(checkpoint, { kind: "unwatched" });
   streams.awaitSearch(stream, {
     waits,
-    formerHead: wasEmpty ? NO_BYTES : formerHead,
+    formerHead,
     isRewritten: isWritten && isSameSize,
   });
 }
@@ -97,7 +98,9 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
       "rotated file was overwritten; its new content is not shipped",
     );
 
-  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context);
+  // A copy that existed when the file was last rewritten holds an earlier stream.
+  const hasEarlierCopy = file.stream.pendingSearch?.isRewritten === true && before.leftAtMs !== undefined;
+  const mayBeCopied = usage !== "overwritten" && !hasEarlierCopy && mayHaveCopy(before, context);
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
   file.usage = isOverwrite ? "overwritten" : "in use";
@@ -135,18 +138,26 @@ export function truncate(
 function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason | undefined {
   const { checkpoint, cursor, size, mtimeMs } = file;
   if (size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
-  if (poll.touched) {
-    const isShreddedUnseen = checkpoint.fingerprint.length === 0 && size > 0 && isShredded(file);
-    if (isShreddedUnseen || !continues(cursor.known, contentOf(file.fd, size))) return "rewritten in place";
-    // The unfinished last line may have been completed in place.
-    if (!file.hasUnread) cursor.rewind();
-  }
   // A read may have seen more than the poll before it.
   const sizeBefore = Math.max(poll.sizeBefore, checkpoint.doubted ?? 0);
-  if (size < Math.max(sizeBefore, checkpoint.seen)) {
+  const reportShrinking = () => {
+    if (size >= Math.max(sizeBefore, checkpoint.seen)) return;
     const paddedTo = size < poll.sizeBefore && file.failedReads === 0 ? undefined : file.paddedTo;
     streams.dispatch(checkpoint, { kind: "shrank", size, sizeBefore, read: cursor, paddedTo });
+  };
+  try {
+    const isShreddedUnseen =
+      poll.touched && checkpoint.fingerprint.length === 0 && size > 0 && isShredded(file);
+    if (isShreddedUnseen || (poll.touched && !continues(cursor.known, contentOf(file.fd, size))))
+      return "rewritten in place";
+  } catch (error) {
+    // It may have grown again by the time that it is readable.
+    reportShrinking();
+    throw error;
   }
+  // The unfinished last line may have been completed in place.
+  if (poll.touched && !file.hasUnread) cursor.rewind();
+  reportShrinking();
   if (
     !poll.touched &&
     size === checkpoint.seen &&

@@ -35,8 +35,8 @@ import {
   type SearchOptions,
 } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
-import { BACKUP, CHANGING, COPY_WAIT_MS, isCopyOfActive, NEW, type Origin, Origins } from "./origins.ts";
-import { isWrittenAgain } from "./quick-search.ts";
+import { asBackup, CHANGING, COPY_WAIT_MS, isCopyOfActive, NEW, type Origin, Origins } from "./origins.ts";
+import { isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
 const NO_BTIME: Classification = {
   kind: "ambiguous",
@@ -97,7 +97,8 @@ export class CandidateSearch {
     const isNameReused =
       active?.checkpoint !== undefined && hasEndedInPlace(active.checkpoint) && this.#isCyclicWriter(facts);
     // A copy can be recognized only after the checkpoint has recorded the truncation.
-    const isTruncated = () => unknown.length > 0 && !isNameReused && this.#hasUnrecordedTruncation(facts);
+    const isTruncated = () =>
+      unknown.length > 0 && !isNameReused && this.#hasUnrecordedTruncation(facts, unknown);
     const wasTruncated = isTruncated();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
     const hasNewArchive = unknown.some((file) => isCompressedName(file.path) && isInWindow(file));
@@ -107,7 +108,7 @@ export class CandidateSearch {
       const mayBeNew = this.#mayBeNew(file, emptyOrphans, isInWindow);
       const origin = wasTruncated
         ? CHANGING
-        : await this.#originOf(file, facts, { mayBeNew, hasNewArchive, older: fresh, known });
+        : await this.#originOf(file, facts, { mayBeNew, hasNewArchive, older: fresh, known, unknown });
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         fresh.push({ ...file, origin });
@@ -216,11 +217,12 @@ export class CandidateSearch {
       readonly hasNewArchive: boolean;
       readonly older: readonly Unknown[];
       readonly known: readonly Named[];
+      readonly unknown: readonly NamedFile[];
     },
   ): Promise<Origin> {
     const { findings, context, origins } = this;
     const { path: logPath, active } = facts;
-    const { mayBeNew, hasNewArchive, older, known } = clues;
+    const { mayBeNew, hasNewArchive, older, known, unknown } = clues;
     const orphans = origins.orphansAt(logPath);
     const isCompressed = isCompressedName(file.path);
     const mustRead = isCompressed
@@ -233,8 +235,8 @@ export class CandidateSearch {
           logPath,
           mayBeNew,
           hasNewArchive,
-          isActiveKnown: active?.checkpoint !== undefined,
-          isActiveRewritten: active?.isRewritten,
+          rivals: unknown,
+          active: active?.checkpoint && active,
           mayBeUnrelated: mayBeUnrelated({ name: place(file), isCompressed }, known.map(place)),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
@@ -247,9 +249,8 @@ export class CandidateSearch {
     const appearedAtMs = msOf(file.name.isAppended ? file.stats.ctimeNs : createdNs(file.stats));
     const isRecent = context.deps.clock.wallMs() - appearedAtMs < COPY_WAIT_MS;
     const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isRecent : mayBeNew;
-    return mayWait && isCopyOfActive(file, { ...active.place, isRewritten: active.isRewritten }, context)
-      ? BACKUP
-      : origin;
+    if (!mayWait || !isCopyOfActive(file, active.place, context)) return origin;
+    return asBackup({ size: Number(file.stats.size), madeNs: file.stats.mtimeNs }, active, context) ?? origin;
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */
@@ -278,10 +279,12 @@ export class CandidateSearch {
   }
 
   #isUnrelatedToActive(file: NamedFile, { active }: PathFacts): boolean {
-    if (active?.checkpoint === undefined || active.checkpoint.leftAtMs !== undefined) return false;
+    if (active?.checkpoint === undefined) return false;
+    if (active.checkpoint.leftAtMs !== undefined && active.formerHead === undefined) return false;
     if (isCompressedName(file.path) || !isCreatedSince(file, lastAtPathMs(active.checkpoint))) return false;
     const fingerprint = active.formerHead ?? active.checkpoint.fingerprint;
-    return hasFingerprint(file, { fingerprint }, this.context.openLimits) === false;
+    const startsAlike = (one: NamedFile) => hasFingerprint(one, { fingerprint }, this.context.openLimits);
+    return startsAlike(file) === false && startsAlike(active.place) === true;
   }
 
   /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
@@ -307,8 +310,11 @@ export class CandidateSearch {
       : active.key !== fileKeyOf(now);
   }
 
-  /** Whether a file of the path was truncated, and its checkpoint does not say so yet. It may have been rotated or deleted since. */
-  #hasUnrecordedTruncation({ checkpoints, active }: PathFacts): boolean {
+  /**
+   * Whether a file of the path was truncated, and its checkpoint does not say so yet. It may have been rotated or deleted
+   * since. An unreadable file counts as truncated if one of the unknown files may be its copy.
+   */
+  #hasUnrecordedTruncation({ checkpoints, active }: PathFacts, unknown: readonly NamedFile[]): boolean {
     const isTruncated = (checkpoint: Checkpoint | undefined, file: NamedFile | { readonly fd: number }) => {
       if (checkpoint === undefined || checkpoint.cutBy !== undefined) return false;
       const isIntact = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
@@ -316,7 +322,10 @@ export class CandidateSearch {
         "fd" in file
           ? unlessSystemError(() => isIntact(file))
           : peek(file, this.context.openLimits, isIntact);
-      return result === false;
+      const mayBeCopy = (other: NamedFile) =>
+        mayBeCopyByTime(other.stats, checkpoint) &&
+        (isCompressedName(other.path) || hasFingerprint(other, checkpoint, this.context.openLimits) === true);
+      return result === undefined ? checkpoint.fingerprint.length > 0 && unknown.some(mayBeCopy) : !result;
     };
     const isRotatedAndTruncated = (checkpoint: Checkpoint) => {
       const place = this.places.get(checkpoint);

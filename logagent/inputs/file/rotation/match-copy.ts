@@ -13,6 +13,7 @@ import { beginsWith, type Digest } from "../fs/digest.ts";
 import { contentOf, hashOf } from "../fs/hash.ts";
 import { type OpenLimits, peek } from "../fs/open.ts";
 import {
+  createdNs,
   type FileStamp,
   hasMtimeOf,
   KERNEL_TICK_MS,
@@ -199,7 +200,9 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   if (!isInTime || digest === undefined) return isInTime;
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
   // The file may have grown between the copy and the truncation.
-  return comparison !== "different" && (comparison !== "prefix" || mayBeShorter);
+  const madeAtMs = Math.min(msOf(createdNs(stats)), msOf(stats.mtimeNs));
+  const hasGrownSince = madeAtMs <= (checkpoint.writtenAtMs ?? madeAtMs) + KERNEL_TICK_MS;
+  return comparison !== "different" && (comparison !== "prefix" || (mayBeShorter && hasGrownSince));
 }
 
 /** Whether an archive would add lines to a stream with only a matching header as evidence. */

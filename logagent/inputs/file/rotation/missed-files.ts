@@ -1,4 +1,5 @@
-import { basename, dirname, join } from "node:path";
+import { readlinkSync } from "node:fs";
+import { basename, dirname, join, parse } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import {
@@ -9,7 +10,7 @@ import {
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
-import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { toListedFile } from "../fs/directory-cache.ts";
 import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
@@ -26,7 +27,7 @@ import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.
 import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
-import type { Candidate, IsInWindow, PathFacts } from "./findings.ts";
+import { type Candidate, type IsInWindow, mayReuseInode, type PathFacts } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
 
@@ -56,7 +57,7 @@ interface Interval {
 
 /** What is known about the files that have been at one path. */
 interface History extends PathFacts {
-  /** The last stream that was at the path before the active file. */
+  /** The last stream that was at the path before the active file, or else the active one. */
   readonly last: Checkpoint;
   /** Oldest first. */
   readonly intervals: readonly Interval[];
@@ -92,19 +93,28 @@ export class MissedFiles {
     if (active?.checkpoint !== undefined && this.#mayHaveRepeatedLines(path, active.place, isInWindow))
       findings.missed.set(active.checkpoint, []);
 
-    const last = lastPredecessor(facts);
+    const last = lastPredecessor(facts) ?? active?.checkpoint;
     if (last === undefined) return;
+    const place = this.#search.places.get(last);
+    const lastPath =
+      place?.kind === "open" ? currentPath(place.fd) : place && "path" in place ? place.path : undefined;
+    const isDangling = active === undefined && unlessSystemError(() => readlinkSync(path)) !== undefined;
+    const target = isDangling ? lastPath : context.deps.scans.mounts.linkTarget(path);
     const history: History = {
       ...facts,
       last,
       isInWindow,
       intervals: this.#intervalsOf(facts),
-      target: context.deps.scans.mounts.linkTarget(path),
+      target,
       isFirstSearch: this.#search.options.isFirst,
-      isNamingKnown: this.#isNamingKnown(path, last),
+      isNamingKnown: this.#isNamingKnown(path, lastPath),
       nowMs: context.deps.clock.wallMs(),
     };
-    const files = await this.#filesThatFit(history);
+    // Without creation times, no archive can be given a checkpoint.
+    const archives = (this.#candidates.get(path) ?? []).filter(
+      ({ path, stats, classification }) => classification?.kind === "ambiguous" && mayReuseInode(path, stats),
+    );
+    const files = [...archives, ...(await this.#filesThatFit(history))];
     const unreported = files.filter(
       (file) => !checkpoints.some(({ unclear }) => unclear?.includes(file.path)),
     );
@@ -117,7 +127,7 @@ export class MissedFiles {
       });
     const mayHaveMissed = files.length > 0 ? unreported.length > 0 : this.#hasUnexplainedVacancy(history);
     // The loss record of a missing file already covers what came after it.
-    const isCovered = !isDone(last) && origins.orphansAt(path).includes(last);
+    const isCovered = last.isResting !== true && origins.orphansAt(path).includes(last);
     const paths = unreported.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
   }
@@ -130,11 +140,14 @@ export class MissedFiles {
   }
 
   /** Whether the path had no known file for longer than a rotation takes, while no agent was running to see it. */
-  #hasUnexplainedVacancy({ last, intervals, isFirstSearch }: History): boolean {
-    if (last.birthtimeNs === 0n || !isFirstSearch) return false;
-    let coveredToMs = this.#search.options.searchedAtMs;
+  #hasUnexplainedVacancy({ last, active, intervals, isFirstSearch, target, nowMs }: History): boolean {
+    // Switching a symlink leaves no trace in the times of its old target.
+    if (last.birthtimeNs === 0n || !isFirstSearch || target !== undefined || last === active?.checkpoint)
+      return false;
+    let coveredToMs = Math.max(this.#search.options.searchedAtMs, lastAtPathMs(last));
     for (const { createdMs, leftByMs, isArchive } of intervals) {
-      if (isArchive !== true && createdMs - coveredToMs > ROTATION_TAKES_MS) return true;
+      if (isArchive !== true && createdMs <= nowMs && createdMs - coveredToMs > ROTATION_TAKES_MS)
+        return true;
       coveredToMs = Math.max(coveredToMs, leftByMs);
     }
     return false;
@@ -168,10 +181,7 @@ export class MissedFiles {
   }
 
   /** Whether the log has a rotated file that is named after it. */
-  #isNamingKnown(path: string, last: Checkpoint): boolean {
-    const place = this.#search.places.get(last);
-    const lastPath =
-      place?.kind === "open" ? currentPath(place.fd) : place && "path" in place ? place.path : undefined;
+  #isNamingKnown(path: string, lastPath: string | undefined): boolean {
     const isRotated = ({ origin, classification }: Candidate) =>
       origin.kind === "copy" || classification?.kind === "rotated";
     const others = (this.#candidates.get(path) ?? []).filter(isRotated).map((file) => file.path);
@@ -180,14 +190,21 @@ export class MissedFiles {
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
   #isOfOtherLog({ path }: NamedFile, { path: logPath, target }: History): boolean {
-    const sibling = join(dirname(logPath), basename(uncompressedPath(path)));
-    if (sibling !== logPath && this.#search.paths.has(sibling)) return true;
+    const beside = join(dirname(logPath), basename(uncompressedPath(path)));
+    const logs = [beside, ...unambiguousActivePaths(beside), ...unambiguousActivePaths(path)];
+    if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     const { suffix, template } = changingPartOf(path);
     return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
   }
 
   #intervalsOf({ path, checkpoints, active }: PathFacts): readonly Interval[] {
-    const intervals = checkpoints.flatMap((one) => intervalOfStream(one, this.#search.places.get(one)) ?? []);
+    const intervals = checkpoints.flatMap((one) => {
+      const interval = intervalOfStream(one, this.#search.places.get(one));
+      // The clock may have been set back since the file was created.
+      return interval === undefined
+        ? []
+        : { ...interval, createdMs: Math.min(interval.createdMs, one.seenAtMs) };
+    });
     for (const file of this.#candidates.get(path) ?? [])
       if (file.classification?.kind === "rotated") intervals.push(intervalOfFile(file));
     if (active !== undefined)
@@ -219,7 +236,6 @@ export class MissedFiles {
       .filter(({ path }) => !context.isForeign(path) && !isOfOtherLog(path))
       .take(NEW_FILES_MAX)
       .flatMap((file) => [view.stat(file) ?? []].flat())
-      .filter(({ stats }) => stats.size > 0n)
       .toArray();
     this.#newFiles.set(folder, files);
     return files;
@@ -240,7 +256,7 @@ function intervalOfStream(checkpoint: Checkpoint, place: PlaceOrFd | undefined):
   if (!wasAtPath(checkpoint)) return place?.kind === "compressed" ? intervalOfFile(place) : undefined;
   const stats = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
   if (stats !== undefined) return intervalOfFile({ path: checkpoint.path, stats });
-  const leftAfterMs = Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + KERNEL_TICK_MS + 1);
+  const leftAfterMs = Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + 1);
   return { createdMs: msOf(checkpoint.birthtimeNs), leftAfterMs, leftByMs: FOREVER };
 }
 
@@ -255,58 +271,100 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
 
 /** Where the timestamps are weak evidence, the file's name must also be like the log's. */
 function fitsHistory(file: NamedFile, history: History): boolean {
-  const { active, last, target, isInWindow, nowMs } = history;
+  const { active, last, target, isInWindow, isNamingKnown, nowMs } = history;
+  // The former target of a symlink may still get its first lines.
+  if (file.stats.size === 0n && target === undefined) return false;
   // The clock was set back, so times before and after the change can't be compared.
   if (lastAtPathMs(last) > nowMs)
-    return isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) && isNamedAlike(file, history);
+    return (
+      isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) &&
+      (isNamedAlike(file, history) || (active === undefined && wasRenamed(file.stats)))
+    );
   if (!isInWindow(file)) return false;
+  const isGenerated = hasGeneratedName(file, history);
+  if (active !== undefined && isGenerated && wasWrittenRightAfter(active.place, file)) return true;
+  if (last === active?.checkpoint) return false;
   if (active !== undefined && isCopyOfTruncated(file, active.place)) return true;
+  const hasJustLeft = active?.checkpoint === undefined || active.checkpoint.leftAtMs !== undefined;
+  if (hasJustLeft && !isNamingKnown && isGenerated) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
   if (last.birthtimeNs !== 0n) return fitsBetween(file, history);
   // The targets of a symlink are not renamed.
   const isRotated = target !== undefined || isCompressedName(file.path) || wasRenamed(file.stats);
-  return isRotated && msOf(file.stats.mtimeNs) > (last.writtenAtMs ?? 0) && isNamedAlike(file, history);
+  // A rename in the tick of the last write leaves no trace in the ctime.
+  const isInSameTick = history.intervals.some(({ leftByMs }) => leftByMs === msOf(file.stats.ctimeNs));
+  return (
+    (isRotated || isInSameTick) &&
+    Math.ceil(msOf(file.stats.mtimeNs)) >= (last.writtenAtMs ?? 0) &&
+    (hasJustLeft || isNamedAlike(file, history))
+  );
 }
 
 /** Whether a file's name contains the log's, or differs from that of the symlink's target only in its suffix. */
 function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): boolean {
-  const isLikeTarget =
-    target !== undefined && changingPartOf(path).template === changingPartOf(target).template;
-  return isLikeTarget || hasStem(path, logPath);
+  return (
+    hasStem(path, logPath) ||
+    (target !== undefined && changingPartOf(path).template === changingPartOf(target).template)
+  );
+}
+
+/** Whether it is named like the log, with digits that no name rule explains. `app.pid` has none. */
+function hasGeneratedName(file: NamedFile, history: History): boolean {
+  const own = basename(file.path).replace(parse(history.path).name, "");
+  return /\d/.test(own) && isNamedAlike(file, history) && !isNamedAfter(file.path, { log: history.path });
 }
 
 /** Whether a file was created after one known file had left the path, and was renamed before the next was created. */
 function fitsBetween(file: NamedFile, history: History): boolean {
+  const startMs = msOf(isCompressedName(file.path) ? file.stats.mtimeNs : file.stats.birthtimeNs);
+  // Within one kernel tick, the order of creation is unknown, so more than one place may fit.
+  return history.intervals.some((before, at) => {
+    const next = history.intervals[at + 1];
+    return (
+      before.createdMs <= startMs &&
+      startMs <= (next?.createdMs ?? FOREVER) &&
+      fitsGap(file, { before, next, startMs }, history)
+    );
+  });
+}
+
+function fitsGap(
+  file: NamedFile,
+  {
+    before,
+    next,
+    startMs,
+  }: { readonly before: Interval; readonly next: Interval | undefined; readonly startMs: number },
+  history: History,
+): boolean {
   const { path, stats } = file;
-  const { intervals, target, isFirstSearch, isNamingKnown } = history;
+  const { last, target, isFirstSearch, isNamingKnown } = history;
   const isArchive = isCompressedName(path);
-  const startMs = msOf(isArchive ? stats.mtimeNs : stats.birthtimeNs);
   const endMs = msOf(isArchive ? stats.mtimeNs : stats.ctimeNs);
-  // Within one kernel tick, the order of creation is unknown.
-  const nextAt = intervals.findIndex(({ createdMs }, at) => at > 0 && createdMs >= startMs);
-  const [before, next] = nextAt === -1 ? [intervals.at(-1)] : [intervals[nextAt - 1], intervals[nextAt]];
-  if (before === undefined || before.createdMs > startMs) return false;
+  const delayMs = startMs - (before.leftByMs === FOREVER ? before.leftAfterMs : before.leftByMs);
   // The targets of a symlink keep their names.
   if (target !== undefined) return next !== undefined && endMs <= next.createdMs + ROTATION_TAKES_MS;
-  if (startMs < before.leftAfterMs - KERNEL_TICK_MS) return false;
+  if (startMs < before.leftAfterMs) return false;
   // Programs save their state by renaming too. So a name that breaks the log's pattern needs times that fit closely.
-  const isLoose = next?.isArchive === true || (!isFirstSearch && startMs - before.leftAfterMs > REOPEN_MS);
+  const isLoose = next?.isArchive === true || (!isFirstSearch && delayMs > REOPEN_MS);
   if (isLoose && isNamingKnown && !isNamedAlike(file, history)) return false;
   const isRotated = isArchive || wasRenamed(stats);
   // A rename in the tick of the last write leaves no trace in the ctime.
-  const delayMaxMs = isRotated ? (isFirstSearch ? FOREVER : ROTATION_TAKES_MS) : KERNEL_TICK_MS;
-  if (next === undefined) return startMs - before.leftAfterMs <= delayMaxMs;
-  return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs >= next.createdMs - KERNEL_TICK_MS);
+  if (!isRotated && delayMs >= 0 && delayMs < KERNEL_TICK_MS && endMs - startMs < KERNEL_TICK_MS) return true;
+  if (next === undefined && !isRotated) return false;
+  if (next === undefined) return isFirstSearch || last.leftAtMs === undefined || delayMs < ROTATION_TAKES_MS;
+  return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs > next.createdMs - KERNEL_TICK_MS);
 }
 
 /** Whether the active file was truncated right after this file was written: it is empty, or has got as many bytes again. */
-function isCopyOfTruncated({ stats }: NamedFile, { stats: active }: NamedFile): boolean {
-  const sinceNs = active.mtimeNs - stats.mtimeNs;
-  const isTruncated =
-    (active.size === 0n || active.size === stats.size) &&
-    active.birthtimeNs !== 0n &&
-    active.mtimeNs >= active.birthtimeNs;
+function isCopyOfTruncated(file: NamedFile, active: NamedFile): boolean {
+  const { size, birthtimeNs } = active.stats;
   return (
-    isTruncated && stats.birthtimeNs >= active.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS
+    (size === 0n || size === file.stats.size) && birthtimeNs !== 0n && wasWrittenRightAfter(active, file)
   );
+}
+
+function wasWrittenRightAfter({ stats: active }: NamedFile, { stats }: NamedFile): boolean {
+  const sinceNs = active.mtimeNs - stats.mtimeNs;
+  return stats.birthtimeNs >= active.birthtimeNs && sinceNs >= 0n && sinceNs <= ROTATION_TAKES_NS;
 }

@@ -21,9 +21,16 @@ import { bytesAt } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
 import { mayRenumber } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
-import { fileKeyOf, lastWriteNs, mayBeGrowing, type NamedFile, timesFitCheckpoint } from "../fs/times.ts";
+import {
+  fileKeyOf,
+  lastWriteNs,
+  mayBeGrowing,
+  msOf,
+  type NamedFile,
+  timesFitCheckpoint,
+} from "../fs/times.ts";
 import { withComparableTimes } from "../stream/blind-window.ts";
-import { continues } from "../stream/compare.ts";
+import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
   type Copy,
@@ -39,6 +46,9 @@ import {
 /** A matched copy of the active file is ignored for this long. By then the truncation has followed, or never will. */
 export const COPY_WAIT_MS = 60_000;
 
+/** `copytruncate` truncates a small file this soon after it has copied it. */
+const TRUNCATION_FOLLOWS_MS = 2_000;
+
 /** What an unknown file holds. */
 export type Origin =
   /** A known stream. `digest` is undefined if the file can't be decompressed, and only its name and times were compared. */
@@ -47,6 +57,8 @@ export type Origin =
       readonly checkpoint: Checkpoint;
       readonly digest: Digest | undefined;
       readonly isOriginalGone: boolean;
+      /** The original was deleted and not seen to be truncated, so this may be a later file with the same lines. */
+      readonly mayBeRepeat?: boolean;
     }
   /** No known stream, except perhaps `emptyOrphan`: a missing file that was empty when last seen. */
   | {
@@ -64,8 +76,14 @@ export type Origin =
 
 export const NEW: Origin = { kind: "new", head: NO_BYTES };
 const UNFINISHED_COPY: Origin = { kind: "duplicate" };
-export const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
+const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
+
+/** See `ScanResult`. */
+interface ActiveFile {
+  readonly place: NamedFile;
+  readonly isRewritten?: boolean | undefined;
+}
 
 /** An unknown file, and the log that it is named after. */
 interface Query extends NamedFile {
@@ -74,10 +92,10 @@ interface Query extends NamedFile {
   readonly mayBeNew: boolean;
   /** Another archive may be new. This one must then be matched even to a shipped stream, or the other could pass for its copy. */
   readonly hasNewArchive?: boolean;
-  /** The file at `logPath` has a checkpoint, so this may be a backup of it. */
-  readonly isActiveKnown?: boolean;
-  /** See `ScanResult`. */
-  readonly isActiveRewritten?: boolean | undefined;
+  /** The file at `logPath`, if it has a checkpoint. This may be a backup of it. */
+  readonly active?: ActiveFile | undefined;
+  /** The other unknown files that are named after the log. */
+  readonly rivals?: readonly NamedFile[];
   /** Another program's file could have its name. */
   readonly mayBeUnrelated: boolean;
   /** A rotated file with this creation time precedes the file, so the file is not a copy of an even older stream. */
@@ -119,8 +137,16 @@ export class Origins {
     return index.at(path).filter((checkpoint) => index.isOrphan(checkpoint) && !index.copies.has(checkpoint));
   }
 
-  /** `copytruncate` makes such a copy, and so does overlayfs at the first write. */
+  /** Bytes that would otherwise be lost are worth looking for, even if nothing shows that the file was copied. */
   mayHavePlainCopy(checkpoint: Checkpoint): boolean {
+    return (
+      this.#expectsPlainCopy(checkpoint) ||
+      (checkpoint.isPacked !== true && checkpoint.offset < checkpoint.seen)
+    );
+  }
+
+  /** `copytruncate` makes such a copy, and so does overlayfs at the first write. */
+  #expectsPlainCopy(checkpoint: Checkpoint): boolean {
     const mount = this.#context.deps.scans.mounts.mountOf(checkpoint.path);
     return (
       checkpoint.cutBy !== undefined ||
@@ -150,15 +176,29 @@ export class Origins {
     }
   }
 
-  #ofPlain({ fd, stats }: OpenedFile, { logPath, mayBeUnrelated }: Query): Origin {
+  #ofPlain({ fd, stats }: OpenedFile, { logPath, mayBeUnrelated, rivals = [] }: Query): Origin {
     const digest = digestOfFile(fd, Number(stats.size));
-    const alike = this.orphansAt(logPath).filter(
+    const similar = this.orphansAt(logPath).filter(
       (one) => this.mayHavePlainCopy(one) && matchesCheckpoint({ stats, digest }, this.#comparable(one)),
     );
+    const hasBetterCopy = (one: Checkpoint) =>
+      !continues(one, digest) &&
+      rivals.some((rival) =>
+        peek(rival, this.#context.openLimits, (other) =>
+          continues(one, contentOf(other.fd, Number(other.stats.size))),
+        ),
+      );
+    const alike = similar.filter((one) => !hasBetterCopy(one));
     const checkpoint = alike.find((one) => !mayBeUnrelated || hasSeenPastHeader(one));
     return checkpoint === undefined
       ? { kind: "new", head: NO_BYTES, startsAlike: alike.length > 0 }
-      : { kind: "copy", checkpoint, digest, isOriginalGone: true };
+      : {
+          kind: "copy",
+          checkpoint,
+          digest,
+          isOriginalGone: true,
+          mayBeRepeat: !this.#expectsPlainCopy(checkpoint),
+        };
   }
 
   async #ofArchive({ fd, stats }: OpenedFile, query: Query): Promise<Origin> {
@@ -197,15 +237,13 @@ export class Origins {
       this.#asUnfinished(archive, digest) ??
       this.#asCopy({ ...archive, digest }, rank(free, { stats, digest }, isWanted));
     if (known !== undefined) return known;
-    const isBackup =
-      digest !== undefined &&
-      this.#testActive(
-        query,
-        (active) =>
-          beginsWith(active, digest) &&
-          !(query.isActiveRewritten === true && fstatSync(active).size === digest.size),
-      );
-    return isBackup ? BACKUP : this.#asNew(archive);
+    const isOfActive =
+      digest !== undefined && this.#testActive(query, (active) => beginsWith(active, digest));
+    const backup =
+      isOfActive && query.active !== undefined
+        ? asBackup({ size: digest.size, madeNs: lastWriteNs(stats) }, query.active, this.#context)
+        : undefined;
+    return backup ?? this.#asNew(archive);
   }
 
   /** A large archive is not decompressed while it grows, unless the plain file beside it got its name later. */
@@ -277,29 +315,38 @@ export class Origins {
   }
 
   /** Tests the active file, if the archive may be a backup of its current stream. */
-  #testActive({ logPath, stats, isActiveKnown }: Query, test: (fd: number) => boolean): boolean {
-    if (isActiveKnown !== true || this.#index.at(logPath).some(({ cutBy }) => cutBy !== undefined))
+  #testActive({ logPath, stats, active }: Query, test: (fd: number) => boolean): boolean {
+    if (active === undefined || this.#index.at(logPath).some(({ cutBy }) => cutBy !== undefined))
       return false;
     return (
       peek(
         logPath,
         this.#context.openLimits,
-        (active) => active.stats.birthtimeNs < lastWriteNs(stats) && test(active.fd),
+        (now) => now.stats.birthtimeNs < lastWriteNs(stats) && test(now.fd),
       ) === true
     );
   }
 }
 
 /** Whether a file is a copy of the start of the active file: a backup, or `copytruncate` between its two steps. */
-export function isCopyOfActive(
-  file: NamedFile,
-  active: NamedFile & { readonly isRewritten?: boolean | undefined },
-  { openLimits }: SourceContext,
-): boolean {
-  if (active.isRewritten === true && file.stats.size === active.stats.size) return false;
+export function isCopyOfActive(file: NamedFile, active: NamedFile, { openLimits }: SourceContext): boolean {
   const repeats = ({ fd, stats }: OpenedFile) =>
     peek(active, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
   return file.stats.birthtimeNs > active.stats.birthtimeNs && peek(file, openLimits, repeats) === true;
+}
+
+/**
+ * Classifies a copy of the start of the active file. If that file was written afterwards, it may have been truncated and got
+ * the same lines again. The copy is then shipped if it is small, or if the file has not grown. Undefined: it is shipped.
+ */
+export function asBackup(
+  copy: { readonly size: number; readonly madeNs: bigint },
+  { place: { stats }, isRewritten }: ActiveFile,
+  { deps }: SourceContext,
+): Origin | undefined {
+  if (isRewritten === true && Number(stats.size) === copy.size) return undefined;
+  if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
+  return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : undefined;
 }
 
 function isStillThere({ path, stats }: NamedFile): boolean {

@@ -2,17 +2,25 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
-import { type Checkpoint, type FileIdentity, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isDetached,
+  isDone,
+  stableKeyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
 import { foldersOf } from "../fs/directory-cache.ts";
 import { contentOf, hashHead } from "../fs/hash.ts";
 import { peek } from "../fs/open.ts";
-import { mayRenumber } from "../fs/renumbering.ts";
+import { hasUnstableInodes, mayRenumber } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
-import { fileKeyOf } from "../fs/times.ts";
+import { fileKeyOf, hasMtimeOf } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { compare, isSameFile, isWrittenSince } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
+import { hasFingerprint } from "./candidates.ts";
 import { DirectoryView } from "./directory-view.ts";
 import type { MatchedFile } from "./findings.ts";
 
@@ -38,10 +46,10 @@ export async function updateIdentities(
     if (!file.isDecompressed && !present.has(file.key)) updateOpenFile(file, streams);
   if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
   const newPaths = pathsOfNewFiles(present, streams);
-  // A task without open files continues, because the glob may no longer match its files.
-  if (newPaths.size === 0 && streams.files.size > 0) return;
-  const checkpoints = missingCheckpoints(present, streams);
   const view = new DirectoryView(context, options);
+  // A task without open files continues, because the glob may no longer match its files.
+  const checkpoints =
+    newPaths.size === 0 && streams.files.size > 0 ? [] : missingCheckpoints(present, streams);
   const areAllNew =
     newPaths.size > 0 &&
     streams.files.size === 0 &&
@@ -58,6 +66,36 @@ export async function updateIdentities(
         : renamed;
     await updateFrom(paths, checkpoint, { view, streams, isCopied: copied.size > 0 });
     options.signal.throwIfAborted();
+  }
+  await detachReusedInodes({ view, streams }, options);
+}
+
+/** Without creation times, only the content shows whether a closed file with a checkpoint's inode number is still its file. */
+async function detachReusedInodes({ view, streams }: Parts, options: Abortable): Promise<void> {
+  const { entry, deps, openLimits } = streams.context;
+  const slice = new TimeSlice(deps.clock);
+  for (const checkpoint of [...deps.checkpoints.ofEntry(entry.path)]) {
+    const { birthtimeNs, isPacked, fingerprint, path: log } = checkpoint;
+    if (birthtimeNs !== 0n || isPacked === true || isDetached(checkpoint)) continue;
+    if (slice.isOver) await slice.yieldTurn(options);
+    const mount = deps.scans.mounts.mountOf(log);
+    if (mount !== undefined && hasUnstableInodes(mount)) continue;
+    const file = await view.locate(checkpoint);
+    if (streams.isInFlight(checkpoint) || !streams.context.owns(checkpoint)) continue;
+    if (file === "gone" && statOf(log)?.ino !== checkpoint.ino)
+      streams.dispatch(checkpoint, { kind: "fileGone" });
+    if (typeof file === "string" || file.path === log || hasMtimeOf(file.stats, checkpoint)) continue;
+    if (hasFingerprint(file, { fingerprint }, openLimits) !== false) continue;
+    if (isCompressedName(file.path) || checkpoint.packedAs !== undefined || !isNamedAfter(file.path, { log }))
+      streams.dispatch(checkpoint, { kind: "fileGone" });
+    // A shipped file may have been redacted, which only opening it decides. Others may have been truncated and rotated.
+    else if (!isDone(checkpoint))
+      streams.dispatch(checkpoint, {
+        kind: "truncated",
+        reason: "replaced while the agent was down",
+        isComplete: false,
+        size: 0,
+      });
   }
 }
 

@@ -30,6 +30,11 @@ export const FINISHED_KEPT_MAX = 1_000;
 
 /** Applies the search's verdicts on files without a checkpoint. Each stream among them gets a scan result. */
 export function applyCandidates(findings: Findings, streams: Streams): void {
+  // First, because a candidate may replace one of these checkpoints.
+  for (const [checkpoint, paths] of findings.missed) {
+    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "another file may have been at the path" });
+    if (paths.length > 0) addAmbiguous(checkpoint, paths, streams);
+  }
   for (const candidate of findings.candidates) {
     const { origin, classification, path, stats } = candidate;
     if (origin.kind === "copy") applyCopy(candidate, origin, findings, streams);
@@ -37,14 +42,13 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
       const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
       if (match !== undefined)
         findings.scanResults.set(match.key, { ...match, place: { kind: "copying", path, stats } });
-    } else if (origin.kind === "unreadable" && origin.mayBeCopy === true)
+    } else if (origin.kind === "unreadable" && origin.mayBeCopy === true) {
       findings.racedPaths.add(candidate.logPath);
-    else if (origin.kind !== "changing" && classification?.kind === "rotated")
+      const match = findings.scanResults.get(fileKeyOf(stats));
+      if (match !== undefined && match.checkpoint === undefined)
+        findings.scanResults.set(match.key, { ...match, place: { kind: "unknown" } });
+    } else if (origin.kind !== "changing" && classification?.kind === "rotated")
       applyUnseen(candidate, findings, streams);
-  }
-  for (const [checkpoint, paths] of findings.missed) {
-    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "another file may have been at the path" });
-    if (paths.length > 0) addAmbiguous(checkpoint, paths, streams);
   }
   reportUnreadable(findings, streams.context);
   if (findings.overrunPaths.size > 0) reportOverruns(findings, streams);
@@ -52,7 +56,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
 
 function applyCopy(
   copy: Candidate,
-  { checkpoint, digest, isOriginalGone }: Extract<Origin, { kind: "copy" }>,
+  { checkpoint, digest, isOriginalGone, mayBeRepeat }: Extract<Origin, { kind: "copy" }>,
   findings: Findings,
   streams: Streams,
 ): void {
@@ -78,6 +82,8 @@ function applyCopy(
     logger.info(fields, "file was truncated, resuming in its copy");
   }
 
+  if (mayBeRepeat === true)
+    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "gone while nobody held it" });
   const sentTo = streams.sentTo(checkpoint);
   if (isArchive) {
     logger.info({ path, file: checkpoint.id }, "compressed file is a copy of a known file");
@@ -227,7 +233,8 @@ export async function applyLocations(
       continue;
     const stream =
       known?.key === key && known.logPath === result.logPath ? known : locate(known, result, streams);
-    stream.startsAtEnd ||= startsAtEnd && isMatched && deps.beginning?.keys.has(key) !== false;
+    if (startsAtEnd && isMatched && "stats" in result.place && deps.beginning?.keys.has(key) !== false)
+      stream.skipTo ??= Number(result.place.stats.size);
     closed.set(stream, result);
     if (result.place.kind === "taken") taken.add(result.logPath);
     if (slice.isOver) await slice.yieldTurn(coverage);
@@ -260,14 +267,8 @@ function updateKnown(
     const atPath = coverage.isComplete ? undefined : statOf(stream.logPath);
     if (atPath !== undefined && fileKeyOf(atPath) === stream.key) return;
     if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });
-    const { foundAtMs, startedAtMs } = file.checkpoint;
     stream.isMatched = false;
-    stream.age = {
-      ...stream.age,
-      writtenMs: file.mtimeMs,
-      foundMs: foundAtMs,
-      createdMs: stream.age.createdMs && (startedAtMs ?? stream.age.createdMs),
-    };
+    stream.age = { ...stream.age, writtenMs: msOf(file.stamp().mtimeNs) };
   } else if (coverage.hasSearched) stream.age = UNKNOWN_AGE;
 }
 
@@ -275,7 +276,7 @@ function updateKnown(
 function noteScannedSize(file: OpenFile, size: number, streams: Streams): void {
   if (file.paddedTo !== undefined) return;
   if (file.failedReads > 0) streams.dispatch(file.checkpoint, { kind: "unreadable", size });
-  else if (size > file.size) file.pollAt(0);
+  if (file.failedReads > 0 ? size < file.size : size > file.size) file.pollAt(0);
 }
 
 const LOCATIONS = { live: "active", moved: "rotated", copying: "rotated", compressed: "archived" } as const;
@@ -295,7 +296,7 @@ function locate(known: Stream | undefined, result: ScanResult, streams: Streams)
   if (stream.key !== key) Object.assign(stream, { key, lastClose: undefined });
 
   const wasActive = stream.isActive;
-  const wasInOrder = stream.isOpen || stream.hasTrueAge;
+  const wasInOrder = stream.isOpen || stream.hasOrder;
   const at = "stats" in place ? LOCATIONS[place.kind] : undefined;
   if (stream.checkpoint === undefined) stream.moveTo(at ?? "missing", clock.monotonicMs());
   else if (at !== stream.location)
@@ -304,7 +305,7 @@ function locate(known: Stream | undefined, result: ScanResult, streams: Streams)
   stream.age = ageOf(result);
   const isBack = stream.isActive && !wasActive;
   if (isBack && stream.state === "lingering") stream.become("reading", clock.monotonicMs());
-  if (isNew || isBack || (!wasInOrder && stream.hasTrueAge)) stream.path.insert(stream);
+  if (isNew || isBack || (!wasInOrder && stream.hasOrder)) stream.path.insert(stream);
   return stream;
 }
 

@@ -38,7 +38,13 @@ import { isCertainlyRotated } from "../rotation/classify.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
-import { acknowledgedPart, continues, isWrittenSince, knownAtOpen } from "../stream/compare.ts";
+import {
+  acknowledgedPart,
+  continues,
+  isWrittenSince,
+  knownAtOpen,
+  REPEAT_BYTES_MAX,
+} from "../stream/compare.ts";
 import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
@@ -170,11 +176,17 @@ export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Stre
 }
 
 /** If the file cannot be opened, the reason is among the task's problems. */
-function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | StepResult {
+function openScanned({ stream, file, isRaced }: Opening, streams: Streams): OpenedFile | StepResult {
   const { context } = streams;
   const { clock, registry } = context.deps;
   const opened = openAgain(file, context.openLimits);
-  if (opened.kind !== "refused") return opened.kind === "open" ? opened : { stream, state: "changed" };
+  if (opened.kind === "open") return opened;
+  if (opened.kind === "gone") {
+    // With a checkpoint, the next search finds it under any name.
+    if (stream.isActive && stream.checkpoint === undefined && !isRaced && file.stats.birthtimeNs !== 0n)
+      rememberUnopened(stream, file, streams);
+    return { stream, state: "changed" };
+  }
   context.problems.set(aboutOf(stream, file), opened.problem);
   if (!stream.isActive || ACCESS_PROBLEMS.has(opened.problem.code)) rememberUnopened(stream, file, streams);
   if (opened.problem.code !== "out-of-descriptors") return { stream, state: "pending" };
@@ -229,20 +241,21 @@ function resumePlain(
   const { context } = streams;
   const { checkpoints, registry, clock } = context.deps;
   const { file, isRaced } = opening;
-  const { isActive, startsAtEnd } = opening.stream;
+  const { isActive, skipTo } = opening.stream;
   const before = registry.checkpointsOf(stats);
   const last = before.at(-1);
   const logPath = pathOfNewStream(opening, last);
   const wasBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
   const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
+  const formerHead = last !== undefined && last.leftAtMs === undefined ? last.fingerprint : NO_BYTES;
   const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
   const atMs = clock.wallMs();
   const probe = new Probe(fd, stats);
-  const found = recognize({ probe, stats, path: file.path, logPath, startsAtEnd }, context);
+  const found = recognize({ probe, stats, path: file.path, logPath, skipTo }, context);
   const { checkpoint, isCompared } = found;
   const isKnown = checkpoint !== undefined && before.includes(checkpoint);
 
-  opening.stream.startsAtEnd = false;
+  opening.stream.skipTo = undefined;
   const stream = checkpoint === undefined ? opening.stream : streams.successorOf(opening.stream, checkpoint);
   const awaitsCopy =
     found.replaced.filter((one) => endReplaced(one, { successor: checkpoint, isKnown }, streams)).length > 0;
@@ -262,16 +275,19 @@ function resumePlain(
   streams.noteDirectory(checkpoint, realPath);
   // No hash shows whether a file that was empty has had other streams since. Undefined: the directory does not tell either.
   let isCopied: boolean | undefined = false;
-  if (isActive && wasBlank && isCompared) {
-    if (isKnown) observeHead(probe, writtenSize(probe, probe.size), checkpoint, streams);
+  const mayRepeat = isKnown && (checkpoint.seen <= REPEAT_BYTES_MAX || checkpoint.seen === probe.size);
+  if (isActive && (wasBlank || mayRepeat) && isCompared) {
+    if (isKnown && wasBlank) observeHead(probe, writtenSize(probe, probe.size), checkpoint, streams);
     const isWritten = Math.ceil(msOf(statOpenFile(fd).mtimeNs)) !== checkedMtimeMs;
     isCopied = isWritten && isCopiedSince(checkpoint, checkedMtimeMs, context);
+    if (!wasBlank) isCopied ??= false;
   }
-  if (isCopied !== false || (last === undefined && (isRaced || !isActive)))
+  if (isCopied !== false || (last === undefined ? isRaced || !isActive : isRaced && isActive))
     streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: lastSeenMs ?? neverAtPathMs(checkpoint) });
   const isInWrongPath = !isKnown && logPath !== stream.logPath;
   if (isInWrongPath) streams.remove(stream);
   // The sizes that were seen may be those of the copied stream.
+  if (isCopied === true && !wasBlank) streams.awaitSearch(stream, { waits: false, formerHead });
   if (isCopied === true) return { stream, state: "changed" };
 
   const sizeSeen = Math.max(Number(file.stats.size), probe.size, checkpoint.doubted ?? 0);
@@ -354,6 +370,7 @@ function observeSize(
   if (size >= checkpoint.seen || size < Math.max(checkpoint.offset, checkpoint.furthest?.to ?? 0)) return;
   const paddedTo = size < probe.size ? probe.size : undefined;
   streams.dispatch(checkpoint, { kind: "shrank", size, sizeBefore: sizeSeen, read: checkpoint, paddedTo });
+  streams.dispatch(checkpoint, { kind: "observed", size });
 }
 
 /** Hashes a file that is closed again to wait for its turn, so that a replacement is noticed later. */
@@ -375,7 +392,7 @@ interface ProbedFile {
   readonly path: string;
   /** The path of a new checkpoint. Undefined: an unknown stream must not be shipped. */
   readonly logPath: string | undefined;
-  readonly startsAtEnd: boolean;
+  readonly skipTo: number | undefined;
 }
 
 interface Recognition {
@@ -423,7 +440,10 @@ function byContent(
   if (found !== undefined || !mayBeLines || logPath === undefined) return found;
   if (plain[0] !== undefined && stats.birthtimeNs !== 0n)
     return createSuccessor(plain[0], { fd: probe.fd, identity: stats }, context);
-  const offset = file.startsAtEnd ? lastLineStart(probe, writtenSize(probe, probe.size)) : 0;
+  const offset =
+    file.skipTo === undefined
+      ? 0
+      : lastLineStart(probe, Math.min(file.skipTo, writtenSize(probe, probe.size)));
   const nowMs = context.deps.clock.wallMs();
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, { offset, nowMs }), context);
 }
@@ -433,13 +453,13 @@ function byIdentity(
   [only, ...others]: readonly Checkpoint[],
   context: SourceContext,
 ): Checkpoint | undefined {
-  const { probe, stats, logPath, path, startsAtEnd } = file;
+  const { probe, stats, logPath, path, skipTo } = file;
   if (others.length > 0) return undefined;
   if (only !== undefined && only.isPacked !== true && isUnhashedFileOf(only, file)) return only;
   // Without creation times, another file may have reused the inode.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
-  if (logPath === undefined || startsAtEnd || isCompressedName(path)) return undefined;
+  if (logPath === undefined || skipTo !== undefined || isCompressedName(path)) return undefined;
   const options = { offset: 0, isReadable: false, nowMs: context.deps.clock.wallMs() };
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);
 }

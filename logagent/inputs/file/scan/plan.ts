@@ -1,6 +1,6 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
-import { isDone } from "../../../state/checkpoints/checkpoint.ts";
+import { isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { msOf, type NamedFile, sameStamp } from "../fs/times.ts";
 import type { ScanResult } from "../rotation/findings.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -96,6 +96,8 @@ function decideOnFile(
   }
   if (checkpoint !== undefined) {
     if (Number(stats.size) !== checkpoint.offset) return UNSHIPPED;
+    if (!isMatched && !isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)))
+      return { action: "open", why: "written since it was last read" };
     if (!isMatched && !isDone(checkpoint) && Math.abs(wallMs - msOf(stats.ctimeNs)) < REOPEN_TAKES_MS)
       return { action: "open", why: "just rotated, so the application may still be writing to it" };
     return isMatched ? { action: "open", why: "fully shipped, watching for new lines" } : SHIPPED;

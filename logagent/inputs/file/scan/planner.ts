@@ -1,6 +1,6 @@
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
-import { SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
+import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { currentPath } from "../fs/open.ts";
 import { foldersStamp } from "../fs/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
@@ -16,6 +16,7 @@ import type {
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import { blindSinceMs, isCreatedSince } from "../stream/blind-window.ts";
+import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
@@ -178,8 +179,9 @@ export class ScanPlanner {
     // If the search fails, the next scan repeats it.
     this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
+    // A file is also seen when its task stops, which may be long after the last search.
     this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
-      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs),
+      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - REST_MAX_MS),
       deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
     );
     await search(findings, this.#streams, {
@@ -218,7 +220,7 @@ export class ScanPlanner {
       stream?.pendingSearch !== undefined ||
       active?.isRewritten === true ||
       (active?.checkpoint !== undefined &&
-        stream?.isOpen !== true &&
+        (stream?.isOpen !== true || active.checkpoint.seen <= REPEAT_BYTES_MAX) &&
         isWrittenUnseen(active.checkpoint, msOf(active.place.stats.mtimeNs)));
     const sinceMs = blindSinceMs({
       checkpoints,
@@ -277,6 +279,7 @@ export class SameNames {
     const known = [...checkpoints.ofEntry(context.entry.path)];
     if (quiet.size !== files.size || known.length !== files.size) return false;
     if (known.some(({ leftAtMs }) => leftAtMs !== undefined)) return false;
+    if (files.keys().some(({ pendingSearch }) => pendingSearch !== undefined)) return false;
     for (const checkpoint of known)
       this.#streams.dispatch(checkpoint, { kind: "searched", isAtPath: true, atMs });
     return true;

@@ -6,7 +6,7 @@ import {
   parseRotatedName,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
-import { keepsMtime, lastWriteNs, msOf, type NamedFile } from "../fs/times.ts";
+import { lastWriteNs, msOf, type NamedFile } from "../fs/times.ts";
 import { wasAtPath } from "./blind-window.ts";
 
 /** Times that went through a floating-point number differ by this much at most. */
@@ -38,10 +38,6 @@ export interface Age {
   readonly createdMs: number;
   readonly writtenMs: number;
   readonly rank: number;
-  /** When the agent found it. Set only for an open file that the glob no longer matches. */
-  readonly foundMs?: number | undefined;
-  /** It is an archive that kept the mtime of its original. */
-  readonly isTimeKept?: boolean;
   /** Its current path, which has the rotation suffix. */
   readonly path: string;
   /** Caches the suffix, because a sort needs it many times. */
@@ -67,30 +63,27 @@ export function ageOf({
   const isSeen = kind === "live" || (checkpoint !== undefined && wasAtPath(checkpoint));
   if (kind === "compressed") {
     const rank = isSeen ? RANK.seen : RANK["unseen, compressed"];
-    return { createdMs, writtenMs: msOf(lastWriteNs(stats)), rank, path, isTimeKept: keepsMtime(stats) };
+    return { createdMs, writtenMs: msOf(lastWriteNs(stats)), rank, path };
   }
   const rank = isSeen ? RANK.seen : RANK.unseen;
-  // After `copytruncate`, the new stream is younger than the copy, although its file is older.
-  const isSuccessor = kind !== "live" && stats.birthtimeNs !== 0n && checkpoint?.startedAtMs !== undefined;
-  return {
-    createdMs: Math.max(msOf(stats.birthtimeNs), isSuccessor ? (checkpoint.startedAtMs ?? 0) : 0),
-    writtenMs: msOf(stats.mtimeNs),
-    rank,
-    path,
-  };
+  return { createdMs: msOf(stats.birthtimeNs), writtenMs: msOf(stats.mtimeNs), rank, path };
 }
 
 /** Orders two streams by creation time, then by the date in the name, then by mtime. Negative if `a` is older, 0 if unknown. */
 export function compareAges(a: Age, b: Age): number {
-  if (a.createdMs !== 0 && b.createdMs !== 0 && a.createdMs !== b.createdMs) return a.createdMs - b.createdMs;
+  const byCreation = a.createdMs !== 0 && b.createdMs !== 0 ? a.createdMs - b.createdMs : 0;
+  const byWrite = a.writtenMs - b.writtenMs;
+  if (byCreation !== 0 && (byCreation * byWrite >= 0 || a.path === "" || b.path === "")) return byCreation;
   const suffixes = [suffixOfAge(a), suffixOfAge(b)] as const;
+  // The file that was created first was written last. Either that was a late write, or the other file is a copy of it.
+  if (byCreation !== 0)
+    return suffixes.includes("") || compareSuffixes(...suffixes) * byWrite <= 0 ? byCreation : byWrite;
   // The kubelet compresses a file one rotation later and does not keep its mtime, but the date in its name is still right.
   const byDate = suffixes.every(isDate)
     ? compareSuffixes(withoutCounter(suffixes[0]), withoutCounter(suffixes[1]))
     : 0;
   if (byDate !== 0) return byDate;
-  if (isWrittenAfter(a, b) || isWrittenAfter(b, a)) return isWrittenAfter(a, b) ? 1 : -1;
-  if (Math.abs(a.writtenMs - b.writtenMs) > ROUNDING_MS) return a.writtenMs - b.writtenMs;
+  if (Math.abs(byWrite) > ROUNDING_MS) return byWrite;
   // Both ended in the same clock tick. Counters may run either way, so they outrank `rank` only if a creation time agrees.
   const bySuffix = compareSuffixes(...suffixes);
   return bySuffix !== 0 && wasCreatedBeforeLastWrite(bySuffix < 0 ? a : b)
@@ -119,11 +112,6 @@ export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): 
     plain.stats.mtimeNs <= stats.mtimeNs &&
     plain.stats.ctimeNs <= stats.ctimeNs
   );
-}
-
-/** logrotate gives an archive the mtime from before the rotation. A late write to the previous file may be newer than that. */
-function isWrittenAfter(archive: Age, { foundMs }: Age): boolean {
-  return archive.isTimeKept === true && foundMs !== undefined && archive.writtenMs > foundMs;
 }
 
 function wasCreatedBeforeLastWrite({ createdMs, writtenMs }: Age): boolean {

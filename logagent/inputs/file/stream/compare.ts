@@ -7,6 +7,9 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { Content } from "../fs/hash.ts";
 
+/** A job may print this much again after each truncation, and then more. Larger files that start as before have only grown. */
+export const REPEAT_BYTES_MAX = 8 * 1024;
+
 /** What the agent knows about the bytes of a stream. A checkpoint is one. */
 export interface Known extends KnownHashes {
   readonly seen: number;

@@ -5,6 +5,7 @@ import { type BytesHash, type Checkpoint, isDone } from "../../../state/checkpoi
 import type { FileStamp } from "../fs/times.ts";
 import type { AckTracker } from "./acks.ts";
 import { type Age, compareAges, UNKNOWN_AGE } from "./age.ts";
+import { wasAtPath } from "./blind-window.ts";
 import type { Known } from "./compare.ts";
 import { type Location, restoredLocation } from "./transitions.ts";
 
@@ -13,6 +14,12 @@ export const HANDOVER_WAIT_MS = 60_000;
 
 /** Rereading an unfinished line each time its file grows may cost this many bytes per second and file. */
 export const HELD_LINE_BYTES_PER_SECOND = 8 * 1024 * 1024;
+
+/** Long enough for a busy file of another path to finish its turn. */
+const STARVED_WAIT_MS = 5_000;
+
+/** Separates the `startedAtMs` of two streams whose mtimes don't show their order. */
+const ORDER_STEP_MS = 0.01;
 
 /** What the task is doing with a stream. Unlike the location, this is never stored. */
 export type ReadState =
@@ -57,8 +64,8 @@ export class Stream {
   /** The entry's glob matches its file. */
   isMatched = false;
   age: Age = UNKNOWN_AGE;
-  /** The file existed before an entry with `from: end`, and has no checkpoint yet. */
-  startsAtEnd = false;
+  /** Set if the file existed before an entry with `from: end`, and has no checkpoint yet: its size at that time. */
+  skipTo: number | undefined;
   /** Its path now belongs to another entry. The file is closed once its lines are acknowledged. */
   isLeaving = false;
   /** It is queued because of the limit on open or decompressed files. */
@@ -90,6 +97,10 @@ export class Stream {
 
   get location(): Location {
     return this.#location;
+  }
+
+  get startsAtEnd(): boolean {
+    return this.skipTo !== undefined;
   }
 
   get isActive(): boolean {
@@ -124,9 +135,11 @@ export class Stream {
     return Math.max(this.cursor?.acks.sentTo ?? this.checkpoint?.offset ?? 0, this.shipment?.chunkTo ?? 0);
   }
 
-  /** Whether its age can order other streams. `shred` may have changed the times of a file that is fully shipped. */
-  get hasTrueAge(): boolean {
-    return this.age.path !== "" && (this.checkpoint === undefined || !isDone(this.checkpoint));
+  /** Whether it can order other streams. `shred` may have changed the times of a file that is fully shipped. */
+  get hasOrder(): boolean {
+    const { checkpoint, age } = this;
+    if (checkpoint?.startedAtMs !== undefined) return true;
+    return age.path !== "" && (checkpoint === undefined || !isDone(checkpoint));
   }
 
   /** Takes the location that a transition returned. */
@@ -171,15 +184,24 @@ export class LogPath {
   /** Places a stream by its age. The others keep their order, even if the clock has jumped. */
   insert(stream: Stream): void {
     this.remove(stream);
-    const compareTo = (other: Stream) => (other.hasTrueAge ? compareAges(stream.age, other.age) : 0);
-    // Without creation times the last writes are compared, and a late write makes an old file look new.
-    const lastOlder =
-      stream.age.createdMs === 0
-        ? this.#streams.findLastIndex((other) => !other.isActive && compareTo(other) > 0)
-        : -1;
+    const compareTo = (other: Stream) => (other.hasOrder ? compareStreams(stream, other) : 0);
+    // A late write or a clock change can make an old file look new.
+    const lastOlder = this.#streams.findLastIndex((other) => !other.isActive && compareTo(other) > 0);
     const isNewer = (other: Stream, at: number) => other.isActive || (at > lastOlder && compareTo(other) < 0);
     const next = stream.isActive ? -1 : this.#streams.findIndex(isNewer);
     this.#streams = this.#streams.toSpliced(next === -1 ? this.#streams.length : next, 0, stream);
+  }
+
+  /** The `startedAtMs` that preserves a stream's current place across restarts and clock changes. */
+  startOf(stream: Stream, mtimeMs: number): number {
+    const at = this.#streams.indexOf(stream);
+    const starts = (streams: readonly Stream[]) =>
+      streams.flatMap((one) => one.checkpoint?.startedAtMs ?? []);
+    const earliestMs = Math.max(...starts(this.#streams.slice(0, at))) + ORDER_STEP_MS;
+    const latestMs = Math.min(...starts(this.#streams.slice(at + 1))) - ORDER_STEP_MS;
+    return earliestMs > latestMs
+      ? (earliestMs + latestMs) / 2
+      : Math.min(Math.max(mtimeMs, earliestMs), latestMs);
   }
 
   insertAfter(before: Stream, stream: Stream): void {
@@ -195,13 +217,16 @@ export class LogPath {
   }
 
   /**
-   * A stream waits for older ones that are queued or being read. It does not wait for one that lacks a descriptor, because
-   * that could deadlock. It yields its own if it can.
+   * A stream waits for older ones that are queued or being read. It waits only briefly for one that lacks a descriptor,
+   * because it may hold the only one. It yields its own if it can.
    */
   mayRead(stream: Stream, nowMs: number): boolean {
     if (this.handoverSinceMs !== undefined && nowMs - this.handoverSinceMs < HANDOVER_WAIT_MS) return false;
     if (nowMs < (stream.pendingSearch?.waitsUntilMs ?? 0) || this.hasOlder(stream, isBeingRead)) return false;
-    return this.mayOpen(stream) || this.mustYield(stream);
+    return (
+      this.mayOpen(stream) ||
+      this.hasOlder(stream, (older) => isStarved(older) && nowMs - older.sinceMs >= STARVED_WAIT_MS)
+    );
   }
 
   /** Whether an older stream needs this stream's descriptor. */
@@ -216,6 +241,22 @@ export class LogPath {
     }
     return false;
   }
+}
+
+/**
+ * Negative if `a` is older. File times decide only between streams that the agent has not read yet: a creation time says
+ * nothing about a copy, or about a file that was truncated.
+ */
+function compareStreams(a: Stream, b: Stream): number {
+  const [startOfA, startOfB] = [a.checkpoint?.startedAtMs, b.checkpoint?.startedAtMs];
+  if (startOfA !== undefined && startOfB !== undefined) return startOfA - startOfB;
+  // After the clock was set back, `startedAtMs` may be later than the mtime.
+  const startOf = ({ checkpoint, age }: Stream) =>
+    Math.min(checkpoint?.startedAtMs ?? age.writtenMs, age.writtenMs || Number.POSITIVE_INFINITY);
+  const isKnown = ({ checkpoint }: Stream) =>
+    checkpoint?.startedAtMs !== undefined || (checkpoint?.seen === 0 && wasAtPath(checkpoint));
+  const byStart = [a, b].some(isKnown) && startOf(a) > 0 && startOf(b) > 0 ? startOf(a) - startOf(b) : 0;
+  return byStart || compareAges(a.age, b.age);
 }
 
 const isQueued = ({ state }: Stream): boolean => state === "queued";

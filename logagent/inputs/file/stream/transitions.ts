@@ -8,6 +8,7 @@
 //   located               any but unlinked      as found
 //   deleted               active, rotated       unlinked
 //   vanished              any                   missing    none yet; done if nothing is left to ship
+//   fileGone              any                   missing    none yet; done if nothing is left to ship
 //   truncated             any                   missing    none yet; the file's new content is a new stream
 //   copyFound             missing               rotated    bytes seen after the end of the copy
 //   archiveFound          missing               archived   bytes seen after the end of the archive
@@ -82,6 +83,10 @@ export type StreamEvent =
   | { readonly kind: "moved"; readonly folder: string | undefined }
   /** The same file has another device, inode number or creation time. */
   | { readonly kind: "renumbered"; readonly identity: FileIdentity }
+  /** Without creation times: no file with its inode number has its bytes, so that number no longer identifies it. */
+  | { readonly kind: "fileGone" }
+  /** Its place among the streams of its path is now known. See `Checkpoint.startedAtMs`. */
+  | { readonly kind: "ordered"; readonly startedAtMs: number }
   /** Other streams may have been at its path since `sinceMs`. The default is when it was last seen there. */
   | { readonly kind: "unwatched"; readonly sinceMs?: number }
   /** A complete search has covered its path up to `atMs`. */
@@ -230,6 +235,16 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       attach(changes, event.identity);
       return;
 
+    case "fileGone":
+      changes.isGone = true;
+      changes.isMissing = true;
+      next.location = isDone(changes) ? "done" : "missing";
+      return;
+
+    case "ordered":
+      changes.startedAtMs = event.startedAtMs;
+      return;
+
     case "unwatched":
       changes.leftAtMs = event.sinceMs ?? before.leftAtMs ?? before.seenAtMs;
       return;
@@ -330,7 +345,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       const from = Math.min(size, Math.max(read.offset, verified));
       lose(next, { from, to: changes.seen, reason });
       lose(next, { from: read.offset, to: "unknown", reason });
-      raiseSeen(changes, size);
+      // Nothing identifies the stream any more, so a copy of it counts as a file of its own.
+      if (from === 0) changes.leftAtMs = before.leftAtMs ?? before.seenAtMs;
       rewindFurthest(changes, size, { to: read.offset, tail: read.tail });
       return;
     }

@@ -55,7 +55,7 @@ export function firstSample(
 }
 
 export function createCheckpoint(
-  sample: FirstSample & Pick<Checkpoint, "cameRoundAtMs" | "leftAtMs" | "startedAtMs">,
+  sample: FirstSample & Pick<Checkpoint, "cameRoundAtMs" | "leftAtMs">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   const { path } = sample;
@@ -82,7 +82,6 @@ export function createSuccessor(
   return createCheckpoint(
     {
       ...sample,
-      startedAtMs: sample.writtenAtMs,
       ...(leftAtMs !== undefined && { leftAtMs }),
       ...(hasEndedInPlace(before) && { cameRoundAtMs: sample.writtenAtMs }),
     },

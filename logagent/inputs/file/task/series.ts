@@ -187,7 +187,12 @@ export function predecessorsInSeries(
 
 /** The writer chose the date in the name, so that date outranks the file times. */
 function compareInSeries<T extends Pick<SeriesName, "date"> & { readonly age: Age }>(a: T, b: T): number {
-  return (a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "")) || compareAges(a.age, b.age);
+  const byDate = a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "");
+  return (
+    byDate ||
+    (a.age.createdMs && b.age.createdMs && a.age.createdMs - b.age.createdMs) ||
+    compareAges(a.age, b.age)
+  );
 }
 
 /** The kubelet names a container's log by its restart count, and starts the next instance only after the previous one has exited. */

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
-import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { currentPath } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
@@ -124,12 +124,21 @@ export class Streams {
     for (const loss of losses) reportLoss(loss, this.context);
     if (stream === undefined) return;
     if (location !== stream.location) stream.moveTo(location, clock.monotonicMs());
+    if (event.kind === "observed") this.order(stream);
     // A rotated file often ships in one burst, which a crash should not repeat.
     const hasCaughtUp =
       event.kind === "acknowledged" && !stream.isActive && checkpoint.offset >= checkpoint.seen;
     if (hasCaughtUp && !stream.hasCaughtUp) checkpoints.writeSoon();
     stream.hasCaughtUp ||= hasCaughtUp;
     if (isRemoved && !stream.isInFlight) this.remove(stream);
+  }
+
+  /** Stores the place of a stream in its path, once it has bytes. Until then, a copy may still turn out to be older. */
+  order(stream: Stream): void {
+    const { checkpoint, path, age } = stream;
+    if (checkpoint === undefined || checkpoint.startedAtMs !== undefined || checkpoint.seen === 0) return;
+    const startedAtMs = path.startOf(stream, this.#files.get(stream)?.mtimeMs ?? age.writtenMs);
+    this.dispatch(checkpoint, { kind: "ordered", startedAtMs });
   }
 
   /** Adds a stream. The caller must insert it into its path. */
@@ -149,7 +158,8 @@ export class Streams {
     if (known === before || known?.isInFlight === true) return known;
     if (known !== undefined) this.remove(known);
     const stream = this.add({ checkpoint, key: before.key, logPath: before.logPath });
-    const { isMatched, age, isLeaving, pendingSearch } = before;
+    const { isMatched, age, isLeaving } = before;
+    const pendingSearch = before.pendingSearch && { ...before.pendingSearch, formerHead: NO_BYTES };
     Object.assign(stream, { isMatched, age, isLeaving, pendingSearch });
     stream.moveTo(before.location, before.movedAtMs ?? 0);
     before.path.insertAfter(before, stream);
@@ -290,6 +300,7 @@ export class Streams {
     stream.become("reading", this.context.deps.clock.monotonicMs());
     this.#files.set(stream, file);
     this.#byFile.set(stream.key, stream);
+    this.order(stream);
   }
 
   #detach(stream: Stream): void {

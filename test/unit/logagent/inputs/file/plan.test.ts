@@ -60,7 +60,7 @@ function scanResult(
 interface Given {
   readonly record?: Partial<Checkpoint>;
   readonly stats?: Partial<typeof STATS>;
-  readonly stream?: Partial<Pick<Stream, "lastClose" | "startsAtEnd" | "cursor">>;
+  readonly stream?: Partial<Pick<Stream, "lastClose" | "skipTo" | "cursor">>;
   readonly now?: Partial<Circumstances>;
 }
 
@@ -71,7 +71,7 @@ const TABLE: readonly (readonly [Place["kind"], string, Given, Action])[] = [
   ["live", "new", {}, "open"],
   ["live", "too old", { now: IGNORING }, "leave"],
   ["live", "too old, but known", { now: IGNORING, record: {} }, "open"],
-  ["live", "too old, and starts at its end", { now: IGNORING, stream: { startsAtEnd: true } }, "open"],
+  ["live", "too old, and starts at its end", { now: IGNORING, stream: { skipTo: 100 } }, "open"],
   ["live", "closed and unchanged", { record: {}, stream: CLOSED }, "rest"],
   ["live", "closed and grown", { record: {}, stream: CLOSED, stats: { size: 101n } }, "open"],
   ["live", "closed and touched", { record: {}, stream: CLOSED, stats: { ctimeNs: 9n } }, "open"],
@@ -164,13 +164,16 @@ suite("LogPath", () => {
     }
   });
 
-  test("asks an open stream for its descriptor if an older one lacks one, and does not block it", () => {
+  test("asks an open stream for its descriptor if an older one lacks one, and blocks it only briefly", () => {
     const path = new LogPath(LOG_PATH);
     const older = enter(path, scanResult("app.log.1", "moved"));
     const live = enter(path, scanResult("app.log", "live"));
     older.become("queued", 0);
     older.lacksDescriptor = true;
-    assert.deepEqual([path.mustYield(live), path.mayRead(live, 0)], [true, true]);
+    assert.deepEqual(
+      [path.mustYield(live), path.mayRead(live, 0), path.mayRead(live, 5_000)],
+      [true, false, true],
+    );
   });
 
   test("does not order streams by one that is gone", () => {
