@@ -54,6 +54,19 @@ export function controlCharacters(value: unknown, path: readonly PropertyKey[] =
   return Object.entries(value).flatMap(([name, part]) => controlCharacters(part, [...path, name]));
 }
 
+/**
+ * Warns about a SASL login without a password. It is not an error, because the service may set the environment variable
+ * while the shell that runs `logagent check` or `logagent audit` doesn't.
+ */
+export function missingPassword({ sink: { type, sasl } }: Pick<AgentConfig, "sink">): readonly string[] {
+  const isKafka = type === "kafka" || type === "kafkajs";
+  if (!isKafka || sasl.mechanism === "none" || sasl.mechanism === "oauthbearer" || sasl.password !== "")
+    return [];
+  return [
+    `Option sink.sasl.password is empty, but mechanism ${sasl.mechanism} needs a password: set the option, or LOGAGENT_SINK_SASL_PASSWORD in the agent's environment`,
+  ];
+}
+
 /** Names and addresses that refer to the local host. */
 const LOCAL = /^(?:localhost(?:\..*)?|127\..*|0\.0\.0\.0|::1?|hostname)$/i;
 /** Common guesses for `auto`, and unfilled template placeholders. */

@@ -8,7 +8,7 @@ import { type FieldIssue, parseFields } from "../schema/field-issues.ts";
 import { fieldNamesAt, leafFields } from "../schema/schema-fields.ts";
 import { missingSpaceHint } from "../schema/syntax-hints.ts";
 import { readYaml, type YamlText } from "../schema/yaml.ts";
-import { controlCharacters, misplacedCredentials, sharedIdentity } from "./checks.ts";
+import { controlCharacters, misplacedCredentials, missingPassword, sharedIdentity } from "./checks.ts";
 import { type AgentConfig, agentConfigSchema } from "./config.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
 import { ownPathWarnings, withAbsolutePaths } from "./paths.ts";
@@ -81,6 +81,7 @@ export function parseAgentConfig(
       ...variableWarnings,
       ...sharedIdentity(config),
       ...(reserved === undefined ? [] : [`Choose another ip: ${reserved}`]),
+      ...missingPassword(config),
       ...allowWarnings(config),
       ...ownPathWarnings(config),
     ],

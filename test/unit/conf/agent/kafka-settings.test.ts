@@ -20,3 +20,16 @@ test("settings that would be ignored are rejected", () => {
   assert.throws(() => parse({ sasl: { tokenFile: "/token" } }), /oauthbearer/);
   assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /exactly one of tokenFile and tokenUrl/);
 });
+
+test("PLAIN and SCRAM without a password get a warning, unless the environment has it or Kafka is not used", () => {
+  const warnings = (sink: object, env = {}) =>
+    parseAgentConfig({ path: "/etc/agent.yaml", text: JSON.stringify({ sink }) }, env).warnings;
+  for (const mechanism of ["plain", "scram-sha-256", "scram-sha-512"]) {
+    const sasl = { mechanism, username: "ann" };
+    assert.match(warnings({ sasl }).join(), /sink.sasl.password is empty.*LOGAGENT_SINK_SASL_PASSWORD/);
+    assert.deepEqual(warnings({ sasl: { ...sasl, password: "secret" } }), []);
+    assert.deepEqual(warnings({ sasl }, { LOGAGENT_SINK_SASL_PASSWORD: "secret" }), []);
+    assert.deepEqual(warnings({ type: "stdout", sasl }), []);
+  }
+  assert.deepEqual(warnings({ sasl: { mechanism: "oauthbearer", tokenFile: "/token" } }), []);
+});
