@@ -240,15 +240,36 @@ export function mayMatchContainers(field: ContainerFormat | undefined, pattern: 
   return RUNTIME_FOLDERS.some((folder) => start.startsWith(folder) || folder.startsWith(start));
 }
 
-/** Rejects an entry whose glob could match a file outside `allow`. */
-export function insideAllow({ path }: EntryFields, allow: Allowed): EntryFinding {
+/** Rejects an entry whose `path` could match a file outside `allow`. */
+export function insideAllow({ path, rotated }: EntryFields, allow: Allowed): EntryFinding {
   const result = allow.covers(path);
   if (result instanceof GlobError) return { refusal: `the path is invalid: ${result.why}` };
-  if (result) return {};
+  if (result) return rotated === undefined ? {} : rotatedInsideAllow(absoluteGlob(rotated, path), allow);
   const expected = `expected a path inside ${allow.patterns.join(" or ")}`;
   return {
     refusal: `the path is not covered by the allow option, ${expected}${folderHint(path, allow)}`,
     isOutsideAllow: true,
+  };
+}
+
+/** Resolves a glob against the directory of `path`. This module is pure, so it can't import node:path. */
+function absoluteGlob(glob: string, path: string): string {
+  const names = glob.startsWith("/") ? [""] : path.split("/").slice(0, -1);
+  for (const name of glob.split("/")) {
+    if (name === ".." && names.length > 1) names.pop();
+    else if (!["", ".", ".."].includes(name)) names.push(name);
+  }
+  return names.join("/");
+}
+
+/** Only warns, because the live file can still be shipped. */
+function rotatedInsideAllow(pattern: string, allow: Allowed): EntryFinding {
+  // Braces in `path` may span directories, and then `pattern` is not a valid glob.
+  if (allow.covers(pattern) !== false) return {};
+  return {
+    warnings: [
+      `field "rotated" is not covered by the allow option, so rotated files outside ${allow.patterns.join(" or ")} are not shipped: add ${JSON.stringify(pattern)} to allow`,
+    ],
   };
 }
 
