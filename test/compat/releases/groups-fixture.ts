@@ -45,10 +45,7 @@ export class Server implements AsyncDisposable {
       dataDir: `${this.#folder}/data`,
       allow: [`${this.#logs}/**`],
     };
-    writeFileSync(
-      `${this.#folder}/agent.yaml`,
-      JSON.stringify({ ...own, http: this.#http, ...this.#config }),
-    );
+    writeFileSync(this.configFile, JSON.stringify({ ...own, http: this.#http, ...this.#config }));
     const args = [path.join(project, "logagent/bin.js"), "run", "--config", "agent.yaml"];
     this.#agent = await startProcess(process.execPath, args, {
       cwd: this.#folder,
@@ -63,6 +60,10 @@ export class Server implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
+  }
+
+  get configFile(): string {
+    return `${this.#folder}/agent.yaml`;
   }
 
   pathOf(log: string): string {
