@@ -8,14 +8,16 @@ export type FileLocation =
   | { readonly kind: "file"; readonly path: string; readonly size: number }
   | { readonly kind: Exclude<StreamLocation["kind"], "file"> };
 
+/** `rotatedFoldersOf` returns the directories of the `rotated` glob of a checkpoint's entry. */
 export async function locateFiles(
   checkpoints: readonly Checkpoint[],
   folders: Folders,
+  rotatedFoldersOf?: (checkpoint: Checkpoint) => Promise<Iterable<string>>,
 ): Promise<ReadonlyMap<Checkpoint, FileLocation>> {
   const locate = streamLocator(folders);
   const locations = new Map<Checkpoint, FileLocation>();
   for (const checkpoint of checkpoints) {
-    const location = await locate(checkpoint);
+    const location = await locate(checkpoint, await rotatedFoldersOf?.(checkpoint));
     locations.set(
       checkpoint,
       location.kind === "file" ? withSize(location.path, checkpoint) : { kind: location.kind },

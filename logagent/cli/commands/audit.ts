@@ -2,19 +2,22 @@ import { Command, Option } from "commander";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
-import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
+import { refusedRotatedFiles } from "../../inputs/file/commands/doctor-rotated.ts";
+import { rotatedMatcher } from "../../inputs/file/discovery/glob-walk.ts";
 import { DirectoryCache } from "../../inputs/file/fs/directory-cache.ts";
 import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { inspect } from "../../inputs/file/inspect.ts";
 import { ambiguousProblem, howToShip } from "../../inputs/file/scan/ambiguous-files.ts";
+import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
 import { locateFiles } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
-import { readAgent } from "./dry-run.ts";
+import { type AgentOnDisk, readAgent } from "./dry-run.ts";
 import { MultilineError, printLines, printNote } from "./terminal.ts";
 
 interface AuditFlags {
@@ -24,6 +27,8 @@ interface AuditFlags {
 
 /** Further problems are only counted. */
 const PROBLEMS_SHOWN_MAX = 100;
+/** An audit has no timeout. */
+const NEVER = new AbortController().signal;
 
 /** `logagent audit`: accounts for every byte, using the data folder and the files on disk. Read-only. */
 export function auditCommand(): Command {
@@ -43,9 +48,17 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   const hasAgent = await hasAgentIn(config.dataDir);
   const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
-  const locations = await locateFiles(written.checkpoints.files, new DirectoryCache(mounts));
+  const { entries, unshipped } = await searchLogFolders(config, written.checkpoints.files);
+  const globs = new Map(entries.map(({ path, rotated }) => [path, rotated]));
+  const match = rotatedMatcher({ mounts, signal: NEVER });
+  const rotatedFoldersOf = async (one: Checkpoint) => (await match(globs.get(one.entry), one.path)).folders;
+  const locations = await locateFiles(
+    written.checkpoints.files,
+    new DirectoryCache(mounts),
+    rotatedFoldersOf,
+  );
   const accounts = audit(written, { locations, hasAgent });
-  const result = { ...accounts, problems: [...accounts.problems, ...(await unshippedFiles(config))] };
+  const result = { ...accounts, problems: [...accounts.problems, ...unshipped] };
   if (output === "json") process.stdout.write(json(written, result));
   else printLines(`${auditText(result)}${lossesText(written.losses.values())}${asOf(written)}`.split("\n"));
   const { problems } = result;
@@ -58,17 +71,25 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
   throw new MultilineError("EAUDIT", ["Audit failed:", ...shown]);
 }
 
-/** One message for each rotated file that no agent has shipped, and that therefore has no account. */
-async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
-  const messages: string[] = [];
+/** Returns the agent's file entries, and a message for each rotated file that no agent has shipped or will ship. */
+async function searchLogFolders(config: AgentConfig, checkpoints: readonly Checkpoint[]) {
+  let entries: readonly FileEntry[] = [];
+  const unshipped: string[] = [];
   try {
     await using agent = await readAgent(config);
-    if (agent === undefined) return [];
-    for (const entry of agent.entries.filter(isFileEntry)) {
+    if (agent === undefined) return { entries, unshipped };
+    entries = agent.entries.filter(isFileEntry);
+    const byEntry = Map.groupBy(checkpoints, ({ entry }) => entry);
+    for (const entry of entries) {
       const { unclear, missed } = await inspect(entry, agent.deps);
-      messages.push(...messagesOf(unclear.map(ambiguousProblem)));
-      for (const { path, logPath } of missed)
-        messages.push(
+      unshipped.push(...messagesOf(unclear.map(ambiguousProblem)));
+      const forbidden = await outsideAllow(entry, byEntry.get(entry.path) ?? [], agent.deps);
+      for (const path of forbidden)
+        unshipped.push(
+          `Not shipped: ${path} is a rotated file of ${entry.path} that is outside allow; to ship it, add its path to allow in the agent config`,
+        );
+      for (const { path, logPath } of missed.filter(({ path }) => !forbidden.has(path)))
+        unshipped.push(
           `Not shipped: ${path} is a rotated file of ${logPath} that the agent missed; ${howToShip(path)}`,
         );
     }
@@ -76,7 +97,23 @@ async function unshippedFiles(config: AgentConfig): Promise<readonly string[]> {
     if (errorCode(error) === undefined) throw error;
     printNote(`warning: cannot search the log directories for missed files: ${errorMessage(error)}`);
   }
-  return messages;
+  return { entries, unshipped };
+}
+
+/** The unshipped files of an entry's `rotated` glob that `allow` forbids. Permissions are ignored: the agent's user may differ. */
+async function outsideAllow(
+  entry: FileEntry,
+  checkpoints: readonly Checkpoint[],
+  { allow, scans: { mounts }, own }: AgentOnDisk["deps"],
+): Promise<ReadonlySet<string>> {
+  if (entry.rotated === undefined) return new Set();
+  const refused = await refusedRotatedFiles(entry, checkpoints, {
+    limits: { allow, mounts, own },
+    signal: NEVER,
+  });
+  return new Set(
+    refused.filter(({ problem }) => problem.code === "path-not-allowed").map(({ path }) => path),
+  );
 }
 
 /** Returns false on an I/O error, which is reported when the folder is read. */

@@ -88,6 +88,34 @@ inNamespace(import.meta.filename, () => {
     (await fixture.doctor()).all("ok", "sources");
   });
 
+  test("logagent doctor reports unreadable files in the directory of a rotated glob", async () => {
+    await using store = await startLogstore();
+    const fixture = new DoctorFixture(store.endpoint);
+    const log = fixture.log("live/app.log");
+    utimesSync(fixture.log("archive/older", 0o000), 1e9, 1e9);
+    await fixture.put([{ path: log, topic: "app", rotated: "../archive/*" }]);
+    {
+      await using agent = await fixture.startAgent();
+      await eventually(() => assert.match(agent.output(), /^a line$/m));
+      await agent.stop();
+    }
+    await using agent = await fixture.startAgent([
+      "setpriv",
+      "--bounding-set=-dac_override,-dac_read_search",
+    ]);
+    process.kill(agent.pid, "SIGSTOP");
+    using _resume = { [Symbol.dispose]: () => process.kill(agent.pid, "SIGCONT") };
+    (await fixture.doctor()).all("ok", "sources");
+    appendFileSync(log, "unshipped\n");
+    chmodSync(log, 0o000);
+    renameSync(log, `${fixture.logs}/archive/behind`);
+    fixture.log("archive/missed", 0o000);
+    writeFileSync(log, "");
+    const report = await fixture.doctor();
+    report.has("sources", "failed", /cannot read \S+archive\/behind: .*have unshipped lines/);
+    report.has("sources", "warning", /cannot read \S+archive\/missed: .*may have unshipped lines/);
+  });
+
   test("logagent doctor detects a data folder that is read-only and short of inodes", async () => {
     const fixture = new DoctorFixture("http://127.0.0.1:1");
     mkdirSync(fixture.dataDir);

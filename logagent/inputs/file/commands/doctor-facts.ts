@@ -19,7 +19,7 @@ import { isCompressed } from "../fs/decompress.ts";
 import { type OpenLimits, openLogFile } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import type { Denial, FileFacts } from "./doctor-checks.ts";
-import { deniedRotatedFiles } from "./doctor-rotated.ts";
+import { refusedRotatedFiles } from "./doctor-rotated.ts";
 
 export type FileProbe = Pick<DoctorContext, "limits" | "seen" | "signal">;
 
@@ -64,9 +64,13 @@ export async function collectFileFacts(
   const deniedFolders = found.problems.flatMap(({ code, params }) =>
     code === "folder-permission-denied" ? params.path : [],
   );
-  const rotated = await deniedRotatedFiles(checkpoints, probe);
-  const matched = new Set(denied);
-  const isUnmatched = (path: string) => !matched.has(path);
+  const matched = new Set(found.paths);
+  const rotated = { unshipped: [] as string[], unknown: [] as string[] };
+  for (const refused of await refusedRotatedFiles(entry, checkpoints, probe)) {
+    if (matched.has(refused.path)) continue;
+    if (refused.problem.code === "file-permission-denied") rotated[refused.kind].push(refused.path);
+    else problems.push(refused.problem);
+  }
   const name = basename(entry.path);
   return {
     pattern: entry.path,
@@ -77,8 +81,8 @@ export async function collectFileFacts(
     denials: [
       ...(await denialsOf(deniedFolders, "folder", probe)),
       ...(await denialsOf(denied, "files", probe)),
-      ...(await denialsOf(rotated.unshipped.filter(isUnmatched), "unshipped", probe)),
-      ...(await denialsOf(rotated.unknown.filter(isUnmatched), "unknown", probe)),
+      ...(await denialsOf(rotated.unshipped, "unshipped", probe)),
+      ...(await denialsOf(rotated.unknown, "unknown", probe)),
     ],
     problems,
     folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),

@@ -1,4 +1,5 @@
 import { type Dirent, lstatSync, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { systemClock, systemLater } from "../../../../base/async/clock.ts";
 import { runInSlices, sortInSteps } from "../../../../base/async/steps.ts";
@@ -69,6 +70,30 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
     refusals: [...walk.refusals.values()],
     folders: [...walk.folders],
     isListed: walk.isListed,
+  };
+}
+
+/** The paths that a `rotated` glob matches, and their directories. */
+export interface DeclaredMatches {
+  readonly paths: readonly string[];
+  readonly folders: ReadonlySet<string>;
+}
+
+/** Returns a function that expands a `rotated` glob for the log at `logPath`. It walks each pattern once. */
+export function rotatedMatcher(
+  options: WalkOptions,
+): (rotated: string | undefined, logPath: string) => Promise<DeclaredMatches> {
+  const byPattern = new Map<string, DeclaredMatches>();
+  return async (rotated, logPath) => {
+    if (rotated === undefined) return { paths: [], folders: new Set() };
+    const pattern = resolve(escapeGlob(dirname(logPath)), rotated);
+    let matches = byPattern.get(pattern);
+    if (matches === undefined) {
+      const { paths } = await findFiles(compileGlob(pattern), options);
+      matches = { paths, folders: new Set(paths.map(dirname)) };
+      byPattern.set(pattern, matches);
+    }
+    return matches;
   };
 }
 

@@ -13,13 +13,18 @@ type Locatable = Pick<
   "path" | "folder" | "ino" | "birthtimeNs" | "cutBy" | "isGone" | "isPacked" | "packedAs"
 >;
 
-/** Returns a function that finds a checkpoint's file, or else its archive, where a scan would. It lists each directory once. */
-export function streamLocator(folders: Folders): (checkpoint: Locatable) => Promise<StreamLocation> {
+/**
+ * Returns a function that finds a checkpoint's file, or else its archive, where a scan would. It lists each directory once.
+ * `rotatedFolders` are the directories in which the entry's `rotated` glob has matches.
+ */
+export function streamLocator(
+  folders: Folders,
+): (checkpoint: Locatable, rotatedFolders?: Iterable<string>) => Promise<StreamLocation> {
   const list = listOnce(folders);
-  return async (checkpoint) => {
+  return async (checkpoint, rotatedFolders = []) => {
     const own = foldersOf(checkpoint);
     const logFolder = dirname(checkpoint.path);
-    const searched = foldersToSearch(logFolder, await list(logFolder), [checkpoint]);
+    const searched = [...foldersToSearch(logFolder, await list(logFolder), [checkpoint]), ...rotatedFolders];
     const keys = [isDetached(checkpoint) ? [] : stableKeyOf(checkpoint), checkpoint.packedAs ?? []].flat();
     let isComplete = true;
     for (const key of keys) {
