@@ -1,4 +1,4 @@
-import { closeSync, constants, createReadStream, openSync, rmSync, unlinkSync } from "node:fs";
+import { closeSync, constants, openSync, rmSync, unlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
 import type { Transform } from "node:stream";
@@ -15,6 +15,7 @@ import { isZeros } from "./holes.ts";
 import type { FileBytes } from "./probe.ts";
 
 const NS_PER_SECOND = 1_000_000_000;
+const CHUNK_BYTES = 64 * 1024;
 
 /** It may stop before the end of its input. */
 interface Decompressor extends Transform {
@@ -28,9 +29,6 @@ const DECOMPRESSORS: { readonly [format in CompressionFormat]?: () => Decompress
   zstd: createZstdDecompress,
   brotli: createBrotliDecompress,
 };
-
-/** The file is not a complete, valid compressed file. */
-class DamagedFile extends Error {}
 
 /** Whether an open file is compressed, or is an archive that is about to be written. */
 export function isCompressed(file: FileBytes): boolean {
@@ -62,26 +60,24 @@ export async function decompress(
   let isComplete = false;
   try {
     // A separate handle is used, because closing it waits for pending writes.
-    const file = await open(`/proc/self/fd/${content}`, "r+");
-    try {
-      let size = 0;
-      const append = (chunk: Buffer) => {
-        size += chunk.byteLength;
-        // Holes take no disk space.
-        return isZeros(chunk) || writeAll(file, chunk, size - chunk.byteLength);
-      };
-      if (!(await eachChunk(fd, options, append))) return undefined;
-      await file.truncate(size);
-      const endedAtSeconds = Number(options.endedAtNs) / NS_PER_SECOND;
-      await file.utimes(endedAtSeconds, endedAtSeconds);
-    } finally {
-      await file.close();
-    }
+    await using file = await open(`/proc/self/fd/${content}`, "r+");
+    let size = 0;
+    const append = (chunk: Buffer) => {
+      size += chunk.byteLength;
+      // Holes take no disk space.
+      return isZeros(chunk) || writeAll(file, chunk, size - chunk.byteLength);
+    };
+    if (!(await eachChunk(fd, options, append))) return undefined;
+    await file.truncate(size);
+    const endedAtSeconds = Number(options.endedAtNs) / NS_PER_SECOND;
+    await file.utimes(endedAtSeconds, endedAtSeconds);
+    // Closing may fail too.
+    await file.close();
     isComplete = true;
+    return content;
   } finally {
     if (!isComplete) closeSync(content);
   }
-  return content;
 }
 
 /** Passes chunks of the content to `take` until `take` returns false. Returns false if the file is incomplete or damaged. */
@@ -91,21 +87,17 @@ export async function eachChunk(
   take: (chunk: Buffer) => boolean | Promise<boolean>,
 ): Promise<boolean> {
   const format = compressionOf(fd);
-  if (format === undefined) return false;
-  try {
-    let isFirst = true;
-    for await (const chunk of decompressedChunks(fd, format)) {
-      signal.throwIfAborted();
-      // A file that was compressed twice has no lines either.
-      if (isFirst && startsCompressed(chunk)) return false;
-      isFirst = false;
-      if (!(await take(chunk))) break;
-    }
-    return true;
-  } catch (error) {
-    if (error instanceof DamagedFile) return false;
-    throw error;
+  const create = format && DECOMPRESSORS[format];
+  if (create === undefined) return false;
+  let isFirst = true;
+  for await (const chunk of decompressedChunks(fd, create)) {
+    signal.throwIfAborted();
+    // A file that was compressed twice has no lines either.
+    if (chunk === "damaged" || (isFirst && startsCompressed(chunk))) return false;
+    isFirst = false;
+    if (!(await take(chunk))) break;
   }
+  return true;
 }
 
 /** Creates a file that disappears when it is closed. It is unlinked in the same turn, so no other code can open it by name. */
@@ -123,94 +115,60 @@ async function writeAll(file: FileHandle, chunk: Buffer, position: number): Prom
 }
 
 /**
- * Yields the content of a compressed file in chunks. It reads all concatenated members, and skips zeros between or after them.
- * Throws DamagedFile and disk errors.
+ * Yields the content of all concatenated members, and skips zeros between or after them. Each member gets its own
+ * decompressor, because Node's stop silently after a zstd frame, or at zeros after a gzip member. Throws disk errors.
  */
-async function* decompressedChunks(fd: number, format: CompressionFormat): AsyncGenerator<Buffer, void> {
-  const create = DECOMPRESSORS[format];
-  if (create === undefined) throw new DamagedFile(`cannot read ${format}`);
-  // The stream opens a separate descriptor, and closes it.
-  const file = createReadStream(`/proc/self/fd/${fd}`);
-  const input = new Input(file[Symbol.asyncIterator]());
-  try {
-    for (let isFirst = true; isFirst || (await input.skipZeros()); isFirst = false) {
-      yield* contentOf(create(), input);
-    }
-  } finally {
-    file.destroy();
-  }
-}
-
-/** Yields the content of one member. */
-async function* contentOf(decompressor: Decompressor, input: Input): AsyncGenerator<Buffer, void> {
-  const feeding = feed(decompressor, input);
-  try {
-    yield* decompressor as AsyncIterable<Buffer>;
-  } catch (error) {
-    throw input.failure ?? new DamagedFile("incomplete compressed data", { cause: error });
-  }
-  await feeding;
-}
-
-/** Feeds chunks to a decompressor, and returns the bytes that it did not consume to the input. */
-async function feed(decompressor: Decompressor, input: Input): Promise<void> {
-  let given = 0;
-  try {
-    for (let chunk = await input.next(); chunk !== undefined; chunk = await input.next()) {
-      if (!(await isWritten(decompressor, chunk))) return;
-      given += chunk.byteLength;
-      const left = given - decompressor.bytesWritten;
-      if (left === 0) continue;
-      input.unread(chunk.subarray(chunk.byteLength - left));
-      return;
-    }
-    decompressor.end();
-  } catch (error) {
-    decompressor.destroy(error as Error);
-  }
-}
-
-/** False if the decompressor has failed or its reader has stopped. The reader gets the error. */
-function isWritten(decompressor: Decompressor, chunk: Buffer): Promise<boolean> {
-  return new Promise((resolve) => decompressor.write(chunk, (error) => resolve(error == null)));
-}
-
-/** The compressed bytes. */
-class Input {
-  /** The error of a failed read. */
-  failure: unknown;
-  readonly #chunks: AsyncIterator<Buffer>;
-  #rest: Buffer | undefined;
-
-  constructor(chunks: AsyncIterator<Buffer>) {
-    this.#chunks = chunks;
-  }
-
-  async next(): Promise<Buffer | undefined> {
-    const rest = this.#rest;
-    this.#rest = undefined;
-    if (rest !== undefined) return rest;
+async function* decompressedChunks(
+  fd: number,
+  create: () => Decompressor,
+): AsyncGenerator<Buffer | "damaged", void> {
+  await using file = await open(`/proc/self/fd/${fd}`);
+  const read = windowOn(file);
+  for (let start: number | undefined = 0; start !== undefined; ) {
+    const decompressor = create();
+    feed(decompressor, read, start).catch((error) => decompressor.destroy(error));
     try {
-      const { done, value } = await this.#chunks.next();
-      return done === true ? undefined : value;
+      yield* decompressor as AsyncIterable<Buffer>;
     } catch (error) {
-      this.failure = error;
-      throw error;
+      if (error instanceof Error && "syscall" in error) throw error;
+      return yield "damaged";
     }
+    start = await skipZeros(read, start + decompressor.bytesWritten);
   }
+}
 
-  unread(rest: Buffer): void {
-    this.#rest = rest;
-  }
+/** Returns some of the bytes from a position on. Empty at the end of the file. */
+type Read = (position: number) => Promise<Buffer>;
 
-  /** Returns true if more bytes follow the zeros. */
-  async skipZeros(): Promise<boolean> {
-    for (let chunk = await this.next(); chunk !== undefined; chunk = await this.next()) {
-      const at = chunk.findIndex((byte) => byte !== 0);
-      if (at === -1) continue;
-      this.unread(chunk.subarray(at));
-      return true;
+/** Keeps the last chunk, because it may hold hundreds of members. */
+function windowOn(file: FileHandle): Read {
+  let [from, chunk] = [0, Buffer.alloc(0)];
+  return async (position) => {
+    if (position < from || position >= from + chunk.byteLength) {
+      const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(CHUNK_BYTES), { position });
+      [from, chunk] = [position, buffer.subarray(0, bytesRead)];
     }
-    return false;
+    return chunk.subarray(position - from);
+  };
+}
+
+/** Writes to a decompressor until it leaves bytes unconsumed, fails, or is destroyed. Its reader gets the error. */
+async function feed(decompressor: Decompressor, read: Read, start: number): Promise<void> {
+  for (let at = start; at === start + decompressor.bytesWritten && !decompressor.destroyed; ) {
+    const chunk = await read(at);
+    if (chunk.byteLength === 0) return void decompressor.end();
+    await new Promise((resolve) => decompressor.write(chunk, resolve));
+    at += chunk.byteLength;
+  }
+}
+
+/** The position of the next byte that is not zero, if there is one. */
+async function skipZeros(read: Read, from: number): Promise<number | undefined> {
+  for (let at = from; ; ) {
+    const chunk = await read(at);
+    if (chunk.byteLength === 0) return undefined;
+    const index = chunk.findIndex((byte) => byte !== 0);
+    if (index !== -1) return at + index;
+    at += chunk.byteLength;
   }
 }
