@@ -4,11 +4,11 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
-import { compileGlob, type Glob } from "../../../../base/patterns/glob.ts";
+import { compileGlob } from "../../../../base/patterns/glob.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { variablesIn } from "../../../../conf/collect/variables.ts";
-import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -16,7 +16,7 @@ import type { DoctorContext } from "../../input.ts";
 import { fileAt, findFiles, literalNameProblem } from "../discovery/glob-walk.ts";
 import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
 import { isCompressed } from "../fs/decompress.ts";
-import { type OpenLimits, openLogFile } from "../fs/open.ts";
+import { openLogFile } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import type { Denial, FileFacts } from "./doctor-checks.ts";
 import { refusedRotatedFiles } from "./doctor-rotated.ts";
@@ -45,16 +45,17 @@ export async function collectFileFacts(
   let compressed = 0;
   for (const path of found.paths) {
     if (slice.isOver) await slice.yieldTurn(probe);
-    const tried = tryFile(path, globs, limits);
-    if (tried === undefined) continue;
-    if ("problem" in tried) {
-      if (tried.problem.code === "file-permission-denied") denied.push(path);
-      else problems.push(tried.problem);
-      continue;
+    const there = fileAt(path, globs);
+    const opened = there.kind === "file" ? openLogFile(path, limits) : there;
+    if (opened.kind === "refused") {
+      if (opened.problem.code === "file-permission-denied") denied.push(path);
+      else problems.push(opened.problem);
     }
+    if (opened.kind !== "open") continue;
     readable += 1;
-    if (tried.isCompressed) compressed += 1;
-    seen.add(tried.key);
+    if (unlessSystemError(() => isCompressed(opened.fd)) === true) compressed += 1;
+    closeSync(opened.fd);
+    seen.add(fileKeyOf(opened.stats));
     const texts = textsOfFile(entry, path);
     if ("texts" in texts) topics.add(texts.texts.topic);
     else problems.push(problem("no-topic-for-file", { path, reason: texts.problem }));
@@ -88,26 +89,6 @@ export async function collectFileFacts(
     folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),
     topics: [...topics],
   };
-}
-
-/** Returns undefined if the file doesn't exist. */
-function tryFile(
-  path: string,
-  globs: readonly Glob[],
-  limits: OpenLimits,
-): { key: string; isCompressed: boolean } | { problem: Problem } | undefined {
-  const there = fileAt(path, globs);
-  if (there.kind !== "file") return there.kind === "none" ? undefined : there;
-  const opened = openLogFile(path, limits);
-  if (opened.kind !== "open") return opened.kind === "gone" ? undefined : opened;
-  try {
-    return {
-      key: fileKeyOf(there.stats),
-      isCompressed: unlessSystemError(() => isCompressed(opened.fd)) ?? false,
-    };
-  } finally {
-    closeSync(opened.fd);
-  }
 }
 
 /** Groups the paths by directory and owning group, since those share a fix. */

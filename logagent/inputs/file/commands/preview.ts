@@ -13,8 +13,13 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
   deps.owners.add(entry);
   const context = new SourceContext(entry, deps);
   const source = new TailSource(context);
+  signal.addEventListener("abort", () => void source.stop(), { once: true });
   try {
-    await ship(source, signal, follow);
+    do {
+      await source.poll();
+      if (follow) await sleepUnlessAborted(clock, POLL_MS, { signal });
+    } while (follow && !signal.aborted);
+    await source.idle();
     await showIncompleteEnds(source, entry, preview);
     for (const problem of context.problems.list()) note(problem.message);
     if (source.openFiles > 0) return context.totals;
@@ -22,17 +27,6 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
   } finally {
     source.close();
   }
-}
-
-async function ship(source: TailSource, signal: AbortSignal, follow: boolean): Promise<void> {
-  const stop = () => void source.stop();
-  signal.addEventListener("abort", stop, { once: true });
-  do {
-    await source.poll();
-    if (!follow) break;
-    await sleepUnlessAborted(clock, POLL_MS, { signal });
-  } while (!signal.aborted);
-  await source.idle();
 }
 
 /** Shows the incomplete records at the ends of files, which an agent would hold back. */

@@ -26,9 +26,9 @@ export interface HintTarget {
 
 interface Folder {
   readonly targets: Set<HintTarget>;
-  watcher: FSWatcher | undefined;
+  watcher?: FSWatcher | undefined;
   /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
-  changedAtNs: bigint | undefined;
+  changedAtNs?: bigint | undefined;
   /** The identity of the watched directory, and when the watch started in monotonic milliseconds. */
   watched?: { readonly key: string; readonly sinceMs: number };
 }
@@ -61,11 +61,7 @@ export class DirectoryWatcher {
     this.#wanted.set(target, wanted);
     for (const path of before) if (!wanted.includes(path)) this.#leave(target, path);
     for (const path of wanted) {
-      const folder = this.#folders.get(path) ?? {
-        targets: new Set(),
-        watcher: undefined,
-        changedAtNs: undefined,
-      };
+      const folder = this.#folders.get(path) ?? { targets: new Set() };
       this.#folders.set(path, folder);
       folder.targets.add(target);
       if (folder.watcher === undefined && !this.#ended.has(path)) this.#open(path, folder);

@@ -49,12 +49,12 @@ export function compressionOf(file: FileBytes): CompressionFormat | undefined {
       continue;
     }
     const found = FORMATS.find(([, magic]) => magic.test(hex))?.[0];
-    if (found !== undefined || at > 0) return hasName(file, TAR.name) ? "tar" : (found ?? "zstd");
+    if (found !== undefined || at > 0) return TAR.name.test(pathOf(file)) ? "tar" : (found ?? "zstd");
     break;
   }
   if (isText(file)) return undefined;
   if (bytesAt(file, TAR.at, TAR.magic.length).toString("latin1") === TAR.magic) return "tar";
-  return hasName(file, /\.br$/) && bytesAt(file, 0, 1).byteLength > 0 ? "brotli" : undefined;
+  return pathOf(file).endsWith(".br") && bytesAt(file, 0, 1).byteLength > 0 ? "brotli" : undefined;
 }
 
 /** Whether these bytes start like a tar file or a compressed file. */
@@ -77,10 +77,6 @@ export function mayBeUnfinishedArchive(file: FileBytes): boolean {
 export function isText(file: FileBytes): boolean {
   const head = bytesAt(file, 0, TEXT_BYTES);
   return head.byteLength > 0 && !NOT_TEXT.test(head.toString("latin1"));
-}
-
-function hasName(file: FileBytes, name: RegExp): boolean {
-  return name.test(pathOf(file));
 }
 
 function pathOf(file: FileBytes): string {

@@ -1,6 +1,7 @@
 import { lstatSync, readFileSync, readlinkSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Clock, systemClock } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { realPathOf } from "./stat.ts";
 
 /** The mount table is reread after this long. */
@@ -70,8 +71,7 @@ export class MountTable {
 
   /** Checks the path of an open file, as the kernel gives it. */
   refusal(path: string): MountRefusal | undefined {
-    const mount = this.mountOf(path);
-    return mount === undefined ? undefined : this.#refusalOf(mount);
+    return this.#refusalOf(this.mountOf(path));
   }
 
   /** The mount that a path is on. The path's links must be resolved. Undefined: the kernel has no list of mounts. */
@@ -95,8 +95,7 @@ export class MountTable {
    */
   refusalAt(path: string): MountRefusal | undefined {
     this.#refresh();
-    const mount = this.#mounts.get(path);
-    return mount === undefined ? undefined : this.#refusalOf(mount);
+    return this.#refusalOf(this.#mounts.get(path));
   }
 
   /** Checks any other path. Follows its links one by one, but never into a refused mount. */
@@ -139,7 +138,9 @@ export class MountTable {
     return realPathOf(path);
   }
 
-  #refusalOf({ type, at }: Mount): MountRefusal | undefined {
+  #refusalOf(mount: Mount | undefined): MountRefusal | undefined {
+    if (mount === undefined) return undefined;
+    const { type, at } = mount;
     if (KERNEL_TYPES.test(type)) {
       return {
         kind: "kernel",
@@ -176,11 +177,7 @@ function isNetwork(type: string): boolean {
 
 /** Returns "" if the kernel has no such list. Then no mount is known, and none is refused. */
 function readMountInfo(): string {
-  try {
-    return readFileSync("/proc/self/mountinfo", "utf8");
-  } catch {
-    return "";
-  }
+  return unlessSystemError(() => readFileSync("/proc/self/mountinfo", "utf8")) ?? "";
 }
 
 /** proc(5): `36 35 98:0 /from /mount/point options … - type source options`. The last mount at a mount point hides earlier ones. */
@@ -208,12 +205,9 @@ function namesOf(path: string): readonly string[] {
   return path.split("/").filter((name) => name !== "");
 }
 
-/** The target of a link. Undefined: the path is not a link, or cannot be checked. */
+/** The target of a link. Undefined: the path is not a link, or cannot be checked. Opening it then reports the error. */
 function targetOf(path: string): string | undefined {
-  try {
-    return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;
-  } catch {
-    // Access is denied, or the path is gone. Opening it reports the error.
-    return undefined;
-  }
+  return unlessSystemError(() =>
+    lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined,
+  );
 }

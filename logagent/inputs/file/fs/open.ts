@@ -1,5 +1,5 @@
 import { type BigIntStats, closeSync, constants, openSync, readlinkSync } from "node:fs";
-import { errorCode } from "../../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { compileGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
@@ -83,10 +83,7 @@ export function peek<T>(
   const opened = typeof file === "string" ? openLogFile(file, limits) : openAgain(file, limits);
   if (opened.kind !== "open") return undefined;
   try {
-    return read(opened);
-  } catch (error) {
-    if (errorCode(error) === undefined) throw error;
-    return undefined;
+    return unlessSystemError(() => read(opened));
   } finally {
     closeSync(opened.fd);
   }
