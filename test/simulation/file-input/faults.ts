@@ -120,7 +120,7 @@ export const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "hashes that are forgotten at a restart": 66,
   "a successor that ships before its turn": 138,
   "a deleted file that gives way before it is read": 47,
-  "unread bytes that are seen and forgotten": 664,
+  "unread bytes that are seen and forgotten": 723,
   "an id that is used before it is on disk": 184,
   "a file that is not held because it can't be read": 834,
   "a copy-up that is taken for a new file": 256,

@@ -10,6 +10,7 @@ import {
   copytruncate,
   longLine,
   poll,
+  repeat,
   rotate,
   shipped,
   start,
@@ -31,19 +32,17 @@ function knownFault(name: string, fault: string, ...scenarios: readonly Scenario
 
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
   knownFault(
-    "if it is a known file that was moved back and rewritten",
-    "It takes the new content for a redaction and skips it, although the file's ctime shows a later rename.",
+    "if it is renamed to an unknown name after a copytruncate",
+    "It takes the copy for the next file at the path, although the copy was never renamed.",
     {
       ops: [
-        ...shipped,
-        { op: "rotate", noCreate: true },
+        { op: "create" },
         poll,
-        { op: "poll", ms: 70_000 },
-        poll,
-        { op: "move back" },
-        truncate,
+        { op: "rename", to: "first" },
         append,
-        rotate,
+        copytruncate,
+        append,
+        { op: "rename", to: "second" },
       ],
     },
   );
@@ -98,6 +97,11 @@ suite("not yet true: a copytruncate copy continues its file", () => {
 
 suite("not yet true: repeated lines are shipped or reported", () => {
   knownFault(
+    "if the file is truncated right after its first poll",
+    "It resumes in the copy, although the search had found that copy beside the intact file.",
+    { ops: [append, repeat, poll, truncate] },
+  );
+  knownFault(
     "in a new file, without creation times",
     "It takes the new file for the old one after a remount, although its mtime has changed at the same size.",
     {
@@ -139,5 +143,21 @@ suite("not yet true: a file keeps its id", () => {
       hasImage: true,
       ops: [poll, ackAll, poll, stop, { op: "copy up" }, { op: "rename", to: "b.log" }],
     },
+  );
+});
+
+suite("not yet true: the files of a log keep their order", () => {
+  knownFault(
+    "if a deleted file holds the last descriptor",
+    "It reads the newer file first, because closing it would lose lines.",
+    { openFilesMax: 1, ops: [append, poll, append, copytruncate, append, { op: "delete" }] },
+  );
+});
+
+suite("not yet true: seen bytes are shipped or in a loss record", () => {
+  knownFault(
+    "if a file is rewritten while its first page is unreadable",
+    "It takes the rewrite for growth, although it could have hashed the readable end.",
+    { ops: [longLine, { op: "fail reads", isLocal: true }, poll, { op: "truncate", refill: 1.5 }] },
   );
 });

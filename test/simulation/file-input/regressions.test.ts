@@ -385,6 +385,37 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
     }));
   test('with "from: end", ships what was written while a file was unreadable', () =>
     assertHolds({ from: "end", ops: [append, failReads, poll, append] }));
+  test("ships a rotated file that was moved back, rewritten and rotated again", () =>
+    assertHolds({
+      ops: [
+        ...shipped,
+        { op: "rotate", noCreate: true },
+        poll,
+        { op: "poll", ms: 70_000 },
+        poll,
+        { op: "move back" },
+        truncate,
+        append,
+        rotate,
+      ],
+    }));
+  test("reports an unseen file after the clock was set back", () =>
+    assertHolds({ ops: [append, clockBack, poll, rotate, append, { op: "rename" }] }));
+  test("does not resume in an older file that has the same first lines", () =>
+    assertHolds({
+      ops: [
+        append,
+        { op: "rotate", repeat: true },
+        poll,
+        { op: "ack" },
+        append,
+        poll,
+        longLine,
+        { op: "remove entry" },
+        { op: "append to rotated" },
+        truncate,
+      ],
+    }));
   test("takes the first text in a preallocated file for growth, whenever it arrives", async () => {
     for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
       await assertHolds({

@@ -21,6 +21,7 @@ import {
 } from "../fs/hash.ts";
 import { currentPath } from "../fs/open.ts";
 import { descriptorOf, type FileBytes, isNoise } from "../fs/probe.ts";
+import { wasRenamed } from "../fs/times.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { lastAtPathMs } from "../stream/blind-window.ts";
@@ -223,7 +224,11 @@ function usageOf(file: OpenFile, nowMs: number): Usage {
 /** Whether a file was rotated before it was rewritten. It then has no new lines: it was shredded or redacted. */
 function isOverwritten(file: OpenFile): boolean {
   const wasRotated = file.usage !== "in use" && file.usage !== "idle";
-  return (wasRotated && hasRotatedName(file) && !hasSecondName(file)) || isShredded(file);
+  // If it was renamed after the write, it may have been back at its path.
+  const mayHaveReturned = () => isWrittenUnseen(file.checkpoint, file.mtimeMs) && wasRenamed(file.stamp());
+  return (
+    (wasRotated && hasRotatedName(file) && !hasSecondName(file) && !mayHaveReturned()) || isShredded(file)
+  );
 }
 
 /** Whether it is a rotated file with random bytes. The glob may have first matched it under its rotated name. */

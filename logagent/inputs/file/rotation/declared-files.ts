@@ -1,8 +1,7 @@
 import { basename, dirname, isAbsolute, join, parse, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
-import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import { unambiguousActivePaths, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
-import { findFiles } from "../discovery/glob-walk.ts";
+import { rotatedMatcher } from "../discovery/glob-walk.ts";
 import { statOf } from "../fs/stat.ts";
 import type { SourceContext } from "../task/context.ts";
 
@@ -12,26 +11,18 @@ import type { SourceContext } from "../task/context.ts";
  */
 export class DeclaredFiles {
   readonly #context: SourceContext;
-  readonly #options: Abortable;
-  /** By absolute pattern. */
-  readonly #matches = new Map<string, readonly string[]>();
+  readonly #match: ReturnType<typeof rotatedMatcher>;
   /** The file names of all logs that the agent knows. */
   #logNames: ReadonlySet<string> | undefined;
 
   constructor(context: SourceContext, options: Abortable) {
     this.#context = context;
-    this.#options = options;
+    this.#match = rotatedMatcher({ signal: options.signal, mounts: context.deps.scans.mounts });
   }
 
   /** All paths that the glob matches for a log. */
   async matches(logPath: string): Promise<readonly string[]> {
-    const { entry, deps } = this.#context;
-    if (entry.rotated === undefined) return [];
-    const pattern = resolve(escapeGlob(dirname(logPath)), entry.rotated);
-    const options = { signal: this.#options.signal, mounts: deps.scans.mounts };
-    const paths = this.#matches.get(pattern) ?? (await findFiles(compileGlob(pattern), options)).paths;
-    this.#matches.set(pattern, paths);
-    return paths;
+    return (await this.#match(this.#context.entry.rotated, logPath)).paths;
   }
 
   /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */

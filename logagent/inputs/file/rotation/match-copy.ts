@@ -201,7 +201,8 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
   // The file may have grown between the copy and the truncation.
   const madeAtMs = Math.min(msOf(createdNs(stats)), msOf(stats.mtimeNs));
-  const hasGrownSince = madeAtMs <= (checkpoint.writtenAtMs ?? madeAtMs) + KERNEL_TICK_MS;
+  const isOlderFile = stats.birthtimeNs < checkpoint.birthtimeNs;
+  const hasGrownSince = !isOlderFile && madeAtMs <= (checkpoint.writtenAtMs ?? madeAtMs) + KERNEL_TICK_MS;
   return comparison !== "different" && (comparison !== "prefix" || (mayBeShorter && hasGrownSince));
 }
 

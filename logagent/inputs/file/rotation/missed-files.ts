@@ -266,7 +266,7 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
   if (isCompressedName(path))
     return { createdMs: Math.min(mtime, btime), leftAfterMs: mtime, leftByMs: btime, isArchive: true };
   // A write after the rename overwrites the time of the rename.
-  return { createdMs: btime, leftAfterMs: wasRenamed(stats) ? ctime : btime, leftByMs: ctime };
+  return { createdMs: btime, leftAfterMs: ctime === mtime ? Math.min(btime, ctime) : ctime, leftByMs: ctime };
 }
 
 /** Where the timestamps are weak evidence, the file's name must also be like the log's. */
@@ -339,6 +339,8 @@ function fitsGap(
 ): boolean {
   const { path, stats } = file;
   const { last, target, isFirstSearch, isNamingKnown } = history;
+  // No search has seen the path without its last file, so it may have had others for any length of time.
+  const isUnwatched = isFirstSearch || last.leftAtMs === undefined;
   const isArchive = isCompressedName(path);
   const endMs = msOf(isArchive ? stats.mtimeNs : stats.ctimeNs);
   const delayMs = startMs - (before.leftByMs === FOREVER ? before.leftAfterMs : before.leftByMs);
@@ -346,13 +348,13 @@ function fitsGap(
   if (target !== undefined) return next !== undefined && endMs <= next.createdMs + ROTATION_TAKES_MS;
   if (startMs < before.leftAfterMs) return false;
   // Programs save their state by renaming too. So a name that breaks the log's pattern needs times that fit closely.
-  const isLoose = next?.isArchive === true || (!isFirstSearch && delayMs > REOPEN_MS);
+  const isLoose = next?.isArchive === true || (!isUnwatched && delayMs > REOPEN_MS);
   if (isLoose && isNamingKnown && !isNamedAlike(file, history)) return false;
   const isRotated = isArchive || wasRenamed(stats);
   // A rename in the tick of the last write leaves no trace in the ctime.
   if (!isRotated && delayMs >= 0 && delayMs < KERNEL_TICK_MS && endMs - startMs < KERNEL_TICK_MS) return true;
   if (next === undefined && !isRotated) return false;
-  if (next === undefined) return isFirstSearch || last.leftAtMs === undefined || delayMs < ROTATION_TAKES_MS;
+  if (next === undefined) return isUnwatched || delayMs < ROTATION_TAKES_MS;
   return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs > next.createdMs - KERNEL_TICK_MS);
 }
 

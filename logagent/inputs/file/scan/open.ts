@@ -176,15 +176,16 @@ export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Stre
 }
 
 /** If the file cannot be opened, the reason is among the task's problems. */
-function openScanned({ stream, file, isRaced }: Opening, streams: Streams): OpenedFile | StepResult {
+function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | StepResult {
   const { context } = streams;
   const { clock, registry } = context.deps;
   const opened = openAgain(file, context.openLimits);
   if (opened.kind === "open") return opened;
   if (opened.kind === "gone") {
-    // With a checkpoint, the next search finds it under any name.
-    if (stream.isActive && stream.checkpoint === undefined && !isRaced && file.stats.birthtimeNs !== 0n)
-      rememberUnopened(stream, file, streams);
+    // With a checkpoint, the next search finds it under any name. One with a rotated name may belong to another path.
+    const isNewLog =
+      stream.isActive && stream.checkpoint === undefined && unambiguousActivePaths(file.path).length === 0;
+    if (isNewLog && file.stats.birthtimeNs !== 0n) rememberUnopened(stream, file, streams);
     return { stream, state: "changed" };
   }
   context.problems.set(aboutOf(stream, file), opened.problem);

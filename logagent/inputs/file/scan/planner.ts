@@ -192,26 +192,10 @@ export class ScanPlanner {
     options.signal.throwIfAborted();
     applyCandidates(findings, this.#streams);
     if (findings.racedPaths.size === 0) {
-      this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
+      this.#searchedAtMs = options.atMs;
       this.#isFirstSearch = false;
     }
     this.#ownersVersion = version;
-  }
-
-  /** A new file may leave its path before it is opened, so the next search must cover its creation again. */
-  #coveredUntilMs({ scanResults }: Findings, sinceMs: number, atMs: number): number {
-    let untilMs = atMs;
-    for (const { key, checkpoint, place } of scanResults.values()) {
-      if (
-        place.kind !== "live" ||
-        checkpoint !== undefined ||
-        this.#streams.find(key, undefined) !== undefined
-      )
-        continue;
-      const createdMs = msOf(place.stats.birthtimeNs);
-      if (createdMs >= sinceMs - KERNEL_TICK_MS) untilMs = Math.min(untilMs, createdMs);
-    }
-    return untilMs;
   }
 
   #blindWindowOf({ path, checkpoints, active }: PathFacts): ReturnType<BlindWindowRule> {
