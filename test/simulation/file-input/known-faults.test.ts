@@ -97,9 +97,9 @@ suite("not yet true: a copytruncate copy continues its file", () => {
 
 suite("not yet true: repeated lines are shipped or reported", () => {
   knownFault(
-    "if the file is truncated right after its first poll",
-    "It resumes in the copy, although the search had found that copy beside the intact file.",
-    { ops: [append, repeat, poll, truncate] },
+    "if the file grows, repeats its lines and is truncated before the search",
+    "It resumes in the copy, although the poll had found that copy beside the intact file.",
+    { ops: [append, poll, append, repeat, poll, truncate] },
   );
   knownFault(
     "in a new file, without creation times",

@@ -416,6 +416,21 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
         truncate,
       ],
     }));
+  test("raises no alarm at a restart for a pause between two files that it has watched", () =>
+    assertHolds({
+      ops: [
+        append,
+        poll,
+        { op: "rotate", noCreate: true },
+        poll,
+        { op: "poll", ms: 12_000 },
+        append,
+        poll,
+        poll,
+        stop,
+        append,
+      ],
+    }));
   test("takes the first text in a preallocated file for growth, whenever it arrives", async () => {
     for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
       await assertHolds({

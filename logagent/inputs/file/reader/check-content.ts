@@ -1,4 +1,5 @@
 import { fstatSync } from "node:fs";
+import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import {
@@ -9,6 +10,7 @@ import {
   type LossReason,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { folderMtimeNs } from "../fs/directory-cache.ts";
 import {
   contentOf,
   FINGERPRINT_BYTES,
@@ -66,8 +68,16 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
   // The last search has explained all older files.
   const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
-  const waits = isCopiedSince(checkpoint, sinceMs, streams.context) ?? wasEmpty;
-  if (waits) streams.dispatch(checkpoint, { kind: "unwatched" });
+  const { context } = streams;
+  const hasNewNames = (folder: string) =>
+    context.deps.scans.folders.hasChanged(folder, folderMtimeNs(folder) ?? 0n);
+  const isCopied = (wasEmpty || hasNewNames(dirname(logPath))) && isCopiedSince(checkpoint, sinceMs, context);
+  if (isCopied === true) {
+    streams.dispatch(checkpoint, { kind: "unwatched" });
+    context.timing.searchSoon();
+  }
+  // Other files are read at once, because the truncation may be about to follow.
+  const waits = wasEmpty && isCopied !== false;
   streams.awaitSearch(stream, {
     waits,
     formerHead,
@@ -100,7 +110,10 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
     );
 
   // A copy that existed when the file was last rewritten holds an earlier stream.
-  const hasEarlierCopy = file.stream.pendingSearch?.isRewritten === true && before.leftAtMs !== undefined;
+  const hasEarlierCopy =
+    file.stream.pendingSearch?.isRewritten === true &&
+    before.leftAtMs !== undefined &&
+    before.seen <= REPEAT_BYTES_MAX;
   const mayBeCopied = usage !== "overwritten" && !hasEarlierCopy && mayHaveCopy(before, context);
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);

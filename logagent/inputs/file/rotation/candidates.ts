@@ -97,18 +97,20 @@ export class CandidateSearch {
     const isNameReused =
       active?.checkpoint !== undefined && hasEndedInPlace(active.checkpoint) && this.#isCyclicWriter(facts);
     // A copy can be recognized only after the checkpoint has recorded the truncation.
-    const isTruncated = () =>
-      unknown.length > 0 && !isNameReused && this.#hasUnrecordedTruncation(facts, unknown);
-    const wasTruncated = isTruncated();
+    const compareKnown = () => (unknown.length > 0 && !isNameReused ? this.#compareKnown(facts) : {});
+    const { truncated, unreadable = [] } = compareKnown();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
     const hasNewArchive = unknown.some((file) => isCompressedName(file.path) && isInWindow(file));
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
     const fresh: Traced[] = [];
     for (const file of unknown) {
       const mayBeNew = this.#mayBeNew(file, emptyOrphans, isInWindow);
-      const origin = wasTruncated
-        ? CHANGING
-        : await this.#originOf(file, facts, { mayBeNew, hasNewArchive, older: fresh, known, unknown });
+      const found =
+        truncated !== undefined
+          ? CHANGING
+          : await this.#originOf(file, facts, { mayBeNew, hasNewArchive, older: fresh, known, unknown });
+      // An unreadable file may have been truncated unnoticed, so its copy waits.
+      const origin = unreadable.some((one) => this.#startsLike(one, file, found)) ? CHANGING : found;
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         fresh.push({ ...file, origin });
@@ -119,7 +121,7 @@ export class CandidateSearch {
       this.add({ ...file, logPath, classification: classifications[at] });
     if (known.length === 0 && fresh.length === unknown.length) this.#checkOverrun(facts, classifications);
     // `copytruncate` may have truncated the file since the first check.
-    if (isTruncated()) this.findings.racedPaths.add(logPath);
+    if (compareKnown().truncated !== undefined) this.findings.racedPaths.add(logPath);
     this.#checkRace(facts, unknown);
   }
 
@@ -242,7 +244,11 @@ export class CandidateSearch {
         })
       : NEW;
     // Once it is readable, it may turn out to be the copy of a truncated stream.
-    if (origin.kind === "unreadable" && !isCompressed) return { ...origin, mayBeCopy: true };
+    if (origin.kind === "unreadable" && !isCompressed) {
+      if (orphans.some((checkpoint) => origins.expectsPlainCopy(checkpoint)))
+        return { ...origin, mayBeCopy: true };
+      if (!mayBeNew) return NEW;
+    }
     if (origin.kind !== "new" || active?.checkpoint === undefined) return origin;
     // It may be the archive of the file that was active when the scan began.
     if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
@@ -310,35 +316,43 @@ export class CandidateSearch {
       : active.key !== fileKeyOf(now);
   }
 
-  /**
-   * Whether a file of the path was truncated, and its checkpoint does not say so yet. It may have been rotated or deleted
-   * since. An unreadable file counts as truncated if one of the unknown files may be its copy.
-   */
-  #hasUnrecordedTruncation({ checkpoints, active }: PathFacts, unknown: readonly NamedFile[]): boolean {
-    const isTruncated = (checkpoint: Checkpoint | undefined, file: NamedFile | { readonly fd: number }) => {
-      if (checkpoint === undefined || checkpoint.cutBy !== undefined) return false;
-      const isIntact = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
-      const result =
-        "fd" in file
-          ? unlessSystemError(() => isIntact(file))
-          : peek(file, this.context.openLimits, isIntact);
-      const mayBeCopy = (other: NamedFile) =>
-        mayBeCopyByTime(other.stats, checkpoint) &&
-        (isCompressedName(other.path) || hasFingerprint(other, checkpoint, this.context.openLimits) === true);
-      return result === undefined ? checkpoint.fingerprint.length > 0 && unknown.some(mayBeCopy) : !result;
-    };
-    const isRotatedAndTruncated = (checkpoint: Checkpoint) => {
-      const place = this.places.get(checkpoint);
-      return (
-        (place?.kind === "open" || place?.kind === "moved") &&
-        !isDone(checkpoint) &&
-        isTruncated(checkpoint, place)
-      );
-    };
-    return (
-      checkpoints.some(isRotatedAndTruncated) ||
-      (active !== undefined && isTruncated(active.checkpoint, active.place))
+  /** Compares the path's active and unshipped files with their checkpoints, which may not know of a truncation yet. */
+  #compareKnown({
+    checkpoints,
+    active,
+  }: PathFacts): Partial<Record<"intact" | "truncated" | "unreadable", Checkpoint[]>> {
+    return Object.groupBy(
+      checkpoints.filter(({ cutBy }) => cutBy === undefined),
+      (checkpoint) => {
+        const place =
+          checkpoint === active?.checkpoint
+            ? active.place
+            : isDone(checkpoint)
+              ? undefined
+              : this.places.get(checkpoint);
+        const test = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
+        let isIntact: boolean | undefined = true;
+        if (place?.kind === "open") isIntact = unlessSystemError(() => test(place));
+        else if (
+          place !== undefined &&
+          "stats" in place &&
+          (place === active?.place || place.kind === "moved")
+        )
+          isIntact = peek(place, this.context.openLimits, test);
+        return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";
+      },
     );
+  }
+
+  #startsLike(checkpoint: Checkpoint, file: NamedFile, origin: Origin): boolean {
+    if (
+      origin.kind !== "new" ||
+      checkpoint.fingerprint.length === 0 ||
+      !mayBeCopyByTime(file.stats, checkpoint)
+    )
+      return false;
+    if (isCompressedName(file.path)) return origin.head.hash === checkpoint.fingerprint.hash;
+    return hasFingerprint(file, checkpoint, this.context.openLimits) === true;
   }
 
   /** Whether `PATH.1` is a log of its own. A copy would have no checkpoint, and would be written before `PATH` is truncated. */

@@ -24,7 +24,7 @@ import {
   wasRenamed,
 } from "../fs/times.ts";
 import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
-import type { CandidateSearch } from "./candidates.ts";
+import { type CandidateSearch, hasFingerprint } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
 import { type Candidate, type IsInWindow, mayReuseInode, type PathFacts } from "./findings.ts";
@@ -66,7 +66,10 @@ interface History extends PathFacts {
   readonly isInWindow: IsInWindow;
   readonly nowMs: number;
   readonly isFirstSearch: boolean;
+  /** A rotated file of the log is named after it. */
   readonly isNamingKnown: boolean;
+  /** The last stream still exists, under a name that no rule recognizes. */
+  readonly hasUnknownNaming: boolean;
 }
 
 /**
@@ -108,6 +111,7 @@ export class MissedFiles {
       target,
       isFirstSearch: this.#search.options.isFirst,
       isNamingKnown: this.#isNamingKnown(path, lastPath),
+      hasUnknownNaming: lastPath !== undefined && !isNamedAfter(lastPath, { log: path }),
       nowMs: context.deps.clock.wallMs(),
     };
     // Without creation times, no archive can be given a checkpoint.
@@ -144,7 +148,11 @@ export class MissedFiles {
     // Switching a symlink leaves no trace in the times of its old target.
     if (last.birthtimeNs === 0n || !isFirstSearch || target !== undefined || last === active?.checkpoint)
       return false;
-    let coveredToMs = Math.max(this.#search.options.searchedAtMs, lastAtPathMs(last));
+    let coveredToMs = Math.max(
+      this.#search.options.searchedAtMs,
+      lastAtPathMs(last),
+      active?.checkpoint?.seenAtMs ?? 0,
+    );
     for (const { createdMs, leftByMs, isArchive } of intervals) {
       if (isArchive !== true && createdMs <= nowMs && createdMs - coveredToMs > ROTATION_TAKES_MS)
         return true;
@@ -164,9 +172,26 @@ export class MissedFiles {
     const files: NamedFile[] = [];
     for (const folder of folders)
       for (const file of await this.#newFilesIn(folder))
-        if (fitsHistory(file, history) && !this.#isOfOtherLog(file, history) && mayBeOfLog(file))
+        if (
+          (this.#mayBeCopy(file, history) ||
+            (history.last !== history.active?.checkpoint && fitsHistory(file, history))) &&
+          !this.#isOfOtherLog(file, history) &&
+          mayBeOfLog(file)
+        )
           files.push(file);
     return files;
+  }
+
+  /** Whether a file with a generated name was written just before the active file was emptied, or got the same bytes again. */
+  #mayBeCopy(file: NamedFile, history: History): boolean {
+    const { active, path, isInWindow } = history;
+    if (active?.checkpoint === undefined || !file.path.includes(parse(path).name)) return false;
+    if (!isInWindow(file) || !wasWrittenRightAfter(active.place, file) || !hasGeneratedName(file, history))
+      return false;
+    const { fingerprint } = active.checkpoint;
+    if (fingerprint.length === 0)
+      return active.place.stats.size === 0n && active.place.stats.mtimeNs > active.place.stats.birthtimeNs;
+    return hasFingerprint(file, { fingerprint }, this.#search.context.openLimits) === true;
   }
 
   /** If the entry says where its rotated files go, a file elsewhere with an unrelated name is another program's. */
@@ -271,7 +296,7 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
 
 /** Where the timestamps are weak evidence, the file's name must also be like the log's. */
 function fitsHistory(file: NamedFile, history: History): boolean {
-  const { active, last, target, isInWindow, isNamingKnown, nowMs } = history;
+  const { active, last, target, isInWindow, nowMs } = history;
   // The former target of a symlink may still get its first lines.
   if (file.stats.size === 0n && target === undefined) return false;
   // The clock was set back, so times before and after the change can't be compared.
@@ -281,12 +306,9 @@ function fitsHistory(file: NamedFile, history: History): boolean {
       (isNamedAlike(file, history) || (active === undefined && wasRenamed(file.stats)))
     );
   if (!isInWindow(file)) return false;
-  const isGenerated = hasGeneratedName(file, history);
-  if (active !== undefined && isGenerated && wasWrittenRightAfter(active.place, file)) return true;
-  if (last === active?.checkpoint) return false;
   if (active !== undefined && isCopyOfTruncated(file, active.place)) return true;
   const hasJustLeft = active?.checkpoint === undefined || active.checkpoint.leftAtMs !== undefined;
-  if (hasJustLeft && !isNamingKnown && isGenerated) return true;
+  if (hasJustLeft && history.hasUnknownNaming && hasGeneratedName(file, history)) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
   if (last.birthtimeNs !== 0n) return fitsBetween(file, history);
   // The targets of a symlink are not renamed.

@@ -140,13 +140,13 @@ export class Origins {
   /** Bytes that would otherwise be lost are worth looking for, even if nothing shows that the file was copied. */
   mayHavePlainCopy(checkpoint: Checkpoint): boolean {
     return (
-      this.#expectsPlainCopy(checkpoint) ||
+      this.expectsPlainCopy(checkpoint) ||
       (checkpoint.isPacked !== true && checkpoint.offset < checkpoint.seen)
     );
   }
 
   /** `copytruncate` makes such a copy, and so does overlayfs at the first write. */
-  #expectsPlainCopy(checkpoint: Checkpoint): boolean {
+  expectsPlainCopy(checkpoint: Checkpoint): boolean {
     const mount = this.#context.deps.scans.mounts.mountOf(checkpoint.path);
     return (
       checkpoint.cutBy !== undefined ||
@@ -197,7 +197,7 @@ export class Origins {
           checkpoint,
           digest,
           isOriginalGone: true,
-          mayBeRepeat: !this.#expectsPlainCopy(checkpoint),
+          mayBeRepeat: !this.expectsPlainCopy(checkpoint),
         };
   }
 

@@ -17,6 +17,7 @@ import { hasUnstableInodes, mayRenumber } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, hasMtimeOf } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
+import { wasAtPath } from "../stream/blind-window.ts";
 import { compare, isSameFile, isWrittenSince } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
@@ -45,6 +46,7 @@ export async function updateIdentities(
   for (const file of streams.files.values())
     if (!file.isDecompressed && !present.has(file.key)) updateOpenFile(file, streams);
   if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
+  forgetTemporaryNames(present, streams);
   const newPaths = pathsOfNewFiles(present, streams);
   const view = new DirectoryView(context, options);
   // A task without open files continues, because the glob may no longer match its files.
@@ -76,13 +78,16 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
   const slice = new TimeSlice(deps.clock);
   for (const checkpoint of [...deps.checkpoints.ofEntry(entry.path)]) {
     const { birthtimeNs, isPacked, fingerprint, path: log } = checkpoint;
-    if (birthtimeNs !== 0n || isPacked === true || isDetached(checkpoint)) continue;
+    if (birthtimeNs !== 0n || isPacked === true || isDetached(checkpoint) || streams.isInFlight(checkpoint))
+      continue;
     if (slice.isOver) await slice.yieldTurn(options);
     const mount = deps.scans.mounts.mountOf(log);
     if (mount !== undefined && hasUnstableInodes(mount)) continue;
     const file = await view.locate(checkpoint);
-    if (streams.isInFlight(checkpoint) || !streams.context.owns(checkpoint)) continue;
-    if (file === "gone" && statOf(log)?.ino !== checkpoint.ino)
+    if (!streams.context.owns(checkpoint)) continue;
+    // A shipped file that is only missing may come back.
+    const mayReturn = isDone(checkpoint) && checkpoint.packedAs === undefined;
+    if (file === "gone" && !mayReturn && statOf(log)?.ino !== checkpoint.ino)
       streams.dispatch(checkpoint, { kind: "fileGone" });
     if (typeof file === "string" || file.path === log || hasMtimeOf(file.stats, checkpoint)) continue;
     if (hasFingerprint(file, { fingerprint }, openLimits) !== false) continue;
@@ -92,11 +97,25 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
     else if (!isDone(checkpoint))
       streams.dispatch(checkpoint, {
         kind: "truncated",
-        reason: "replaced while the agent was down",
+        reason: "gone while nobody held it",
         isComplete: false,
         size: 0,
       });
   }
+}
+
+/** A file that was renamed to another matched name before it could be opened is a log under that name. */
+function forgetTemporaryNames(present: ReadonlyMap<string, MatchedFile>, streams: Streams): void {
+  for (const { paths, stats } of present.values())
+    for (const checkpoint of streams.context.deps.checkpoints.find(stats)) {
+      if (checkpoint.fingerprint.length > 0 || checkpoint.doubted === undefined || wasAtPath(checkpoint))
+        continue;
+      const isRenamed = paths.every(
+        (path) => path !== checkpoint.path && !isNamedAfter(path, { log: checkpoint.path }),
+      );
+      if (isRenamed && !streams.isInFlight(checkpoint) && streams.context.owns(checkpoint))
+        streams.dispatch(checkpoint, { kind: "forgotten" });
+    }
 }
 
 function isEmpty(checkpoints: Iterable<Checkpoint>): boolean {

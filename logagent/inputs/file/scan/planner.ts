@@ -25,6 +25,9 @@ import { applyCandidates, applyLocations } from "./apply.ts";
 import { GlobMatcher, type GlobMatches } from "./matches.ts";
 import { type Circumstances, plan, type Step } from "./plan.ts";
 
+/** The last search before a task stops is at most this old, even if scans pause for as long as they can. */
+const SEARCH_BEFORE_STOP_MS = REST_MAX_MS;
+
 /** The findings of a scan, and the steps that follow from them. */
 export interface ScanPlan {
   readonly findings: Findings;
@@ -179,9 +182,9 @@ export class ScanPlanner {
     // If the search fails, the next scan repeats it.
     this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
-    // A file is also seen when its task stops, which may be long after the last search.
+    // A file is also seen when its task stops, without a search.
     this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
-      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - REST_MAX_MS),
+      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - SEARCH_BEFORE_STOP_MS),
       deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
     );
     await search(findings, this.#streams, {

@@ -193,7 +193,7 @@ export class LogPath {
   }
 
   /** The `startedAtMs` that preserves a stream's current place across restarts and clock changes. */
-  startOf(stream: Stream, mtimeMs: number): number {
+  startTimeFor(stream: Stream, mtimeMs: number): number {
     const at = this.#streams.indexOf(stream);
     const starts = (streams: readonly Stream[]) =>
       streams.flatMap((one) => one.checkpoint?.startedAtMs ?? []);
@@ -253,6 +253,7 @@ function compareStreams(a: Stream, b: Stream): number {
   // After the clock was set back, `startedAtMs` may be later than the mtime.
   const startOf = ({ checkpoint, age }: Stream) =>
     Math.min(checkpoint?.startedAtMs ?? age.writtenMs, age.writtenMs || Number.POSITIVE_INFINITY);
+  // An empty file that was seen at the path may have been copied since, so its creation time is no evidence either.
   const isKnown = ({ checkpoint }: Stream) =>
     checkpoint?.startedAtMs !== undefined || (checkpoint?.seen === 0 && wasAtPath(checkpoint));
   const byStart = [a, b].some(isKnown) && startOf(a) > 0 && startOf(b) > 0 ? startOf(a) - startOf(b) : 0;

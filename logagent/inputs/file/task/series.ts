@@ -185,7 +185,7 @@ export function predecessorsInSeries(
   return new Map(pairs);
 }
 
-/** The writer chose the date in the name, so that date outranks the file times. */
+/** The date in the name outranks the file times. Creation times outrank mtimes, because a cycle rewrites its first file last. */
 function compareInSeries<T extends Pick<SeriesName, "date"> & { readonly age: Age }>(a: T, b: T): number {
   const byDate = a.date === b.date ? 0 : compareSuffixes(a.date ?? "", b.date ?? "");
   return (

@@ -124,7 +124,7 @@ export class Streams {
     for (const loss of losses) reportLoss(loss, this.context);
     if (stream === undefined) return;
     if (location !== stream.location) stream.moveTo(location, clock.monotonicMs());
-    if (event.kind === "observed") this.order(stream);
+    if (event.kind === "observed") this.#order(stream);
     // A rotated file often ships in one burst, which a crash should not repeat.
     const hasCaughtUp =
       event.kind === "acknowledged" && !stream.isActive && checkpoint.offset >= checkpoint.seen;
@@ -134,10 +134,10 @@ export class Streams {
   }
 
   /** Stores the place of a stream in its path, once it has bytes. Until then, a copy may still turn out to be older. */
-  order(stream: Stream): void {
+  #order(stream: Stream): void {
     const { checkpoint, path, age } = stream;
     if (checkpoint === undefined || checkpoint.startedAtMs !== undefined || checkpoint.seen === 0) return;
-    const startedAtMs = path.startOf(stream, this.#files.get(stream)?.mtimeMs ?? age.writtenMs);
+    const startedAtMs = path.startTimeFor(stream, this.#files.get(stream)?.mtimeMs ?? age.writtenMs);
     this.dispatch(checkpoint, { kind: "ordered", startedAtMs });
   }
 
@@ -300,7 +300,7 @@ export class Streams {
     stream.become("reading", this.context.deps.clock.monotonicMs());
     this.#files.set(stream, file);
     this.#byFile.set(stream.key, stream);
-    this.order(stream);
+    this.#order(stream);
   }
 
   #detach(stream: Stream): void {

@@ -1,0 +1,145 @@
+// Ordinary events that resemble a rotation or a copy. They must not stall a log, repeat it or raise an alarm.
+import assert from "node:assert/strict";
+import fs, {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { test } from "node:test";
+import { watchFs } from "../../../../../simulation/file-input/watched-fs.ts";
+import { compress, kernelTick, losses, numbered, openCase, text, whileDown } from "./tail-case.ts";
+
+const SETTLED_MS = 35_000;
+
+/** Files in subdirectories are outside `allow`, and so unreadable. */
+async function open() {
+  const fixture = await openCase({ allow: ["/**/logs/*"] });
+  let written = 0;
+  return {
+    fixture,
+    path: (name: string) => fixture.path(name),
+    all: () => numbered("app", 0, written),
+    async write(lines = 10, name = "app.log") {
+      await kernelTick();
+      appendFileSync(fixture.path(name), text(numbered("app", written, lines)));
+      written += lines;
+      await kernelTick();
+    },
+    async start(glob = "app.log", ms = 5_000) {
+      const running = fixture.start({ path: fixture.path(glob) });
+      await fixture.run(running, ms);
+      return running;
+    },
+    [Symbol.asyncDispose]: () => fixture[Symbol.asyncDispose](),
+  };
+}
+
+for (const isDown of [false, true])
+  test(`a PID file with a digit in its name raises no alarm while the agent ${isDown ? "is down" : "runs"}`, async () => {
+    await using log = await open();
+    await log.write();
+    let running = await log.start();
+    const restartService = async () => {
+      writeFileSync(log.path("app-worker1.pid"), "123\n");
+      await log.write();
+    };
+    if (isDown) running = await whileDown(log.fixture, running, restartService);
+    else await restartService();
+    await log.fixture.run(running, SETTLED_MS);
+    assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+  });
+
+test("an unreadable rotated file does not hold up the later ones", async () => {
+  await using log = await open();
+  mkdirSync(log.path("old"));
+  await log.write();
+  const running = await whileDown(log.fixture, await log.start(), async () => {
+    for (const name of ["old/app.log.3", "app.log.2", "app.log.1"]) {
+      await log.write();
+      renameSync(log.path("app.log"), log.path(name));
+      if (name === "app.log.2") compress(log.path(name), "gz");
+    }
+  });
+  await log.write();
+  await log.fixture.run(running, 120_000);
+  assert.deepEqual(log.fixture.sink.lines(), log.all().toSpliced(10, 10));
+});
+
+test("an old unreadable file does not keep a loss from being reported", async () => {
+  await using log = await open();
+  mkdirSync(log.path("old"));
+  writeFileSync(log.path("old/app.log.7"), "ancient\n");
+  await log.write();
+  appendFileSync(log.path("app.log"), "unfinished");
+  const running = await whileDown(log.fixture, await log.start("app.log", 500), async () => {
+    rmSync(log.path("app.log"));
+    await log.write();
+  });
+  await log.fixture.run(running, SETTLED_MS);
+  assert.equal(losses(log.fixture).length, 2);
+});
+
+test("without creation times, a shipped file that is moved away and back is not shipped again", async (t) => {
+  watchFs({ looked: (stats) => typeof stats.ino === "bigint" && Object.assign(stats, { birthtimeNs: 0n }) });
+  t.after(() => watchFs(undefined));
+  await using log = await open();
+  await log.write();
+  const running = await log.start("app.log*");
+  renameSync(log.path("app.log"), log.path("app.log.1"));
+  await log.write(1);
+  await log.fixture.run(running, 400_000);
+  renameSync(log.path("app.log.1"), `${log.fixture.folder}/away`);
+  await log.fixture.run(running, 12_000);
+  renameSync(`${log.fixture.folder}/away`, log.path("app.log.1"));
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual(log.fixture.sink.lines(), log.all());
+});
+
+test("a large log that is touched between the copy and the truncation is shipped once", async () => {
+  await using log = await open();
+  await log.write(5_000);
+  const running = await log.start();
+  copyFileSync(log.path("app.log"), log.path("app.log.1"));
+  await kernelTick();
+  utimesSync(log.path("app.log"), new Date(), new Date());
+  await log.fixture.step(running, 250);
+  truncateSync(log.path("app.log"));
+  await log.write();
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+});
+
+test("a line that a poll sees between the copy and the truncation is shipped", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start();
+  copyFileSync(log.path("app.log"), log.path("app.log.1"));
+  await log.write(1);
+  await log.fixture.step(running, 250);
+  assert.deepEqual(log.fixture.sink.lines(), log.all());
+});
+
+test("a file that gets its final name just before it is opened is shipped under that name", async (t) => {
+  await using log = await open();
+  const running = await log.start("*");
+  await log.write(10, "job.tmp");
+  const { openSync } = fs;
+  const opening = t.mock.method(fs, "openSync", (...args: Parameters<typeof openSync>) => {
+    if (args[0] === log.path("job.tmp")) renameSync(log.path("job.tmp"), log.path("job.log"));
+    return openSync(...args);
+  });
+  syncBuiltinESMExports();
+  await log.fixture.run(running, SETTLED_MS);
+  opening.mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual(
+    log.fixture.sink.arrived.map(({ path }) => path),
+    Array(10).fill(log.path("job.log")),
+  );
+});
