@@ -431,6 +431,38 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
         append,
       ],
     }));
+  test("raises no alarm for a log that is created during the search", async () => {
+    for (let afterCalls = 0; afterCalls < 20; afterCalls += 1)
+      await assertHolds({
+        pauseMs: 0,
+        ops: [
+          append,
+          poll,
+          { op: "wait" },
+          { op: "rotate", noCreate: true },
+          { op: "poll", ms: 1, afterCalls, during: [append] },
+        ],
+      });
+  });
+  test("reports a file that was renamed in the tick of its last write", () =>
+    assertHolds({
+      pauseMs: 0,
+      ops: [
+        append,
+        poll,
+        stop,
+        { op: "rename", to: "first" },
+        { op: "wait" },
+        append,
+        { op: "wait" },
+        append,
+        { op: "rename", to: "second" },
+        { op: "wait" },
+        append,
+      ],
+    }));
+  test("ships repeated lines whose copy has a random name", () =>
+    assertHolds({ naming: "random", ops: [append, poll, rotate, append, poll, repeat, append] }));
   test("takes the first text in a preallocated file for growth, whenever it arrives", async () => {
     for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
       await assertHolds({

@@ -35,7 +35,16 @@ import {
   type SearchOptions,
 } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
-import { asBackup, CHANGING, COPY_WAIT_MS, isCopyOfActive, NEW, type Origin, Origins } from "./origins.ts";
+import {
+  asBackup,
+  CHANGING,
+  COPY_WAIT_MS,
+  DUPLICATE,
+  isCopyOfActive,
+  NEW,
+  type Origin,
+  Origins,
+} from "./origins.ts";
 import { isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
 const NO_BTIME: Classification = {
@@ -249,6 +258,9 @@ export class CandidateSearch {
         return { ...origin, mayBeCopy: true };
       if (!mayBeNew) return NEW;
     }
+    const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isCompressed;
+    if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, active?.place)))
+      return DUPLICATE;
     if (origin.kind !== "new" || active?.checkpoint === undefined) return origin;
     // It may be the archive of the file that was active when the scan began.
     if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;

@@ -24,12 +24,13 @@ import {
   wasRenamed,
 } from "../fs/times.ts";
 import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { type CandidateSearch, hasFingerprint } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
 import { type Candidate, type IsInWindow, mayReuseInode, type PathFacts } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
-import { NEW } from "./origins.ts";
+import { isCopyOfActive, NEW } from "./origins.ts";
 
 /** A search evaluates at most this many new files per directory. */
 const NEW_FILES_MAX = 1_000;
@@ -38,11 +39,18 @@ const ROTATION_TAKES_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
 const CLOCK_CHANGE_MS = 3_600_000;
 /** A program that reopens its log on a signal does so this soon after the rotation. */
 const REOPEN_MS = 1_000;
+/** Services write such files when they start or rotate their log. */
+const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$/;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
   why: "its name is not recognized, but its timestamps fit a rotation that the agent did not see",
+};
+
+const REPEATS_LOG: Classification = {
+  kind: "rotated",
+  why: "a copy of the log, which may have got the same lines again",
 };
 
 /** The time that one file spent at the log's path, in milliseconds since the Unix epoch. */
@@ -118,7 +126,17 @@ export class MissedFiles {
     const archives = (this.#candidates.get(path) ?? []).filter(
       ({ path, stats, classification }) => classification?.kind === "ambiguous" && mayReuseInode(path, stats),
     );
-    const files = [...archives, ...(await this.#filesThatFit(history))];
+    const isRepeat = (file: NamedFile) =>
+      active !== undefined &&
+      file.stats.size <= REPEAT_BYTES_MAX &&
+      this.#mayBeCopy(file, history) &&
+      isCopyOfActive(file, active.place, context);
+    const { repeats = [], others = [] } = Object.groupBy(await this.#filesThatFit(history), (file) =>
+      isRepeat(file) ? "repeats" : "others",
+    );
+    for (const file of repeats)
+      this.#search.add({ ...file, logPath: path, origin: NEW, classification: REPEATS_LOG });
+    const files = [...archives, ...others];
     const unreported = files.filter(
       (file) => !checkpoints.some(({ unclear }) => unclear?.includes(file.path)),
     );
@@ -140,7 +158,9 @@ export class MissedFiles {
   #mayHaveRepeatedLines(path: string, active: NamedFile, isInWindow: IsInWindow): boolean {
     const isBackup = ({ origin, stats }: Candidate) =>
       origin.kind === "duplicate" && origin.isOfActive === true && active.stats.mtimeNs >= lastWriteNs(stats);
-    return (this.#candidates.get(path) ?? []).some((file) => isInWindow(file) && isBackup(file));
+    return (this.#candidates.get(path) ?? []).some(
+      (file) => isInWindow(file) && isBackup(file) && hasOwnDigits(file.path, path),
+    );
   }
 
   /** Whether the path had no known file for longer than a rotation takes, while no agent was running to see it. */
@@ -191,7 +211,11 @@ export class MissedFiles {
     const { fingerprint } = active.checkpoint;
     if (fingerprint.length === 0)
       return active.place.stats.size === 0n && active.place.stats.mtimeNs > active.place.stats.birthtimeNs;
-    return hasFingerprint(file, { fingerprint }, this.#search.context.openLimits) === true;
+    const { context } = this.#search;
+    return (
+      hasFingerprint(file, { fingerprint }, context.openLimits) === true ||
+      isCopyOfActive(file, active.place, context)
+    );
   }
 
   /** If the entry says where its rotated files go, a file elsewhere with an unrelated name is another program's. */
@@ -258,7 +282,9 @@ export class MissedFiles {
       .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || msOf(birthtimeNs) >= sinceMs)
       .map(toListedFile)
       .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
-      .filter(({ path }) => !context.isForeign(path) && !isOfOtherLog(path))
+      // It was created after this scan matched the glob, and the next one ships it.
+      .filter(({ path }) => !context.matches(path))
+      .filter(({ path }) => !STATE_FILE.test(path) && !context.isForeign(path) && !isOfOtherLog(path))
       .take(NEW_FILES_MAX)
       .flatMap((file) => [view.stat(file) ?? []].flat())
       .toArray();
@@ -330,10 +356,18 @@ function isNamedAlike({ path }: NamedFile, { path: logPath, target }: History): 
   );
 }
 
+/** Rotation tools add a number or a date. People add `.bak`. */
+function hasOwnDigits(path: string, logPath: string): boolean {
+  return /\d/.test(basename(path).replace(parse(logPath).name, ""));
+}
+
 /** Whether it is named like the log, with digits that no name rule explains. `app.pid` has none. */
 function hasGeneratedName(file: NamedFile, history: History): boolean {
-  const own = basename(file.path).replace(parse(history.path).name, "");
-  return /\d/.test(own) && isNamedAlike(file, history) && !isNamedAfter(file.path, { log: history.path });
+  return (
+    hasOwnDigits(file.path, history.path) &&
+    isNamedAlike(file, history) &&
+    !isNamedAfter(file.path, { log: history.path })
+  );
 }
 
 /** Whether a file was created after one known file had left the path, and was renamed before the next was created. */
@@ -377,7 +411,9 @@ function fitsGap(
   if (!isRotated && delayMs >= 0 && delayMs < KERNEL_TICK_MS && endMs - startMs < KERNEL_TICK_MS) return true;
   if (next === undefined && !isRotated) return false;
   if (next === undefined) return isUnwatched || delayMs < ROTATION_TAKES_MS;
-  return endMs <= next.createdMs + KERNEL_TICK_MS && (isRotated || endMs > next.createdMs - KERNEL_TICK_MS);
+  // A file that is saved at once is more likely another program's.
+  const isLikeLog = isRotated || (isUnwatched && endMs - startMs > KERNEL_TICK_MS);
+  return endMs <= next.createdMs + KERNEL_TICK_MS && (isLikeLog || endMs > next.createdMs - KERNEL_TICK_MS);
 }
 
 /** Whether the active file was truncated right after this file was written: it is empty, or has got as many bytes again. */

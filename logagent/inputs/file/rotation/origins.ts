@@ -1,6 +1,6 @@
 import { closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
-import { errorCode } from "../../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import {
   isCompressedName,
   parseRotatedName,
@@ -27,9 +27,12 @@ import {
   mayBeGrowing,
   msOf,
   type NamedFile,
+  NS_PER_MS,
   timesFitCheckpoint,
+  wasRenamed,
 } from "../fs/times.ts";
-import { withComparableTimes } from "../stream/blind-window.ts";
+import { writtenSize } from "../fs/zero-padding.ts";
+import { wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
@@ -75,7 +78,7 @@ export type Origin =
   | { readonly kind: "unreadable"; readonly problem: Problem; readonly mayBeCopy?: boolean };
 
 export const NEW: Origin = { kind: "new", head: NO_BYTES };
-const UNFINISHED_COPY: Origin = { kind: "duplicate" };
+export const DUPLICATE: Origin = { kind: "duplicate" };
 const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
 
@@ -137,11 +140,11 @@ export class Origins {
     return index.at(path).filter((checkpoint) => index.isOrphan(checkpoint) && !index.copies.has(checkpoint));
   }
 
-  /** Bytes that would otherwise be lost are worth looking for, even if nothing shows that the file was copied. */
+  /** Even if nothing shows that the file was copied, a copy would save unshipped bytes, or many duplicates. */
   mayHavePlainCopy(checkpoint: Checkpoint): boolean {
     return (
       this.expectsPlainCopy(checkpoint) ||
-      (checkpoint.isPacked !== true && checkpoint.offset < checkpoint.seen)
+      (checkpoint.isPacked !== true && (checkpoint.offset < checkpoint.seen || hasSeenPastHeader(checkpoint)))
     );
   }
 
@@ -152,6 +155,40 @@ export class Origins {
       checkpoint.cutBy !== undefined ||
       (checkpoint.isPacked !== true && mount !== undefined && mayRenumber(mount, checkpoint))
     );
+  }
+
+  /** Whether a plain file is a copy of a rotated file that the agent still has: an old backup, or the work of `renamecopy`. */
+  isCopyOfRotated(file: NamedFile, checkpoint: Checkpoint, active: NamedFile | undefined): boolean {
+    const place = this.#places.get(checkpoint);
+    if (
+      file.stats.size === 0n ||
+      file.stats.birthtimeNs === 0n ||
+      !wasAtPath(checkpoint) ||
+      checkpoint.cutBy !== undefined
+    )
+      return false;
+    const test = ({ fd }: { readonly fd: number }) => {
+      const { size, nlink, birthtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
+      if (
+        file.stats.birthtimeNs < birthtimeNs ||
+        file.stats.birthtimeNs > ctimeNs + BigInt(TRUNCATION_FOLLOWS_MS) * NS_PER_MS
+      )
+        return false;
+      // Otherwise it may have been at the path, and have got the same lines from a nightly job.
+      const isBackup =
+        file.stats.size > REPEAT_BYTES_MAX && file.stats.size < size && file.stats.mtimeNs <= ctimeNs;
+      const isTemporary = nlink === 0n || currentPath(fd)?.endsWith(".tmp") === true;
+      const isMoved =
+        isTemporary && !wasRenamed(file.stats) && file.stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
+      return (
+        (isBackup || isMoved) &&
+        peek(file, this.#context.openLimits, (copy) =>
+          beginsWith(fd, digestOfFile(copy.fd, Number(copy.stats.size))),
+        )
+      );
+    };
+    if (place?.kind === "open") return unlessSystemError(() => test(place)) === true;
+    return place?.kind === "moved" && peek(place, this.#context.openLimits, test) === true;
   }
 
   /** Call this for the oldest file first. Rejects with the signal's reason. */
@@ -181,14 +218,19 @@ export class Origins {
     const similar = this.orphansAt(logPath).filter(
       (one) => this.mayHavePlainCopy(one) && matchesCheckpoint({ stats, digest }, this.#comparable(one)),
     );
-    const hasBetterCopy = (one: Checkpoint) =>
-      !continues(one, digest) &&
+    const someRival = (test: (fd: number, size: number) => boolean) =>
       rivals.some((rival) =>
         peek(rival, this.#context.openLimits, (other) =>
-          continues(one, contentOf(other.fd, Number(other.stats.size))),
+          test(other.fd, writtenSize(other.fd, Number(other.stats.size))),
         ),
       );
-    const alike = similar.filter((one) => !hasBetterCopy(one));
+    // A backup that was made earlier has the stream's bytes too, but ends before the copy does.
+    const isBackup =
+      similar.length > 0 && someRival((other, size) => size > digest.size && beginsWith(other, digest));
+    if (isBackup) return digest.size > REPEAT_BYTES_MAX ? DUPLICATE : NEW;
+    const alike = similar.filter(
+      (one) => continues(one, digest) || !someRival((other, size) => continues(one, contentOf(other, size))),
+    );
     const checkpoint = alike.find((one) => !mayBeUnrelated || hasSeenPastHeader(one));
     return checkpoint === undefined
       ? { kind: "new", head: NO_BYTES, startsAlike: alike.length > 0 }
@@ -214,7 +256,7 @@ export class Origins {
       isGrowing: mayBeGrowing(stats, this.#context.deps.clock.wallMs()),
       isBesideSource: this.#testSource(query, startsAlike),
     };
-    if (this.#isTooEarlyToDecompress(archive)) return UNFINISHED_COPY;
+    if (this.#isTooEarlyToDecompress(archive)) return DUPLICATE;
 
     const index = this.#index;
     const { path, logPath, mayBeNew, isBesideSource } = archive;
@@ -265,8 +307,7 @@ export class Origins {
     const { fd, stats, isGrowing, isBesideSource, startsAlike } = archive;
     if (digest === undefined && isGrowing && whyUnreadable(fd) === "compressed, and damaged") return CHANGING;
     if (!isBesideSource) return undefined;
-    if (this.#testSource(archive, (source) => matchesOpenFile({ stats, digest }, source)))
-      return UNFINISHED_COPY;
+    if (this.#testSource(archive, (source) => matchesOpenFile({ stats, digest }, source))) return DUPLICATE;
     // The compressor may have deleted or shredded its input meanwhile.
     return this.#testSource(archive, startsAlike) ? undefined : CHANGING;
   }

@@ -197,11 +197,7 @@ function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | 
 }
 
 /** A file may be deleted before it can be opened. Only a checkpoint gets that loss reported. */
-function rememberUnopened(
-  { isActive, startsAtEnd, logPath }: Stream,
-  file: NamedFile,
-  streams: Streams,
-): void {
+function rememberUnopened({ isActive, skipTo, logPath }: Stream, file: NamedFile, streams: Streams): void {
   const { context } = streams;
   const { path, stats } = file;
   const size = Number(stats.size);
@@ -209,11 +205,13 @@ function rememberUnopened(
   if (known !== undefined) {
     if (known.isPacked !== true) streams.dispatch(known, { kind: "unreadable", size });
   } else if (!isActive) createUnseen({ ...file, logPath }, { fingerprint: NO_BYTES, seen: size }, context);
-  else if (size > 0 && !startsAtEnd && !isCompressedName(path)) {
+  else if ((size > 0 || skipTo !== undefined) && !isCompressedName(path)) {
     const times = { seenAtMs: context.deps.clock.wallMs(), writtenAtMs: Math.ceil(msOf(stats.mtimeNs)) };
-    const empty = { fingerprint: NO_BYTES, tail: NO_BYTES, offset: 0, seen: 0 };
+    const offset = Math.min(skipTo ?? 0, size);
+    const empty = { fingerprint: NO_BYTES, tail: NO_BYTES, offset, seen: offset };
     const checkpoint = createCheckpoint({ ...identityOf(stats), path: logPath, ...empty, ...times }, context);
-    streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(stats) });
+    if (skipTo === undefined)
+      streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(stats) });
     streams.dispatch(checkpoint, { kind: "unreadable", size });
   }
 }
@@ -435,7 +433,8 @@ function byContent(
   const fits = (one: Checkpoint) =>
     (mayBeLines ? isDistinct(one) || isUnhashedFileOf(one, file) : one.fingerprint.length > 0) &&
     continues(knownAtOpen(one), contentOf(probe, probe.size)) &&
-    !isRecreated(one, stats);
+    !isRecreated(one, stats) &&
+    !maySkipNewLines(one, context);
   // A checkpoint that knows little fits many streams.
   const found = plain.toSorted((a, b) => b.offset - a.offset).find(fits);
   if (found !== undefined || !mayBeLines || logPath === undefined) return found;
@@ -474,6 +473,12 @@ function isUnhashedFileOf(checkpoint: Checkpoint, { path, probe }: ProbedFile): 
   // A new file that reused the inode would have changed the directory.
   const directory = statOf(dirname(currentPath(probe.fd) ?? path));
   return directory !== undefined && msOf(directory.mtimeNs) < seenAtMs - KERNEL_TICK_MS;
+}
+
+/** `from: end` may have set an offset in an unreadable file. No hash shows whether a `copytruncate` has followed. */
+function maySkipNewLines(checkpoint: Checkpoint, context: SourceContext): boolean {
+  const { offset, fingerprint, foundAtMs = 0 } = checkpoint;
+  return offset > 0 && fingerprint.length === 0 && isCopiedSince(checkpoint, foundAtMs, context) === true;
 }
 
 /** Without creation times, a new file may reuse the last one's inode, and a job may print the same text every night. */

@@ -216,7 +216,11 @@ export class ScanPlanner {
       coveredSinceMs: () => this.#coveredSince.at(path),
       nowMs: this.#context.deps.clock.wallMs(),
     });
-    return sinceMs === undefined ? undefined : (file) => isCreatedSince(file, sinceMs);
+    if (sinceMs === undefined) return undefined;
+    // The first file of a path may be older than its entry, and have been hidden by an unreadable directory.
+    if (checkpoints.length === 0)
+      return (file) => isCreatedSince(file, sinceMs) || msOf(file.stats.mtimeNs) > sinceMs + KERNEL_TICK_MS;
+    return (file) => isCreatedSince(file, sinceMs);
   }
 }
 

@@ -12,8 +12,19 @@ import fs, {
 } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { CodedError } from "../../../../../../base/errors.ts";
 import { watchFs } from "../../../../../simulation/file-input/watched-fs.ts";
-import { compress, kernelTick, losses, numbered, openCase, text, whileDown } from "./tail-case.ts";
+import {
+  compress,
+  copyTruncate,
+  kernelTick,
+  losses,
+  numbered,
+  openCase,
+  text,
+  whileDown,
+} from "./tail-case.ts";
 
 const SETTLED_MS = 35_000;
 
@@ -31,8 +42,8 @@ async function open() {
       written += lines;
       await kernelTick();
     },
-    async start(glob = "app.log", ms = 5_000) {
-      const running = fixture.start({ path: fixture.path(glob) });
+    async start(glob = "app.log", ms = 5_000, from: "beginning" | "end" = "beginning") {
+      const running = fixture.start({ path: fixture.path(glob), from });
       await fixture.run(running, ms);
       return running;
     },
@@ -142,4 +153,98 @@ test("a file that gets its final name just before it is opened is shipped under 
     log.fixture.sink.arrived.map(({ path }) => path),
     Array(10).fill(log.path("job.log")),
   );
+});
+
+for (const [name, rotate] of Object.entries({ create: renameSync, copytruncate: copyTruncate }))
+  test(`with "from: end", a log that is unreadable during a rotation by ${name} loses no new line`, async (t) => {
+    await using log = await open();
+    await log.write();
+    const { openSync } = fs;
+    const opening = t.mock.method(fs, "openSync", (...args: Parameters<typeof openSync>) => {
+      if (typeof args[1] === "number" && `${args[0]}`.includes("app.log"))
+        throw new CodedError("EACCES", "permission denied");
+      return openSync(...args);
+    });
+    syncBuiltinESMExports();
+    const running = await log.start("app.log", 5_000, "end");
+    await log.write();
+    rotate(log.path("app.log"), log.path("app.log.1"));
+    await log.write(20);
+    await log.fixture.run(running, 5_000);
+    opening.mock.restore();
+    syncBuiltinESMExports();
+    await log.fixture.run(running, SETTLED_MS);
+    const shipped = new Set(log.fixture.sink.lines());
+    assert.deepEqual(
+      log
+        .all()
+        .slice(10)
+        .filter((line) => !shipped.has(line)),
+      [],
+    );
+  });
+
+test("a log that is rotated while its directory is out of reach is shipped", async () => {
+  await using log = await open();
+  const [folder, hidden] = [`${log.fixture.folder}/logs`, `${log.fixture.folder}/hidden`];
+  await log.write();
+  await sleep(50);
+  renameSync(folder, hidden);
+  const running = await log.start();
+  await sleep(50);
+  await log.write(10, "../hidden/app.log");
+  renameSync(`${hidden}/app.log`, `${hidden}/app.log.1`);
+  await log.write(10, "../hidden/app.log");
+  renameSync(hidden, folder);
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual(log.fixture.sink.lines(), log.all());
+});
+
+for (const [name, rotate] of Object.entries({ create: renameSync, copytruncate: copyTruncate }))
+  test(`a backup of a large log before a rotation by ${name} changes nothing`, async () => {
+    await using log = await open();
+    await log.write(1_000);
+    const running = await whileDown(log.fixture, await log.start(), async () => {
+      await log.write();
+      copyFileSync(log.path("app.log"), log.path("app.log.20261227"));
+      await log.write();
+      rotate(log.path("app.log"), log.path("app.log.1"));
+      await log.write();
+    });
+    await log.fixture.run(running, SETTLED_MS);
+    assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+  });
+
+test("a backup named .bak raises no alarm after a restart", async () => {
+  await using log = await open();
+  await log.write(1_000);
+  const running = await whileDown(log.fixture, await log.start(), async () => {
+    copyFileSync(log.path("app.log"), log.path("app.log.bak"));
+    await log.write();
+  });
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+});
+
+test("logrotate's renamecopy repeats no line", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start();
+  renameSync(log.path("app.log"), log.path("app.log.tmp"));
+  await log.write();
+  copyFileSync(log.path("app.log.tmp"), log.path("app.log.1"));
+  rmSync(log.path("app.log.tmp"));
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+});
+
+test("a PID file that is written together with the next log raises no alarm", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start();
+  renameSync(log.path("app.log"), log.path("previous"));
+  writeFileSync(log.path("app-4242.pid"), "4242\n");
+  await log.write();
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
 });
