@@ -30,9 +30,9 @@ export interface Hole {
 
 /** Finds the first hole that ends after `from`. It may start before `from`, and continue after the buffer. */
 export function findHole(bytes: Buffer, from: number): Hole | undefined {
-  // Most logs have no NUL at all, and a single byte is found faster.
-  const zero = bytes.indexOf(0, Math.max(0, from - HOLE_BYTES_MIN + 1));
-  const start = zero === -1 ? -1 : bytes.indexOf(SHORTEST_HOLE, zero);
+  // Most logs have no NUL at all. A backward search leaves the start of a chunk in the CPU cache, for framing.
+  const first = Math.max(0, from - HOLE_BYTES_MIN + 1);
+  const start = bytes.lastIndexOf(0) < first ? -1 : bytes.indexOf(SHORTEST_HOLE, first);
   return start === -1 ? undefined : { from: start, to: start + leadingZeros(bytes.subarray(start)) };
 }
 

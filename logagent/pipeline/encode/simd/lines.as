@@ -27,15 +27,21 @@ export let bytesDone: u32 = 0;
  * their count. `origin` is the index of `input` in the caller's chunk. It stops before a line that is too long.
  */
 export function scan(input: u32, origin: u32, length: u32, linesMax: u32, lineBytesMax: u32): u32 {
+  // V8 would rebuild a constant vector at each use. `length` is below 2^31.
+  const lf = i8x16.splat(<i8>(10 + (length >> 31)));
   let count: u32 = 0;
   let start: u32 = 0;
   for (let block: u32 = 0; block < length; block += 64) {
-    for (let newlines = newlinesIn(input + block); newlines != 0; newlines &= newlines - 1) {
+    for (let newlines = newlinesIn(input + block, lf); newlines != 0; newlines &= newlines - 1) {
       const newline = block + <u32>ctz(newlines);
-      const end = newline > start && load<u8>(input + newline - 1) == 13 ? newline - 1 : newline;
-      if (newline >= length || count == linesMax || end - start > lineBytesMax) return done(count, start);
-      store<u32>(STARTS + 4 * count, origin + start);
-      store<u32>(ENDS + 4 * count, origin + end);
+      let end = newline;
+      if (load<u8>(input + newline - 1) == 13) end -= u32(newline > start);
+      // Separate branches are cheaper than `||`, which is compiled to arithmetic.
+      if (newline >= length) return done(count, start);
+      if (count == linesMax) return done(count, start);
+      if (end - start > lineBytesMax) return done(count, start);
+      store<u32>(4 * count, origin + start, STARTS);
+      store<u32>(4 * count, origin + end, ENDS);
       count += 1;
       start = newline + 1;
     }
@@ -117,12 +123,12 @@ export function fold(input: u32, length: u32, register: u32): u32 {
 }
 
 /** A bit for each newline in 64 bytes. */
-@inline function newlinesIn(at: u32): u64 {
-  return newlinesIn16(at) | (newlinesIn16(at + 16) << 16) | (newlinesIn16(at + 32) << 32) | (newlinesIn16(at + 48) << 48);
+@inline function newlinesIn(at: u32, lf: v128): u64 {
+  return <u64>newlinesIn32(at, lf) | (<u64>newlinesIn32(at + 32, lf) << 32);
 }
 
-@inline function newlinesIn16(at: u32): u64 {
-  return <u64>i8x16.bitmask(i8x16.eq(v128.load(at), i8x16.splat(10)));
+@inline function newlinesIn32(at: u32, lf: v128): u32 {
+  return i8x16.bitmask(i8x16.eq(v128.load(at), lf)) | (i8x16.bitmask(i8x16.eq(v128.load(at, 16), lf)) << 16);
 }
 
 /** The size of a zigzag varint: seven bits per byte, one of them for the sign. */
