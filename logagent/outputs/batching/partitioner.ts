@@ -46,8 +46,16 @@ export function partitionOf(hash: number, partitions: number): number {
 
 /** The step of {@link partitionFor} that does not depend on the partition count. */
 function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
-  return murmur2(key ?? Buffer.from((file.partitionBy ?? file.ip) + file.path)) & 0x7fffffff;
+  if (key !== undefined) return murmur2(key) & 0x7fffffff;
+  let hash = fileHashes.get(file);
+  if (hash === undefined) {
+    hash = partitionHash(file, Buffer.from((file.partitionBy ?? file.ip) + file.path));
+    fileHashes.set(file, hash);
+  }
+  return hash;
 }
+
+const fileHashes = new WeakMap<ShippedFile, number>();
 
 /** 32-bit MurmurHash2, with the seed of Kafka's default partitioner. */
 function murmur2(bytes: Uint8Array): number {

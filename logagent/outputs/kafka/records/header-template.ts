@@ -20,9 +20,9 @@ type Latin1 = string;
  * depends on the number of digits, because it includes the length of `pos`.
  */
 export class HeaderTemplate {
-  readonly file: ShippedFile;
   /** Upper bound on the encoded size. */
   readonly bytesMax: number;
+  readonly #id: Latin1;
   readonly #ipAndPath: Latin1;
   #prefix: { readonly digits: number; readonly bytes: Buffer } | undefined;
   /** Cache for container logs, which need these prefixes for every record. */
@@ -30,7 +30,7 @@ export class HeaderTemplate {
   #position: { readonly digits: number; readonly bytes: Buffer } | undefined;
 
   constructor(file: ShippedFile) {
-    this.file = file;
+    this.#id = utf8Of(`${file.id}:`);
     this.#ipAndPath = IP + withLength(file.ip) + PATH + withLength(file.path);
     this.bytesMax = this.#head([]).length + this.#positionOf(DIGITS_MAX).length + DIGITS_MAX;
   }
@@ -38,7 +38,7 @@ export class HeaderTemplate {
   /** Everything before an offset of `digits` digits: the header count, `ip`, `path`, and `pos` up to its colon. */
   prefix(digits: number): Buffer {
     if (this.#prefix?.digits !== digits)
-      this.#prefix = { digits, bytes: bytesOf(this.#head([]) + this.#positionOf(digits)) };
+      this.#prefix = { digits, bytes: cachedBytesOf(this.#head([]) + this.#positionOf(digits)) };
     return this.#prefix.bytes;
   }
 
@@ -49,12 +49,12 @@ export class HeaderTemplate {
 
   /** For a container record: everything before the value of `time`, which is followed by {@link position}. */
   stamped(stream: number, timeLength: number, mark?: PartMark): Buffer {
-    if (mark !== undefined) return this.#stampedHead(stream, timeLength, [partOf(mark)]);
+    if (mark !== undefined) return bytesOf(this.#stampedHead(stream, timeLength, [partOf(mark)]));
     const index = stream * TIME_LENGTHS + timeLength;
     this.#stamped ??= new Map();
     let head = this.#stamped.get(index);
     if (head === undefined) {
-      head = this.#stampedHead(stream, timeLength, []);
+      head = cachedBytesOf(this.#stampedHead(stream, timeLength, []));
       this.#stamped.set(index, head);
     }
     return head;
@@ -63,21 +63,20 @@ export class HeaderTemplate {
   /** The `pos` header up to its colon, for an offset of `digits` digits. */
   position(digits: number): Buffer {
     if (this.#position?.digits !== digits)
-      this.#position = { digits, bytes: bytesOf(this.#positionOf(digits)) };
+      this.#position = { digits, bytes: cachedBytesOf(this.#positionOf(digits)) };
     return this.#position.bytes;
   }
 
   #positionOf(digits: number): Latin1 {
-    const id = utf8Of(`${this.file.id}:`);
-    return POS + varint(id.length + digits) + id;
+    return POS + varint(this.#id.length + digits) + this.#id;
   }
 
-  #stampedHead(stream: number, timeLength: number, part: readonly Latin1[]): Buffer {
+  #stampedHead(stream: number, timeLength: number, part: readonly Latin1[]): Latin1 {
     const stamps = [
       withLength("stream") + withLength(STREAM_NAMES[stream] ?? ""),
       withLength("time") + varint(timeLength),
     ];
-    return bytesOf(this.#head([...part, ...stamps]));
+    return this.#head([...part, ...stamps]);
   }
 
   /** The header count, `ip`, `path` and `others`. The count includes `pos`, which follows. */
@@ -120,6 +119,11 @@ function varint(value: number): Latin1 {
 
 function bytesOf(encoded: Latin1): Buffer {
   return Buffer.from(encoded, "latin1");
+}
+
+/** A slice of Node's buffer pool would keep the whole pool alive. */
+function cachedBytesOf(encoded: Latin1): Buffer {
+  return Buffer.alloc(encoded.length, encoded, "latin1");
 }
 
 const [IP, PATH, POS] = [withLength("ip"), withLength("path"), withLength("pos")];

@@ -174,13 +174,23 @@ export class KafkaBatch implements TimedBatch {
   }
 }
 
-/** Caches the last file's header template only. Caching one for each of thousands of files would cost more than it saves. */
+/** Enough for the files that are written at the same time. A template for each open file would take too much memory. */
+const TEMPLATES_MAX = 2_048;
+
+/** Caches the header templates of recent files. The cache is cleared when it is full. */
 export class HeaderTemplates {
-  #last: HeaderTemplate | undefined;
+  #byFile = new WeakMap<ShippedFile, HeaderTemplate>();
+  #added = 0;
 
   of(file: ShippedFile): HeaderTemplate {
-    if (this.#last?.file !== file) this.#last = new HeaderTemplate(file);
-    return this.#last;
+    let template = this.#byFile.get(file);
+    if (template === undefined) {
+      this.#added += 1;
+      if (this.#added % TEMPLATES_MAX === 0) this.#byFile = new WeakMap();
+      template = new HeaderTemplate(file);
+      this.#byFile.set(file, template);
+    }
+    return template;
   }
 
   /** Upper bound on a line's encoded size beyond its key and value. */

@@ -175,7 +175,7 @@ export class RecordBatchEncoder {
 }
 
 /** With fewer lines, calling WebAssembly costs more than it saves. */
-const RUN_LINES_MIN = 32;
+const RUN_LINES_MIN = 16;
 /** The initial buffer size. More lines usually follow the first ones. */
 const FIRST_BYTES = 16 * 1024;
 const NO_DELTA = { ms: 0, bytes: Buffer.alloc(1) };
