@@ -40,9 +40,8 @@ export class FileEncodings {
     return cursor.encoding?.pipeline ?? this.#own;
   }
 
-  /** Reads the first bytes of a file whose cursor is past them. Undefined: they can give no more information. */
-  async readHead({ file, cursor }: Shipment): Promise<Buffer | undefined> {
-    if (cursor.encoding !== undefined) return undefined;
+  /** Reads the first bytes of a file whose cursor is past them. Undefined: they are unreadable. */
+  async readHead({ file }: Shipment): Promise<Buffer | undefined> {
     const head = Buffer.alloc(HEAD_BYTES);
     try {
       return head.subarray(0, await readOnce(file, head, 0));

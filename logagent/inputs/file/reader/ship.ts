@@ -1,12 +1,14 @@
 import { hostname } from "node:os";
 import { untilAborted } from "../../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
+import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../runtime/rules/rule-scheduler.ts";
 import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
@@ -31,8 +33,8 @@ type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
 /** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
 export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<ShipEnd> {
-  const { context } = shipping;
-  const { chunks, checkpoints } = context.deps;
+  const { context, rateLimit } = shipping;
+  const { chunks, checkpoints, clock } = context.deps;
   const { file, stream, checkpoint } = shipment;
   const { signal } = shipment.abort;
   if (!shipping.topicTurns.hasTurn(shipment)) return "stopped";
@@ -43,7 +45,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
     for (;;) {
       signal.throwIfAborted();
       if (file.stream !== stream) return "replaced";
-      await allowedByRate(shipping, signal);
+      if (rateLimit !== undefined) await allowedByRate(rateLimit, clock, signal);
       if (file.givesWaySinceMs !== undefined) return "stopped";
       if (isHole(shipment.cursor.tail) && !(await skipLongHole(shipment, shipping))) return "replaced";
       const bytes = chunkBytes(shipment, { shipping, needsLarge });
@@ -109,7 +111,8 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
   file.retain();
   try {
     // The head is read first: if the chunk then shows the same stream, the head belongs to it too.
-    if (cursor.offset > cursor.tail.length) head = await encodings.readHead(shipment);
+    const needsHead = cursor.encoding === undefined && cursor.offset > cursor.tail.length;
+    if (needsHead) head = await encodings.readHead(shipment);
     read = file.stream === stream ? await readChunk(shipment, chunk.bytes, shipping.streams) : "replaced";
   } finally {
     file.release();
@@ -148,6 +151,7 @@ interface ChunkToShip {
  */
 async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkToShip): Promise<void> {
   const { chunk, pipeline, flush } = work;
+  const { scheduler, rateLimit } = shipping;
   const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
   const { fields } = textsOf(shipment, shipping);
   const origin = {
@@ -155,11 +159,10 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     host: shipping.host,
     fileId: shipment.checkpoint.id,
     path: shipment.checkpoint.path,
-    readAt: new Date(readAtMs).toISOString(),
+    readAt: msToRfc3339(readAtMs),
     modifiedAtMs,
     fields,
   };
-  const { scheduler } = shipping;
   const { clock } = shipping.context.deps;
   const linesMax = pipeline.linesPerRun(origin.path);
   const tailAt = (to: number) => hashOf(chunk.bytes.subarray(Math.max(0, to - base - TAIL_BYTES), to - base));
@@ -171,7 +174,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       await scheduler.nextSlice(shipment.abort);
     if (hole !== undefined && offset - base >= hole.from) {
       const to = base + hole.to;
-      if (shipping.rateLimit !== undefined) countRead(shipment, to, shipping);
+      if (rateLimit !== undefined) countRead(shipment, to, shipping);
       await deliverHole(shipment, shipping, to, tailAt(to));
       hole = nextHole(work, to);
       continue;
@@ -197,14 +200,14 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     const { from, to } = output.spans;
     invariant(to > from || hole === undefined, "a final flush consumes the text before a hole");
     if (to === from) return;
-    if (shipping.rateLimit !== undefined) {
+    if (rateLimit !== undefined) {
       shipment.chunkTo = to;
       countRead(shipment, to, shipping);
     }
     await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
-    shipping.rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
+    rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
     shipping.report.ruled(shipment, from, output);
-  } while (shipping.rateLimit === undefined);
+  } while (rateLimit === undefined && shipment.cursor.offset < base + end);
 }
 
 /** The first hole that ends after the file offset `offset`. It excludes zeros that are half of a UTF-16 code unit. */
@@ -246,13 +249,9 @@ function countRead(shipment: Shipment, to: number, { context }: Shipping): void 
 }
 
 /** Resolves when the entry's rate limit allows another byte and another line. */
-async function allowedByRate({ rateLimit, context }: Shipping, signal: AbortSignal): Promise<void> {
-  if (rateLimit === undefined) return;
-  for (;;) {
-    const { waitMs } = rateLimit.allowance(context.deps.clock.monotonicMs());
-    if (waitMs === 0) return;
-    await context.deps.clock.sleep(waitMs, { signal });
-  }
+async function allowedByRate(rateLimit: RateLimit, clock: Clock, signal: AbortSignal): Promise<void> {
+  const waitMs = () => rateLimit.allowance(clock.monotonicMs()).waitMs;
+  for (let ms = waitMs(); ms !== 0; ms = waitMs()) await clock.sleep(ms, { signal });
 }
 
 /** Limits the lines of one delivery to the rate limit's allowance. It allows at most `linesMax`. */

@@ -41,6 +41,12 @@ export function toRfc3339({ seconds, fraction }: Instant): string {
   return `${lastSecond.text}${fraction.padEnd(digits, "0")}Z`;
 }
 
+/** Like `Date.prototype.toISOString`, but much faster for times within the same second. */
+export function msToRfc3339(epochMs: number): string {
+  const seconds = Math.floor(epochMs / 1000);
+  return toRfc3339({ seconds, fraction: `${Math.floor(epochMs) - seconds * 1000}`.padStart(3, "0") });
+}
+
 export function toUnixNano({ seconds, fraction }: Instant): string {
   return seconds === 0
     ? String(Number(fraction.padEnd(FRACTION_DIGITS_MAX, "0")))
