@@ -463,6 +463,19 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
     }));
   test("ships repeated lines whose copy has a random name", () =>
     assertHolds({ naming: "random", ops: [append, poll, rotate, append, poll, repeat, append] }));
+  test("ships or reports a dated log that is moved between the scan and the open", async () => {
+    const log = "app-2027-01-05.log";
+    for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
+      await assertHolds({
+        ops: [
+          { op: "append", log },
+          poll,
+          { op: "rotate", log },
+          { op: "append", log },
+          { op: "poll", afterCalls, during: [{ op: "rename", log, to: "old/moved" }] },
+        ],
+      });
+  });
   test("takes the first text in a preallocated file for growth, whenever it arrives", async () => {
     for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
       await assertHolds({

@@ -182,9 +182,11 @@ function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | 
   const opened = openAgain(file, context.openLimits);
   if (opened.kind === "open") return opened;
   if (opened.kind === "gone") {
-    // With a checkpoint, the next search finds it under any name. One with a rotated name may belong to another path.
+    // With a checkpoint, the next search finds it under any name. One that is named after another log may belong to that.
     const isNewLog =
-      stream.isActive && stream.checkpoint === undefined && unambiguousActivePaths(file.path).length === 0;
+      stream.isActive &&
+      stream.checkpoint === undefined &&
+      unambiguousActivePaths(file.path).every((log) => streams.path(log) === undefined);
     if (isNewLog && file.stats.birthtimeNs !== 0n) rememberUnopened(stream, file, streams);
     return { stream, state: "changed" };
   }
