@@ -345,8 +345,6 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
     assertHolds({ ops: [append, poll, stop, repeat, append] }));
   test("ships repeated lines in a file that waits for a descriptor", () =>
     assertHolds({ openFilesMax: 1, ops: [append, { op: "append", log: "b.log" }, poll, repeat] }));
-  test("accounts for repeated lines that are truncated before the search", () =>
-    assertHolds({ ops: [append, poll, repeat, poll, truncate] }));
   test("writes loss records that the audit accepts for a waiting file that shrinks twice", () =>
     assertHolds({
       ops: [

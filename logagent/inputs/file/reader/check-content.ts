@@ -109,12 +109,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
       "rotated file was overwritten; its new content is not shipped",
     );
 
-  // A copy that existed when the file was last rewritten holds an earlier stream.
-  const hasEarlierCopy =
-    file.stream.pendingSearch?.isRewritten === true &&
-    before.leftAtMs !== undefined &&
-    before.seen <= REPEAT_BYTES_MAX;
-  const mayBeCopied = usage !== "overwritten" && !hasEarlierCopy && mayHaveCopy(before, context);
+  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context);
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
   file.usage = isOverwrite ? "overwritten" : "in use";

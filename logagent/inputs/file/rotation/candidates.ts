@@ -333,27 +333,20 @@ export class CandidateSearch {
     checkpoints,
     active,
   }: PathFacts): Partial<Record<"intact" | "truncated" | "unreadable", Checkpoint[]>> {
-    return Object.groupBy(
-      checkpoints.filter(({ cutBy }) => cutBy === undefined),
-      (checkpoint) => {
-        const place =
-          checkpoint === active?.checkpoint
-            ? active.place
-            : isDone(checkpoint)
-              ? undefined
-              : this.places.get(checkpoint);
-        const test = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
-        let isIntact: boolean | undefined = true;
-        if (place?.kind === "open") isIntact = unlessSystemError(() => test(place));
-        else if (
-          place !== undefined &&
-          "stats" in place &&
-          (place === active?.place || place.kind === "moved")
-        )
-          isIntact = peek(place, this.context.openLimits, test);
-        return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";
-      },
-    );
+    return Object.groupBy(checkpoints, (checkpoint) => {
+      const isActive = checkpoint === active?.checkpoint;
+      const place = isActive ? active.place : this.places.get(checkpoint);
+      if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "intact";
+      // A poll has found the truncation since this search located the file.
+      if (checkpoint.cutBy !== undefined) return "truncated";
+      if (!isActive && (isDone(checkpoint) || place.kind === "live")) return "intact";
+      const test = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
+      const isIntact =
+        place.kind === "open"
+          ? unlessSystemError(() => test(place))
+          : peek(place, this.context.openLimits, test);
+      return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";
+    });
   }
 
   #startsLike(checkpoint: Checkpoint, file: NamedFile, origin: Origin): boolean {

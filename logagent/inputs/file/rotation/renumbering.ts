@@ -17,7 +17,6 @@ import { hasUnstableInodes, mayRenumber } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, hasMtimeOf } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import { wasAtPath } from "../stream/blind-window.ts";
 import { compare, isSameFile, isWrittenSince } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
@@ -46,7 +45,6 @@ export async function updateIdentities(
   for (const file of streams.files.values())
     if (!file.isDecompressed && !present.has(file.key)) updateOpenFile(file, streams);
   if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
-  forgetTemporaryNames(present, streams);
   const newPaths = pathsOfNewFiles(present, streams);
   const view = new DirectoryView(context, options);
   // A task without open files continues, because the glob may no longer match its files.
@@ -102,20 +100,6 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
         size: 0,
       });
   }
-}
-
-/** A file that was renamed to another matched name before it could be opened is a log under that name. */
-function forgetTemporaryNames(present: ReadonlyMap<string, MatchedFile>, streams: Streams): void {
-  for (const { paths, stats } of present.values())
-    for (const checkpoint of streams.context.deps.checkpoints.find(stats)) {
-      if (checkpoint.fingerprint.length > 0 || checkpoint.doubted === undefined || wasAtPath(checkpoint))
-        continue;
-      const isRenamed = paths.every(
-        (path) => path !== checkpoint.path && !isNamedAfter(path, { log: checkpoint.path }),
-      );
-      if (isRenamed && !streams.isInFlight(checkpoint) && streams.context.owns(checkpoint))
-        streams.dispatch(checkpoint, { kind: "forgotten" });
-    }
 }
 
 function isEmpty(checkpoints: Iterable<Checkpoint>): boolean {

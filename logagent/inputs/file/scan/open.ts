@@ -180,16 +180,7 @@ function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | 
   const { context } = streams;
   const { clock, registry } = context.deps;
   const opened = openAgain(file, context.openLimits);
-  if (opened.kind === "open") return opened;
-  if (opened.kind === "gone") {
-    // With a checkpoint, the next search finds it under any name. One that is named after another log may belong to that.
-    const isNewLog =
-      stream.isActive &&
-      stream.checkpoint === undefined &&
-      unambiguousActivePaths(file.path).every((log) => streams.path(log) === undefined);
-    if (isNewLog && file.stats.birthtimeNs !== 0n) rememberUnopened(stream, file, streams);
-    return { stream, state: "changed" };
-  }
+  if (opened.kind !== "refused") return opened.kind === "open" ? opened : { stream, state: "changed" };
   context.problems.set(aboutOf(stream, file), opened.problem);
   if (!stream.isActive || ACCESS_PROBLEMS.has(opened.problem.code)) rememberUnopened(stream, file, streams);
   if (opened.problem.code !== "out-of-descriptors") return { stream, state: "pending" };

@@ -195,10 +195,22 @@ export class ScanPlanner {
     options.signal.throwIfAborted();
     applyCandidates(findings, this.#streams);
     if (findings.racedPaths.size === 0) {
-      this.#searchedAtMs = options.atMs;
+      this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;
     }
     this.#ownersVersion = version;
+  }
+
+  /** A new file may leave its path before it is opened, so the next search must cover its creation again. */
+  #coveredUntilMs({ scanResults }: Findings, sinceMs: number, atMs: number): number {
+    let untilMs = atMs;
+    for (const { key, checkpoint, place } of scanResults.values()) {
+      const isUnopened = checkpoint === undefined && this.#streams.find(key, undefined) === undefined;
+      if (place.kind !== "live" || !isUnopened) continue;
+      const createdMs = msOf(place.stats.birthtimeNs);
+      if (createdMs >= sinceMs - KERNEL_TICK_MS) untilMs = Math.min(untilMs, createdMs);
+    }
+    return untilMs;
   }
 
   #blindWindowOf({ path, checkpoints, active }: PathFacts): ReturnType<BlindWindowRule> {

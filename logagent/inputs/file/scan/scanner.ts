@@ -1,8 +1,6 @@
-import { dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { parseRotatedName } from "../../../../base/patterns/rotated-names.ts";
 import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
 import { ABOUT_ENCODING } from "../reader/encodings.ts";
@@ -111,18 +109,16 @@ export class Scanner {
     const { deps, timing, logger } = this.#context;
     const { clock, registry } = deps;
     const slice = new TimeSlice(clock);
-    const mayBeRotated = (path: string) =>
-      parseRotatedName(path).some(({ original }) => racedPaths.has(join(dirname(path), original)));
     this.#visitsLeft = VISITS_MAX;
     for (const step of steps) {
       if (slice.isOver) await slice.yieldTurn(options);
       // An earlier step may have found this stream in another file.
       if (!this.#streams.has(step.stream)) continue;
-      const { logPath, checkpoint, isActive } = step.stream;
+      const { logPath, checkpoint } = step.stream;
       const isRaced = racedPaths.has(logPath);
       const isPostponed = isRaced && (this.#racedScans.get(logPath) ?? 0) < RACED_SCANS_MAX;
       // A new file may belong to another path, so it gets no checkpoint yet.
-      if (isPostponed && checkpoint === undefined && (!isActive || mayBeRotated(logPath))) continue;
+      if (isPostponed && checkpoint === undefined) continue;
       const startedAtMs = clock.monotonicMs();
       const result = await this.#carryOut(step, { ...options, isRaced, isPostponed });
       const { stream, state } = result;

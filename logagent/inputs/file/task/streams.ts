@@ -1,8 +1,9 @@
 import { dirname } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { currentPath } from "../fs/open.ts";
-import { fileKeyOf } from "../fs/times.ts";
+import { fileKeyOf, msOf } from "../fs/times.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
 import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
@@ -137,7 +138,11 @@ export class Streams {
   #order(stream: Stream): void {
     const { checkpoint, path, age } = stream;
     if (checkpoint === undefined || checkpoint.startedAtMs !== undefined || checkpoint.seen === 0) return;
-    const startedAtMs = path.startTimeFor(stream, this.#files.get(stream)?.mtimeMs ?? age.writtenMs);
+    const file = this.#files.get(stream);
+    // The file may have got its first bytes after the last stat.
+    const stamp = file?.isDecompressed === false ? unlessSystemError(() => file.stamp()) : undefined;
+    const lastKnownMs = file?.mtimeMs ?? Math.max(age.writtenMs, checkpoint.writtenAtMs ?? 0);
+    const startedAtMs = path.startTimeFor(stream, stamp === undefined ? lastKnownMs : msOf(stamp.mtimeNs));
     this.dispatch(checkpoint, { kind: "ordered", startedAtMs });
   }
 
