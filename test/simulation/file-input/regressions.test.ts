@@ -339,6 +339,15 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
         rotate,
       ],
     }));
+  test("reports a random-named copy of a log that was empty, and has new lines again", () =>
+    assertHolds({ naming: "random", ops: [append, poll, copytruncate, poll, append, copytruncate, append] }));
+  test("reports a random-named copy of a log that was recreated", () =>
+    assertHolds({ naming: "random", ops: [append, poll, { op: "delete" }, append, copytruncate, append] }));
+  test('with "from: end", ships a file that was truncated while it was unreadable', () =>
+    assertHolds({
+      from: "end",
+      ops: [{ op: "append", lines: 4 }, failReads, poll, { op: "truncate", refill: 0.3 }],
+    }));
   test("ships repeated lines in a wide task", () =>
     assertHolds({ isWide: true, ops: [append, poll, repeat] }));
   test("ships repeated lines that were written while no agent ran", () =>

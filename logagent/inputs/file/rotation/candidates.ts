@@ -28,6 +28,7 @@ import type { DirectoryView, NameMatch } from "./directory-view.ts";
 import {
   type Candidate,
   type Findings,
+  headBeforeWindow,
   type IsInWindow,
   mayReuseInode,
   type PathFacts,
@@ -298,9 +299,8 @@ export class CandidateSearch {
 
   #isUnrelatedToActive(file: NamedFile, { active }: PathFacts): boolean {
     if (active?.checkpoint === undefined) return false;
-    if (active.checkpoint.leftAtMs !== undefined && active.formerHead === undefined) return false;
     if (isCompressedName(file.path) || !isCreatedSince(file, lastAtPathMs(active.checkpoint))) return false;
-    const fingerprint = active.formerHead ?? active.checkpoint.fingerprint;
+    const fingerprint = headBeforeWindow(active);
     const startsAlike = (one: NamedFile) => hasFingerprint(one, { fingerprint }, this.context.openLimits);
     return startsAlike(file) === false && startsAlike(active.place) === true;
   }

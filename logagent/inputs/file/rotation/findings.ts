@@ -1,5 +1,10 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
-import type { BytesHash, Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import {
+  type BytesHash,
+  type Checkpoint,
+  type FileIdentity,
+  NO_BYTES,
+} from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStats } from "../fs/stat.ts";
 import type { NamedFile } from "../fs/times.ts";
 import type { Place } from "../stream/age.ts";
@@ -71,6 +76,12 @@ export interface SearchOptions {
   readonly isFirst: boolean;
   /** The directories in which the glob could match more names. */
   readonly patternFolders: Iterable<string>;
+}
+
+/** The first bytes that an active file had before its blind window, and so a copy of it has. Empty if any may be. */
+export function headBeforeWindow({ checkpoint, formerHead }: ScanResult): BytesHash {
+  if (checkpoint === undefined) return NO_BYTES;
+  return formerHead ?? (checkpoint.leftAtMs === undefined ? checkpoint.fingerprint : NO_BYTES);
 }
 
 /** Without creation times, an archive can't be told from a deleted log whose inode it reuses. */

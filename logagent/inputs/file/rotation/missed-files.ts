@@ -28,7 +28,13 @@ import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { type CandidateSearch, hasFingerprint } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
-import { type Candidate, type IsInWindow, mayReuseInode, type PathFacts } from "./findings.ts";
+import {
+  type Candidate,
+  headBeforeWindow,
+  type IsInWindow,
+  mayReuseInode,
+  type PathFacts,
+} from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import { isCopyOfActive, NEW } from "./origins.ts";
 
@@ -202,15 +208,14 @@ export class MissedFiles {
     return files;
   }
 
-  /** Whether a file with a generated name was written just before the active file was emptied, or got the same bytes again. */
+  /** Whether a file with a generated name may hold what the active file had before a truncation that no poll saw. */
   #mayBeCopy(file: NamedFile, history: History): boolean {
     const { active, path, isInWindow } = history;
-    if (active?.checkpoint === undefined || !file.path.includes(parse(path).name)) return false;
+    if (active === undefined || file.stats.size === 0n || !file.path.includes(parse(path).name)) return false;
     if (!isInWindow(file) || !wasWrittenRightAfter(active.place, file) || !hasGeneratedName(file, history))
       return false;
-    const { fingerprint } = active.checkpoint;
-    if (fingerprint.length === 0)
-      return active.place.stats.size === 0n && active.place.stats.mtimeNs > active.place.stats.birthtimeNs;
+    const fingerprint = headBeforeWindow(active);
+    if (fingerprint.length === 0) return active.place.stats.mtimeNs > active.place.stats.birthtimeNs;
     const { context } = this.#search;
     return (
       hasFingerprint(file, { fingerprint }, context.openLimits) === true ||

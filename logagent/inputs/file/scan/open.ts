@@ -200,13 +200,18 @@ function rememberUnopened({ isActive, skipTo, logPath }: Stream, file: NamedFile
   } else if (!isActive) createUnseen({ ...file, logPath }, { fingerprint: NO_BYTES, seen: size }, context);
   else if ((size > 0 || skipTo !== undefined) && !isCompressedName(path)) {
     const times = { seenAtMs: context.deps.clock.wallMs(), writtenAtMs: Math.ceil(msOf(stats.mtimeNs)) };
-    const offset = Math.min(skipTo ?? 0, size);
+    const offset = skippedBytes(skipTo, size);
     const empty = { fingerprint: NO_BYTES, tail: NO_BYTES, offset, seen: offset };
     const checkpoint = createCheckpoint({ ...identityOf(stats), path: logPath, ...empty, ...times }, context);
     if (skipTo === undefined)
       streams.dispatch(checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(stats) });
     streams.dispatch(checkpoint, { kind: "unreadable", size });
   }
+}
+
+/** How much of a file `from: end` skips. If it is smaller than when the entry began, it was truncated, and its lines are new. */
+function skippedBytes(skipTo: number | undefined, size: number): number {
+  return skipTo === undefined || size < skipTo ? 0 : skipTo;
 }
 
 function aboutOf({ isMatched }: Stream, { path }: NamedFile): string {
@@ -433,10 +438,8 @@ function byContent(
   if (found !== undefined || !mayBeLines || logPath === undefined) return found;
   if (plain[0] !== undefined && stats.birthtimeNs !== 0n)
     return createSuccessor(plain[0], { fd: probe.fd, identity: stats }, context);
-  const offset =
-    file.skipTo === undefined
-      ? 0
-      : lastLineStart(probe, Math.min(file.skipTo, writtenSize(probe, probe.size)));
+  const skipped = skippedBytes(file.skipTo, probe.size);
+  const offset = skipped === 0 ? 0 : lastLineStart(probe, Math.min(skipped, writtenSize(probe, probe.size)));
   const nowMs = context.deps.clock.wallMs();
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, { offset, nowMs }), context);
 }
