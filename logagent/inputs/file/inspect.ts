@@ -1,6 +1,7 @@
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Problem } from "../../../conf/diagnostics/problems.ts";
+import { hashOf } from "./fs/hash.ts";
 import { fileKeyOf, msOf } from "./fs/times.ts";
 import { CHECKPOINT_RETENTION_MS } from "./registry/pruner.ts";
 import type { BlindWindowRule, Candidate, PathFacts } from "./rotation/findings.ts";
@@ -60,7 +61,9 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
       return false;
     if (isCompressedName(path))
       return (
-        origin.kind === "new" && origin.head.length > 0 && !vanished.has(`${logPath} ${origin.head.hash}`)
+        origin.kind === "new" &&
+        origin.head.length > 0 &&
+        !vanished.has(`${logPath} ${hashOf(origin.head).hash}`)
       );
     return stats.size > 0n && !findings.scanResults.has(fileKeyOf(stats));
   };

@@ -91,6 +91,8 @@ export interface Checkpoint extends FileIdentity {
   readonly cutBy?: LossReason;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
   readonly writtenAtMs?: number;
+  /** The mtime after the last write that did not make the file grow. It may have been truncated and got the same bytes again. */
+  readonly rewrittenAtMs?: number;
   /** The writer cycles through a set of names, and will truncate this file when it returns. That is not a loss. */
   readonly mayComeRound?: boolean;
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
@@ -165,9 +167,9 @@ export function isDetached({
   return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
 }
 
-/** Whether this mtime shows a write since the last poll. */
+/** Whether this mtime shows a write since the last poll. It may be an earlier time, if the clock was set back. */
 export function isWrittenUnseen({ writtenAtMs, seenAtMs }: Checkpoint, mtimeMs: number): boolean {
-  return mtimeMs > (writtenAtMs ?? seenAtMs);
+  return writtenAtMs === undefined ? mtimeMs > seenAtMs : Math.ceil(mtimeMs) !== writtenAtMs;
 }
 
 /** Two logs may begin with the same header or banner of up to this size. */

@@ -97,11 +97,6 @@ suite("not yet true: a copytruncate copy continues its file", () => {
 
 suite("not yet true: repeated lines are shipped or reported", () => {
   knownFault(
-    "if the file repeats its lines and is truncated before the search",
-    "It resumes in the copy, although the poll had found that copy beside the intact file.",
-    { ops: [append, poll, repeat, poll, truncate] },
-  );
-  knownFault(
     "if the file grows, repeats its lines and is truncated before the search",
     "It resumes in the copy, although the poll had found that copy beside the intact file.",
     { ops: [append, poll, append, repeat, poll, truncate] },

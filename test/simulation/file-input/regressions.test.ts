@@ -494,3 +494,68 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
       });
   });
 });
+
+suite("a log that gets the same lines after a copytruncate ships them again", () => {
+  test("if it is truncated before the search", () =>
+    assertHolds({ ops: [append, poll, repeat, poll, truncate] }));
+
+  test("if its task ends before the search, and the copy has a random name", () =>
+    assertHolds({
+      naming: "random",
+      ops: [append, poll, rotate, append, poll, repeat, { op: "change topic" }],
+    }));
+
+  test("if that happens in the kernel tick of the last poll", () =>
+    assertHolds({ pauseMs: 0, ops: [append, { op: "poll", ms: 1 }, repeat] }));
+
+  test("after the clock was set back", () =>
+    assertHolds({ ops: [append, poll, remove, append, clockBack, poll, repeat] }));
+});
+
+suite("a file that was rotated unseen is shipped or reported", () => {
+  const rename = { op: "rename" } as const;
+  const compress = { op: "compress" } as const;
+
+  test("if it is compressed after the clock was set back", () =>
+    assertHolds({
+      glob: "*.log*",
+      ops: [
+        append,
+        poll,
+        rotate,
+        append,
+        rotate,
+        { ...rotate, noCreate: true },
+        clockBack,
+        { ...compress, file: 1 },
+      ],
+    }));
+
+  test("if the file before it is compressed", () =>
+    assertHolds({ ops: [append, poll, rotate, append, compress, rename] }));
+
+  test("if a copy was made of the file before it", () =>
+    assertHolds({ naming: "dated", ops: [append, poll, repeat, poll, rotate, append, rename] }));
+
+  test("if it is a copy with a random name, and the log is deleted", () =>
+    assertHolds({ naming: "random", ops: [append, poll, copytruncate, poll, append, copytruncate, remove] }));
+
+  test("if it was empty when last seen, and an older compressed file is new to the agent", () =>
+    assertHolds({
+      delivery: "at-least-once",
+      ops: [append, copytruncate, compress, poll, poll, { op: "crash", afterDiskCalls: 10 }, append, remove],
+    }));
+});
+
+test("a deleted file does not take the copy of a truncated one with the same header", () => {
+  const rotateAndRepeat = { ...rotate, repeat: true } as const;
+  return assertHolds({
+    ops: [
+      ...[poll, append, rotateAndRepeat, rotateAndRepeat, { ...longLine, lines: 4 }, poll],
+      ...[copytruncate, stop, { op: "delete rotated", file: 2 } as const],
+    ],
+  });
+});
+
+test('"from: end" skips no new line of a file that is rewritten while it is unreadable', () =>
+  assertHolds({ from: "end", ops: [append, failReads, poll, { op: "truncate", refill: 0.3 }] }));

@@ -25,6 +25,7 @@ import { currentPath } from "../fs/open.ts";
 import { descriptorOf, type FileBytes, isNoise } from "../fs/probe.ts";
 import { wasRenamed } from "../fs/times.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
+import { headBeforeWindow } from "../rotation/findings.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { lastAtPathMs } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
@@ -56,7 +57,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
     file.size === poll.sizeBefore && file.size === checkpoint.seen && file.paddedTo === undefined;
   const mayRepeat = isWritten && (isSameSize || checkpoint.seen <= REPEAT_BYTES_MAX);
   const { writtenAtMs = 0 } = checkpoint;
-  const formerHead = checkpoint.leftAtMs === undefined ? checkpoint.fingerprint : NO_BYTES;
+  const formerHead = headBeforeWindow({ checkpoint });
 
   const reason = observePoll(file, poll, streams);
   if (reason !== undefined) {
@@ -65,6 +66,8 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   }
   file.usage = usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
+  else if (isWritten && isSameSize)
+    streams.dispatch(checkpoint, { kind: "rewritten", mtimeMs: file.mtimeMs });
   if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
   // The last search has explained all older files.
   const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
@@ -78,11 +81,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   }
   // Other files are read at once, because the truncation may be about to follow.
   const waits = wasEmpty && isCopied !== false;
-  streams.awaitSearch(stream, {
-    waits,
-    formerHead,
-    isRewritten: isWritten && isSameSize,
-  });
+  streams.awaitSearch(stream, { waits, formerHead });
 }
 
 /** Ends the stream of a truncated or rewritten file, and starts a new one. Throws what `read` throws, before the switch. */

@@ -24,7 +24,7 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   streams.close(file);
   streams.dispatch(checkpoint, {
     kind: "closed",
-    atPathMs: isAtPath ? atMs : undefined,
+    atPathMs: isAtPath && stream.pendingSearch === undefined ? atMs : undefined,
     isDeletedAndShipped,
   });
   // New timestamps alone do not schedule a write.

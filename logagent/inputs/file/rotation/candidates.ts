@@ -6,6 +6,7 @@ import {
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import {
+  type BytesHash,
   type Checkpoint,
   hasEndedInPlace,
   isDetached,
@@ -15,7 +16,7 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { ListedFile } from "../fs/directory-cache.ts";
-import { contentOf, holdsBefore } from "../fs/hash.ts";
+import { contentOf, holdsBefore, isSameBytes } from "../fs/hash.ts";
 import { type OpenLimits, peek } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import { createdNs, fileKeyOf, hasMtimeOf, msOf, type NamedFile } from "../fs/times.ts";
@@ -120,7 +121,10 @@ export class CandidateSearch {
           ? CHANGING
           : await this.#originOf(file, facts, { mayBeNew, hasNewArchive, older: fresh, known, unknown });
       // An unreadable file may have been truncated unnoticed, so its copy waits.
-      const origin = unreadable.some((one) => this.#startsLike(one, file, found)) ? CHANGING : found;
+      const mayBeCopyOf = (one: Checkpoint) =>
+        mayBeCopyByTime(file.stats, one) &&
+        this.#startsWith({ ...file, origin: found }, one.fingerprint) === true;
+      const origin = unreadable.some(mayBeCopyOf) ? CHANGING : found;
       if (origin.kind === "copy") known.push(file);
       if (mayBeNew && (origin.kind === "new" || origin.kind === "unreadable"))
         fresh.push({ ...file, origin });
@@ -297,12 +301,24 @@ export class CandidateSearch {
     });
   }
 
-  #isUnrelatedToActive(file: NamedFile, { active }: PathFacts): boolean {
-    if (active?.checkpoint === undefined) return false;
-    if (isCompressedName(file.path) || !isCreatedSince(file, lastAtPathMs(active.checkpoint))) return false;
+  #isUnrelatedToActive(file: Traced, { active }: PathFacts): boolean {
+    if (active?.checkpoint === undefined || !isCreatedSince(file, lastAtPathMs(active.checkpoint)))
+      return false;
     const fingerprint = headBeforeWindow(active);
-    const startsAlike = (one: NamedFile) => hasFingerprint(one, { fingerprint }, this.context.openLimits);
-    return startsAlike(file) === false && startsAlike(active.place) === true;
+    return (
+      this.#startsWith(file, fingerprint) === false &&
+      hasFingerprint(active.place, { fingerprint }, this.context.openLimits) === true
+    );
+  }
+
+  /** Undefined if the file is unreadable or has a known stream, or the fingerprint is empty. */
+  #startsWith(file: NamedFile & Pick<Traced, "origin">, fingerprint: BytesHash): boolean | undefined {
+    const { origin, path } = file;
+    if (origin.kind !== "new" || fingerprint.length === 0) return undefined;
+    if (!isCompressedName(path)) return hasFingerprint(file, { fingerprint }, this.context.openLimits);
+    return origin.head.length === 0
+      ? undefined
+      : isSameBytes(fingerprint, origin.head.subarray(0, fingerprint.length));
   }
 
   /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
@@ -347,17 +363,6 @@ export class CandidateSearch {
           : peek(place, this.context.openLimits, test);
       return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";
     });
-  }
-
-  #startsLike(checkpoint: Checkpoint, file: NamedFile, origin: Origin): boolean {
-    if (
-      origin.kind !== "new" ||
-      checkpoint.fingerprint.length === 0 ||
-      !mayBeCopyByTime(file.stats, checkpoint)
-    )
-      return false;
-    if (isCompressedName(file.path)) return origin.head.hash === checkpoint.fingerprint.hash;
-    return hasFingerprint(file, checkpoint, this.context.openLimits) === true;
   }
 
   /** Whether `PATH.1` is a log of its own. A copy would have no checkpoint, and would be written before `PATH` is truncated. */

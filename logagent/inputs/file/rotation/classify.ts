@@ -95,7 +95,8 @@ const RULES: Readonly<Record<string, Rule>> = {
     why: "newer than the active file",
   },
   noRotation: {
-    when: (file) => file.isUnrelatedToActive === true && !file.isMatched && !wasRenamed(file.stats),
+    when: (file) =>
+      file.isUnrelatedToActive === true && (file.isCompressed || !file.isMatched) && !wasRenamed(file.stats),
     kind: "ambiguous",
     why: "the active file was not rotated, and this is not a copy of it",
   },

@@ -36,8 +36,6 @@ export interface ScanResult {
   readonly checkpoint: Checkpoint | undefined;
   /** Its fingerprint before the writes that no search has covered. */
   readonly formerHead?: BytesHash | undefined;
-  /** The file was written without growing. A copy of the same size then shows that it was truncated and got the same bytes again. */
-  readonly isRewritten?: boolean | undefined;
   /** The entry's glob matched it, as opposed to a search finding it. */
   readonly isMatched: boolean;
 }
@@ -79,7 +77,10 @@ export interface SearchOptions {
 }
 
 /** The first bytes that an active file had before its blind window, and so a copy of it has. Empty if any may be. */
-export function headBeforeWindow({ checkpoint, formerHead }: ScanResult): BytesHash {
+export function headBeforeWindow({
+  checkpoint,
+  formerHead,
+}: Pick<ScanResult, "checkpoint" | "formerHead">): BytesHash {
   if (checkpoint === undefined) return NO_BYTES;
   return formerHead ?? (checkpoint.leftAtMs === undefined ? checkpoint.fingerprint : NO_BYTES);
 }

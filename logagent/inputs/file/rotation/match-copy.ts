@@ -24,7 +24,7 @@ import {
 import { writtenSize } from "../fs/zero-padding.ts";
 import { ageOf, compareAges, type Place } from "../stream/age.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
-import { acknowledgedPart, compare, continues } from "../stream/compare.ts";
+import { acknowledgedPart, compare, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
 
 /** Logs of one program start alike. A shorter fingerprint counts only for files that are named after the checkpoint's path. */
@@ -198,6 +198,9 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
   if (!isInTime || digest === undefined) return isInTime;
+  // The file got these bytes again after the copy was made, so the copy has an earlier stream.
+  if (digest.size <= REPEAT_BYTES_MAX && msOf(createdNs(stats)) <= (checkpoint.rewrittenAtMs ?? -1))
+    return false;
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
   // The file may have grown between the copy and the truncation.
   const madeAtMs = Math.min(msOf(createdNs(stats)), msOf(stats.mtimeNs));

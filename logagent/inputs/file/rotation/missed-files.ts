@@ -1,5 +1,5 @@
 import { readlinkSync } from "node:fs";
-import { basename, dirname, join, parse } from "node:path";
+import { basename, dirname, extname, join, parse } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import {
@@ -23,7 +23,7 @@ import {
   NS_PER_MS,
   wasRenamed,
 } from "../fs/times.ts";
-import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { type CandidateSearch, hasFingerprint } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
@@ -41,12 +41,11 @@ import { isCopyOfActive, NEW } from "./origins.ts";
 /** A search evaluates at most this many new files per directory. */
 const NEW_FILES_MAX = 1_000;
 const ROTATION_TAKES_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
-/** After the clock was set back, files created this recently are candidates. */
-const CLOCK_CHANGE_MS = 3_600_000;
 /** A program that reopens its log on a signal does so this soon after the rotation. */
 const REOPEN_MS = 1_000;
 /** Services write such files when they start or rotate their log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$/;
+const SHIFTED = /\.(?:[2-9]|[1-9]\d)$/;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
@@ -82,8 +81,6 @@ interface History extends PathFacts {
   readonly isFirstSearch: boolean;
   /** A rotated file of the log is named after it. */
   readonly isNamingKnown: boolean;
-  /** The last stream still exists, under a name that no rule recognizes. */
-  readonly hasUnknownNaming: boolean;
 }
 
 /**
@@ -125,7 +122,6 @@ export class MissedFiles {
       target,
       isFirstSearch: this.#search.options.isFirst,
       isNamingKnown: this.#isNamingKnown(path, lastPath),
-      hasUnknownNaming: lastPath !== undefined && !isNamedAfter(lastPath, { log: path }),
       nowMs: context.deps.clock.wallMs(),
     };
     // Without creation times, no archive can be given a checkpoint.
@@ -267,7 +263,15 @@ export class MissedFiles {
         leftAfterMs: FOREVER,
         leftByMs: FOREVER,
       });
-    return intervals.sort((a, b) => a.createdMs - b.createdMs || a.leftByMs - b.leftByMs);
+    // A file that was created while another was at the path is a copy.
+    let takenToMs = 0;
+    return intervals
+      .sort((a, b) => a.createdMs - b.createdMs || a.leftByMs - b.leftByMs)
+      .filter(({ createdMs, leftAfterMs }) => {
+        const isCopy = createdMs < takenToMs && leftAfterMs < takenToMs;
+        takenToMs = Math.max(takenToMs, leftAfterMs);
+        return !isCopy;
+      });
   }
 
   /** The files created since the last search that belong to no known log. */
@@ -277,14 +281,16 @@ export class MissedFiles {
     const { view, context, findings } = this.#search;
     const { searchedAtMs } = this.#search.options;
     const nowMs = context.deps.clock.wallMs();
-    const sinceMs = searchedAtMs > nowMs ? nowMs - CLOCK_CHANGE_MS : searchedAtMs;
+    const isNew = (createdMs: number) =>
+      isSince(createdMs, searchedAtMs, nowMs) &&
+      (isFuture(searchedAtMs, nowMs) || !isFuture(createdMs, nowMs));
     const isOfOtherLog = (path: string) =>
       unambiguousActivePaths(path).some(
         (log) => statOf(log) !== undefined && !this.#candidates.get(log)?.some((one) => one.path === path),
       );
     const files = (await view.list(folder)).files
       .entries()
-      .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || msOf(birthtimeNs) >= sinceMs)
+      .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || isNew(msOf(birthtimeNs)))
       .map(toListedFile)
       .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
       // It was created after this scan matched the glob, and the next one ships it.
@@ -311,9 +317,15 @@ function intervalOfStream(checkpoint: Checkpoint, place: PlaceOrFd | undefined):
   if (place?.kind === "moved") return intervalOfFile(place);
   if (!wasAtPath(checkpoint)) return place?.kind === "compressed" ? intervalOfFile(place) : undefined;
   const stats = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
-  if (stats !== undefined) return intervalOfFile({ path: checkpoint.path, stats });
+  const path = place?.kind === "open" ? currentPath(place.fd) : undefined;
+  if (stats !== undefined && path !== undefined)
+    return intervalOfFile({ path: uncompressedPath(path), stats });
   const leftAfterMs = Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + 1);
-  return { createdMs: msOf(checkpoint.birthtimeNs), leftAfterMs, leftByMs: FOREVER };
+  return {
+    createdMs: msOf(checkpoint.birthtimeNs),
+    leftAfterMs,
+    leftByMs: stats === undefined ? FOREVER : msOf(stats.ctimeNs),
+  };
 }
 
 function intervalOfFile({ path, stats }: NamedFile): Interval {
@@ -321,8 +333,9 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
   // An archive is created after the rotation, and usually keeps the mtime of the original.
   if (isCompressedName(path))
     return { createdMs: Math.min(mtime, btime), leftAfterMs: mtime, leftByMs: btime, isArchive: true };
-  // A write after the rename overwrites the time of the rename.
-  return { createdMs: btime, leftAfterMs: ctime === mtime ? Math.min(btime, ctime) : ctime, leftByMs: ctime };
+  // A later write overwrites the time of the rotation, and so does a later rename from `.1` to `.2`.
+  const leftAfterMs = ctime === mtime ? btime : SHIFTED.test(path) ? mtime : ctime;
+  return { createdMs: btime, leftAfterMs: Math.min(leftAfterMs, ctime), leftByMs: ctime };
 }
 
 /** Where the timestamps are weak evidence, the file's name must also be like the log's. */
@@ -330,16 +343,13 @@ function fitsHistory(file: NamedFile, history: History): boolean {
   const { active, last, target, isInWindow, nowMs } = history;
   // The former target of a symlink may still get its first lines.
   if (file.stats.size === 0n && target === undefined) return false;
-  // The clock was set back, so times before and after the change can't be compared.
-  if (lastAtPathMs(last) > nowMs)
-    return (
-      isCreatedSince(file, nowMs - CLOCK_CHANGE_MS) &&
-      (isNamedAlike(file, history) || (active === undefined && wasRenamed(file.stats)))
-    );
   if (!isInWindow(file)) return false;
+  // The clock was set back, so times before and after the change can't be compared.
+  if (isFuture(lastAtPathMs(last), nowMs))
+    return isNamedAlike(file, history) || (active === undefined && wasRenamed(file.stats));
   if (active !== undefined && isCopyOfTruncated(file, active.place)) return true;
   const hasJustLeft = active?.checkpoint === undefined || active.checkpoint.leftAtMs !== undefined;
-  if (hasJustLeft && history.hasUnknownNaming && hasGeneratedName(file, history)) return true;
+  if (hasJustLeft && !history.isNamingKnown && hasGeneratedName(file, history)) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
   if (last.birthtimeNs !== 0n) return fitsBetween(file, history);
   // The targets of a symlink are not renamed.
@@ -412,8 +422,16 @@ function fitsGap(
   const isLoose = next?.isArchive === true || (!isUnwatched && delayMs > REOPEN_MS);
   if (isLoose && isNamingKnown && !isNamedAlike(file, history)) return false;
   const isRotated = isArchive || wasRenamed(stats);
-  // A rename in the tick of the last write leaves no trace in the ctime.
-  if (!isRotated && delayMs >= 0 && delayMs < KERNEL_TICK_MS && endMs - startMs < KERNEL_TICK_MS) return true;
+  // Another program may have started its own log just now.
+  if (!isRotated && extname(path) === extname(history.path) && !hasGeneratedName(file, history)) return false;
+  // A write in the tick of the rename, or after it, leaves no trace of it in the ctime.
+  if (
+    !isRotated &&
+    delayMs >= 0 &&
+    delayMs < KERNEL_TICK_MS &&
+    (next === undefined || endMs - startMs < KERNEL_TICK_MS)
+  )
+    return true;
   if (next === undefined && !isRotated) return false;
   if (next === undefined) return isUnwatched || delayMs < ROTATION_TAKES_MS;
   // A file that is saved at once is more likely another program's.

@@ -8,14 +8,13 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import {
-  type BytesHash,
   type Checkpoint,
   hasSeenPastHeader,
-  NO_BYTES,
+  isWrittenUnseen,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { whyUnreadable } from "../fs/decompress.ts";
 import { archiveHead, beginsWith, type Digest, digestOfArchive, digestOfFile } from "../fs/digest.ts";
-import { contentOf, FINGERPRINT_BYTES, hashOf } from "../fs/hash.ts";
+import { contentOf, FINGERPRINT_BYTES } from "../fs/hash.ts";
 import { currentPath, type OpenedFile, openAgain, peek } from "../fs/open.ts";
 import { bytesAt } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
@@ -32,7 +31,7 @@ import {
   wasRenamed,
 } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
-import { wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
+import { lastAtPathMs, wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
@@ -66,7 +65,8 @@ export type Origin =
   /** No known stream, except perhaps `emptyOrphan`: a missing file that was empty when last seen. */
   | {
       readonly kind: "new";
-      readonly head: BytesHash;
+      /** The first bytes of an archive's content. */
+      readonly head: Buffer;
       readonly emptyOrphan?: Checkpoint | undefined;
       /** It matches a stream's hashes, but they cover too little to outweigh its doubtful name. */
       readonly startsAlike?: boolean;
@@ -77,7 +77,7 @@ export type Origin =
   | { readonly kind: "changing" }
   | { readonly kind: "unreadable"; readonly problem: Problem; readonly mayBeCopy?: boolean };
 
-export const NEW: Origin = { kind: "new", head: NO_BYTES };
+export const NEW: Origin & { readonly kind: "new" } = { kind: "new", head: Buffer.alloc(0) };
 export const DUPLICATE: Origin = { kind: "duplicate" };
 const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
@@ -85,7 +85,7 @@ export const CHANGING: Origin = { kind: "changing" };
 /** See `ScanResult`. */
 interface ActiveFile {
   readonly place: NamedFile;
-  readonly isRewritten?: boolean | undefined;
+  readonly checkpoint: Checkpoint | undefined;
 }
 
 /** An unknown file, and the log that it is named after. */
@@ -231,9 +231,11 @@ export class Origins {
     const alike = similar.filter(
       (one) => continues(one, digest) || !someRival((other, size) => continues(one, contentOf(other, size))),
     );
+    // A deleted stream with the same header must not take the copy of a truncated one.
+    alike.sort((a, b) => Number(this.expectsPlainCopy(b)) - Number(this.expectsPlainCopy(a)));
     const checkpoint = alike.find((one) => !mayBeUnrelated || hasSeenPastHeader(one));
     return checkpoint === undefined
-      ? { kind: "new", head: NO_BYTES, startsAlike: alike.length > 0 }
+      ? { ...NEW, startsAlike: alike.length > 0 }
       : {
           kind: "copy",
           checkpoint,
@@ -338,10 +340,12 @@ export class Origins {
 
   #asNew({ stats, head, isIntact, logPath, mayBeNew }: ArchiveQuery): Origin {
     const wasEmpty = (checkpoint: Checkpoint) =>
-      checkpoint.fingerprint.length === 0 && timesFitCheckpoint(stats, checkpoint, { hasMore: true });
+      checkpoint.fingerprint.length === 0 &&
+      msOf(stats.birthtimeNs) >= lastAtPathMs(this.#comparable(checkpoint)) &&
+      timesFitCheckpoint(stats, checkpoint, { hasMore: true });
     return {
       kind: "new",
-      head: isIntact ? hashOf(head) : NO_BYTES,
+      head: isIntact ? head : NEW.head,
       emptyOrphan: mayBeNew ? this.orphansAt(logPath).find(wasEmpty) : undefined,
     };
   }
@@ -382,10 +386,13 @@ export function isCopyOfActive(file: NamedFile, active: NamedFile, { openLimits 
  */
 export function asBackup(
   copy: { readonly size: number; readonly madeNs: bigint },
-  { place: { stats }, isRewritten }: ActiveFile,
+  { place: { stats }, checkpoint }: ActiveFile,
   { deps }: SourceContext,
 ): Origin | undefined {
-  if (isRewritten === true && Number(stats.size) === copy.size) return undefined;
+  const isRewritten =
+    checkpoint?.seen === copy.size &&
+    (isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)) || checkpoint.rewrittenAtMs === checkpoint.writtenAtMs);
+  if (isRewritten && Number(stats.size) === copy.size && stats.mtimeNs >= copy.madeNs) return undefined;
   if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
   return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : undefined;
 }

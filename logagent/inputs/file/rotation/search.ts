@@ -12,10 +12,9 @@ import {
   isDetached,
   isDone,
   isUnreadCompressed,
-  isWrittenUnseen,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { fileKeyOf, msOf } from "../fs/times.ts";
+import { fileKeyOf } from "../fs/times.ts";
 import type { Place } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -95,18 +94,7 @@ export function scanResultOf(key: string, { paths, stats }: MatchedFile, streams
   const place: Place = paths.includes(logPath)
     ? { kind: "live", path: logPath, stats }
     : { kind: "moved", path: first, stats };
-  const { formerHead, isRewritten } = stream?.pendingSearch ?? {};
-  const isRewrittenUnseen =
-    checkpoint?.seen === Number(stats.size) && isWrittenUnseen(checkpoint, msOf(stats.mtimeNs));
-  return {
-    key,
-    logPath,
-    checkpoint,
-    place,
-    isMatched: true,
-    formerHead,
-    isRewritten: isRewritten === true || isRewrittenUnseen,
-  };
+  return { key, logPath, checkpoint, place, isMatched: true, formerHead: stream?.pendingSearch?.formerHead };
 }
 
 function pathsOf(

@@ -11,6 +11,7 @@ import {
   isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { hashOf } from "../fs/hash.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../fs/times.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
@@ -125,7 +126,11 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
     context.deps.registry.checkpointsOf(stats)[0] ??
     createUnseen(candidate, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
   if (origin.kind === "new") {
-    streams.dispatch(checkpoint, { kind: "observed", size: origin.head.length, fingerprint: origin.head });
+    streams.dispatch(checkpoint, {
+      kind: "observed",
+      size: origin.head.length,
+      fingerprint: hashOf(origin.head),
+    });
     // After an overrun, the empty file's loss record stands for the streams that may be gone.
     if (origin.emptyOrphan !== undefined && !findings.overrunPaths.has(logPath)) {
       streams.dispatch(origin.emptyOrphan, { kind: "forgotten" });

@@ -11,6 +11,7 @@ import {
   identityOf,
   isDistinct,
   isDone,
+  isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { decompress, isCompressed, whyUnreadable } from "../fs/decompress.ts";
@@ -18,7 +19,7 @@ import { digestOfFile } from "../fs/digest.ts";
 import { isText } from "../fs/formats.ts";
 import { contentOf } from "../fs/hash.ts";
 import { currentPath, type OpenedFile, openAgain } from "../fs/open.ts";
-import { isNoise, Probe } from "../fs/probe.ts";
+import { type FileBytes, isNoise, Probe } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
 import { hasUnstableInodes } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
@@ -35,6 +36,7 @@ import { writtenSize } from "../fs/zero-padding.ts";
 import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
 import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
+import { headBeforeWindow } from "../rotation/findings.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
@@ -236,7 +238,7 @@ function resumePlain(
   streams: Streams,
 ): StepResult {
   const { context } = streams;
-  const { checkpoints, registry, clock } = context.deps;
+  const { checkpoints, registry } = context.deps;
   const { file, isRaced } = opening;
   const { isActive, skipTo } = opening.stream;
   const before = registry.checkpointsOf(stats);
@@ -244,9 +246,8 @@ function resumePlain(
   const logPath = pathOfNewStream(opening, last);
   const wasBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
   const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
-  const formerHead = last !== undefined && last.leftAtMs === undefined ? last.fingerprint : NO_BYTES;
+  const formerHead = headBeforeWindow({ checkpoint: last });
   const lastSeenMs = last?.leftAtMs ?? last?.seenAtMs;
-  const atMs = clock.wallMs();
   const probe = new Probe(fd, stats);
   const found = recognize({ probe, stats, path: file.path, logPath, skipTo }, context);
   const { checkpoint, isCompared } = found;
@@ -265,7 +266,9 @@ function resumePlain(
   }
 
   if (isKnown) {
-    const opened = { path: file.path, dev: stats.dev, size: probe.size, mtimeMs: probe.mtimeMs, atMs };
+    if (checkpoint.seen === probe.size && probe.size > 0 && isWrittenUnseen(checkpoint, probe.mtimeMs))
+      streams.dispatch(checkpoint, { kind: "rewritten", mtimeMs: probe.mtimeMs });
+    const opened = { path: file.path, dev: stats.dev, size: probe.size, mtimeMs: probe.mtimeMs };
     streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint), file: opened });
     checkpoints.touch(checkpoint);
   }
@@ -346,7 +349,7 @@ function pathOfNewStream(
 }
 
 /** Returns false if the first bytes have changed. */
-function observeHead(probe: Probe, size: number, checkpoint: Checkpoint, streams: Streams): boolean {
+function observeHead(probe: FileBytes, size: number, checkpoint: Checkpoint, streams: Streams): boolean {
   const head = sampleHead(probe, size, checkpoint);
   if (head !== undefined) streams.dispatch(checkpoint, { kind: "observed", ...head });
   return head !== undefined;
@@ -373,9 +376,10 @@ function observeSize(
 /** Hashes a file that is closed again to wait for its turn, so that a replacement is noticed later. */
 function observeQueued(probe: Probe, checkpoint: Checkpoint, streams: Streams): void {
   const size = Math.min(writtenSize(probe, probe.size), checkpoint.seen);
-  // A read error is reported when the file has its turn.
+  // Text may have replaced trailing zeros since the probe read them. A read error is reported when the file has its turn.
+  const file = size < probe.size ? probe.fd : probe;
   unlessSystemError(
-    () => observeHead(probe, size, checkpoint, streams) && observeEnd(probe, size, checkpoint, streams),
+    () => observeHead(file, size, checkpoint, streams) && observeEnd(file, size, checkpoint, streams),
   );
   // A checkpoint without a creation time or a fingerprint fits any file. It stays only if no glob would find its bytes.
   if (!isDistinct(checkpoint) && (checkpoint.seen === 0 || checkpoint.leftAtMs === undefined))
@@ -449,13 +453,13 @@ function byIdentity(
   [only, ...others]: readonly Checkpoint[],
   context: SourceContext,
 ): Checkpoint | undefined {
-  const { probe, stats, logPath, path, skipTo } = file;
+  const { probe, stats, logPath, path } = file;
   if (others.length > 0) return undefined;
   if (only !== undefined && only.isPacked !== true && isUnhashedFileOf(only, file)) return only;
   // Without creation times, another file may have reused the inode.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
-  if (logPath === undefined || skipTo !== undefined || isCompressedName(path)) return undefined;
+  if (logPath === undefined || isCompressedName(path)) return undefined;
   const options = { offset: 0, isReadable: false, nowMs: context.deps.clock.wallMs() };
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);
 }

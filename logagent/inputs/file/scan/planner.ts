@@ -1,5 +1,5 @@
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { currentPath } from "../fs/open.ts";
 import { foldersStamp } from "../fs/stat.ts";
@@ -15,7 +15,7 @@ import type {
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
-import { blindSinceMs, isCreatedSince } from "../stream/blind-window.ts";
+import { blindSinceMs, isCreatedSince, lastAtPathMs } from "../stream/blind-window.ts";
 import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -215,24 +215,29 @@ export class ScanPlanner {
 
   #blindWindowOf({ path, checkpoints, active }: PathFacts): ReturnType<BlindWindowRule> {
     const stream = active && this.#streams.find(active.key, active.checkpoint);
+    const nowMs = this.#context.deps.clock.wallMs();
+    const mtimeMs = msOf(active?.place.stats.mtimeNs ?? 0n);
+    const isWritten = (checkpoint: Checkpoint) =>
+      checkpoint.seen <= REPEAT_BYTES_MAX
+        ? isWrittenUnseen(checkpoint, mtimeMs) || mtimeMs >= lastAtPathMs(checkpoint)
+        : isWrittenUnseen(checkpoint, mtimeMs) &&
+          (stream?.isOpen !== true || BigInt(checkpoint.seen) === active?.place.stats.size);
     const isWrittenUnwatched =
       stream?.pendingSearch !== undefined ||
-      active?.isRewritten === true ||
-      (active?.checkpoint !== undefined &&
-        (stream?.isOpen !== true || active.checkpoint.seen <= REPEAT_BYTES_MAX) &&
-        isWrittenUnseen(active.checkpoint, msOf(active.place.stats.mtimeNs)));
+      (active?.checkpoint !== undefined && isWritten(active.checkpoint));
     const sinceMs = blindSinceMs({
       checkpoints,
       active: active?.checkpoint,
       isWrittenUnwatched,
       coveredSinceMs: () => this.#coveredSince.at(path),
-      nowMs: this.#context.deps.clock.wallMs(),
+      nowMs,
     });
     if (sinceMs === undefined) return undefined;
     // The first file of a path may be older than its entry, and have been hidden by an unreadable directory.
     if (checkpoints.length === 0)
-      return (file) => isCreatedSince(file, sinceMs) || msOf(file.stats.mtimeNs) > sinceMs + KERNEL_TICK_MS;
-    return (file) => isCreatedSince(file, sinceMs);
+      return (file) =>
+        isCreatedSince(file, sinceMs, nowMs) || msOf(file.stats.mtimeNs) > sinceMs + KERNEL_TICK_MS;
+    return (file) => isCreatedSince(file, sinceMs, nowMs);
   }
 }
 

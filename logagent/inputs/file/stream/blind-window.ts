@@ -3,6 +3,8 @@ import { createdNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../f
 
 /** The clock of a file server may be this far ahead of the agent's. */
 const CLOCK_SKEW_MAX_MS = 10_000;
+/** After the clock was set back, files created this recently count as new. */
+const CLOCK_CHANGE_MS = 3_600_000;
 
 /**
  * The start of a path's blind window, in milliseconds since the Unix epoch, or undefined if it has none. In a blind window,
@@ -30,7 +32,7 @@ export function blindSinceMs(path: {
   if (active !== undefined && seen.includes(active) && active.leftAtMs === undefined && !mayBeTruncated)
     return undefined;
   // Times from before the clock was set back don't count if there is a later one.
-  const comparable = seen.filter((checkpoint) => !isFromFuture(checkpoint, path.nowMs));
+  const comparable = seen.filter((checkpoint) => !isFuture(lastAtPathMs(checkpoint), path.nowMs));
   if (seen.length > 0)
     return (comparable.length > 0 ? comparable : seen).reduce(
       (ms, one) => Math.max(ms, lastAtPathMs(one)),
@@ -49,7 +51,8 @@ export function blindSinceMs(path: {
 export function wasAtPath(checkpoint: Checkpoint): boolean {
   const { isPacked, leftAtMs = Number.POSITIVE_INFINITY } = checkpoint;
   return (
-    isPacked !== true && (leftAtMs > neverAtPathMs(checkpoint) || isAfterClockChange(leftAtMs, checkpoint))
+    isPacked !== true &&
+    (leftAtMs > neverAtPathMs(checkpoint) || isFuture(msOf(checkpoint.birthtimeNs), leftAtMs))
   );
 }
 
@@ -61,28 +64,30 @@ export function neverAtPathMs({ birthtimeNs }: FileIdentity): number {
 /** The latest time at which the file was certainly still at its path, by the kernel's coarse clock. */
 export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): number {
   const atMs = Math.floor(leftAtMs ?? seenAtMs) - KERNEL_TICK_MS;
-  return isAfterClockChange(atMs, { birthtimeNs }) ? atMs : Math.max(atMs, msOf(birthtimeNs));
-}
-
-/** Whether the clock was set back since the file was last seen at its path. */
-function isFromFuture(checkpoint: Checkpoint, nowMs: number): boolean {
-  return lastAtPathMs(checkpoint) - nowMs > CLOCK_SKEW_MAX_MS;
+  // If a file was seen long before its creation, the clock was set back in between.
+  return isFuture(msOf(birthtimeNs), atMs) ? atMs : Math.max(atMs, msOf(birthtimeNs));
 }
 
 /** For finding a stream's copy. After the clock was set back, a copy may have any time, so only its bytes count. */
 export function withComparableTimes(checkpoint: Checkpoint, nowMs: number): Checkpoint {
-  return isFromFuture(checkpoint, nowMs) ? { ...checkpoint, leftAtMs: 0, foundAtMs: 0 } : checkpoint;
-}
-
-/** If a file was seen long before its creation, the clock was set back in between. */
-function isAfterClockChange(atMs: number, { birthtimeNs }: Pick<FileIdentity, "birthtimeNs">): boolean {
-  return msOf(birthtimeNs) - atMs > CLOCK_SKEW_MAX_MS;
+  return isFuture(lastAtPathMs(checkpoint), nowMs)
+    ? { ...checkpoint, leftAtMs: 0, foundAtMs: 0 }
+    : checkpoint;
 }
 
 /**
  * Whether a file was created at or after this time. An old log may be compressed or decompressed late, so its mtime must be
  * too.
  */
-export function isCreatedSince({ stats }: NamedFile, sinceMs: number): boolean {
-  return msOf(createdNs(stats)) >= sinceMs && msOf(stats.mtimeNs) >= sinceMs;
+export function isCreatedSince({ stats }: NamedFile, sinceMs: number, nowMs = sinceMs): boolean {
+  return isSince(msOf(createdNs(stats)), sinceMs, nowMs) && isSince(msOf(stats.mtimeNs), sinceMs, nowMs);
+}
+
+/** If `sinceMs` is in the future, the clock was set back, and any recent time may be later. */
+export function isSince(ms: number, sinceMs: number, nowMs: number): boolean {
+  return ms >= sinceMs || (isFuture(sinceMs, nowMs) && !isFuture(ms, nowMs) && nowMs - ms < CLOCK_CHANGE_MS);
+}
+
+export function isFuture(ms: number, nowMs: number): boolean {
+  return ms - nowMs > CLOCK_SKEW_MAX_MS;
 }

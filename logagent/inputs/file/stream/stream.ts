@@ -48,8 +48,6 @@ export interface PendingSearch {
   readonly fromScan: number;
   /** The fingerprint before the writes that no search has covered. A missed stream starts with the same bytes. */
   readonly formerHead: BytesHash | undefined;
-  /** Its file was written without growing. */
-  readonly isRewritten: boolean;
   /** The stream waits for the search until this monotonic time. Undefined: it does not wait. */
   readonly waitsUntilMs: number | undefined;
 }

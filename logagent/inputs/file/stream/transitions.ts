@@ -123,6 +123,8 @@ export type StreamEvent =
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
   | ({ readonly kind: "observed"; readonly size: number; readonly mtimeMs?: number } & NewHashes)
+  /** The file was written without growing, and has the same bytes. */
+  | { readonly kind: "rewritten"; readonly mtimeMs: number }
   /** The file has this size, but its content could not be compared. */
   | { readonly kind: "unreadable"; readonly size: number }
   /** The file is smaller than it was, but still has the bytes up to `read`. `paddedTo` is the end of its trailing zeros. */
@@ -153,7 +155,7 @@ export type StreamEvent =
   | { readonly kind: "inUse" }
   /** No more writes are expected. `isCyclic`: the writer will reuse the name and truncate the file. */
   | { readonly kind: "ended"; readonly isCyclic?: boolean }
-  /** `atPathMs` is set if the file is still at its path. */
+  /** `atPathMs` is set if the file is still at its path, and no search for missed streams is pending. */
   | { readonly kind: "closed"; readonly atPathMs: number | undefined; readonly isDeletedAndShipped: boolean }
   // From the agent's limits and its config.
   | { readonly kind: "reassigned"; readonly owner: Owner }
@@ -171,7 +173,6 @@ interface OpenedAs {
   readonly dev: bigint;
   readonly size: number;
   readonly mtimeMs: number;
-  readonly atMs: number;
 }
 
 interface NewHashes {
@@ -306,7 +307,6 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       if ((isAtPath && !hasEndedInPlace(before)) || file.size !== changes.offset) expectWrites(changes);
       attach(changes, { ...identityOf(before), dev: file.dev });
       changes.writtenAtMs = Math.ceil(file.mtimeMs);
-      if (isAtPath) changes.seenAtMs = file.atMs;
       return;
     }
 
@@ -323,6 +323,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       if (event.fingerprint !== undefined) changes.fingerprint = event.fingerprint;
       if (event.furthest !== undefined) advanceFurthest(changes, event.furthest);
       if (event.mtimeMs !== undefined) changes.writtenAtMs = Math.ceil(event.mtimeMs);
+      return;
+
+    case "rewritten":
+      changes.rewrittenAtMs = Math.ceil(event.mtimeMs);
       return;
 
     case "unreadable":

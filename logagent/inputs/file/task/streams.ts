@@ -9,6 +9,7 @@ import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
 import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
 import { UNKNOWN_AGE } from "../stream/age.ts";
+import { isFuture } from "../stream/blind-window.ts";
 import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
@@ -142,7 +143,8 @@ export class Streams {
     // The file may have got its first bytes after the last stat.
     const stamp = file?.isDecompressed === false ? unlessSystemError(() => file.stamp()) : undefined;
     const lastKnownMs = file?.mtimeMs ?? Math.max(age.writtenMs, checkpoint.writtenAtMs ?? 0);
-    const startedAtMs = path.startTimeFor(stream, stamp === undefined ? lastKnownMs : msOf(stamp.mtimeNs));
+    const [mtimeMs, nowMs] = [stamp ? msOf(stamp.mtimeNs) : lastKnownMs, this.context.deps.clock.wallMs()];
+    const startedAtMs = path.startTimeFor(stream, isFuture(mtimeMs, nowMs) ? nowMs : mtimeMs);
     this.dispatch(checkpoint, { kind: "ordered", startedAtMs });
   }
 
@@ -268,7 +270,7 @@ export class Streams {
   /** Makes the next search cover a stream's path. With `waits`, the stream is not read until then. */
   awaitSearch(
     stream: Stream,
-    { waits, formerHead, fromScan, isRewritten }: { readonly waits: boolean } & Partial<PendingSearch>,
+    { waits, formerHead, fromScan }: { readonly waits: boolean } & Partial<PendingSearch>,
   ): void {
     const { timing, deps } = this.context;
     const before = stream.pendingSearch;
@@ -276,7 +278,6 @@ export class Streams {
     stream.pendingSearch = {
       fromScan: fromScan ?? timing.scans + 1,
       waitsUntilMs,
-      isRewritten: isRewritten === true || before?.isRewritten === true,
       formerHead: before?.formerHead ?? formerHead,
     };
     if (waitsUntilMs !== undefined) timing.searchSoon();
