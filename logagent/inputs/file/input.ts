@@ -6,7 +6,7 @@ import { type ScheduledTask, Scheduler } from "../../runtime/scheduler.ts";
 import type { InputTask, TaskStatus } from "../../runtime/task.ts";
 import type { Input, InputDeps } from "../input.ts";
 import type { Hint, HintTarget } from "./discovery/watcher.ts";
-import { tailStatus } from "./status.ts";
+import { progressOf, rotatedOf, tailStatus } from "./status.ts";
 import { TailSource } from "./tail-source.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
 
@@ -64,11 +64,11 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
   }
 
   files(): readonly FileProgress[] {
-    return this.#source.progress;
+    return progressOf(this.#source.streams);
   }
 
   rotatedFiles(): readonly RotatedFile[] {
-    return this.#source.rotated;
+    return rotatedOf(this.#source.streams);
   }
 
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {

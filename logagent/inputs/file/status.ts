@@ -1,10 +1,17 @@
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import type { TaskState, TaskStatus } from "../../runtime/task.ts";
+import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import { isWatchedByName } from "./stream/stream.ts";
 import type { TailSource } from "./tail-source.ts";
 import type { SourceContext } from "./task/context.ts";
+import type { Streams } from "./task/streams.ts";
 
 /** A path is reported as missing only after this long, because rotation briefly leaves no file. */
 export const MISSING_AFTER_MS = 60_000;
+
+/** A shorter wait for another file is part of every rotation. */
+export const WAIT_SHOWN_MS = 30_000;
 
 /** How many waiting topics are listed individually. */
 const REASONS_SHOWN_MAX = 3;
@@ -15,18 +22,19 @@ export function tailStatus(
   source: TailSource,
 ): TaskStatus {
   const { entry, deps, totals } = context;
-  const topics = source.topics;
+  const { streams, shipping, openFiles } = source;
+  const topics = shipping.topicTurns.names;
   const waiting = topics.flatMap((name) => {
     const topic = deps.sink.topic(name);
     return topic.kind === "waiting" ? [topic.problem] : [];
   });
-  const waitingFiles = source.waitingFiles;
+  const { closedFiles, waitingFiles, ...backlog } = backlogOf(streams);
   const problems = [
     ...context.problems.list(),
     ...descriptorProblem(waitingFiles, context),
     // Every file waits while its topic does.
-    ...(waiting.length === 0 ? source.waitProblems : []),
-    ...source.cpuProblems,
+    ...(waiting.length === 0 ? waitProblems(streams) : []),
+    ...shipping.scheduler.problems,
   ];
   const { bytesRead, bytesAcked, linesAcked, bytesLost, lossesUnknown, copyTruncations } = totals;
   const { linesRejected, linesCut, linesTruncated, bytesTruncated, linesDropped } = totals;
@@ -39,10 +47,10 @@ export function tailStatus(
         ? runningState(waiting.length > 0 && waiting.length === topics.length, context, source)
         : state,
     problems: [...shortened(waiting), ...problems],
-    ...(source.isHeldByRate && { isHeldByRate: true }),
-    files: source.openFiles + source.closedFiles,
-    openFiles: source.openFiles,
-    closedFiles: source.closedFiles,
+    ...(shipping.rateLimit?.isThrottling(deps.clock.monotonicMs()) && { isHeldByRate: true }),
+    files: openFiles + closedFiles,
+    openFiles,
+    closedFiles,
     waitingFiles,
     bytesRead,
     bytesAcked,
@@ -55,7 +63,7 @@ export function tailStatus(
     linesTruncated,
     bytesTruncated,
     linesDropped,
-    ...source.backlog,
+    ...backlog,
   };
 }
 
@@ -80,4 +88,66 @@ function descriptorProblem(waiting: number, { deps }: SourceContext): readonly P
   if (waiting === 0 || deps.registry.descriptors.hasRoomFor(waiting)) return [];
   const { limit, limitMax } = deps.registry.descriptors;
   return [problem("open-files-limit", { waiting, limit, isSystemLimit: limit < limitMax })];
+}
+
+/** Counts in one pass, because a task may have 100,000 streams. */
+function backlogOf({ files, draining, all, context }: Streams) {
+  const nowMs = context.deps.clock.monotonicMs();
+  let [closedFiles, waitingFiles, bytesBehind, heldDeletedBytes] = [0, 0, 0, 0];
+  let oldestReadAtMs = nowMs;
+  for (const stream of all) {
+    const { checkpoint, cursor, state } = stream;
+    closedFiles += Number(isWatchedByName(stream));
+    waitingFiles += Number(state === "queued");
+    const file = stream.isOpen ? files.get(stream) : undefined;
+    if (checkpoint === undefined || (file === undefined && state !== "queued" && !draining.has(stream)))
+      continue;
+    bytesBehind += Math.max(0, (file?.size ?? checkpoint.seen) - (cursor?.acks.ackedTo ?? checkpoint.offset));
+    heldDeletedBytes += file?.heldDeletedBytes ?? 0;
+    oldestReadAtMs = Math.min(oldestReadAtMs, cursor?.acks.oldestReadAtMs ?? nowMs);
+  }
+  const oldestUnackedAgeMs = Math.round(nowMs - oldestReadAtMs);
+  return { closedFiles, waitingFiles, bytesBehind, heldDeletedBytes, oldestUnackedAgeMs };
+}
+
+/** The progress of the active files, and of rotated files that have bytes left to ship. */
+export function progressOf({ files, all }: Streams): FileProgress[] {
+  return [...all].flatMap((stream) => {
+    const file = files.get(stream);
+    const { checkpoint } = stream;
+    if (checkpoint === undefined || stream.location === "done") return [];
+    const { path, offset } = checkpoint;
+    const size = Math.max(offset, file?.size ?? checkpoint.seen);
+    return stream.isActive || offset < size ? [{ path, size, offset, isRotated: !stream.isActive }] : [];
+  });
+}
+
+/** The fully shipped rotated files, newest first, including those of earlier runs. */
+export function rotatedOf({ all, context }: Streams): RotatedFile[] {
+  const active = new Set(
+    all.flatMap(({ isActive, checkpoint }) => (isActive && checkpoint ? [checkpoint] : [])),
+  );
+  const activePaths = new Set([...active].map(({ path }) => path));
+  // A file that was only deleted has no successor.
+  const hasLeft = ({ path, leftAtMs, isGone }: Checkpoint) =>
+    activePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
+  return [...context.deps.checkpoints.ofEntry(context.entry.path)]
+    .filter((one) => !active.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
+    .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))
+    .map(({ path, account, writtenAtMs }) => ({ path, bytesShipped: account.acked, writtenAtMs }));
+}
+
+/** Reports the first file that has waited too long for an older one. */
+function waitProblems({ files, series, context }: Streams): readonly Problem[] {
+  const nowMs = context.deps.clock.monotonicMs();
+  for (const [stream, file] of files) {
+    if (!file.hasUnread || stream.shipment !== undefined) continue;
+    if (nowMs - Math.max(stream.sinceMs, file.cursor.caughtUpAtMs) < WAIT_SHOWN_MS) continue;
+    const path = stream.logPath;
+    if (series.isWaiting(file))
+      return [problem("waiting-for-older-file", { path, older: series.before(file)?.stream.logPath })];
+    if (!stream.path.mayRead(stream, nowMs))
+      return [problem("waiting-for-older-file", { path, older: undefined })];
+  }
+  return [];
 }

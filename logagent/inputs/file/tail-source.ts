@@ -1,8 +1,6 @@
 import { untilAborted } from "../../../base/async/abort.ts";
 import { errorCode } from "../../../base/errors.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
-import type { Problem } from "../../../conf/diagnostics/problems.ts";
-import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
@@ -13,9 +11,8 @@ import { Tailer } from "./reader/tailer.ts";
 import type { OpenFile } from "./registry/open-file.ts";
 import { nextPollMs } from "./registry/poll-schedule.ts";
 import { Scanner } from "./scan/scanner.ts";
-import type { Stream } from "./stream/stream.ts";
+import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
-import { type Backlog, backlogOf, progressOf, rotatedOf, waitProblems } from "./task/progress.ts";
 import { Streams } from "./task/streams.ts";
 
 /**
@@ -24,8 +21,8 @@ import { Streams } from "./task/streams.ts";
  */
 export class TailSource {
   readonly #context: SourceContext;
-  readonly #shipping: Shipping;
-  readonly #streams: Streams;
+  readonly shipping: Shipping;
+  readonly streams: Streams;
   readonly #scanner: Scanner;
   readonly #tailer: Tailer;
 
@@ -35,60 +32,21 @@ export class TailSource {
 
   constructor(context: SourceContext, watches?: Pick<DirectoryWatcher, "silentSinceMs">) {
     this.#context = context;
-    this.#streams = new Streams(context, () => {
+    this.streams = new Streams(context, () => {
       const { trustsFolders, folders } = this.#scanner.planner;
       return trustsFolders ? watches?.silentSinceMs(folders) : undefined;
     });
-    this.#shipping = new Shipping(this.#streams);
-    this.#scanner = new Scanner(this.#streams);
-    this.#tailer = new Tailer(this.#shipping, this.#stopping.signal);
+    this.shipping = new Shipping(this.streams);
+    this.#scanner = new Scanner(this.streams);
+    this.#tailer = new Tailer(this.shipping, this.#stopping.signal);
   }
 
   get files(): Iterable<OpenFile> {
-    return this.#streams.files.values();
+    return this.streams.files.values();
   }
 
   get openFiles(): number {
-    return this.#streams.files.size;
-  }
-
-  /** The number of files that are watched by name. They have nothing to ship, or wait for a descriptor. */
-  get closedFiles(): number {
-    return this.#count(({ state, isMatched }) => state === "queued" || (state === "closed" && isMatched));
-  }
-
-  /** Closed files that have something to ship, and wait for their turn. */
-  get waitingFiles(): number {
-    return this.#count(({ state }) => state === "queued");
-  }
-
-  /** The topics that are in use, or were used recently. */
-  get topics(): readonly string[] {
-    return this.#shipping.topicTurns.names;
-  }
-
-  get backlog(): Backlog {
-    return backlogOf(this.#streams);
-  }
-
-  get progress(): readonly FileProgress[] {
-    return progressOf(this.#streams);
-  }
-
-  get rotated(): readonly RotatedFile[] {
-    return rotatedOf(this.#streams);
-  }
-
-  get waitProblems(): readonly Problem[] {
-    return waitProblems(this.#streams);
-  }
-
-  get cpuProblems(): readonly Problem[] {
-    return this.#shipping.scheduler.problems;
-  }
-
-  get isHeldByRate(): boolean {
-    return this.#shipping.rateLimit?.isThrottling(this.#context.deps.clock.monotonicMs()) === true;
+    return this.streams.files.size;
   }
 
   /** The time since which scans have found no file, in monotonic milliseconds. Undefined: there is a file, or no scan has run yet. */
@@ -104,13 +62,13 @@ export class TailSource {
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
   get dueMs(): number {
     const isBusy =
-      this.#shipping.topicTurns.isShipping || this.#streams.draining.size > 0 || this.#scanner.mayOpenMore;
+      this.shipping.topicTurns.isShipping || this.streams.draining.size > 0 || this.#scanner.mayOpenMore;
     const { polledAtMs } = this.#tailer;
     const busyMs = isBusy ? nextPollMs({ grownAtMs: polledAtMs }, polledAtMs) : Number.POSITIVE_INFINITY;
     return Math.min(
       this.#context.timing.nextMs,
-      this.#streams.polls.firstMs,
-      this.#streams.quiet.dueMs,
+      this.streams.polls.firstMs,
+      this.streams.quiet.dueMs,
       busyMs,
     );
   }
@@ -123,7 +81,7 @@ export class TailSource {
     const isCrowded = this.#context.deps.clock.monotonicMs() < this.#tailer.crowdedUntilMs;
     let isOurs = hint.kind === "names";
     if (hint.kind !== "names") {
-      for (const file of this.#streams.filesAt(hint.path)) {
+      for (const file of this.streams.filesAt(hint.path)) {
         if (file.failedReads === 0) file.pollAt(0);
         isOurs = true;
       }
@@ -172,13 +130,13 @@ export class TailSource {
   async stop(): Promise<void> {
     const reason = new Error("the task is stopping");
     this.#stopping.abort(reason);
-    for (const { shipment } of this.#streams.all) shipment?.abort.abort(reason);
+    for (const { shipment } of this.streams.all) shipment?.abort.abort(reason);
     await this.idle();
   }
 
   /** Resolves when everything delivered is acknowledged; rejects with the signal's reason. */
   async settled(options: { readonly signal: AbortSignal }): Promise<void> {
-    const acks = this.#streams.all.flatMap(({ cursor }) =>
+    const acks = this.streams.all.flatMap(({ cursor }) =>
       cursor === undefined ? [] : [cursor.acks.whenSettled()],
     );
     await untilAborted(Promise.all(acks), options);
@@ -186,28 +144,24 @@ export class TailSource {
 
   /** Closes every file. Call this after `stop()`. Later acknowledgements move no checkpoint. */
   close(): void {
-    for (const file of [...this.#streams.files.values()]) closeFile(file, this.#streams);
-    this.#streams.settle();
+    for (const file of [...this.streams.files.values()]) closeFile(file, this.streams);
+    this.streams.settle();
     const { entry, deps } = this.#context;
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
     const isKept = ({ cutBy, path }: Checkpoint) =>
       !isExactlyOnce(entry) && cutBy !== undefined && (deps.owners.ownerOf(path) ?? EXCLUDED) !== EXCLUDED;
-    const inFlight = [...this.#streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
+    const inFlight = [...this.streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
     deps.sink.abandon?.({
-      topics: this.topics,
+      topics: this.shipping.topicTurns.names,
       files: inFlight.filter(({ checkpoint }) => !isKept(checkpoint)),
     });
-    this.#streams.clear();
-  }
-
-  #count(isCounted: (stream: Stream) => boolean): number {
-    return this.#streams.all.reduce((count, stream) => count + Number(isCounted(stream)), 0);
+    this.streams.clear();
   }
 
   async #pollFiles(): Promise<void> {
-    if (this.#context.deps.clock.monotonicMs() >= this.#streams.quiet.dueMs)
-      await this.#streams.quiet.sweepDue();
+    if (this.#context.deps.clock.monotonicMs() >= this.streams.quiet.dueMs)
+      await this.streams.quiet.sweepDue();
     await this.#tailer.pollDue();
   }
 
@@ -237,7 +191,7 @@ export class TailSource {
       this.#tailer.scanEnded();
     }
     this.#context.refusedLines.clearIfOver();
-    const hasFiles = this.openFiles > 0 || this.closedFiles > 0;
+    const hasFiles = this.openFiles > 0 || this.streams.all.some(isWatchedByName);
     this.#withoutFilesSinceMs = hasFiles ? undefined : (this.#withoutFilesSinceMs ?? clock.monotonicMs());
   }
 }

@@ -3,6 +3,7 @@ import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { rotatedMatcher } from "../../inputs/file/discovery/glob-walk.ts";
 import { streamLocator } from "../../inputs/file/fs/locate.ts";
 import { statOf } from "../../inputs/file/fs/stat.ts";
 import { msOf } from "../../inputs/file/fs/times.ts";
@@ -64,11 +65,12 @@ async function measure(
     ...started.filter((file) => checkpoints.find(file).length === 0),
   ]);
   const locate = streamLocator(scans.folders);
+  const matchRotated = rotatedMatcher({ ...options, mounts: scans.mounts });
   const slice = new TimeSlice(clock);
   let bytes = 0;
   for (const stream of known) {
     if (slice.isOver) await slice.yieldTurn(options);
-    const location = await locate(stream);
+    const location = await locate(stream, (await matchRotated(entry.rotated, stream.path)).folders);
     const stats = location.kind === "file" ? statOf(location.path) : undefined;
     if (location.kind === "file" || location.kind === "archive") matches.delete(location.key);
     const size = stats === undefined ? stream.seen : Number(stats.size);

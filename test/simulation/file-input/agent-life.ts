@@ -17,7 +17,7 @@ import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
 
-/** Nothing happens for so many turns of the event loop: it is at rest. */
+/** The agent is idle after this many turns of the event loop without activity. */
 const QUIET_TURNS = 6;
 const TURNS_MAX = 100_000;
 
@@ -33,13 +33,13 @@ export interface LifeOptions {
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
   readonly isWide: boolean;
-  /** In so many turns of the event loop from the start of each scan. */
-  readonly looksDuringScan: number;
-  /** Calls about files and deliveries so far. */
+  /** Open files are polled in this many turns of the event loop from the start of each scan. */
+  readonly pollsDuringScan: number;
+  /** The number of file system calls and deliveries so far. */
   readonly activity: () => number;
 }
 
-/** The agent between its start and its end: the real checkpoints, and the real source while there is an entry. */
+/** One agent process: the real checkpoint store, and the real file input while there is an entry. */
 export class AgentLife {
   readonly checkpoints: CheckpointStore;
   readonly disk: DyingDisk;
@@ -106,39 +106,39 @@ export class AgentLife {
     return this.source;
   }
 
-  /** As a task ends: what is in flight is waited for only when `settles` says that it will be. */
+  /** Stops the task without waiting for acknowledgments. */
   async removeEntry(): Promise<void> {
     const { source } = this;
     if (source === undefined) return;
-    await this.atRest(source.stop());
+    await this.finish(source.stop());
     source.close();
-    await this.atRest(this.checkpoints.persisted());
+    await this.finish(this.checkpoints.persisted());
     this.source = undefined;
     this.context = undefined;
   }
 
   async poll(): Promise<void> {
     if (this.source === undefined) return this.rest();
-    // While its disk is dead it waits for ever.
-    await this.atRest(Promise.all([this.source.poll(), this.#pollDuringScan(this.source)]));
+    // If the data disk is dead, the poll never finishes.
+    await this.finish(Promise.all([this.source.poll(), this.#pollDuringScan(this.source)]));
   }
 
-  /** Only in the first turns: how many more a scan takes depends on the thread pool, and a seed has to replay. */
+  /** Polls only in the first turns. The length of a scan depends on the thread pool, and a seed must replay. */
   async #pollDuringScan(source: TailSource): Promise<void> {
-    for (let turn = 0; turn < this.#options.looksDuringScan; turn += 1) {
+    for (let turn = 0; turn < this.#options.pollsDuringScan; turn += 1) {
       await source.pollDuringScan();
       await nextTurn();
     }
   }
 
-  /** All is written. */
+  /** A clean shutdown, which writes the checkpoints. */
   async stop(): Promise<void> {
     this.#registry.close();
     await this.removeEntry();
-    await this.atRest(this.checkpoints.close());
+    await this.finish(this.checkpoints.close());
   }
 
-  /** Nothing is written any more, nothing read, nothing said. */
+  /** A crash: the agent writes, reads and logs nothing more. */
   async die(): Promise<void> {
     this.disk.dieAfter(0);
     this.#registry.close();
@@ -146,14 +146,14 @@ export class AgentLife {
     this.source = undefined;
     this.context = undefined;
     if (source === undefined) return;
-    await this.atRest(source.stop());
+    await this.finish(source.stop());
     source.close();
-    // With its process its scans go.
+    // A real crash would end the scans too.
     while (this.#scans.running > 0) await nextTurn();
     await this.rest();
   }
 
-  async atRest(work: Promise<unknown>): Promise<void> {
+  async finish(work: Promise<unknown>): Promise<void> {
     let error: unknown;
     let isDone = false;
     work.then(
@@ -166,9 +166,9 @@ export class AgentLife {
       },
     );
     await this.rest();
-    // What is unpacked is written by others.
+    // Decompression runs in the thread pool.
     while (!isDone && !this.disk.isDead) await nextTurn();
-    invariant(isDone || this.disk.isDead, "what the agent does comes to an end");
+    invariant(isDone || this.disk.isDead, "the work finishes");
     if (error !== undefined) throw error;
   }
 
@@ -176,7 +176,7 @@ export class AgentLife {
     let quiet = 0;
     let before = -1;
     for (let turns = 0; quiet < QUIET_TURNS; turns += 1) {
-      invariant(turns < TURNS_MAX, "the agent comes to rest");
+      invariant(turns < TURNS_MAX, "the agent becomes idle");
       await nextTurn();
       const activity = this.#options.activity() + this.disk.operations;
       quiet = activity === before ? quiet + 1 : 0;

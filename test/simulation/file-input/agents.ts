@@ -129,7 +129,7 @@ export abstract class Agents {
         random,
         sink,
       },
-      ...{ chunkPoolBytes, openFilesMax, isWide, looksDuringScan: pollsDuringScan },
+      ...{ chunkPoolBytes, openFilesMax, isWide, pollsDuringScan },
       activity: () => history.calls + this.sink.deliveries,
     });
   }

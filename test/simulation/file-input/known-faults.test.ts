@@ -2,6 +2,7 @@
 // fixed, and the scenario then moves to regressions.test.ts.
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { changeEvents } from "./faults.ts";
 import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
@@ -17,6 +18,7 @@ import {
   stop,
   truncate,
 } from "./scenario-test.ts";
+import { simulate } from "./simulation.ts";
 
 const ack = { op: "ack" } as const;
 
@@ -160,4 +162,19 @@ suite("not yet true: seen bytes are shipped or in a loss record", () => {
     "It takes the rewrite for growth, although it could have hashed the readable end.",
     { ops: [longLine, { op: "fail reads", isLocal: true }, poll, { op: "truncate", refill: 1.5 }] },
   );
+});
+
+suite("not yet true: the oracle agrees with itself", () => {
+  test("it requires a loss record in one history and forbids it in another, although their disks are identical", async (t) => {
+    const before = [append, poll, { op: "delete" }] as const;
+    const run = (...ops: Operation[]) =>
+      simulate({ glob: "a.log", pauseMs: 0, ops: [...before, ...ops] }, { takesSnapshots: true });
+    const foreign = await run({ op: "append to foreign", name: "other.txt", text: "one\n" });
+    assert.match(String(foreign.violation), /a possible loss is reported only if one was possible/);
+    // An agent that stays silent fails in the other history.
+    changeEvents(t.mock, (event) => (event.kind === "streamsMissed" ? { kind: "observed", size: 0 } : event));
+    const rotated = await run({ op: "append", text: "one\n" }, { op: "rename", to: "other.txt" });
+    assert.match(String(rotated.violation), /unseen bytes are shipped or reported as a possible loss/);
+    assert.deepEqual(rotated.snapshots.slice(0, foreign.snapshots.length), foreign.snapshots);
+  });
 });

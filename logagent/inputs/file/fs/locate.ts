@@ -1,6 +1,18 @@
 import { dirname } from "node:path";
-import { type Checkpoint, isDetached, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
-import { type Folders, foldersOf, foldersToSearch, listOnce } from "./directory-cache.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isDetached,
+  stableKeyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
+import {
+  type Folders,
+  foldersOf,
+  foldersToSearch,
+  type ListedFile,
+  listOnce,
+  toListedFile,
+} from "./directory-cache.ts";
 
 /** `archive`: the stream exists only in a compressed file. `key` is the {@link stableKeyOf} of the file at `path`. */
 export type StreamLocation =
@@ -22,24 +34,45 @@ export function streamLocator(
 ): (checkpoint: Locatable, rotatedFolders?: Iterable<string>) => Promise<StreamLocation> {
   const list = listOnce(folders);
   return async (checkpoint, rotatedFolders = []) => {
-    const own = foldersOf(checkpoint);
     const logFolder = dirname(checkpoint.path);
     const searched = [...foldersToSearch(logFolder, await list(logFolder), [checkpoint]), ...rotatedFolders];
-    const keys = [isDetached(checkpoint) ? [] : stableKeyOf(checkpoint), checkpoint.packedAs ?? []].flat();
     let isComplete = true;
-    for (const key of keys) {
-      const [ino = 0n, btime] = key.split(":").map(BigInt);
+    for (const key of [
+      isDetached(checkpoint) ? [] : stableKeyOf(checkpoint),
+      checkpoint.packedAs ?? [],
+    ].flat()) {
+      const { ino, birthtimeNs: btime } = parseStableKey(key);
+      // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
+      const hasBtime = (other: bigint) => other === btime || other === 0n || btime === 0n;
+      const file = await findInode({ ...checkpoint, ino }, hasBtime, { list, folders: searched });
+      isComplete &&= file !== "unknown";
+      if (typeof file === "string") continue;
       const kind = checkpoint.isPacked === true || key === checkpoint.packedAs ? "archive" : "file";
-      for (const folder of searched) {
-        const listing = await list(folder);
-        const file = listing.files.get(ino);
-        // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
-        if (file !== undefined && (file.birthtimeNs === btime || file.birthtimeNs === 0n || btime === 0n))
-          return { kind, path: file.path, key: stableKeyOf({ ...file, ino }) };
-        // A subdirectory, such as `lost+found`, may never be readable.
-        isComplete &&= listing.isComplete || !own.includes(folder);
-      }
+      return { kind, path: file.path, key: stableKeyOf(file.identity) };
     }
     return { kind: isComplete ? "gone" : "unknown" };
   };
+}
+
+/** Looks for an inode in these directories. `unknown`: it may be in one of its own directories, which is unreadable. */
+export async function findInode(
+  wanted: Pick<Checkpoint, "path" | "folder" | "ino">,
+  hasBtime: (birthtimeNs: bigint) => boolean,
+  { list, folders }: Folders & { readonly folders: Iterable<string> },
+): Promise<ListedFile | "gone" | "unknown"> {
+  let isComplete = true;
+  for (const folder of folders) {
+    const listing = await list(folder);
+    const file = listing.files.get(wanted.ino);
+    if (file !== undefined && hasBtime(file.birthtimeNs)) return toListedFile([wanted.ino, file]);
+    // A subdirectory, such as `lost+found`, may never be readable.
+    isComplete &&= listing.isComplete || !foldersOf(wanted).includes(folder);
+  }
+  return isComplete ? "gone" : "unknown";
+}
+
+/** The inverse of {@link stableKeyOf}. */
+export function parseStableKey(key: string): Omit<FileIdentity, "dev"> {
+  const [ino = 0n, birthtimeNs = 0n] = key.split(":").map(BigInt);
+  return { ino, birthtimeNs };
 }

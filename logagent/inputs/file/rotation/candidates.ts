@@ -38,7 +38,6 @@ import {
 } from "./findings.ts";
 import type { PlaceOrFd } from "./match-copy.ts";
 import {
-  asBackup,
   CHANGING,
   COPY_WAIT_MS,
   DUPLICATE,
@@ -46,6 +45,7 @@ import {
   NEW,
   type Origin,
   Origins,
+  originOfActiveCopy,
 } from "./origins.ts";
 import { isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
@@ -273,7 +273,7 @@ export class CandidateSearch {
     const isRecent = context.deps.clock.wallMs() - appearedAtMs < COPY_WAIT_MS;
     const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isRecent : mayBeNew;
     if (!mayWait || !isCopyOfActive(file, active.place, context)) return origin;
-    return asBackup({ size: Number(file.stats.size), madeNs: file.stats.mtimeNs }, active, context) ?? origin;
+    return originOfActiveCopy({ size: Number(file.stats.size), madeNs: file.stats.mtimeNs }, active, context);
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */

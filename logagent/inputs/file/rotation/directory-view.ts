@@ -20,12 +20,12 @@ import {
 import {
   type DirectoryListing,
   type Folders,
-  foldersOf,
   foldersToSearch,
   type ListedFile,
   listOnce,
   toListedFile,
 } from "../fs/directory-cache.ts";
+import { findInode } from "../fs/locate.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, type NamedFile } from "../fs/times.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -73,28 +73,17 @@ export class DirectoryView {
   /** Finds a checkpoint's file by its inode. `moving`: it was renamed after the listing. `unknown`: a directory is unreadable. */
   async locate(
     checkpoint: Checkpoint,
-    identity: Omit<FileIdentity, "dev"> = checkpoint,
+    { ino, birthtimeNs }: Omit<FileIdentity, "dev"> = checkpoint,
   ): Promise<NamedFile | "gone" | "moving" | "unknown"> {
-    let isComplete = true;
-    for (const folder of await this.foldersFor(checkpoint.path, [checkpoint])) {
-      const listing = await this.list(folder);
-      const file = listing.files.get(identity.ino);
-      if (file?.birthtimeNs === identity.birthtimeNs)
-        return this.stat({ path: file.path, identity }) ?? "moving";
-      // A subdirectory, such as `lost+found`, may never be readable.
-      isComplete &&= listing.isComplete || !foldersOf(checkpoint).includes(folder);
-    }
-    return isComplete ? "gone" : "unknown";
+    const { path, folder } = checkpoint;
+    const folders = await this.foldersFor(path, [checkpoint]);
+    const wanted = { path, ino, ...(folder !== undefined && { folder }) };
+    const file = await findInode(wanted, (btime) => btime === birthtimeNs, { list: this.list, folders });
+    return typeof file === "string" ? file : (this.stat(file) ?? "moving");
   }
 
   /** Undefined if the file was renamed or deleted after the listing. */
-  stat({
-    path,
-    identity,
-  }: {
-    readonly path: string;
-    readonly identity: Omit<FileIdentity, "dev">;
-  }): NamedFile | undefined {
+  stat({ path, identity }: ListedFile): NamedFile | undefined {
     const stats = statOf(path);
     if (stats !== undefined && stableKeyOf(stats) === stableKeyOf(identity)) return { path, stats };
     this.#context.deps.scans.folders.forget(dirname(path));

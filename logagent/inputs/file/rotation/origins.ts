@@ -283,11 +283,11 @@ export class Origins {
     if (known !== undefined) return known;
     const isOfActive =
       digest !== undefined && this.#testActive(query, (active) => beginsWith(active, digest));
-    const backup =
+    const origin =
       isOfActive && query.active !== undefined
-        ? asBackup({ size: digest.size, madeNs: lastWriteNs(stats) }, query.active, this.#context)
-        : undefined;
-    return backup ?? this.#asNew(archive);
+        ? originOfActiveCopy({ size: digest.size, madeNs: lastWriteNs(stats) }, query.active, this.#context)
+        : NEW;
+    return origin === NEW ? this.#asNew(archive) : origin;
   }
 
   /** A large archive is not decompressed while it grows, unless the plain file beside it got its name later. */
@@ -382,19 +382,19 @@ export function isCopyOfActive(file: NamedFile, active: NamedFile, { openLimits 
 
 /**
  * Classifies a copy of the start of the active file. If that file was written afterwards, it may have been truncated and got
- * the same lines again. The copy is then shipped if it is small, or if the file has not grown. Undefined: it is shipped.
+ * the same lines again. The copy is then shipped if it is small, or if the file has not grown.
  */
-export function asBackup(
+export function originOfActiveCopy(
   copy: { readonly size: number; readonly madeNs: bigint },
   { place: { stats }, checkpoint }: ActiveFile,
   { deps }: SourceContext,
-): Origin | undefined {
+): Origin {
   const isRewritten =
     checkpoint?.seen === copy.size &&
     (isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)) || checkpoint.rewrittenAtMs === checkpoint.writtenAtMs);
-  if (isRewritten && Number(stats.size) === copy.size && stats.mtimeNs >= copy.madeNs) return undefined;
+  if (isRewritten && Number(stats.size) === copy.size && stats.mtimeNs >= copy.madeNs) return NEW;
   if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
-  return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : undefined;
+  return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : NEW;
 }
 
 function isStillThere({ path, stats }: NamedFile): boolean {

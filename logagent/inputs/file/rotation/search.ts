@@ -14,6 +14,7 @@ import {
   isUnreadCompressed,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { parseStableKey } from "../fs/locate.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import type { Place } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -173,9 +174,9 @@ async function placeOf(
   const isReused =
     typeof there !== "string" && checkpoint.isPacked !== true && mayReuseInode(there.path, checkpoint);
   const own = isReused ? "gone" : there;
-  const [ino, birthtimeNs] = checkpoint.packedAs?.split(":").map(BigInt) ?? [];
-  const isArchived = own === "gone" && ino !== undefined && birthtimeNs !== undefined;
-  const found = isArchived ? await view.locate(checkpoint, { ino, birthtimeNs }) : own;
+  const archive = own === "gone" ? checkpoint.packedAs : undefined;
+  const isArchived = archive !== undefined;
+  const found = isArchived ? await view.locate(checkpoint, parseStableKey(archive)) : own;
   if (found === "moving") racedPaths.add(checkpoint.path);
   if (typeof found === "string") return { kind: found === "gone" ? "gone" : "unknown" };
   return { kind: isArchived || checkpoint.isPacked === true ? "compressed" : "moved", ...found };

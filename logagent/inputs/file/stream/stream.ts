@@ -258,6 +258,9 @@ function compareStreams(a: Stream, b: Stream): number {
   return byStart || compareAges(a.age, b.age);
 }
 
+/** Whether its file is closed, and has nothing to ship or waits for a descriptor. */
+export const isWatchedByName = ({ state, isMatched }: Stream): boolean =>
+  state === "queued" || (state === "closed" && isMatched);
 const isQueued = ({ state }: Stream): boolean => state === "queued";
 const isStarved = ({ state, lacksDescriptor }: Stream): boolean => state === "queued" && lacksDescriptor;
 /** A truncated stream may still be delivering its last chunk. */

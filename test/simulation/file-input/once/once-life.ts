@@ -53,7 +53,7 @@ export class OnceLife {
   }
 
   async removeEntry(): Promise<void> {
-    await this.parts.life.atRest(Promise.resolve(this.#task?.stop(AT_ONCE)));
+    await this.parts.life.finish(Promise.resolve(this.#task?.stop(AT_ONCE)));
     this.#task = undefined;
     this.#hasEntry = false;
   }
@@ -61,7 +61,7 @@ export class OnceLife {
   /** It commits its last changes, unless its producer is closed already. */
   async close(): Promise<void> {
     await this.removeEntry();
-    await this.parts.life.atRest(this.#sessions.close({ signal: new AbortController().signal }));
+    await this.parts.life.finish(this.#sessions.close({ signal: new AbortController().signal }));
     await this.parts.producer.close();
   }
 

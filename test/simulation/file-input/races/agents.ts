@@ -58,7 +58,7 @@ export class Agents {
     const logger = pino({ base: null }, { write: (line) => this.#said(line) });
     const life = await AgentLife.begin({
       ...{ disk: this.#disk.forProcess(), clock, random, logger, sink: producer, logs: world.folder, isWide },
-      ...{ chunkPoolBytes: CHUNK_POOL_BYTES, openFilesMax: ENOUGH, looksDuringScan: 0 },
+      ...{ chunkPoolBytes: CHUNK_POOL_BYTES, openFilesMax: ENOUGH, pollsDuringScan: 0 },
       activity: () => calls() + log.deliveries,
     });
     const unwatched = { facts: { isEnding: false }, onSource: () => undefined };

@@ -3,8 +3,7 @@ import { appendFileSync, readFileSync, utimesSync, writeFileSync } from "node:fs
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
-import { WAIT_SHOWN_MS } from "../../../../../logagent/inputs/file/task/progress.ts";
+import { tailStatus, WAIT_SHOWN_MS } from "../../../../../logagent/inputs/file/status.ts";
 import { eventually } from "../../../../support/process.ts";
 import type { Running, SourceFixture } from "../../../../support/source-fixture.ts";
 import { kernelTick, numbered, openCase, rotate, text, whileDown } from "./reported-bugs/tail-case.ts";
