@@ -91,7 +91,7 @@ export interface Checkpoint extends FileIdentity {
   readonly cutBy?: LossReason;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
   readonly writtenAtMs?: number;
-  /** The mtime after the last write that did not make the file grow. It may have been truncated and got the same bytes again. */
+  /** The mtime when the file may last have been truncated and got the same bytes again. An older copy has an earlier stream. */
   readonly rewrittenAtMs?: number;
   /** The writer cycles through a set of names, and will truncate this file when it returns. That is not a loss. */
   readonly mayComeRound?: boolean;

@@ -67,13 +67,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
 
 suite("not yet true: a copytruncate copy continues its file", () => {
   knownFault(
-    "if the file was renamed to another log before",
-    "It searches only for copies of the first name, although it has seen the file at the second.",
-    {
-      ops: [...shipped, { op: "rename", to: "b.log" }, poll, { op: "copytruncate", log: "b.log" }],
-    },
-  );
-  knownFault(
     "after a fenced agent resumes",
     "It keeps its own id next to the committed one and ships the copy under it, although both have the same inode and fingerprint.",
     {
@@ -99,9 +92,9 @@ suite("not yet true: a copytruncate copy continues its file", () => {
 
 suite("not yet true: repeated lines are shipped or reported", () => {
   knownFault(
-    "if the file grows, repeats its lines and is truncated before the search",
-    "It resumes in the copy, although the poll had found that copy beside the intact file.",
-    { ops: [append, poll, append, repeat, poll, truncate] },
+    "if the file had repeated its lines before the first poll, and is truncated before the search",
+    "It resumes in the copy without a loss record, although the copy is older than the checkpoint.",
+    { ops: [{ ...append, lines: 4 }, repeat, poll, append, truncate] },
   );
   knownFault(
     "in a new file, without creation times",

@@ -499,6 +499,9 @@ suite("a log that gets the same lines after a copytruncate ships them again", ()
   test("if it is truncated before the search", () =>
     assertHolds({ ops: [append, poll, repeat, poll, truncate] }));
 
+  test("if it grows, and is truncated before the search", () =>
+    assertHolds({ ops: [append, poll, append, repeat, poll, truncate] }));
+
   test("if its task ends before the search, and the copy has a random name", () =>
     assertHolds({
       naming: "random",
@@ -559,3 +562,18 @@ test("a deleted file does not take the copy of a truncated one with the same hea
 
 test('"from: end" skips no new line of a file that is rewritten while it is unreadable', () =>
   assertHolds({ from: "end", ops: [append, failReads, poll, { op: "truncate", refill: 0.3 }] }));
+
+test("a file that was renamed to another log's path continues in a copy that is named after that log", () =>
+  assertHolds({ ops: [...shipped, { op: "rename", to: "b.log" }, poll, { ...copytruncate, log: "b.log" }] }));
+
+test("a path that stays empty while the agent runs without the entry raises no alarm", () =>
+  assertHolds({
+    ops: [
+      ...shipped,
+      { ...rotate, noCreate: true },
+      poll,
+      { op: "remove entry" },
+      { op: "wait", ms: 60_000 },
+      append,
+    ],
+  }));

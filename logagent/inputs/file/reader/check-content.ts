@@ -36,6 +36,9 @@ import type { Streams } from "../task/streams.ts";
 /** A rotated file that has not grown for this long has no bytes that a poll has missed. */
 export const ROTATE_QUIET_MS = 2_000;
 
+/** A small file that is intact this long after a copy and a write is not between the two steps of `copytruncate`. */
+const SMALL_COPY_TAKES_MS = 200;
+
 /** Compares a polled file with its stream, and reports what has happened to it. Throws what `read` throws. */
 export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void {
   const { stream, checkpoint } = file;
@@ -78,6 +81,8 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   if (isCopied === true) {
     streams.dispatch(checkpoint, { kind: "unwatched" });
     context.timing.searchSoon();
+    if (!wasEmpty && context.deps.clock.wallMs() - file.mtimeMs >= SMALL_COPY_TAKES_MS)
+      streams.dispatch(checkpoint, { kind: "rewritten", mtimeMs: file.mtimeMs });
   }
   // Other files are read at once, because the truncation may be about to follow.
   const waits = wasEmpty && isCopied !== false;
@@ -108,7 +113,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
       "rotated file was overwritten; its new content is not shipped",
     );
 
-  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context);
+  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context, currentPath(file.fd));
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
   file.usage = isOverwrite ? "overwritten" : "in use";

@@ -44,6 +44,8 @@ export interface Orphan {
 export class FileRegistry {
   readonly descriptors: DescriptorLimit;
   readonly deleted: DeletedFiles;
+  /** When the agent started, in milliseconds since the Unix epoch. */
+  readonly startedAtMs: number;
   readonly #options: FileRegistryOptions;
   /** By device and inode. `task` is undefined for an orphan. */
   readonly #files = new Map<string, { readonly file: OpenFile; readonly task: object | undefined }>();
@@ -56,6 +58,7 @@ export class FileRegistry {
 
   constructor(options: FileRegistryOptions) {
     this.#options = options;
+    this.startedAtMs = options.clock.wallMs();
     this.descriptors = new DescriptorLimit(options.openFilesMax);
     this.deleted = new DeletedFiles({ bytesMax: options.deletedBytesMax, logger: options.logger });
   }

@@ -36,7 +36,7 @@ import {
   type ScanResult,
   type SearchOptions,
 } from "./findings.ts";
-import type { PlaceOrFd } from "./match-copy.ts";
+import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
 import {
   CHANGING,
   COPY_WAIT_MS,
@@ -47,7 +47,7 @@ import {
   Origins,
   originOfActiveCopy,
 } from "./origins.ts";
-import { isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+import { isOtherLog, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
 const NO_BTIME: Classification = {
   kind: "ambiguous",
@@ -177,7 +177,8 @@ export class CandidateSearch {
     const known: Named[] = [];
     const unknown: Unknown[] = [];
     if (await view.mayMissFile(facts)) findings.racedPaths.add(path);
-    for (const match of await view.namedAfter(facts)) {
+    const names = wasTruncated ? this.#otherNames(facts) : [];
+    for (const match of await view.namedAfter(facts, names)) {
       const { identity, name } = match;
       const scanResult = findings.scanResults.get(fileKeyOf(identity));
       if (this.#isActiveThroughLink(scanResult, match, facts)) continue;
@@ -192,6 +193,17 @@ export class CandidateSearch {
       else unknown.push({ ...file, name });
     }
     return { known, unknown: unknown.sort(byAge) };
+  }
+
+  /** The paths of other logs that the truncated files of this one were renamed to. */
+  #otherNames({ path, checkpoints }: PathFacts): readonly string[] {
+    const truncated = this.origins.orphansAt(path).map(stableKeyOf);
+    return checkpoints.flatMap((checkpoint) => {
+      const nowAt = truncated.includes(stableKeyOf(checkpoint))
+        ? pathOfPlace(this.places.get(checkpoint))
+        : undefined;
+      return nowAt !== undefined && isOtherLog(nowAt, checkpoint, this.context) ? nowAt : [];
+    });
   }
 
   /** Whether the file is the active file of a log whose path links to it. */

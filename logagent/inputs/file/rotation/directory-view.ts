@@ -90,10 +90,15 @@ export class DirectoryView {
     return undefined;
   }
 
-  /** The files that are named like rotated files of the log at `path`, each once. */
-  async namedAfter({ path, checkpoints, active }: PathFacts): Promise<readonly NameMatch[]> {
+  /** The files that are named like rotated files of the log, under its path or another name, each once. */
+  async namedAfter(
+    { path, checkpoints, active }: PathFacts,
+    otherNames: readonly string[],
+  ): Promise<readonly NameMatch[]> {
     const declared = (await this.declared.matches(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
-    const found = [...declared, ...(await this.#withKeys(path, keysOfLog(path), checkpoints))];
+    const found = [...declared];
+    for (const log of [path, ...otherNames])
+      found.push(...(await this.#withKeys(log, keysOfLog(log), checkpoints)));
     const target = this.#context.deps.scans.mounts.linkTarget(path);
     if (target !== undefined) {
       // The target itself may be rotated, or the link may be switched from `app.6.log` to `app.7.log`.

@@ -11,7 +11,7 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { beginsWith, type Digest } from "../fs/digest.ts";
 import { contentOf, hashOf } from "../fs/hash.ts";
-import { type OpenLimits, peek } from "../fs/open.ts";
+import { currentPath, type OpenLimits, peek } from "../fs/open.ts";
 import {
   createdNs,
   type FileStamp,
@@ -38,6 +38,11 @@ export interface Copy {
 
 /** Where a stream is: in an open file, or where the search found it. */
 export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number };
+
+/** The current name of the stream's file, if it has one. */
+export function pathOfPlace(place: PlaceOrFd | undefined): string | undefined {
+  return place?.kind === "open" ? currentPath(place.fd) : place && "path" in place ? place.path : undefined;
+}
 
 /** The checkpoints whose streams an unknown file may be a copy of, during one search. It reads no file. */
 export class OriginIndex {

@@ -12,7 +12,6 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { toListedFile } from "../fs/directory-cache.ts";
-import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
 import {
   fileKeyOf,
@@ -35,7 +34,7 @@ import {
   mayReuseInode,
   type PathFacts,
 } from "./findings.ts";
-import type { PlaceOrFd } from "./match-copy.ts";
+import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
 import { isCopyOfActive, NEW } from "./origins.ts";
 
 /** A search evaluates at most this many new files per directory. */
@@ -109,9 +108,7 @@ export class MissedFiles {
 
     const last = lastPredecessor(facts) ?? active?.checkpoint;
     if (last === undefined) return;
-    const place = this.#search.places.get(last);
-    const lastPath =
-      place?.kind === "open" ? currentPath(place.fd) : place && "path" in place ? place.path : undefined;
+    const lastPath = pathOfPlace(this.#search.places.get(last));
     const isDangling = active === undefined && unlessSystemError(() => readlinkSync(path)) !== undefined;
     const target = isDangling ? lastPath : context.deps.scans.mounts.linkTarget(path);
     const history: History = {
@@ -176,7 +173,13 @@ export class MissedFiles {
       active?.checkpoint?.seenAtMs ?? 0,
     );
     for (const { createdMs, leftByMs, isArchive } of intervals) {
-      if (isArchive !== true && createdMs <= nowMs && createdMs - coveredToMs > ROTATION_TAKES_MS)
+      const wasStopped = coveredToMs < this.#search.context.deps.registry.startedAtMs;
+      if (
+        isArchive !== true &&
+        wasStopped &&
+        createdMs <= nowMs &&
+        createdMs - coveredToMs > ROTATION_TAKES_MS
+      )
         return true;
       coveredToMs = Math.max(coveredToMs, leftByMs);
     }
@@ -317,7 +320,7 @@ function intervalOfStream(checkpoint: Checkpoint, place: PlaceOrFd | undefined):
   if (place?.kind === "moved") return intervalOfFile(place);
   if (!wasAtPath(checkpoint)) return place?.kind === "compressed" ? intervalOfFile(place) : undefined;
   const stats = place?.kind === "open" ? unlessSystemError(() => statOpenFile(place.fd)) : undefined;
-  const path = place?.kind === "open" ? currentPath(place.fd) : undefined;
+  const path = pathOfPlace(place);
   if (stats !== undefined && path !== undefined)
     return intervalOfFile({ path: uncompressedPath(path), stats });
   const leftAfterMs = Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + 1);

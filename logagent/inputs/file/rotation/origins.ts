@@ -42,6 +42,7 @@ import {
   mayShareOnlyHeader,
   OriginIndex,
   type PlaceOrFd,
+  pathOfPlace,
   rank,
 } from "./match-copy.ts";
 
@@ -404,8 +405,7 @@ function isStillThere({ path, stats }: NamedFile): boolean {
 
 /** `app.log.1.gz` was not made from a file that still exists as `app.log.2`. */
 function isOtherRotation(place: PlaceOrFd, archivePath: string): boolean {
-  const path =
-    place.kind === "open" ? currentPath(place.fd) : place.kind === "moved" ? place.path : undefined;
+  const path = place.kind === "open" || place.kind === "moved" ? pathOfPlace(place) : undefined;
   const [plain, archive] = [
     parseRotatedName(path ?? "").at(-1),
     parseRotatedName(uncompressedPath(archivePath)).at(-1),

@@ -16,7 +16,6 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { findFiles } from "../discovery/glob-walk.ts";
 import { hasChangedSince } from "../fs/directory-cache.ts";
-import { currentPath } from "../fs/open.ts";
 import { realPathOf, statOf } from "../fs/stat.ts";
 import { type NamedFile, wasRenamed } from "../fs/times.ts";
 import { byAge } from "../stream/age.ts";
@@ -25,6 +24,7 @@ import { type CandidateSearch, hasFingerprint, type Named } from "./candidates.t
 import type { Classification } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
 import type { IsInWindow, PathFacts } from "./findings.ts";
+import { pathOfPlace } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
 
 const WAS_ACTIVE: Classification = {
@@ -191,11 +191,7 @@ export class LearnedNames {
   /** The paths of the known rotated files that are not named after the log. */
   #examplesOf({ path: logPath, checkpoints }: PathFacts): readonly string[] {
     const { places, context } = this.#search;
-    const paths = checkpoints.flatMap((checkpoint) => {
-      const place = places.get(checkpoint);
-      if (place?.kind === "open") return currentPath(place.fd) ?? [];
-      return place?.kind === "moved" || place?.kind === "compressed" ? place.path : [];
-    });
+    const paths = checkpoints.flatMap((checkpoint) => pathOfPlace(places.get(checkpoint)) ?? []);
     const examples = [...paths, ...(this.#copies.get(logPath) ?? []).map(({ path }) => path)].filter(
       (path) =>
         uncompressedPath(path) !== logPath &&

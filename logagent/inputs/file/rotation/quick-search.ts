@@ -24,8 +24,14 @@ const COPY_TAKES_MS = 600_000;
 const FOLDER_BYTES_MAX = 8n * 1024n;
 
 /** Whether a truncated stream may have a copy, going only by names and times. */
-export function mayHaveCopy(checkpoint: Checkpoint, { entry, deps }: SourceContext): boolean {
-  if (entry.rotated !== undefined) return true;
+export function mayHaveCopy(
+  checkpoint: Checkpoint,
+  context: SourceContext,
+  nowAt = checkpoint.path,
+): boolean {
+  const { entry, deps } = context;
+  // If the file was renamed to another log's path, the copy is named after that.
+  if (entry.rotated !== undefined || isOtherLog(nowAt, checkpoint, context)) return true;
   // `rotatelogs -n` has cycled back to its first name. The files beside it are separate logs.
   if (hasEndedInPlace(checkpoint) && isKnownLog(`${checkpoint.path}.1`, deps.checkpoints)) return false;
   // Without creation times, a copy may reuse the inode of any deleted file.
@@ -106,6 +112,11 @@ function someRotatedFile(
     return below.some(({ name }) => isIn(join(folder, name), depth - 1));
   };
   return foldersOf(checkpoint).some((folder) => isIn(folder, 1)) || (isComplete ? false : undefined);
+}
+
+/** Whether the entry matches a path, and it is not the name of a rotated file of the checkpoint's log. */
+export function isOtherLog(path: string, { path: log }: Checkpoint, context: SourceContext): boolean {
+  return path !== log && context.matches(path) && !isNamedAfter(path, { log });
 }
 
 function isKnownLog(path: string, checkpoints: CheckpointStore): boolean {

@@ -256,7 +256,9 @@ function resumePlain(
   opening.stream.skipTo = undefined;
   const stream = checkpoint === undefined ? opening.stream : streams.successorOf(opening.stream, checkpoint);
   const awaitsCopy =
-    found.replaced.filter((one) => endReplaced(one, { successor: checkpoint, isKnown }, streams)).length > 0;
+    found.replaced.filter((one) =>
+      endReplaced(one, { successor: checkpoint, isKnown, path: file.path }, streams),
+    ).length > 0;
   if (checkpoint === undefined) {
     if (logPath === undefined) return { stream, state: "changed" };
     if (isCompressed(fd)) context.logger.info({ path: file.path }, "skipping compressed file");
@@ -310,7 +312,11 @@ function resumePlain(
 /** Ends a stream that is no longer in its closed file. Returns true if a search has to look for its copy. */
 function endReplaced(
   checkpoint: Checkpoint,
-  { successor, isKnown }: { readonly successor: Checkpoint | undefined; readonly isKnown: boolean },
+  {
+    successor,
+    isKnown,
+    path,
+  }: { readonly successor: Checkpoint | undefined; readonly isKnown: boolean; readonly path: string },
   streams: Streams,
 ): boolean {
   const { offset, seen, doubted = seen, birthtimeNs, isResting } = checkpoint;
@@ -322,7 +328,7 @@ function endReplaced(
   const wasInUse = successor !== undefined && birthtimeNs !== 0n && !hasEndedInPlace(checkpoint);
   if (wasInUse) streams.dispatch(checkpoint, { kind: "inUse" });
   // If the successor is known, an earlier run has already searched.
-  const mayBeCopied = !isKnown && isDistinct(checkpoint) && mayHaveCopy(checkpoint, streams.context);
+  const mayBeCopied = !isKnown && isDistinct(checkpoint) && mayHaveCopy(checkpoint, streams.context, path);
   const reason = streams.isInFlight(checkpoint) ? "rewritten in place" : "replaced while the agent was down";
   truncate(
     checkpoint,

@@ -123,7 +123,7 @@ export type StreamEvent =
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
   | ({ readonly kind: "observed"; readonly size: number; readonly mtimeMs?: number } & NewHashes)
-  /** The file was written without growing, and has the same bytes. */
+  /** The file may have been truncated and got the same bytes again: it was written without growing, or after it was copied. */
   | { readonly kind: "rewritten"; readonly mtimeMs: number }
   /** The file has this size, but its content could not be compared. */
   | { readonly kind: "unreadable"; readonly size: number }
