@@ -91,7 +91,8 @@ function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): R
     Number.POSITIVE_INFINITY,
   );
   return (file) => {
-    if (isCompressedName(file.path)) return isCreatedSince(file, Math.max(sinceMs, archivesSinceMs));
+    if (isCompressedName(file.path))
+      return isCreatedSince(file, Math.max(sinceMs, archivesSinceMs), Number.POSITIVE_INFINITY);
     const createdMs = msOf(file.stats.birthtimeNs);
     const isCovered = seen.some(
       (checkpoint) => msOf(checkpoint.birthtimeNs) <= createdMs && createdMs < lastAtPathMs(checkpoint),

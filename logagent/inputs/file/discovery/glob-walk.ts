@@ -6,6 +6,7 @@ import { runInSlices, sortInSteps } from "../../../../base/async/steps.ts";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { readFolder } from "../../../../base/fs/read-folder.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   compileGlob,
   escapeGlob,
@@ -83,18 +84,14 @@ export interface DeclaredMatches {
 export function rotatedMatcher(
   options: WalkOptions,
 ): (rotated: string | undefined, logPath: string) => Promise<DeclaredMatches> {
-  const byPattern = new Map<string, DeclaredMatches>();
-  return async (rotated, logPath) => {
-    if (rotated === undefined) return { paths: [], folders: new Set() };
-    const pattern = resolve(escapeGlob(dirname(logPath)), rotated);
-    let matches = byPattern.get(pattern);
-    if (matches === undefined) {
-      const { paths } = await findFiles(compileGlob(pattern), options);
-      matches = { paths, folders: new Set(paths.map(dirname)) };
-      byPattern.set(pattern, matches);
-    }
-    return matches;
-  };
+  const expand = memoize(async (pattern: string) => {
+    const { paths } = await findFiles(compileGlob(pattern), options);
+    return { paths, folders: new Set(paths.map(dirname)) };
+  });
+  return async (rotated, logPath) =>
+    rotated === undefined
+      ? { paths: [], folders: new Set() }
+      : await expand(resolve(escapeGlob(dirname(logPath)), rotated));
 }
 
 /** The result of a stat on a path that a pattern matches. */

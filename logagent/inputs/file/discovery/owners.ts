@@ -1,4 +1,5 @@
 import { dirname, resolve } from "node:path";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
@@ -85,12 +86,8 @@ export class PathOwners {
 
   /** The patterns of an entry, whether it is in the config or not. */
   globsOf(path: string): readonly Glob[] {
-    const known = this.#patterns.get(path);
-    if (known !== undefined) return known;
-    const globs = compileGlob(path);
-    if (this.#patterns.size >= PATTERNS_MAX) this.#patterns.clear();
-    this.#patterns.set(path, globs);
-    return globs;
+    if (this.#patterns.size > PATTERNS_MAX) this.#patterns.clear();
+    return getOrCompute(this.#patterns, path, compileGlob);
   }
 
   /** The `path` of the entry that owns a file at `path`, or EXCLUDED. */
@@ -168,11 +165,8 @@ export class PatternIndex<Value> {
   #prefixes: readonly string[] | undefined;
 
   add(globs: readonly Glob[], value: Value): void {
-    for (const prefix of new Set(globs.map(({ literalPrefix }) => literalPrefix))) {
-      const values = this.#byPrefix.get(prefix);
-      if (values === undefined) this.#byPrefix.set(prefix, [value]);
-      else values.push(value);
-    }
+    for (const prefix of new Set(globs.map(({ literalPrefix }) => literalPrefix)))
+      getOrCompute(this.#byPrefix, prefix, () => []).push(value);
     this.#prefixes = undefined;
   }
 

@@ -124,16 +124,6 @@ export function foldersToSearch(
   return new Set([logFolder, ...checkpoints.flatMap(foldersOf), ...listing.folders.slice(0, SUBFOLDERS_MAX)]);
 }
 
-/** Returns a function that lists each directory only once, so that one search sees one state of it. */
-export function listOnce(folders: Folders): Folders["list"] {
-  const listings = new Map<string, DirectoryListing>();
-  return async (folder) => {
-    const listing = listings.get(folder) ?? (await folders.list(folder));
-    listings.set(folder, listing);
-    return listing;
-  };
-}
-
 export function toListedFile([ino, { path, dev, birthtimeNs }]: readonly [bigint, FoundInode]): ListedFile {
   return { path, identity: { dev, ino, birthtimeNs } };
 }

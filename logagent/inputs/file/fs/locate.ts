@@ -1,4 +1,5 @@
 import { dirname } from "node:path";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   type Checkpoint,
   type FileIdentity,
@@ -10,7 +11,6 @@ import {
   foldersOf,
   foldersToSearch,
   type ListedFile,
-  listOnce,
   toListedFile,
 } from "./directory-cache.ts";
 
@@ -32,7 +32,7 @@ type Locatable = Pick<
 export function streamLocator(
   folders: Folders,
 ): (checkpoint: Locatable, rotatedFolders?: Iterable<string>) => Promise<StreamLocation> {
-  const list = listOnce(folders);
+  const list = memoize((folder: string) => folders.list(folder));
   return async (checkpoint, rotatedFolders = []) => {
     const logFolder = dirname(checkpoint.path);
     const searched = [...foldersToSearch(logFolder, await list(logFolder), [checkpoint]), ...rotatedFolders];

@@ -36,7 +36,7 @@ import type { Streams } from "../task/streams.ts";
 /** A rotated file that has not grown for this long has no bytes that a poll has missed. */
 export const ROTATE_QUIET_MS = 2_000;
 
-/** A small file that is intact this long after a copy and a write is not between the two steps of `copytruncate`. */
+/** If a small file is intact this long after a copy and a later write, the agent assumes that no truncation will follow. */
 const SMALL_COPY_TAKES_MS = 200;
 
 /** Compares a polled file with its stream, and reports what has happened to it. Throws what `read` throws. */

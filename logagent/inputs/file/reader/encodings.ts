@@ -1,3 +1,4 @@
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { UTF_16 } from "../../../../conf/collect/encodings.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
@@ -67,10 +68,11 @@ export class FileEncodings {
 
   #pipelineIn(encoding: string): LinePipeline {
     if (encoding === this.#entry.encoding) return this.#own;
-    const pipeline =
-      this.#others.get(encoding) ?? new LinePipeline({ ...this.#entry, encoding }, this.#budget);
-    this.#others.set(encoding, pipeline);
-    return pipeline;
+    return getOrCompute(
+      this.#others,
+      encoding,
+      () => new LinePipeline({ ...this.#entry, encoding }, this.#budget),
+    );
   }
 
   /** Reports a problem if the text is clearly not in the encoding that is used to read it. */

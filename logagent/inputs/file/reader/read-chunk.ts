@@ -1,4 +1,5 @@
 import type { Clock } from "../../../../base/async/clock.ts";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
 import type { Flush } from "../../../pipeline/framing/types.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
@@ -129,7 +130,7 @@ async function readInto(file: OpenFile, bytes: Buffer, position: number, clock: 
       const rest = bytes.subarray(end);
       const isLarge = rest.byteLength > SMALL_CHUNK_BYTES && file.failedReads === 0;
       got = await (isLarge
-        ? largeReadsOf(file, clock).read(file.fd, rest, position + end)
+        ? getOrCompute(largeReads, file, () => new LargeReads(clock)).read(file.fd, rest, position + end)
         : readOnce(file, rest, position + end));
       end += got;
     }
@@ -142,12 +143,6 @@ async function readInto(file: OpenFile, bytes: Buffer, position: number, clock: 
 
 /** Only files that have had a backlog get an entry. */
 const largeReads = new WeakMap<OpenFile, LargeReads>();
-
-function largeReadsOf(file: OpenFile, clock: Clock): LargeReads {
-  const reads = largeReads.get(file) ?? new LargeReads(clock);
-  largeReads.set(file, reads);
-  return reads;
-}
 
 /** A large read, or a read from a failing disk, could block the event loop. So these go to the thread pool. */
 export function readOnce(

@@ -1,5 +1,4 @@
 import { basename, dirname, join } from "node:path";
-import { unlessSystemError } from "../../../../base/errors.ts";
 import {
   isCompressedName,
   parseRotatedName,
@@ -16,8 +15,7 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { ListedFile } from "../fs/directory-cache.ts";
-import { contentOf, holdsBefore, isSameBytes } from "../fs/hash.ts";
-import { type OpenLimits, peek } from "../fs/open.ts";
+import { contentOf, isSameBytes } from "../fs/hash.ts";
 import { statOf } from "../fs/stat.ts";
 import { createdNs, fileKeyOf, hasMtimeOf, msOf, type NamedFile } from "../fs/times.ts";
 import { byAge, wasRotatedBefore } from "../stream/age.ts";
@@ -36,7 +34,7 @@ import {
   type ScanResult,
   type SearchOptions,
 } from "./findings.ts";
-import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
+import { type PlaceOrFd, pathOfPlace, readPlace } from "./match-copy.ts";
 import {
   CHANGING,
   COPY_WAIT_MS,
@@ -148,6 +146,11 @@ export class CandidateSearch {
     this.findings.candidates.push(isUntraceable ? { ...candidate, classification: NO_BTIME } : candidate);
   }
 
+  /** Whether a file was created since the last search. */
+  isNew(file: NamedFile): boolean {
+    return isCreatedSince(file, this.options.searchedAtMs, this.context.deps.clock.wallMs());
+  }
+
   /** Whether a checkpoint or this search accounts for the file. */
   isKnown({ path, identity }: ListedFile): boolean {
     const mayBeReused = mayReuseInode(path, identity);
@@ -220,7 +223,7 @@ export class CandidateSearch {
     if (this.places.get(checkpoint)?.kind !== "moved") return false;
     if (isWrittenAgain(checkpoint, place.stats)) return true;
     if (checkpoint.birthtimeNs !== 0n) return false;
-    return !isDistinct(checkpoint) || hasFingerprint(place, checkpoint, this.context.openLimits) === false;
+    return !isDistinct(checkpoint) || this.context.startsWith(place, checkpoint.fingerprint) === false;
   }
 
   /** Whether a file may hold an unshipped stream. An archive may be that of a missing file that was empty when last seen. */
@@ -228,7 +231,8 @@ export class CandidateSearch {
     const { context } = this;
     if (context.isForeign(file.path)) return false;
     const mayBeOf = (orphan: Checkpoint) =>
-      isCreatedSince(file, lastAtPathMs(orphan)) || hasMtimeOf(file.stats, orphan);
+      isCreatedSince(file, lastAtPathMs(orphan), context.deps.clock.wallMs()) ||
+      hasMtimeOf(file.stats, orphan);
     return (
       isInWindow(file) ||
       (isCompressedName(file.path) && emptyOrphans.some(mayBeOf)) ||
@@ -314,12 +318,15 @@ export class CandidateSearch {
   }
 
   #isUnrelatedToActive(file: Traced, { active }: PathFacts): boolean {
-    if (active?.checkpoint === undefined || !isCreatedSince(file, lastAtPathMs(active.checkpoint)))
+    if (
+      active?.checkpoint === undefined ||
+      !isCreatedSince(file, lastAtPathMs(active.checkpoint), this.context.deps.clock.wallMs())
+    )
       return false;
     const fingerprint = headBeforeWindow(active);
     return (
       this.#startsWith(file, fingerprint) === false &&
-      hasFingerprint(active.place, { fingerprint }, this.context.openLimits) === true
+      this.context.startsWith(active.place, fingerprint) === true
     );
   }
 
@@ -327,7 +334,7 @@ export class CandidateSearch {
   #startsWith(file: NamedFile & Pick<Traced, "origin">, fingerprint: BytesHash): boolean | undefined {
     const { origin, path } = file;
     if (origin.kind !== "new" || fingerprint.length === 0) return undefined;
-    if (!isCompressedName(path)) return hasFingerprint(file, { fingerprint }, this.context.openLimits);
+    if (!isCompressedName(path)) return this.context.startsWith(file, fingerprint);
     return origin.head.length === 0
       ? undefined
       : isSameBytes(fingerprint, origin.head.subarray(0, fingerprint.length));
@@ -360,19 +367,15 @@ export class CandidateSearch {
   #compareKnown({
     checkpoints,
     active,
-  }: PathFacts): Partial<Record<"intact" | "truncated" | "unreadable", Checkpoint[]>> {
+  }: PathFacts): Partial<Record<"intact" | "skipped" | "truncated" | "unreadable", Checkpoint[]>> {
     return Object.groupBy(checkpoints, (checkpoint) => {
       const isActive = checkpoint === active?.checkpoint;
       const place = isActive ? active.place : this.places.get(checkpoint);
-      if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "intact";
+      if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "skipped";
       // A poll has found the truncation since this search located the file.
       if (checkpoint.cutBy !== undefined) return "truncated";
-      if (!isActive && (isDone(checkpoint) || place.kind === "live")) return "intact";
-      const test = ({ fd }: { readonly fd: number }) => continues(checkpoint, contentOf(fd));
-      const isIntact =
-        place.kind === "open"
-          ? unlessSystemError(() => test(place))
-          : peek(place, this.context.openLimits, test);
+      if (!isActive && (isDone(checkpoint) || place.kind === "live")) return "skipped";
+      const isIntact = readPlace(place, this.context, (fd) => continues(checkpoint, contentOf(fd)));
       return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";
     });
   }
@@ -397,15 +400,6 @@ export class CandidateSearch {
       this.paths.get(`${path}.1`)?.checkpoints.filter(wasAtPath).some(isLater) === true
     );
   }
-}
-
-/** Whether a plain file starts with a stream's first bytes. Undefined if the file is unreadable. */
-export function hasFingerprint(
-  file: NamedFile,
-  { fingerprint }: Pick<Checkpoint, "fingerprint">,
-  limits: OpenLimits,
-): boolean | undefined {
-  return peek(file, limits, ({ fd }) => holdsBefore(fd, fingerprint, fingerprint.length));
 }
 
 function placedName({ path, name }: Named, logPath: string): PlacedName {

@@ -1,6 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { getOrCompute, memoize } from "../../../../base/memoize.ts";
 import {
   changingPartOf,
   isCompressedName,
@@ -22,7 +23,6 @@ import {
   type Folders,
   foldersToSearch,
   type ListedFile,
-  listOnce,
   toListedFile,
 } from "../fs/directory-cache.ts";
 import { findInode } from "../fs/locate.ts";
@@ -48,7 +48,7 @@ interface NameIndex {
 }
 
 /** Tasks share a directory's listing, and so its index. The cost is then entries + files, not entries × files. */
-const indexes = new WeakMap<DirectoryListing, NameIndex>();
+const indexes = new WeakMap<DirectoryListing, Promise<NameIndex>>();
 /** The files of a listing by name template. Few directories need this index. */
 const templateIndexes = new WeakMap<DirectoryListing, ReadonlyMap<string, readonly ListedFile[]>>();
 
@@ -59,7 +59,7 @@ export class DirectoryView {
   readonly #context: SourceContext;
 
   constructor(context: SourceContext, options: Abortable) {
-    this.list = listOnce(context.deps.scans.folders);
+    this.list = memoize((folder: string) => context.deps.scans.folders.list(folder));
     this.#context = context;
     this.declared = new DeclaredFiles(context, options);
   }
@@ -125,20 +125,17 @@ export class DirectoryView {
   }
 
   async names(folder: string): Promise<NameIndex> {
-    const listing = await this.list(folder);
-    const names =
-      indexes.get(listing) ?? (await indexNames(listing, new TimeSlice(this.#context.deps.clock)));
-    indexes.set(listing, names);
-    return names;
+    const { clock } = this.#context.deps;
+    return await getOrCompute(indexes, await this.list(folder), (listing) =>
+      indexNames(listing, new TimeSlice(clock)),
+    );
   }
 
   async withTemplate(folder: string, template: string): Promise<readonly ListedFile[]> {
     const listing = await this.list(folder);
-    const files = listing.files.entries().map(toListedFile);
-    const byTemplate =
-      templateIndexes.get(listing) ?? Map.groupBy(files, ({ path }) => changingPartOf(path).template);
-    templateIndexes.set(listing, byTemplate);
-    return byTemplate.get(template) ?? [];
+    const group = () =>
+      Map.groupBy(listing.files.entries().map(toListedFile), ({ path }) => changingPartOf(path).template);
+    return getOrCompute(templateIndexes, listing, group).get(template) ?? [];
   }
 
   #asDeclared(path: string, logPath: string): NameMatch | undefined {
@@ -203,11 +200,8 @@ async function indexNames({ files, vanished = [] }: DirectoryListing, slice: Tim
       all.add(basename(path));
       for (const name of [...parseRotatedName(path), ...parseUnsuffixedName(path)]) {
         const match = { path, identity, name };
-        for (const key of new Set([name.original, name.wildcard])) {
-          const matches = byLog.get(key);
-          if (matches === undefined) byLog.set(key, [match]);
-          else matches.push(match);
-        }
+        for (const key of new Set([name.original, name.wildcard]))
+          getOrCompute(byLog, key, () => []).push(match);
       }
     }
   }

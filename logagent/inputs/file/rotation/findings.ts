@@ -76,7 +76,7 @@ export interface SearchOptions {
   readonly patternFolders: Iterable<string>;
 }
 
-/** The first bytes that an active file had before its blind window, and so a copy of it has. Empty if any may be. */
+/** An active file's fingerprint before its blind window. Empty if unknown. */
 export function headBeforeWindow({
   checkpoint,
   formerHead,

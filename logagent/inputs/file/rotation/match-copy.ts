@@ -1,5 +1,5 @@
 import { fstatSync } from "node:fs";
-import { errorCode } from "../../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import {
   type Checkpoint,
@@ -11,7 +11,7 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { beginsWith, type Digest } from "../fs/digest.ts";
 import { contentOf, hashOf } from "../fs/hash.ts";
-import { currentPath, type OpenLimits, peek } from "../fs/open.ts";
+import { currentPath } from "../fs/open.ts";
 import {
   createdNs,
   type FileStamp,
@@ -25,6 +25,7 @@ import { writtenSize } from "../fs/zero-padding.ts";
 import { ageOf, compareAges, type Place } from "../stream/age.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, compare, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
+import type { SourceContext } from "../task/context.ts";
 import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
 
 /** Logs of one program start alike. A shorter fingerprint counts only for files that are named after the checkpoint's path. */
@@ -42,6 +43,16 @@ export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number };
 /** The current name of the stream's file, if it has one. */
 export function pathOfPlace(place: PlaceOrFd | undefined): string | undefined {
   return place?.kind === "open" ? currentPath(place.fd) : place && "path" in place ? place.path : undefined;
+}
+
+/** Reads the stream's file, whether it is open or not. Undefined if that fails. */
+export function readPlace<T>(
+  place: PlaceOrFd,
+  context: SourceContext,
+  read: (fd: number) => T,
+): T | undefined {
+  if (place.kind === "open") return unlessSystemError(() => read(place.fd));
+  return "path" in place ? context.peek(place, ({ fd }) => read(fd)) : undefined;
 }
 
 /** The checkpoints whose streams an unknown file may be a copy of, during one search. It reads no file. */
@@ -150,9 +161,9 @@ export function rank(
 export function matchesStream(
   copy: Copy,
   { checkpoint, place }: { readonly checkpoint: Checkpoint; readonly place: PlaceOrFd },
-  limits: OpenLimits,
+  context: SourceContext,
 ): boolean {
-  const test = ({ fd }: { readonly fd: number }) => {
+  const test = (fd: number) => {
     try {
       return (
         matchesOpenFile(copy, fd) ||
@@ -170,8 +181,10 @@ export function matchesStream(
       throw error;
     }
   };
-  if (place.kind === "open") return test(place) ?? matchesCheckpoint(copy, checkpoint);
-  return ("path" in place ? peek(place, limits, test) : undefined) ?? matchesCheckpoint(copy, checkpoint);
+  return (
+    (place.kind === "open" ? test(place.fd) : readPlace(place, context, test)) ??
+    matchesCheckpoint(copy, checkpoint)
+  );
 }
 
 /** Whether an archive was made from this open file. The application may have kept writing after the file was deleted. */
@@ -204,7 +217,7 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
     return false;
   if (!isInTime || digest === undefined) return isInTime;
   // The file got these bytes again after the copy was made, so the copy has an earlier stream.
-  if (digest.size <= REPEAT_BYTES_MAX && msOf(createdNs(stats)) <= (checkpoint.rewrittenAtMs ?? -1))
+  if (isTruncated && digest.size <= REPEAT_BYTES_MAX && copiedAtMs(stats) <= (checkpoint.rewrittenAtMs ?? -1))
     return false;
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
   // The file may have grown between the copy and the truncation.

@@ -2,6 +2,7 @@ import { readlinkSync } from "node:fs";
 import { basename, dirname, extname, join, parse } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   changingPartOf,
   isCompressedName,
@@ -24,7 +25,7 @@ import {
 } from "../fs/times.ts";
 import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
-import { type CandidateSearch, hasFingerprint } from "./candidates.ts";
+import type { CandidateSearch } from "./candidates.ts";
 import { type Classification, ROTATION_TAKES_NS } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
 import {
@@ -44,7 +45,8 @@ const ROTATION_TAKES_MS = Number(ROTATION_TAKES_NS / NS_PER_MS);
 const REOPEN_MS = 1_000;
 /** Services write such files when they start or rotate their log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$/;
-const SHIFTED = /\.(?:[2-9]|[1-9]\d)$/;
+/** `app.log.2` or `app.2.log` was probably renamed more than once. */
+const SHIFTED = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
@@ -80,6 +82,7 @@ interface History extends PathFacts {
   readonly isFirstSearch: boolean;
   /** A rotated file of the log is named after it. */
   readonly isNamingKnown: boolean;
+  readonly isLastDeleted: boolean;
 }
 
 /**
@@ -90,8 +93,7 @@ export class MissedFiles {
   readonly #search: CandidateSearch;
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
-  /** By directory. */
-  readonly #newFiles = new Map<string, readonly NamedFile[]>();
+  readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
 
   /** Create it after all other searches. */
   constructor(search: CandidateSearch) {
@@ -119,6 +121,7 @@ export class MissedFiles {
       target,
       isFirstSearch: this.#search.options.isFirst,
       isNamingKnown: this.#isNamingKnown(path, lastPath),
+      isLastDeleted: lastPath === undefined,
       nowMs: context.deps.clock.wallMs(),
     };
     // Without creation times, no archive can be given a checkpoint.
@@ -214,12 +217,10 @@ export class MissedFiles {
     if (!isInWindow(file) || !wasWrittenRightAfter(active.place, file) || !hasGeneratedName(file, history))
       return false;
     const fingerprint = headBeforeWindow(active);
-    if (fingerprint.length === 0) return active.place.stats.mtimeNs > active.place.stats.birthtimeNs;
+    if (fingerprint.length === 0)
+      return !history.isNamingKnown && active.place.stats.mtimeNs > active.place.stats.birthtimeNs;
     const { context } = this.#search;
-    return (
-      hasFingerprint(file, { fingerprint }, context.openLimits) === true ||
-      isCopyOfActive(file, active.place, context)
-    );
+    return context.startsWith(file, fingerprint) === true || isCopyOfActive(file, active.place, context);
   }
 
   /** If the entry says where its rotated files go, a file elsewhere with an unrelated name is another program's. */
@@ -278,32 +279,29 @@ export class MissedFiles {
   }
 
   /** The files created since the last search that belong to no known log. */
-  async #newFilesIn(folder: string): Promise<readonly NamedFile[]> {
-    const cached = this.#newFiles.get(folder);
-    if (cached !== undefined) return cached;
+  async #listNewFiles(folder: string): Promise<readonly NamedFile[]> {
     const { view, context, findings } = this.#search;
     const { searchedAtMs } = this.#search.options;
     const nowMs = context.deps.clock.wallMs();
-    const isNew = (createdMs: number) =>
-      isSince(createdMs, searchedAtMs, nowMs) &&
-      (isFuture(searchedAtMs, nowMs) || !isFuture(createdMs, nowMs));
     const isOfOtherLog = (path: string) =>
       unambiguousActivePaths(path).some(
         (log) => statOf(log) !== undefined && !this.#candidates.get(log)?.some((one) => one.path === path),
       );
-    const files = (await view.list(folder)).files
-      .entries()
-      .filter(([, { birthtimeNs }]) => birthtimeNs === 0n || isNew(msOf(birthtimeNs)))
-      .map(toListedFile)
-      .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
-      // It was created after this scan matched the glob, and the next one ships it.
-      .filter(({ path }) => !context.matches(path))
-      .filter(({ path }) => !STATE_FILE.test(path) && !context.isForeign(path) && !isOfOtherLog(path))
-      .take(NEW_FILES_MAX)
-      .flatMap((file) => [view.stat(file) ?? []].flat())
-      .toArray();
-    this.#newFiles.set(folder, files);
-    return files;
+    return (
+      (await view.list(folder)).files
+        .entries()
+        .filter(
+          ([, { birthtimeNs }]) => birthtimeNs === 0n || isSince(msOf(birthtimeNs), searchedAtMs, nowMs),
+        )
+        .map(toListedFile)
+        .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
+        // It was created after this scan matched the glob, and the next one ships it.
+        .filter(({ path }) => !context.matches(path))
+        .filter(({ path }) => !STATE_FILE.test(path) && !context.isForeign(path) && !isOfOtherLog(path))
+        .take(NEW_FILES_MAX)
+        .flatMap((file) => [view.stat(file) ?? []].flat())
+        .toArray()
+    );
   }
 }
 
@@ -352,7 +350,11 @@ function fitsHistory(file: NamedFile, history: History): boolean {
     return isNamedAlike(file, history) || (active === undefined && wasRenamed(file.stats));
   if (active !== undefined && isCopyOfTruncated(file, active.place)) return true;
   const hasJustLeft = active?.checkpoint === undefined || active.checkpoint.leftAtMs !== undefined;
-  if (hasJustLeft && !history.isNamingKnown && hasGeneratedName(file, history)) return true;
+  // After a deletion, only a file from before it counts. A program that restarts may create others beside its log.
+  const isEarlier = ({ leftByMs }: Interval) => leftByMs !== FOREVER && msOf(file.stats.mtimeNs) <= leftByMs;
+  const mayBeRotated =
+    !history.isNamingKnown && (!history.isLastDeleted || history.intervals.some(isEarlier));
+  if (hasJustLeft && mayBeRotated && hasGeneratedName(file, history)) return true;
   if (target !== undefined && dirname(file.path) !== dirname(target)) return false;
   if (last.birthtimeNs !== 0n) return fitsBetween(file, history);
   // The targets of a symlink are not renamed.

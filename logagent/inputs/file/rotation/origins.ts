@@ -1,6 +1,6 @@
 import { closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
-import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
+import { errorCode } from "../../../../base/errors.ts";
 import {
   isCompressedName,
   parseRotatedName,
@@ -15,13 +15,15 @@ import {
 import { whyUnreadable } from "../fs/decompress.ts";
 import { archiveHead, beginsWith, type Digest, digestOfArchive, digestOfFile } from "../fs/digest.ts";
 import { contentOf, FINGERPRINT_BYTES } from "../fs/hash.ts";
-import { currentPath, type OpenedFile, openAgain, peek } from "../fs/open.ts";
+import { mayRenumber } from "../fs/mounts.ts";
+import { currentPath, type OpenedFile, openAgain } from "../fs/open.ts";
 import { bytesAt } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
-import { mayRenumber } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
 import {
+  type FileStamp,
   fileKeyOf,
+  hasMtimeOf,
   lastWriteNs,
   mayBeGrowing,
   msOf,
@@ -44,7 +46,9 @@ import {
   type PlaceOrFd,
   pathOfPlace,
   rank,
+  readPlace,
 } from "./match-copy.ts";
+import { copiedAtMs } from "./quick-search.ts";
 
 /** A matched copy of the active file is ignored for this long. By then the truncation has followed, or never will. */
 export const COPY_WAIT_MS = 60_000;
@@ -168,7 +172,7 @@ export class Origins {
       checkpoint.cutBy !== undefined
     )
       return false;
-    const test = ({ fd }: { readonly fd: number }) => {
+    const test = (fd: number) => {
       const { size, nlink, birthtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
       if (
         file.stats.birthtimeNs < birthtimeNs ||
@@ -183,13 +187,12 @@ export class Origins {
         isTemporary && !wasRenamed(file.stats) && file.stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
       return (
         (isBackup || isMoved) &&
-        peek(file, this.#context.openLimits, (copy) =>
-          beginsWith(fd, digestOfFile(copy.fd, Number(copy.stats.size))),
-        )
+        this.#context.peek(file, (copy) => beginsWith(fd, digestOfFile(copy.fd, Number(copy.stats.size))))
       );
     };
-    if (place?.kind === "open") return unlessSystemError(() => test(place)) === true;
-    return place?.kind === "moved" && peek(place, this.#context.openLimits, test) === true;
+    return (
+      (place?.kind === "open" || place?.kind === "moved") && readPlace(place, this.#context, test) === true
+    );
   }
 
   /** Call this for the oldest file first. Rejects with the signal's reason. */
@@ -221,9 +224,7 @@ export class Origins {
     );
     const someRival = (test: (fd: number, size: number) => boolean) =>
       rivals.some((rival) =>
-        peek(rival, this.#context.openLimits, (other) =>
-          test(other.fd, writtenSize(other.fd, Number(other.stats.size))),
-        ),
+        this.#context.peek(rival, (other) => test(other.fd, writtenSize(other.fd, Number(other.stats.size)))),
       );
     // A backup that was made earlier has the stream's bytes too, but ends before the copy does.
     const isBackup =
@@ -317,13 +318,12 @@ export class Origins {
 
   /** The first checkpoint that matches wins. */
   #asCopy(copy: ArchiveQuery & Copy, checkpoints: readonly Checkpoint[]): Origin | undefined {
-    const { openLimits } = this.#context;
     for (const checkpoint of checkpoints) {
       const place = this.#places.get(checkpoint);
       if (place === undefined || place.kind === "taken" || place.kind === "unknown") return CHANGING;
       const isCopy =
         !isOtherRotation(place, copy.path) &&
-        matchesStream(copy, { checkpoint: this.#comparable(checkpoint), place }, openLimits);
+        matchesStream(copy, { checkpoint: this.#comparable(checkpoint), place }, this.#context);
       if (!isCopy && place.kind === "moved" && !isStillThere(place)) return CHANGING;
       if (!isCopy) continue;
       if (copy.mayBeUnrelated && place.kind === "gone" && mayShareOnlyHeader(copy, checkpoint)) continue;
@@ -342,7 +342,8 @@ export class Origins {
   #asNew({ stats, head, isIntact, logPath, mayBeNew }: ArchiveQuery): Origin {
     const wasEmpty = (checkpoint: Checkpoint) =>
       checkpoint.fingerprint.length === 0 &&
-      msOf(stats.birthtimeNs) >= lastAtPathMs(this.#comparable(checkpoint)) &&
+      ((head.length === 0 && hasMtimeOf(stats, checkpoint)) ||
+        copiedAtMs(stats) >= lastAtPathMs(this.#comparable(checkpoint))) &&
       timesFitCheckpoint(stats, checkpoint, { hasMore: true });
     return {
       kind: "new",
@@ -357,7 +358,7 @@ export class Origins {
 
   /** Tests the file that has the archive's name without the compression extension. */
   #testSource({ path }: Query, test: (fd: number) => boolean): boolean {
-    return peek(uncompressedPath(path), this.#context.openLimits, ({ fd }) => test(fd)) === true;
+    return this.#context.peek(uncompressedPath(path), ({ fd }) => test(fd)) === true;
   }
 
   /** Tests the active file, if the archive may be a backup of its current stream. */
@@ -365,20 +366,17 @@ export class Origins {
     if (active === undefined || this.#index.at(logPath).some(({ cutBy }) => cutBy !== undefined))
       return false;
     return (
-      peek(
-        logPath,
-        this.#context.openLimits,
-        (now) => now.stats.birthtimeNs < lastWriteNs(stats) && test(now.fd),
-      ) === true
+      this.#context.peek(logPath, (now) => now.stats.birthtimeNs < lastWriteNs(stats) && test(now.fd)) ===
+      true
     );
   }
 }
 
 /** Whether a file is a copy of the start of the active file: a backup, or `copytruncate` between its two steps. */
-export function isCopyOfActive(file: NamedFile, active: NamedFile, { openLimits }: SourceContext): boolean {
+export function isCopyOfActive(file: NamedFile, active: NamedFile, context: SourceContext): boolean {
   const repeats = ({ fd, stats }: OpenedFile) =>
-    peek(active, openLimits, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
-  return file.stats.birthtimeNs > active.stats.birthtimeNs && peek(file, openLimits, repeats) === true;
+    context.peek(active, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
+  return file.stats.birthtimeNs > active.stats.birthtimeNs && context.peek(file, repeats) === true;
 }
 
 /**
@@ -390,12 +388,16 @@ export function originOfActiveCopy(
   { place: { stats }, checkpoint }: ActiveFile,
   { deps }: SourceContext,
 ): Origin {
-  const isRewritten =
-    checkpoint?.seen === copy.size &&
-    (isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)) || checkpoint.rewrittenAtMs === checkpoint.writtenAtMs);
-  if (isRewritten && Number(stats.size) === copy.size && stats.mtimeNs >= copy.madeNs) return NEW;
+  const isRewritten = checkpoint?.seen === copy.size && wasLastWriteRewrite(checkpoint, stats);
+  if (isRewritten && stats.mtimeNs > copy.madeNs) return NEW;
   if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
   return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : NEW;
+}
+
+/** Whether the last write to a file did not make it grow. */
+function wasLastWriteRewrite(checkpoint: Checkpoint, { size, mtimeNs }: FileStamp): boolean {
+  const isNoted = checkpoint.rewrittenAtMs === Math.ceil(msOf(mtimeNs));
+  return Number(size) === checkpoint.seen && (isNoted || isWrittenUnseen(checkpoint, msOf(mtimeNs)));
 }
 
 function isStillThere({ path, stats }: NamedFile): boolean {

@@ -1,6 +1,7 @@
 // Searches for rotated files that are not named after their log. These run after the search by name.
 
 import { basename, dirname, join } from "node:path";
+import { getOrCompute, memoize } from "../../../../base/memoize.ts";
 import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
 import {
   changingPartOf,
@@ -19,8 +20,7 @@ import { hasChangedSince } from "../fs/directory-cache.ts";
 import { realPathOf, statOf } from "../fs/stat.ts";
 import { type NamedFile, wasRenamed } from "../fs/times.ts";
 import { byAge } from "../stream/age.ts";
-import { isCreatedSince } from "../stream/blind-window.ts";
-import { type CandidateSearch, hasFingerprint, type Named } from "./candidates.ts";
+import type { CandidateSearch, Named } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
 import type { IsInWindow, PathFacts } from "./findings.ts";
@@ -57,11 +57,8 @@ export async function findOtherArchives(search: CandidateSearch, searched: reado
     // An entry without wildcards has no other paths.
     if (path !== context.entry.path && !folders.has(dirname(path))) folders.set(dirname(path), []);
     if (orphans.length === 0) continue;
-    for (const folder of await view.foldersFor(path, orphans)) {
-      const logPaths = folders.get(folder) ?? [];
-      logPaths.push(path);
-      folders.set(folder, logPaths);
-    }
+    for (const folder of await view.foldersFor(path, orphans))
+      getOrCompute(folders, folder, () => []).push(path);
   }
   for (const [folder, orphanPaths] of folders) {
     const isConsistent = await findCompressedIn(folder, search, { hasOrphans: orphanPaths.length > 0 });
@@ -75,7 +72,7 @@ async function findCompressedIn(
   search: CandidateSearch,
   { hasOrphans }: { readonly hasOrphans: boolean },
 ): Promise<boolean> {
-  const { view, options } = search;
+  const { view } = search;
   const { compressed } = await view.names(folder);
   const unknown = compressed.filter(
     (file) => !search.isKnown(file) && (hasOrphans || mayHaveBeenActive(file.path, search)),
@@ -83,7 +80,7 @@ async function findCompressedIn(
   const files = unknown.flatMap((one) => view.stat(one) ?? []).sort(byAge);
   let isConsistent = files.length === unknown.length;
   for (const file of files) {
-    const mayBeNew = mayHaveBeenActive(file.path, search) && isCreatedSince(file, options.searchedAtMs);
+    const mayBeNew = mayHaveBeenActive(file.path, search) && search.isNew(file);
     if (!mayBeNew && !hasOrphans) continue;
     const logPath = uncompressedPath(file.path);
     const origin = await search.origins.of({
@@ -122,7 +119,7 @@ export class LearnedNames {
   /** The copies that this search has found, by log path. */
   readonly #copies: ReadonlyMap<string, readonly { readonly path: string }[]>;
   /** By directory and template. Thousands of logs may need the same files. */
-  readonly #newFiles = new Map<string, NewFiles>();
+  readonly #newFiles = new Map<string, Promise<NewFiles>>();
 
   /** Create it after the search for copies. */
   constructor(search: CandidateSearch) {
@@ -135,7 +132,9 @@ export class LearnedNames {
   async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
     const { path: logPath } = facts;
     for (const [example = ""] of Map.groupBy(this.#examplesOf(facts), templateOfPath).values()) {
-      const files = await this.#newFilesLike(example, logPath);
+      const files = await getOrCompute(this.#newFiles, templateOfPath(example), () =>
+        this.#newFilesLike(example, logPath),
+      );
       const suffix = keptSuffix(example, logPath);
       const own = (suffix === undefined ? files.all : (files.bySuffix.get(suffix) ?? []))
         .filter((file) => this.#isUnknown(file))
@@ -180,7 +179,7 @@ export class LearnedNames {
     const { context, paths } = this.#search;
     return (paths.get(logPath)?.checkpoints ?? []).some(
       (checkpoint) =>
-        checkpoint.fingerprint.length > 0 && hasFingerprint(file, checkpoint, context.openLimits) === true,
+        checkpoint.fingerprint.length > 0 && context.startsWith(file, checkpoint.fingerprint) === true,
     );
   }
 
@@ -204,8 +203,6 @@ export class LearnedNames {
 
   /** If the example is in a dated directory, all dated directories are searched. */
   async #newFilesLike(example: string, logPath: string): Promise<NewFiles> {
-    const known = this.#newFiles.get(templateOfPath(example));
-    if (known !== undefined) return known;
     const { view } = this.#search;
     const isDated = (folder: string) => folder !== dirname(logPath) && isOnlyDate(basename(folder));
     const folders = isDated(dirname(example))
@@ -215,12 +212,10 @@ export class LearnedNames {
     const all = (await Promise.all(folders.map((folder) => view.withTemplate(folder, template))))
       .flat()
       .flatMap((one) => (this.#search.isKnown(one) ? [] : (view.stat(one) ?? [])))
-      .filter((file) => isCreatedSince(file, this.#search.options.searchedAtMs))
+      .filter((file) => this.#search.isNew(file))
       .sort(byAge);
     const bySuffix = Map.groupBy(all, ({ path }) => changingPartOf(path).suffix);
-    const files = { all, bySuffix, triedFor: new Set<string>() };
-    this.#newFiles.set(templateOfPath(example), files);
-    return files;
+    return { all, bySuffix, triedFor: new Set() };
   }
 }
 
@@ -262,7 +257,7 @@ function named(path: string, logPath: string): Named {
 export class DatedTargets {
   readonly #search: CandidateSearch;
   /** By a target's directory: the directories of other dates that have changed since the last search. */
-  readonly #otherDays = new Map<string, readonly string[]>();
+  readonly #otherDays = memoize((folder: string) => this.#listOtherDays(folder));
 
   constructor(search: CandidateSearch) {
     this.#search = search;
@@ -272,8 +267,7 @@ export class DatedTargets {
     const search = this.#search;
     const target = switchedTarget(facts);
     if (target === undefined) return;
-    const folders = this.#otherDays.get(dirname(target)) ?? (await this.#listOtherDays(dirname(target)));
-    this.#otherDays.set(dirname(target), folders);
+    const folders = await this.#otherDays(dirname(target));
     const paths = await Promise.all(folders.map((folder) => this.#pathsLike(target, folder)));
     const unknown = paths.flat().flatMap((path) => {
       const stats = statOf(path);

@@ -12,15 +12,13 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { foldersOf } from "../fs/directory-cache.ts";
 import { contentOf, hashHead } from "../fs/hash.ts";
-import { peek } from "../fs/open.ts";
-import { hasUnstableInodes, mayRenumber } from "../fs/renumbering.ts";
+import { hasUnstableInodes, mayRenumber } from "../fs/mounts.ts";
 import { statOf } from "../fs/stat.ts";
 import { fileKeyOf, hasMtimeOf } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { compare, isSameFile, isWrittenSince } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
-import { hasFingerprint } from "./candidates.ts";
 import { DirectoryView } from "./directory-view.ts";
 import type { MatchedFile } from "./findings.ts";
 
@@ -72,7 +70,8 @@ export async function updateIdentities(
 
 /** Without creation times, only the content shows whether a closed file with a checkpoint's inode number is still its file. */
 async function detachReusedInodes({ view, streams }: Parts, options: Abortable): Promise<void> {
-  const { entry, deps, openLimits } = streams.context;
+  const { context } = streams;
+  const { entry, deps } = context;
   const slice = new TimeSlice(deps.clock);
   for (const checkpoint of [...deps.checkpoints.ofEntry(entry.path)]) {
     const { birthtimeNs, isPacked, fingerprint, path: log } = checkpoint;
@@ -88,7 +87,7 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
     if (file === "gone" && !mayReturn && statOf(log)?.ino !== checkpoint.ino)
       streams.dispatch(checkpoint, { kind: "fileGone" });
     if (typeof file === "string" || file.path === log || hasMtimeOf(file.stats, checkpoint)) continue;
-    if (hasFingerprint(file, { fingerprint }, openLimits) !== false) continue;
+    if (context.startsWith(file, fingerprint) !== false) continue;
     if (isCompressedName(file.path) || checkpoint.packedAs !== undefined || !isNamedAfter(file.path, { log }))
       streams.dispatch(checkpoint, { kind: "fileGone" });
     // A shipped file may have been redacted, which only opening it decides. Others may have been truncated and rotated.
@@ -115,7 +114,8 @@ async function updateCopiedVolume(
   parts: Parts,
   options: Abortable,
 ): Promise<ReadonlySet<Checkpoint>> {
-  const { deps, openLimits } = parts.streams.context;
+  const { context } = parts.streams;
+  const { deps } = context;
   const slice = new TimeSlice(deps.clock);
   const bySize = Map.groupBy(
     checkpoints.filter(({ seen }) => seen > 0),
@@ -127,7 +127,7 @@ async function updateCopiedVolume(
     for (const [ino, { path, ...file }] of (await parts.view.list(folder)).files) {
       if (slice.isOver) await slice.yieldTurn(options);
       const size = deps.checkpoints.find({ ...file, ino }).length === 0 ? Number(statOf(path)?.size ?? 0) : 0;
-      const head = bySize.has(size) ? peek(path, openLimits, ({ fd }) => hashHead(fd).hash) : undefined;
+      const head = bySize.has(size) ? context.peek(path, ({ fd }) => hashHead(fd).hash) : undefined;
       const alike = byContent.get(`${size} ${head}`)?.filter((checkpoint) => !updated.has(checkpoint)) ?? [];
       const checkpoint =
         alike.find((one) => one.path === path) ?? alike.find((one) => foldersOf(one).includes(folder));
@@ -231,7 +231,7 @@ function identityIfSame(
   checkpoint: Checkpoint,
   { streams: { context }, isCopied = false }: Parts,
 ): FileIdentity | undefined {
-  return peek(path, context.openLimits, ({ fd, stats, path: realPath }) => {
+  return context.peek(path, ({ fd, stats, path: realPath }) => {
     const size = Number(stats.size);
     const hasLostBtime =
       stats.ino === checkpoint.ino && (checkpoint.birthtimeNs === 0n || stats.birthtimeNs === 0n);

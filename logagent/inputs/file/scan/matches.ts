@@ -1,6 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
@@ -155,11 +156,10 @@ export class OwnMatches {
 
 /** Resolves paths that are not symlinks themselves, with one `realpath` per directory. */
 function byRealFolders(): typeof realPathOf {
-  const folders = new Map<string, string>();
+  const realFolderOf = memoize((folder: string) => realPathOf(folder) ?? folder);
   return (path) => {
     const folder = dirname(path);
-    const real = folders.get(folder) ?? realPathOf(folder) ?? folder;
-    folders.set(folder, real);
+    const real = realFolderOf(folder);
     return real === folder ? path : join(real, basename(path));
   };
 }

@@ -18,10 +18,10 @@ import { decompress, isCompressed, whyUnreadable } from "../fs/decompress.ts";
 import { digestOfFile } from "../fs/digest.ts";
 import { isText } from "../fs/formats.ts";
 import { contentOf } from "../fs/hash.ts";
+import { hasUnstableInodes } from "../fs/mounts.ts";
 import { currentPath, type OpenedFile, openAgain } from "../fs/open.ts";
 import { type FileBytes, isNoise, Probe } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
-import { hasUnstableInodes } from "../fs/renumbering.ts";
 import { statOf } from "../fs/stat.ts";
 import {
   fileKeyOf,

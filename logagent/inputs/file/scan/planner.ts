@@ -1,10 +1,8 @@
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { currentPath } from "../fs/open.ts";
 import { foldersStamp } from "../fs/stat.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
-import { CoveredSince } from "../rotation/covered-since.ts";
 import type {
   BlindWindowRule,
   Findings,
@@ -15,13 +13,13 @@ import type {
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
-import { blindSinceMs, isCreatedSince, lastAtPathMs } from "../stream/blind-window.ts";
-import { REPEAT_BYTES_MAX } from "../stream/compare.ts";
+import { blindSinceMs, isCreatedSince, mayHideTruncation } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations } from "./apply.ts";
+import { CoveredSince } from "./covered-since.ts";
 import { GlobMatcher, type GlobMatches } from "./matches.ts";
 import { type Circumstances, plan, type Step } from "./plan.ts";
 
@@ -216,15 +214,10 @@ export class ScanPlanner {
   #blindWindowOf({ path, checkpoints, active }: PathFacts): ReturnType<BlindWindowRule> {
     const stream = active && this.#streams.find(active.key, active.checkpoint);
     const nowMs = this.#context.deps.clock.wallMs();
-    const mtimeMs = msOf(active?.place.stats.mtimeNs ?? 0n);
-    const isWritten = (checkpoint: Checkpoint) =>
-      checkpoint.seen <= REPEAT_BYTES_MAX
-        ? isWrittenUnseen(checkpoint, mtimeMs) || mtimeMs >= lastAtPathMs(checkpoint)
-        : isWrittenUnseen(checkpoint, mtimeMs) &&
-          (stream?.isOpen !== true || BigInt(checkpoint.seen) === active?.place.stats.size);
     const isWrittenUnwatched =
       stream?.pendingSearch !== undefined ||
-      (active?.checkpoint !== undefined && isWritten(active.checkpoint));
+      (active?.checkpoint !== undefined &&
+        mayHideTruncation(active.checkpoint, active.place, { isOpen: stream?.isOpen === true, nowMs }));
     const sinceMs = blindSinceMs({
       checkpoints,
       active: active?.checkpoint,

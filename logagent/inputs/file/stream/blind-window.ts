@@ -1,5 +1,10 @@
-import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isWrittenUnseen,
+} from "../../../state/checkpoints/checkpoint.ts";
 import { createdNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../fs/times.ts";
+import { REPEAT_BYTES_MAX } from "./compare.ts";
 
 /** The clock of a file server may be this far ahead of the agent's. */
 const CLOCK_SKEW_MAX_MS = 10_000;
@@ -19,7 +24,7 @@ export function blindSinceMs(path: {
   readonly checkpoints: readonly Checkpoint[];
   /** The checkpoint of the file that is there now, if it has one. */
   readonly active: Checkpoint | undefined;
-  /** That file was written while it was closed, or while it had no more than a header. */
+  /** That file has had a write that may hide a truncation, and no search has followed. See {@link mayHideTruncation}. */
   readonly isWrittenUnwatched: boolean;
   /** Since when an entry has covered the path. */
   readonly coveredSinceMs: () => number | undefined;
@@ -45,6 +50,20 @@ export function blindSinceMs(path: {
     ({ committed, isPacked }) => committed !== undefined && isPacked !== true,
   );
   return rotated.length === 0 ? undefined : Math.max(...rotated.map(neverAtPathMs));
+}
+
+/** Whether an active file may have been truncated and got its known bytes again since the last search. */
+export function mayHideTruncation(
+  checkpoint: Checkpoint,
+  { stats }: NamedFile,
+  { isOpen, nowMs }: { readonly isOpen: boolean; readonly nowMs: number },
+): boolean {
+  const mtimeMs = msOf(stats.mtimeNs);
+  const isWritten = isWrittenUnseen(checkpoint, mtimeMs);
+  // Between two polls, a large file doesn't get all its bytes again and more.
+  if (checkpoint.seen > REPEAT_BYTES_MAX)
+    return isWritten && (!isOpen || Number(stats.size) === checkpoint.seen);
+  return isWritten || (mtimeMs >= lastAtPathMs(checkpoint) && !isFuture(mtimeMs, nowMs));
 }
 
 /** Whether the agent saw the file at its log's path, and not only after rotation. */
@@ -79,7 +98,7 @@ export function withComparableTimes(checkpoint: Checkpoint, nowMs: number): Chec
  * Whether a file was created at or after this time. An old log may be compressed or decompressed late, so its mtime must be
  * too.
  */
-export function isCreatedSince({ stats }: NamedFile, sinceMs: number, nowMs = sinceMs): boolean {
+export function isCreatedSince({ stats }: NamedFile, sinceMs: number, nowMs: number): boolean {
   return isSince(msOf(createdNs(stats)), sinceMs, nowMs) && isSince(msOf(stats.mtimeNs), sinceMs, nowMs);
 }
 
@@ -88,6 +107,7 @@ export function isSince(ms: number, sinceMs: number, nowMs: number): boolean {
   return ms >= sinceMs || (isFuture(sinceMs, nowMs) && !isFuture(ms, nowMs) && nowMs - ms < CLOCK_CHANGE_MS);
 }
 
-export function isFuture(ms: number, nowMs: number): boolean {
-  return ms - nowMs > CLOCK_SKEW_MAX_MS;
+/** Whether a time is so long after the observation `atMs` that the clock was set back, or the two clocks differ. */
+export function isFuture(ms: number, atMs: number): boolean {
+  return ms - atMs > CLOCK_SKEW_MAX_MS;
 }

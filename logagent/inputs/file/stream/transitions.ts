@@ -322,7 +322,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       raiseSeen(changes, event.size);
       if (event.fingerprint !== undefined) changes.fingerprint = event.fingerprint;
       if (event.furthest !== undefined) advanceFurthest(changes, event.furthest);
-      if (event.mtimeMs !== undefined) changes.writtenAtMs = Math.ceil(event.mtimeMs);
+      if (event.mtimeMs === undefined) return;
+      changes.writtenAtMs = Math.ceil(event.mtimeMs);
+      // The clock was set back, or `touch` had set a time in the future.
+      if (changes.writtenAtMs < (before.rewrittenAtMs ?? 0)) changes.rewrittenAtMs = undefined;
       return;
 
     case "rewritten":

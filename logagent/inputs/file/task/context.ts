@@ -6,7 +6,7 @@ import { problem } from "../../../../conf/diagnostics/problems.ts";
 import type { Sink } from "../../../outputs/output.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { RuleWorkers } from "../../../runtime/rules/rule-workers.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { ChunkPool } from "../../shared/chunk-pool.ts";
 import { Problems } from "../../shared/problems.ts";
@@ -14,7 +14,9 @@ import { RefusedLines } from "../../shared/refused-lines.ts";
 import { newTotals, type TailTotals } from "../../shared/totals.ts";
 import type { PathOwners } from "../discovery/owners.ts";
 import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
-import type { AllowList, OpenLimits, OwnFiles } from "../fs/open.ts";
+import { holdsBefore } from "../fs/hash.ts";
+import { type AllowList, type OpenedFile, type OpenLimits, type OwnFiles, peek } from "../fs/open.ts";
+import type { NamedFile } from "../fs/times.ts";
 import type { FileRegistry } from "../registry/registry.ts";
 
 /** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
@@ -81,6 +83,16 @@ export class SourceContext {
   get openLimits(): OpenLimits {
     const { allow, own, scans } = this.deps;
     return { allow, own, mounts: scans.mounts };
+  }
+
+  /** See {@link peek}. */
+  peek<T>(file: string | NamedFile, read: (file: OpenedFile) => T): T | undefined {
+    return peek(file, this.openLimits, read);
+  }
+
+  /** Whether a plain file starts with these bytes. Undefined if it is unreadable. */
+  startsWith(file: NamedFile, head: BytesHash): boolean | undefined {
+    return this.peek(file, ({ fd }) => holdsBefore(fd, head, head.length));
   }
 
   /** Whether the config assigns this path to this entry. */

@@ -1,5 +1,6 @@
 import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { currentPath } from "../fs/open.ts";
@@ -150,9 +151,8 @@ export class Streams {
 
   /** Adds a stream. The caller must insert it into its path. */
   add({ checkpoint, key, logPath }: Pick<Stream, "checkpoint" | "key" | "logPath">): Stream {
-    const path = this.#paths.get(logPath) ?? new LogPath(logPath);
+    const path = getOrCompute(this.#paths, logPath, () => new LogPath(logPath));
     const stream = new Stream({ checkpoint, path, key }, this.context.deps.clock.monotonicMs());
-    this.#paths.set(logPath, path);
     this.#all.add(stream);
     if (checkpoint === undefined) this.#byFile.set(key, stream);
     else this.#byCheckpoint.set(checkpoint, stream);

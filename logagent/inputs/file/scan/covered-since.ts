@@ -1,3 +1,4 @@
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Glob, GlobError, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type PathOwners, PatternIndex } from "../discovery/owners.ts";
 import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
@@ -55,21 +56,22 @@ export class CoveredSince {
     this.#predecessors ??=
       this.#appliedBefore.size === 0
         ? []
-        : [...indexOf(this.#appliedBefore, deps.owners).besides(deps.owners.globsOf(entry.path))];
+        : [
+            ...getOrCompute(indexes, this.#appliedBefore, (applied) => indexOf(applied, deps.owners)).besides(
+              deps.owners.globsOf(entry.path),
+            ),
+          ];
     this.#appliedBefore = NONE;
     return this.#predecessors;
   }
 }
 
 function indexOf(applied: ReadonlyMap<string, number>, owners: PathOwners): PatternIndex<Applied> {
-  const known = indexes.get(applied);
-  if (known !== undefined) return known;
   const index = new PatternIndex<Applied>();
   for (const [path, atMs] of applied) {
     const globs = globsOfEarlierEntry(path, owners);
     index.add(globs, { globs, atMs });
   }
-  indexes.set(applied, index);
   return index;
 }
 
