@@ -39,7 +39,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const { checkpoints, ownerOf, isExactlyOnce } = options;
   const files = newestById(positions);
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
-  const { serial, vanished } = settleMissing(positions, files, options);
+  const { serial, vanished, unshippedEntries } = settleMissing(positions, files, options);
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
@@ -50,14 +50,18 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
       mergeFile(position, { files, unmirrored }, options);
   for (const mark of positions) {
     if (mark.kind !== "entry" || isExactlyOnce(mark.path) === false) continue;
-    if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0))
+    // A later local mark would hide the files of forgotten checkpoints from the search for rotated files.
+    if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0) || unshippedEntries.has(mark.path))
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
   // A conflicting position may have replaced a checkpoint in the meantime.
   return { files, serial, vanished: vanished.filter((id) => checkpoints.get(id) !== undefined).length };
 }
 
-/** Keeps or removes each checkpoint without a position. Returns the highest serial, and the ids of vanished positions. */
+/**
+ * Keeps or removes each checkpoint without a position. Returns the highest serial, the ids of vanished positions, and the
+ * entries of removed checkpoints that had unshipped bytes.
+ */
 function settleMissing(positions: readonly Decoded[], files: Merged["files"], options: MergeOptions) {
   const { checkpoints, identity, ownerOf, isExactlyOnce, isAtItsPath } = options;
   const cached = [...checkpoints.all()];
@@ -68,6 +72,7 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
     positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
   );
   const vanished: string[] = [];
+  const unshippedEntries = new Set<string>();
   let serial = topicSerial;
   for (const checkpoint of cached.filter(({ id }) => !files.has(id))) {
     const decision = decideMissing(checkpoint, {
@@ -80,13 +85,15 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
       isAtItsPath: () => isAtItsPath(checkpoint),
     });
     if (checkpoint.committed?.identity === identity) serial = Math.max(serial, checkpoint.committed.serial);
+    if (decision === "forgotten" && checkpoint.offset < checkpoint.seen)
+      unshippedEntries.add(checkpoint.entry);
     // The mirror restamps a kept checkpoint. A forgotten one needs no tombstone.
     if (decision === "forgotten") delete checkpoint.mirrored;
     delete checkpoint.committed;
     if (decision === "forgotten") forget(checkpoint, checkpoints);
     if (decision === "vanished") vanished.push(checkpoint.id);
   }
-  return { serial, vanished };
+  return { serial, vanished, unshippedEntries };
 }
 
 function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosition> {
@@ -152,7 +159,8 @@ function rivalsOf(shared: SharedCheckpoint, options: MergeOptions): readonly Che
 
 /** Whether the file shipped without transactions after this position was written, further or with new content. */
 function isShippedSince(rival: Checkpoint, shared: SharedCheckpoint): boolean {
-  const isLater = rival.account.acked > 0 && (rival.foundAtMs ?? 0) > shared.seenAtMs;
+  const isLater =
+    rival.account.acked > 0 && (rival.foundAtMs ?? 0) > Math.max(shared.seenAtMs, shared.foundAtMs ?? 0);
   return isLater && (rival.offset > shared.offset || rival.fingerprint.hash !== shared.fingerprint.hash);
 }
 

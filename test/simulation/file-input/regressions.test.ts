@@ -577,3 +577,27 @@ test("a path that stays empty while the agent runs without the entry raises no a
       append,
     ],
   }));
+
+test("a rotated file with the same first lines is not taken for the copy of a later, truncated log", () =>
+  assertHolds({ ops: [{ ...append, lines: 4 }, { ...rotate, repeat: true }, poll, append, truncate] }));
+
+test("a file that is compressed after the clock was set back keeps its id", () =>
+  assertHolds({ ops: [append, poll, append, clockBack, rotate, { op: "crash" }, { op: "compress" }] }));
+
+test("a file that is renamed while it is empty and unseen is reported, because it may still get lines", () =>
+  assertHolds({ ops: [append, poll, rotate, { op: "rename" }, poll, { op: "append to rotated" }] }));
+
+suite("an exactly-once agent with stale checkpoints", () => {
+  const delivery = "exactly-once";
+
+  test("ships a file that it found after it was fenced, and that is rotated before it resumes", () =>
+    assertHolds({ delivery, ops: [{ op: "freeze" }, poll, ackAll, { op: "thaw" }, append, poll, rotate] }));
+
+  test("does not ship a rewritten file again after its data directory is restored", () => {
+    const rewrite = [{ ...truncate, refill: 1.5 }, poll, ackAll];
+    return assertHolds({
+      delivery,
+      ops: [append, poll, ...rewrite, { op: "back up data" }, ...rewrite, { op: "restore data" }],
+    });
+  });
+});

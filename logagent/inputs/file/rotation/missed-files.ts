@@ -321,12 +321,12 @@ function intervalOfStream(checkpoint: Checkpoint, place: PlaceOrFd | undefined):
   const path = pathOfPlace(place);
   if (stats !== undefined && path !== undefined)
     return intervalOfFile({ path: uncompressedPath(path), stats });
-  const leftAfterMs = Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + 1);
-  return {
-    createdMs: msOf(checkpoint.birthtimeNs),
-    leftAfterMs,
-    leftByMs: stats === undefined ? FOREVER : msOf(stats.ctimeNs),
-  };
+  const leftByMs = stats === undefined ? FOREVER : msOf(stats.ctimeNs);
+  const leftAfterMs = Math.min(
+    leftByMs,
+    Math.max(lastAtPathMs(checkpoint), (checkpoint.writtenAtMs ?? 0) + 1),
+  );
+  return { createdMs: msOf(checkpoint.birthtimeNs), leftAfterMs, leftByMs };
 }
 
 function intervalOfFile({ path, stats }: NamedFile): Interval {
@@ -342,8 +342,8 @@ function intervalOfFile({ path, stats }: NamedFile): Interval {
 /** Where the timestamps are weak evidence, the file's name must also be like the log's. */
 function fitsHistory(file: NamedFile, history: History): boolean {
   const { active, last, target, isInWindow, nowMs } = history;
-  // The former target of a symlink may still get its first lines.
-  if (file.stats.size === 0n && target === undefined) return false;
+  // A renamed log, or the former target of a symlink, may still get its first lines.
+  if (file.stats.size === 0n && target === undefined && !wasRenamed(file.stats)) return false;
   if (!isInWindow(file)) return false;
   // The clock was set back, so times before and after the change can't be compared.
   if (isFuture(lastAtPathMs(last), nowMs))

@@ -14,7 +14,7 @@ import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../fs/directory-cache.
 import type { MountTable } from "../fs/mounts.ts";
 import { statOf } from "../fs/stat.ts";
 import { type FileStamp, msOf, type NamedFile } from "../fs/times.ts";
-import { lastAtPathMs, wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
+import { isFuture, lastAtPathMs, wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
 import type { SourceContext } from "../task/context.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
@@ -70,7 +70,10 @@ export function isCopiedSince(
 
 /** An older copy belongs to an earlier stream, even if it has the same bytes. */
 export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boolean {
-  return copiedAtMs(stats) >= lastAtPathMs(checkpoint) - COPY_TAKES_MS;
+  const createdMs = msOf(checkpoint.birthtimeNs);
+  // The creation time says nothing if the clock was set back after it.
+  const earliestMs = isFuture(createdMs, checkpoint.seenAtMs) ? 0 : createdMs;
+  return copiedAtMs(stats) >= Math.max(earliestMs, lastAtPathMs(checkpoint) - COPY_TAKES_MS);
 }
 
 /** When a copy was made. It may have been written into an older file. */

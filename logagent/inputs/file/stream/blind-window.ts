@@ -90,7 +90,7 @@ export function lastAtPathMs({ birthtimeNs, seenAtMs, leftAtMs }: Checkpoint): n
 /** For finding a stream's copy. After the clock was set back, a copy may have any time, so only its bytes count. */
 export function withComparableTimes(checkpoint: Checkpoint, nowMs: number): Checkpoint {
   return isFuture(lastAtPathMs(checkpoint), nowMs)
-    ? { ...checkpoint, leftAtMs: 0, foundAtMs: 0 }
+    ? { ...checkpoint, leftAtMs: 0, foundAtMs: 0, birthtimeNs: 0n }
     : checkpoint;
 }
 
