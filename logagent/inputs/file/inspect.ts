@@ -99,6 +99,8 @@ function allBlindWindows({ checkpoints }: PathFacts, archivesSinceMs: number): R
     );
     return (
       createdMs >= sinceMs &&
+      // `cp -p` gives a backup an mtime before its creation.
+      file.stats.mtimeNs >= file.stats.birthtimeNs &&
       !isCovered &&
       seen.some((checkpoint) => msOf(checkpoint.birthtimeNs) >= createdMs)
     );

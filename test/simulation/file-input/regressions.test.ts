@@ -601,3 +601,6 @@ suite("an exactly-once agent with stale checkpoints", () => {
     });
   });
 });
+
+test("a file that was rotated unseen between two steps back of the clock is shipped", () =>
+  assertHolds({ ops: [append, poll, clockBack, rotate, append, clockBack, { ...rotate, noCreate: true }] }));

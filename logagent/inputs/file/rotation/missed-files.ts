@@ -446,7 +446,8 @@ function fitsGap(
 
 /** Whether the active file was truncated right after this file was written: it is empty, or has got as many bytes again. */
 function isCopyOfTruncated(file: NamedFile, active: NamedFile): boolean {
-  const { size, birthtimeNs } = active.stats;
+  const { size, birthtimeNs, mtimeNs } = active.stats;
+  if (mtimeNs === birthtimeNs) return false;
   return (
     (size === 0n || size === file.stats.size) && birthtimeNs !== 0n && wasWrittenRightAfter(active, file)
   );

@@ -2,7 +2,7 @@ import { TimeSlice } from "../../../../base/async/slice.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { currentPath } from "../fs/open.ts";
 import { foldersStamp } from "../fs/stat.ts";
-import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
+import { KERNEL_TICK_MS, msOf, type NamedFile } from "../fs/times.ts";
 import type {
   BlindWindowRule,
   Findings,
@@ -13,7 +13,7 @@ import type {
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
-import { blindSinceMs, isCreatedSince, mayHideTruncation } from "../stream/blind-window.ts";
+import { blindSinceMs, isCreatedSince, mayBeArchiveOf, mayHideTruncation } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
@@ -230,7 +230,11 @@ export class ScanPlanner {
     if (checkpoints.length === 0)
       return (file) =>
         isCreatedSince(file, sinceMs, nowMs) || msOf(file.stats.mtimeNs) > sinceMs + KERNEL_TICK_MS;
-    return (file) => isCreatedSince(file, sinceMs, nowMs);
+    const mayBeOfActive = (file: NamedFile) =>
+      active?.checkpoint !== undefined &&
+      msOf(file.stats.birthtimeNs) >= sinceMs &&
+      mayBeArchiveOf(file, active.checkpoint, active.place);
+    return (file) => isCreatedSince(file, sinceMs, nowMs) || mayBeOfActive(file);
   }
 }
 

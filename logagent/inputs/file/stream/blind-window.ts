@@ -1,3 +1,4 @@
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import {
   type Checkpoint,
   type FileIdentity,
@@ -66,6 +67,20 @@ export function mayHideTruncation(
   return isWritten || (mtimeMs >= lastAtPathMs(checkpoint) && !isFuture(mtimeMs, nowMs));
 }
 
+/**
+ * Whether an archive has an mtime that the active file had before its last write. logrotate gives a compressed copy the mtime of
+ * the log, which may have been idle since long before the blind window.
+ */
+export function mayBeArchiveOf(
+  { path, stats }: NamedFile,
+  checkpoint: Checkpoint,
+  active: NamedFile,
+): boolean {
+  const { startedAtMs = Number.POSITIVE_INFINITY, writtenAtMs = Number.POSITIVE_INFINITY } = checkpoint;
+  const isOfStream = Math.ceil(msOf(stats.mtimeNs)) >= Math.floor(Math.min(startedAtMs, writtenAtMs));
+  return isCompressedName(path) && isOfStream && stats.mtimeNs < active.stats.mtimeNs;
+}
+
 /** Whether the agent saw the file at its log's path, and not only after rotation. */
 export function wasAtPath(checkpoint: Checkpoint): boolean {
   const { isPacked, leftAtMs = Number.POSITIVE_INFINITY } = checkpoint;
@@ -104,7 +119,7 @@ export function isCreatedSince({ stats }: NamedFile, sinceMs: number, nowMs: num
 
 /** If `sinceMs` is in the future, the clock was set back, and any recent time may be later. */
 export function isSince(ms: number, sinceMs: number, nowMs: number): boolean {
-  return ms >= sinceMs || (isFuture(sinceMs, nowMs) && !isFuture(ms, nowMs) && nowMs - ms < CLOCK_CHANGE_MS);
+  return ms >= sinceMs || (isFuture(sinceMs, nowMs) && nowMs - ms < CLOCK_CHANGE_MS);
 }
 
 /** Whether a time is so long after the observation `atMs` that the clock was set back, or the two clocks differ. */

@@ -61,6 +61,36 @@ suite("a new file with the log's name and digits raises no alarm", () => {
     });
 });
 
+test("a file that is created together with the next log raises no alarm", async () => {
+  await using scenario = await Scenario.open();
+  await scenario.write("app.log");
+  await scenario.start("app.log");
+  await shell(scenario, "mv app.log app.log.1; : > app.log; echo gc > app.4242.log");
+  await scenario.assertShipped();
+});
+
+suite("an idle log gets the same lines after logrotate's copytruncate and compress", () => {
+  // logrotate gives the compressed copy the mtime of the log.
+  const script = "cp -p app.log app.log.$N; : > app.log; gzip app.log.$N";
+  for (const isDown of [false, true])
+    for (const line of ["backup done", "x".repeat(20_000)])
+      test(`${line.length} bytes are shipped each time while the agent ${isDown ? "is down" : "runs"}`, async () => {
+        await using scenario = await Scenario.open();
+        await scenario.write("app.log", line);
+        await scenario.start("app.log");
+        for (const day of [20261201, 20261202]) {
+          await kernelTick();
+          await scenario.assertShipped();
+          const rotate = async () => {
+            await shell(scenario, `N=${day}; ${script}`);
+            await scenario.write("app.log", line);
+          };
+          await (isDown ? scenario.whileDown(rotate) : rotate());
+          await scenario.assertShipped();
+        }
+      });
+});
+
 suite("on a file server whose clock differs by a minute", () => {
   async function open(serverAheadMs: number): Promise<Scenario> {
     const scenario = await Scenario.open();
