@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, renameSync, unlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { zstdCompressSync } from "node:zlib";
@@ -94,6 +94,16 @@ suite("logagent explain and audit", () => {
     await using _ = fixture;
     writeFileSync(fixture.path("app.log.1.zst"), zstdCompressSync("second\n"));
     unlinkSync(fixture.path("app.log.1.gz"));
+    const { code, stderr } = await run("audit");
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+  });
+
+  test("don't call a backup by cp -p a missed file", async () => {
+    const { fixture, run } = await rotatedLog((fixture) => {
+      writeFileSync(fixture.path("app.log.20261228"), "first\n");
+      utimesSync(fixture.path("app.log.20261228"), 1, 1);
+    });
+    await using _ = fixture;
     const { code, stderr } = await run("audit");
     assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
   });

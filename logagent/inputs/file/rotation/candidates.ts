@@ -289,7 +289,10 @@ export class CandidateSearch {
     const isRecent = context.deps.clock.wallMs() - appearedAtMs < COPY_WAIT_MS;
     const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isRecent : mayBeNew;
     if (!mayWait || !isCopyOfActive(file, active.place, context)) return origin;
-    return originOfActiveCopy({ size: Number(file.stats.size), madeNs: file.stats.mtimeNs }, active, context);
+    // `cp -p` sets an mtime from before the copy.
+    const { size, mtimeNs, birthtimeNs } = file.stats;
+    const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
+    return originOfActiveCopy({ size: Number(size), madeNs }, active, context);
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */

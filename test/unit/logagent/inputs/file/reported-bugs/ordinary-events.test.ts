@@ -1,34 +1,50 @@
 // Routine events beside a rotation: `touch`, a new sibling file, and a file server whose clock differs from the agent's.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
+import { copyFileSync, renameSync, rmSync, statSync, truncateSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { Scenario } from "./scenario.ts";
-import { kernelTick } from "./tail-case.ts";
+import { compress, copyTruncate, kernelTick } from "./tail-case.ts";
 
-const COPYTRUNCATE = "cp app.log app.log.1; : > app.log";
-
-async function shell(scenario: Scenario, script: string): Promise<void> {
+/** Changes the files at or beside `app.log`, in a kernel tick of its own. */
+async function change(scenario: Scenario, act: (log: string) => void): Promise<void> {
   await kernelTick();
-  execFileSync("sh", ["-c", script], { cwd: scenario.fixture.path("") });
+  act(scenario.fixture.path("app.log"));
   await kernelTick();
 }
 
+function touch(path: string, aheadMs = 0): void {
+  const time = new Date(Date.now() + aheadMs);
+  utimesSync(path, time, time);
+}
+
+/** Like `cp -p`. The mtime is rounded down, so that the copy is not newer than the original. */
+function copyWithMtime(from: string, to: string): void {
+  const seconds = (statSync(from).mtimeMs - 0.001) / 1000;
+  copyFileSync(from, to);
+  utimesSync(to, seconds, seconds);
+}
+
+function rotate(log: string): void {
+  renameSync(log, `${log}.1`);
+  writeFileSync(log, "");
+}
+
 suite("a log that was touched still resumes in its copy", () => {
-  for (const [title, touch] of [
-    ["if that overwrites an older one", "touch app.log"],
-    ["after an mtime in the future", "touch -d '+1 min' app.log"],
+  for (const [title, aheadMs] of [
+    ["if that overwrites an older one", 0],
+    ["after an mtime in the future", 60_000],
   ] as const)
     test(title, async () => {
       await using scenario = await Scenario.open();
       await scenario.writeForeign("app.log.1");
       await scenario.write("app.log");
       await scenario.start("app.log");
-      await shell(scenario, touch);
+      await change(scenario, (log) => touch(log, aheadMs));
       await scenario.settle();
       await scenario.write("app.log");
       await scenario.settle();
       await scenario.write("app.log");
-      await shell(scenario, COPYTRUNCATE);
+      await change(scenario, (log) => copyTruncate(log, `${log}.1`));
       await scenario.write("app.log");
       await scenario.assertShipped();
     });
@@ -37,26 +53,31 @@ suite("a log that was touched still resumes in its copy", () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log", "x".repeat(20_000));
     await scenario.start("app.log*");
-    await shell(scenario, "touch app.log");
+    await change(scenario, touch);
     await scenario.assertShipped();
-    await shell(scenario, "cp -p app.log app.log.1");
+    await change(scenario, (log) => copyWithMtime(log, `${log}.1`));
     await scenario.settle();
-    await shell(scenario, ": > app.log");
+    await change(scenario, truncateSync);
     await scenario.write("app.log");
     await scenario.assertShipped();
   });
 });
 
 suite("a new file with the log's name and digits raises no alarm", () => {
-  for (const script of ["mv app.log app.log.1; touch app.log", COPYTRUNCATE, "rm app.log"])
-    test(`after ${script}`, async () => {
+  const events = {
+    "a rename": rotate,
+    copytruncate: (log: string) => copyTruncate(log, `${log}.1`),
+    "a deletion": rmSync,
+  };
+  for (const [title, act] of Object.entries(events))
+    test(`after ${title}`, async () => {
       await using scenario = await Scenario.open();
       await scenario.write("app.log");
       await scenario.start("app.log");
-      await shell(scenario, script);
-      if (script === "rm app.log") await scenario.write("app.log");
+      await change(scenario, act);
+      if (act === rmSync) await scenario.write("app.log");
       await scenario.writeForeign("app-gc-pid4711.log");
-      if (script !== "rm app.log") await scenario.write("app.log");
+      if (act !== rmSync) await scenario.write("app.log");
       await scenario.assertShipped();
     });
 });
@@ -65,13 +86,21 @@ test("a file that is created together with the next log raises no alarm", async 
   await using scenario = await Scenario.open();
   await scenario.write("app.log");
   await scenario.start("app.log");
-  await shell(scenario, "mv app.log app.log.1; : > app.log; echo gc > app.4242.log");
+  await change(scenario, (log) => {
+    rotate(log);
+    writeFileSync(scenario.fixture.path("app.4242.log"), "gc\n");
+  });
   await scenario.assertShipped();
 });
 
 suite("an idle log gets the same lines after logrotate's copytruncate and compress", () => {
   // logrotate gives the compressed copy the mtime of the log.
-  const script = "cp -p app.log app.log.$N; : > app.log; gzip app.log.$N";
+  function logrotate(log: string, day: number): void {
+    copyWithMtime(log, `${log}.${day}`);
+    truncateSync(log);
+    compress(`${log}.${day}`, "gz");
+  }
+
   for (const isDown of [false, true])
     for (const line of ["backup done", "x".repeat(20_000)])
       test(`${line.length} bytes are shipped each time while the agent ${isDown ? "is down" : "runs"}`, async () => {
@@ -81,11 +110,11 @@ suite("an idle log gets the same lines after logrotate's copytruncate and compre
         for (const day of [20261201, 20261202]) {
           await kernelTick();
           await scenario.assertShipped();
-          const rotate = async () => {
-            await shell(scenario, `N=${day}; ${script}`);
+          const nextNight = async () => {
+            await change(scenario, (log) => logrotate(log, day));
             await scenario.write("app.log", line);
           };
-          await (isDown ? scenario.whileDown(rotate) : rotate());
+          await (isDown ? scenario.whileDown(nextNight) : nextNight());
           await scenario.assertShipped();
         }
       });
@@ -121,10 +150,10 @@ suite("on a file server whose clock differs by a minute", () => {
 
   test("an empty log that is rotated and compressed while the agent is down raises no alarm", async () => {
     await using scenario = await open(-60_000);
-    await shell(scenario, "touch app.log");
+    await change(scenario, (log) => writeFileSync(log, ""));
     await scenario.start("app.log");
     await scenario.whileDown(async () => {
-      await shell(scenario, "mv app.log app.log.1; gzip app.log.1");
+      await scenario.move("app.log", "app.log.1.gz");
       await scenario.write("app.log");
     });
     await scenario.assertShipped();
