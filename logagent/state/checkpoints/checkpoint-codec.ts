@@ -74,9 +74,15 @@ function encodeCheckpoint(checkpoint: Checkpoint): string {
     ...checkpoint.account,
     seen: checkpoint.account.seen - (checkpoint.seen - seen),
   });
-  const ids = { dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
-  // In V8, a spread that is followed by a new field takes twice as long.
-  return JSON.stringify(Object.assign({}, checkpoint, { seen, doubted, account }, ids));
+  return JSON.stringify({
+    ...checkpoint,
+    seen,
+    doubted,
+    account,
+    dev: `${dev}`,
+    ino: `${ino}`,
+    birthtimeNs: `${birthtimeNs}`,
+  });
 }
 
 /** The seen size as far as a later run can verify it by the stored hashes. A larger size is stored as unverified. */
