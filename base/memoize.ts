@@ -1,4 +1,5 @@
 interface Cache<Key, Value> {
+  has(key: Key): boolean;
   get(key: Key): Value | undefined;
   set(key: Key, value: Value): unknown;
 }
@@ -9,8 +10,7 @@ export function getOrCompute<Key, Value>(
   key: Key,
   compute: (key: Key) => Value,
 ): Value {
-  const known = cache.get(key);
-  if (known !== undefined) return known;
+  if (cache.has(key)) return cache.get(key) as Value;
   const value = compute(key);
   cache.set(key, value);
   return value;

@@ -5,6 +5,7 @@
  * validation.
  */
 
+import { getOrCompute } from "../../../base/memoize.ts";
 import {
   decidingTexts,
   type Entry,
@@ -89,7 +90,7 @@ export class HostValidator {
     const rules = this.#rulesOf(status);
     const used = [...before.lists, ...after.lists].flatMap(({ value }) => this.#read(value).variables);
     const inputs = `${before.digest} ${after.digest} ${inputsOf(rules, used)}`;
-    return memoized(this.#verdicts, inputs, () => this.#evaluate(lists, rules));
+    return getOrCompute(this.#verdicts, inputs, () => this.#evaluate(lists, rules));
   }
 
   #evaluate(lists: Record<"before" | "after", HostLists>, rules: Rules): Verdict {
@@ -156,21 +157,23 @@ export class HostValidator {
     if (
       generic &&
       variables.length > 0 &&
-      memoized(generic.accepted, id, () => reasonWith(generic.accepts) === undefined)
+      getOrCompute(generic.accepted, id, () => reasonWith(generic.accepts) === undefined)
     )
       return undefined;
-    return memoized(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () => reasonWith(status?.accepts));
+    return getOrCompute(this.#reasons, `${id} ${inputsOf(rules, variables)}`, () =>
+      reasonWith(status?.accepts),
+    );
   }
 
   #entry(written: unknown) {
-    return memoized(this.#entries, written, () => ({
-      id: memoized(this.#ids, JSON.stringify(written), () => this.#ids.size),
+    return getOrCompute(this.#entries, written, () => ({
+      id: getOrCompute(this.#ids, JSON.stringify(written), () => this.#ids.size),
       variables: decidingVariables(written),
     }));
   }
 
   #read(value: Uint8Array): ReadList {
-    return memoized(this.#lists, value, () => {
+    return getOrCompute(this.#lists, value, () => {
       const read = orProblem(() => readEntries(value));
       if ("problem" in read) return { entries: [], problem: read.problem, variables: [] };
       const variables = [...new Set(read.value.flatMap(decidingVariables))];
@@ -189,14 +192,14 @@ export class HostValidator {
       accepts?.positionsTopic,
       all.map(([name]) => name),
     ]);
-    const kind = memoized(this.#kinds, inputs, () => this.#kinds.size);
+    const kind = getOrCompute(this.#kinds, inputs, () => this.#kinds.size);
     const shared = accepts && withPlaceholders(accepts);
     return {
       kind,
       status,
       generic: shared && {
         accepts: shared,
-        accepted: memoized(this.#accepted, JSON.stringify([kind, shared.variables]), () => new Map()),
+        accepted: getOrCompute(this.#accepted, JSON.stringify([kind, shared.variables]), () => new Map()),
       },
       variables: new Map(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]]))),
     };
@@ -265,13 +268,6 @@ function noLongerOnce({ before, after }: Record<"before" | "after", MergedList>)
   return after.entries
     .filter((entry) => once.has(entry.path) && !isOnce(entry))
     .flatMap(({ path }) => path ?? []);
-}
-
-function memoized<Key, Value>(known: Map<Key, Value>, key: Key, compute: () => Value): Value {
-  if (known.has(key)) return known.get(key) as Value;
-  const value = compute();
-  known.set(key, value);
-  return value;
 }
 
 /**

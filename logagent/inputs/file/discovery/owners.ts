@@ -86,7 +86,7 @@ export class PathOwners {
 
   /** The patterns of an entry, whether it is in the config or not. */
   globsOf(path: string): readonly Glob[] {
-    if (this.#patterns.size > PATTERNS_MAX) this.#patterns.clear();
+    if (this.#patterns.size >= PATTERNS_MAX && !this.#patterns.has(path)) this.#patterns.clear();
     return getOrCompute(this.#patterns, path, compileGlob);
   }
 

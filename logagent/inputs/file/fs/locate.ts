@@ -44,7 +44,7 @@ export function streamLocator(
       const { ino, birthtimeNs: btime } = parseStableKey(key);
       // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
       const hasBtime = (other: bigint) => other === btime || other === 0n || btime === 0n;
-      const file = await findInode({ ...checkpoint, ino }, hasBtime, { list, folders: searched });
+      const file = await findInode(checkpoint, { ino, hasBtime }, { list, folders: searched });
       isComplete &&= file !== "unknown";
       if (typeof file === "string") continue;
       const kind = checkpoint.isPacked === true || key === checkpoint.packedAs ? "archive" : "file";
@@ -54,19 +54,19 @@ export function streamLocator(
   };
 }
 
-/** Looks for an inode in these directories. `unknown`: it may be in one of its own directories, which is unreadable. */
+/** Looks for an inode in these directories. `unknown`: it may be in one of the checkpoint's directories, which is unreadable. */
 export async function findInode(
-  wanted: Pick<Checkpoint, "path" | "folder" | "ino">,
-  hasBtime: (birthtimeNs: bigint) => boolean,
+  checkpoint: Pick<Checkpoint, "path" | "folder">,
+  { ino, hasBtime }: { readonly ino: bigint; readonly hasBtime: (birthtimeNs: bigint) => boolean },
   { list, folders }: Folders & { readonly folders: Iterable<string> },
 ): Promise<ListedFile | "gone" | "unknown"> {
   let isComplete = true;
   for (const folder of folders) {
     const listing = await list(folder);
-    const file = listing.files.get(wanted.ino);
-    if (file !== undefined && hasBtime(file.birthtimeNs)) return toListedFile([wanted.ino, file]);
+    const file = listing.files.get(ino);
+    if (file !== undefined && hasBtime(file.birthtimeNs)) return toListedFile([ino, file]);
     // A subdirectory, such as `lost+found`, may never be readable.
-    isComplete &&= listing.isComplete || !foldersOf(wanted).includes(folder);
+    isComplete &&= listing.isComplete || !foldersOf(checkpoint).includes(folder);
   }
   return isComplete ? "gone" : "unknown";
 }

@@ -75,10 +75,9 @@ export class DirectoryView {
     checkpoint: Checkpoint,
     { ino, birthtimeNs }: Omit<FileIdentity, "dev"> = checkpoint,
   ): Promise<NamedFile | "gone" | "moving" | "unknown"> {
-    const { path, folder } = checkpoint;
-    const folders = await this.foldersFor(path, [checkpoint]);
-    const wanted = { path, ino, ...(folder !== undefined && { folder }) };
-    const file = await findInode(wanted, (btime) => btime === birthtimeNs, { list: this.list, folders });
+    const folders = await this.foldersFor(checkpoint.path, [checkpoint]);
+    const hasBtime = (btime: bigint) => btime === birthtimeNs;
+    const file = await findInode(checkpoint, { ino, hasBtime }, { list: this.list, folders });
     return typeof file === "string" ? file : (this.stat(file) ?? "moving");
   }
 
@@ -95,8 +94,7 @@ export class DirectoryView {
     { path, checkpoints, active }: PathFacts,
     otherNames: readonly string[],
   ): Promise<readonly NameMatch[]> {
-    const declared = (await this.declared.matches(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
-    const found = [...declared];
+    const found = (await this.declared.matches(path)).flatMap((one) => this.#asDeclared(one, path) ?? []);
     for (const log of [path, ...otherNames])
       found.push(...(await this.#withKeys(log, keysOfLog(log), checkpoints)));
     const target = this.#context.deps.scans.mounts.linkTarget(path);
