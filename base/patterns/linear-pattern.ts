@@ -1,6 +1,11 @@
-import type { RE2JS, RE2JSException, RE2JSSyntaxException } from "re2js";
+import type { RE2JS } from "re2js";
 import { CodedError } from "../errors.ts";
+import { type ByteRange, Dfa, type Meter } from "./dfa.ts";
+import { Nfa, NO_RUNE } from "./nfa.ts";
 import { re2 } from "./re2.ts";
+import { describeSyntaxError } from "./syntax-error.ts";
+
+export type { ByteRange, Meter };
 
 export const PATTERN_CHARACTERS_MAX = 1024;
 /** Limits the size of the compiled program, and so the cost per input byte. */
@@ -8,10 +13,13 @@ export const PATTERN_STEPS_MAX = 500;
 /** The size of the cache of compiled patterns and compile errors. Config entries often share patterns. */
 const CACHE_SIZE_MAX = 256;
 
-/** Errors in longer patterns quote an excerpt along with the position. */
-const COUNTED_CHARACTERS_MAX = 40;
-const EXCERPT_CHARACTERS = 20;
+export interface PatternLimits {
+  readonly characters: number;
+  readonly steps: number;
+}
 
+const DEFAULT_LIMITS: PatternLimits = { characters: PATTERN_CHARACTERS_MAX, steps: PATTERN_STEPS_MAX };
+const UNMETERED: Meter = { spend: () => undefined };
 const cache = new Map<string, LinearPattern | PatternError>();
 
 class PatternError extends CodedError<"EBADPATTERN"> {
@@ -26,38 +34,107 @@ class PatternError extends CodedError<"EBADPATTERN"> {
 /**
  * A regular expression in RE2 syntax: linear time, no backreferences, no lookaround. It matches UTF-8 bytes directly.
  * An invalid byte counts as one character, which only `.` and negated classes match.
+ *
+ * re2js compiles it, and a {@link Dfa} runs it. If the DFA has too many states for an input, re2js runs it instead.
  */
 export class LinearPattern {
-  readonly text: string;
   /** The size of the compiled program. A search costs at most this many steps per byte. */
   readonly steps: number;
+  /** The named groups, in the order of the pattern. */
+  readonly names: readonly string[];
   readonly #engine: RE2JS;
+  readonly #groups: readonly number[];
+  readonly #bounds: Int32Array;
+  #nfa: Nfa | undefined;
+  #testing: Dfa | undefined;
+  #capturing: Dfa | undefined;
 
   /** Use {@link compilePattern}. */
-  constructor(text: string, engine: RE2JS) {
-    this.text = text;
+  constructor(engine: RE2JS) {
+    const groups = Object.entries(engine.namedGroups()).sort(([, a], [, b]) => a - b);
     this.steps = engine.programSize();
+    this.names = groups.map(([name]) => name);
+    this.#groups = groups.map(([, group]) => group);
+    this.#bounds = new Int32Array(2 + 2 * groups.length);
     this.#engine = engine;
   }
 
-  /** Whether there is a match anywhere in `bytes`. */
-  test(bytes: Uint8Array): boolean {
-    return this.#engine.test(bytes);
+  /** Whether there is a match anywhere in the text. */
+  test(text: ByteRange, meter = UNMETERED): boolean {
+    this.#testing ??= new Dfa(this.#program, { captures: false });
+    const outcome = this.#testing.search(text, text.start, true, meter);
+    if (outcome !== "unknown") return outcome === "match";
+    meter.spend((text.end - text.start) * this.steps);
+    return this.#engine.test(text.bytes.subarray(text.start, text.end));
   }
 
-  /** Calls `found` with the range of each match, leftmost first, at most `matchesMax` times. */
-  forEachMatch(bytes: Uint8Array, matchesMax: number, found: (from: number, to: number) => void): void {
-    const matcher = this.#engine.matcher(bytes);
-    for (let matches = 0; matches < matchesMax && matcher.find(); matches++) {
-      found(matcher.start(), matcher.end());
+  /**
+   * Finds the leftmost match from the index `from` on. Returns its start and end in `text.bytes`, followed by those of
+   * each named group, or -1 if the group did not participate. The next call overwrites the result.
+   */
+  find(text: ByteRange, from = text.start, meter = UNMETERED): Int32Array | undefined {
+    this.#capturing ??= new Dfa(this.#program, { captures: true });
+    const outcome = this.#capturing.search(text, from, false, meter);
+    if (outcome === "none") return undefined;
+    if (outcome === "unknown") return this.#findSlowly(text, from, meter);
+    this.#capturing.capture(this.#bounds);
+    return this.#bounds;
+  }
+
+  /**
+   * For alternatives that each end in an empty named group: the index in `names` of the one that matches, or -1. This
+   * is faster than {@link find}.
+   */
+  matchingAlternative(text: ByteRange, meter = UNMETERED): number {
+    this.#testing ??= new Dfa(this.#program, { captures: false });
+    const outcome = this.#testing.search(text, text.start, false, meter);
+    if (outcome === "match") return this.#testing.lastTransition.slots[0]! >> 1;
+    const bounds = outcome === "none" ? undefined : this.#findSlowly(text, text.start, meter);
+    return bounds === undefined ? -1 : this.names.findIndex((_, n) => bounds[2 + 2 * n] !== -1);
+  }
+
+  /** Explains a failed search: how many characters match the longest prefix of the pattern, and its last group. */
+  partialMatch(text: string): { readonly characters: number; readonly group: string | undefined } {
+    let state = this.#program.initial(NO_RUNE);
+    let furthest = { pc: 0, characters: 0 };
+    for (const [index, character] of [...text].entries()) {
+      state = this.#program.step(state, character.codePointAt(0) ?? 0).next;
+      // re2js numbers the instructions in the order of the pattern.
+      const pc = Math.max(...state.threads);
+      if (pc > furthest.pc || (pc === furthest.pc && index === furthest.characters))
+        furthest = { pc, characters: index + 1 };
     }
+    return {
+      characters: furthest.characters,
+      group: this.names[this.#program.groupBefore(furthest.pc) ?? -1],
+    };
+  }
+
+  get #program(): Nfa {
+    this.#nfa ??= new Nfa(this.#engine, this.#groups);
+    return this.#nfa;
+  }
+
+  #findSlowly({ bytes, start, end }: ByteRange, from: number, meter: Meter): Int32Array | undefined {
+    meter.spend((end - from) * this.steps);
+    const matcher = this.#engine.matcher(bytes.subarray(start, end));
+    if (!matcher.find(from - start)) return undefined;
+    const bounds = [0, ...this.#groups].flatMap((group) => [matcher.start(group), matcher.end(group)]);
+    this.#bounds.set(bounds.map((index) => (index === -1 ? -1 : start + index)));
+    return this.#bounds;
   }
 }
 
+/** All of `bytes`, or a string in UTF-8. */
+export function rangeOf(text: Uint8Array | string): ByteRange {
+  const bytes = typeof text === "string" ? Buffer.from(text) : text;
+  return { bytes, start: 0, end: bytes.length };
+}
+
 /** The compile error with its 1-based position, or undefined if the pattern is valid. */
-export function patternProblem(text: string): string | undefined {
+export function patternProblem(text: string, limits = DEFAULT_LIMITS): string | undefined {
   try {
-    compilePattern(text);
+    compilePattern(text, limits);
     return undefined;
   } catch (error) {
     if (error instanceof PatternError) return error.problem;
@@ -66,118 +143,37 @@ export function patternProblem(text: string): string | undefined {
 }
 
 /** Throws {@link PatternError}. */
-export function compilePattern(text: string): LinearPattern {
-  if (text.length > PATTERN_CHARACTERS_MAX) {
-    throw new PatternError(`it has ${text.length} characters, expected ${PATTERN_CHARACTERS_MAX} or less`);
+export function compilePattern(text: string, limits = DEFAULT_LIMITS): LinearPattern {
+  if (text.length > limits.characters) {
+    throw new PatternError(`it has ${text.length} characters, expected ${limits.characters} or less`);
   }
-  const pattern = cache.get(text) ?? compile(text);
-  if (!cache.has(text)) addToCache(text, pattern);
+  const key = `${limits.steps} ${text}`;
+  const pattern = cache.get(key) ?? compile(text, limits);
+  if (!cache.has(key)) addToCache(key, pattern);
   if (pattern instanceof PatternError) throw pattern;
   return pattern;
 }
 
-function addToCache(text: string, pattern: LinearPattern | PatternError): void {
+function addToCache(key: string, pattern: LinearPattern | PatternError): void {
   for (const oldest of cache.keys()) {
     if (cache.size < CACHE_SIZE_MAX) break;
     cache.delete(oldest);
   }
-  cache.set(text, pattern);
+  cache.set(key, pattern);
 }
 
-function compile(text: string): LinearPattern | PatternError {
+function compile(text: string, limits: PatternLimits): LinearPattern | PatternError {
   let engine: RE2JS;
   try {
     engine = re2().RE2JS.compile(text);
   } catch (error) {
     if (!(error instanceof re2().RE2JSException)) throw error;
-    return new PatternError(problemOf(text, error), error);
+    return new PatternError(describeSyntaxError(text, error), error);
   }
   const steps = engine.programSize();
-  return steps > PATTERN_STEPS_MAX
-    ? new PatternError(`it compiles to ${steps} steps, expected ${PATTERN_STEPS_MAX} or less`)
-    : new LinearPattern(text, engine);
-}
-
-function problemOf(text: string, error: RE2JSException): string {
-  if (!(error instanceof re2().RE2JSSyntaxException)) return error.message;
-  const description = error.getDescription();
-  const isOpen = description === "missing closing )" || description === "missing closing ]";
-  const at = isOpen ? openBracket(text) : startOf(text, error);
-  const bracket = isOpen ? ` for the ${text[at] ?? ""}` : "";
-  const character = [...text.slice(0, at)].length + 1;
-  return `${description}${bracket} at character ${character}${excerpt(text, at)}`;
-}
-
-function excerpt(text: string, at: number): string {
-  if (text.length <= COUNTED_CHARACTERS_MAX) return "";
-  const rest = text.slice(at, at + EXCERPT_CHARACTERS);
-  return `: ${rest}${at + rest.length < text.length ? "…" : ""}`;
-}
-
-/**
- * Locates a syntax error. RE2 reports only the offending fragment, which may occur several times. Since it parses left
- * to right, a binary search finds the first occurrence whose prefix fails with the same error.
- */
-function startOf(text: string, error: RE2JSSyntaxException): number {
-  const fragment = error.getPattern();
-  // The pattern ends with a backslash.
-  if (fragment === null) return text.length - 1;
-  const isWhole = fragment === text;
-  const starts = isWhole ? Array.from({ length: text.length }, (_, at) => at) : startsOf(fragment, text);
-  const fragmentLength = isWhole ? 1 : fragment.length;
-  let [first, last] = [0, starts.length - 1];
-  while (first < last) {
-    const middle = Math.floor((first + last) / 2);
-    // Stop one character short of the end of the next occurrence.
-    const beginning = text.slice(0, (starts[middle + 1] ?? 0) + fragmentLength - 1);
-    const failure = failureOf(beginning);
-    const isSame =
-      failure?.getDescription() === error.getDescription() &&
-      failure.getPattern() === (isWhole ? beginning : fragment);
-    if (isSame) last = middle;
-    else first = middle + 1;
-  }
-  return starts[first] ?? 0;
-}
-
-function startsOf(part: string, text: string): number[] {
-  const starts: number[] = [];
-  for (let at = text.indexOf(part); at !== -1; at = text.indexOf(part, at + 1)) starts.push(at);
-  return starts;
-}
-
-/** The index of the innermost unclosed bracket. */
-function openBracket(text: string): number {
-  const open: number[] = [];
-  for (let at = 0; at < text.length; at++) {
-    const char = text[at];
-    if (char === "\\") at += 1;
-    else if (char === "(") open.push(at);
-    else if (char === ")") open.pop();
-    else if (char === "[") {
-      const end = classEnd(text, at);
-      if (end === -1) return at;
-      at = end;
-    }
-  }
-  return open.at(-1) ?? 0;
-}
-
-/** The index of the `]` that closes the class at `open`, or -1. Skips a leading `]` and `[:digit:]`. */
-function classEnd(text: string, open: number): number {
-  const end = /\^?\]?(?:\\.|\[:\w+:\]|[^\]\\])*\]/sy;
-  end.lastIndex = open + 1;
-  return end.test(text) ? end.lastIndex - 1 : -1;
-}
-
-function failureOf(text: string): RE2JSSyntaxException | undefined {
-  try {
-    re2().RE2JS.compile(text);
-    return undefined;
-  } catch (error) {
-    if (error instanceof re2().RE2JSSyntaxException) return error;
-    throw error;
-  }
+  return steps > limits.steps
+    ? new PatternError(`it compiles to ${steps} steps, expected ${limits.steps} or less`)
+    : new LinearPattern(engine);
 }
 
 /** A pattern with named capture groups. */

@@ -1,4 +1,4 @@
-import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
+import { compilePattern, rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import { type Journal, PRIORITIES } from "../../../conf/collect/inputs/journal.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 
@@ -79,7 +79,7 @@ function unitTest(unit: string): (name: string) => boolean {
     return (name) => name === whole;
   }
   const pattern = compilePattern(`^${unit.replaceAll(GLOB_PARTS, expressionOf)}$`);
-  return (name) => pattern.test(Buffer.from(name));
+  return (name) => pattern.test(rangeOf(name));
 }
 
 function expressionOf(part: string): string {

@@ -1,10 +1,12 @@
+import type { ByteRange } from "../../../base/patterns/linear-pattern.ts";
+
 /**
  * A state machine that decides which lines form a multiline record. Each line is classified once. Kinds and states are
  * small integers, so tentative lines can be replayed cheaply.
  */
 export interface LineJoiner {
-  /** Classifies a line (UTF-8, without its newline) as a kind from 1 to 255. */
-  kind(line: Uint8Array): number;
+  /** Returns a function that classifies the lines of a text, without their newlines, as kinds from 1 to 255. */
+  classifier(text: Uint8Array): (line: ByteRange) => number;
   /** The state of a record that starts with a line of this kind. */
   begin(kind: number): number;
   /** The state after a line of this kind, or undefined if it does not join. `state` is never CLOSED or COMPLETE. */

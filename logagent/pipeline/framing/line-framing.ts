@@ -13,8 +13,8 @@ export interface FramingRules {
   readonly multiline:
     | { readonly joiner: LineJoiner; readonly linesMax: number; readonly bytesMax: number }
     | undefined;
-  /** Returns a line in UTF-8. */
-  readonly text: (bytes: Buffer, start: number, end: number) => Uint8Array;
+  /** Converts a line to UTF-8. Not called if `coding` is UTF-8. */
+  readonly decode: (line: Uint8Array) => Uint8Array;
 }
 
 /** Positions are indexes into `bytes`. */
@@ -48,15 +48,15 @@ export function linesIn(input: FramingInput, rules: FramingRules): FoundLines {
 
 /** The second framing step: applies the multiline rules, if any, to the lines. */
 export function recordsOf(input: FramingInput, rules: FramingRules, found: FoundLines): FoundLines {
-  const { multiline, text } = rules;
+  const { multiline, coding, decode } = rules;
   if (multiline === undefined) return found;
   const { bytes, flush, starts, ends } = input;
   const { count, to, position, parts, cuts, truncated } = found;
   const hasSearchedAll = count < Math.min(starts.length, ends.length);
-  const group = rules.coding === UTF_8_LINES ? groupLines : groupingInUtf8(groupLines, rules.coding);
+  const group = coding === UTF_8_LINES ? groupLines : groupingInUtf8(groupLines, coding, decode);
   const groups = group({
     ...multiline,
-    line: (start, end) => text(bytes, start, end),
+    bytes,
     count,
     starts,
     ends,

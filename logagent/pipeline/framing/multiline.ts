@@ -1,4 +1,4 @@
-import { compilePattern } from "../../../base/patterns/linear-pattern.ts";
+import { type ByteRange, compilePattern, type Meter } from "../../../base/patterns/linear-pattern.ts";
 import type { Multiline } from "../../../conf/collect/inputs/file.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "./joiner.ts";
 import type { LineCoding } from "./line-coding.ts";
@@ -11,8 +11,7 @@ export const TENTATIVE_LINES_MAX = 100;
 /** The input of {@link groupLines}: lines and the multiline rules. Positions are indexes into the chunk. */
 export interface Grouping {
   readonly joiner: LineJoiner;
-  /** Returns a line in UTF-8. */
-  readonly line: (start: number, end: number) => Uint8Array;
+  readonly bytes: Buffer;
   readonly linesMax: number;
   /** Measured from the start of a group's first line to the end of its last. */
   readonly bytesMax: number;
@@ -46,7 +45,7 @@ export function groupLines(grouping: Grouping): Groups {
   const { starts, ends, count, standalone } = grouping;
   const parts: PartMark[] = [];
   const records = new Map<number, number>();
-  const kinds = new Uint8Array(count);
+  const kindOf = lineKinds(grouping);
   const marks = new Map(grouping.parts.map((mark) => [mark.record, mark]));
   let part = grouping.position.within === "group" ? grouping.position.part : 1;
   let record = 0;
@@ -62,7 +61,7 @@ export function groupLines(grouping: Grouping): Groups {
       part = 1;
       continue;
     }
-    const { next, end } = endOfGroup(grouping, kinds, first);
+    const { next, end } = endOfGroup(grouping, kindOf, first);
     if (end === "open") break;
     if (end === "limit" || part > 1) parts.push({ record, part, isLast: end === "whole", of: "group" });
     part = end === "limit" ? part + 1 : 1;
@@ -86,9 +85,9 @@ interface GroupEnd {
 }
 
 /** A group depends only on its own lines and those that end it, never on earlier lines. */
-function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): GroupEnd {
+function endOfGroup(grouping: Grouping, kindOf: (line: number) => number, first: number): GroupEnd {
   const { joiner, linesMax, bytesMax, count, starts, ends, standalone, isEnd } = grouping;
-  let state = joiner.begin(kindOf(grouping, kinds, first));
+  let state = joiner.begin(kindOf(first));
   // The line after the last one that certainly belongs to the group.
   let confirmed = first + 1;
   for (let next = first + 1; ; next++) {
@@ -96,7 +95,7 @@ function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): Group
     if (!joiner.isTentative(state)) confirmed = next;
     if (next === count && !isEnd) return { next, end: "open" };
     const isAlone = next === count || standalone.has(next);
-    const after = joiner.join(state, isAlone ? NO_LINE : kindOf(grouping, kinds, next));
+    const after = joiner.join(state, isAlone ? NO_LINE : kindOf(next));
     if (after === COMPLETE) return { next, end: "whole" };
     if (isAlone || after === undefined || next - confirmed === TENTATIVE_LINES_MAX)
       return { next: confirmed, end: "whole" };
@@ -108,36 +107,41 @@ function endOfGroup(grouping: Grouping, kinds: Uint8Array, first: number): Group
   }
 }
 
-/** Classifies a line on first use, and caches the result. */
-function kindOf({ joiner, line, starts, ends }: Grouping, kinds: Uint8Array, at: number): number {
-  if (kinds[at] === NO_LINE) kinds[at] = joiner.kind(line(starts[at]!, ends[at]!));
-  return kinds[at]!;
+/** Classifies each line on first use, and caches the result. */
+function lineKinds({ joiner, bytes, count, starts, ends }: Grouping): (line: number) => number {
+  const kinds = new Uint8Array(count);
+  const classify = joiner.classifier(bytes.subarray(starts[0], ends[count - 1] ?? 0));
+  return (line) => {
+    if (kinds[line] === NO_LINE) kinds[line] = classify({ bytes, start: starts[line]!, end: ends[line]! });
+    return kinds[line]!;
+  };
 }
 
-/** Wraps `group` for other encodings, because the group limits are in UTF-8 bytes. */
-export function groupingInUtf8(group: (grouping: Grouping) => Groups, { unitBytes }: LineCoding) {
+/** Wraps `group` for other encodings, because patterns match UTF-8 and the group limits are in UTF-8 bytes. */
+export function groupingInUtf8(
+  group: (grouping: Grouping) => Groups,
+  { unitBytes }: LineCoding,
+  decode: (line: Uint8Array) => Uint8Array,
+) {
   return (grouping: Grouping): Groups => {
     const { count, starts, ends } = grouping;
-    const lines = new Map<number, Uint8Array>();
+    const lines: Uint8Array[] = [];
     const utf8Starts = new Uint32Array(count);
     const utf8Ends = new Uint32Array(count);
     let at = 0;
     for (let line = 0; line < count; line++) {
       // In UTF-8, a line terminator has one byte per code unit.
       if (line > 0) at += (starts[line]! - ends[line - 1]!) / unitBytes;
-      const text = grouping.line(starts[line]!, ends[line]!);
-      lines.set(at, text);
+      const text = decode(grouping.bytes.subarray(starts[line], ends[line]));
+      lines.push(text);
       utf8Starts[line] = at;
       at += text.length;
       utf8Ends[line] = at;
     }
     const [groupStarts, groupEnds] = [utf8Starts.slice(), utf8Ends.slice()];
-    const groups = group({
-      ...grouping,
-      starts: groupStarts,
-      ends: groupEnds,
-      line: (start) => lines.get(start) ?? NO_TEXT,
-    });
+    const bytes = Buffer.alloc(at);
+    for (const [line, text] of lines.entries()) bytes.set(text, utf8Starts[line]);
+    const groups = group({ ...grouping, bytes, starts: groupStarts, ends: groupEnds });
     let line = 0;
     for (let record = 0; record < groups.count; record++) {
       while (utf8Starts[line] !== groupStarts[record]) line++;
@@ -149,34 +153,34 @@ export function groupingInUtf8(group: (grouping: Grouping) => Groups, { unitByte
   };
 }
 
-const NO_TEXT = new Uint8Array(0);
-
 const OPEN = 0;
 const MATCHES = 1;
 const OTHER = 2;
 
 /** Compiles an entry's `multiline` setting. Throws PatternError. */
-export function lineJoiner({ preset, start, continuation, end }: Multiline): LineJoiner {
-  if (start !== undefined) return byPattern(start, { join: (kind) => (kind === OTHER ? OPEN : undefined) });
-  if (continuation !== undefined) {
-    return byPattern(continuation, { join: (kind) => (kind === MATCHES ? OPEN : undefined) });
-  }
+export function lineJoiner({ preset, start, continuation, end }: Multiline, meter: Meter): LineJoiner {
+  if (start !== undefined)
+    return byPattern(start, { meter, join: (kind) => (kind === OTHER ? OPEN : undefined) });
+  if (continuation !== undefined)
+    return byPattern(continuation, { meter, join: (kind) => (kind === MATCHES ? OPEN : undefined) });
   if (end !== undefined) {
     const stateAfter = (kind: number) => (kind === MATCHES ? CLOSED : OPEN);
-    return byPattern(end, { begin: stateAfter, join: stateAfter });
+    return byPattern(end, { meter, begin: stateAfter, join: stateAfter });
   }
-  return stackTraceJoiner(preset ?? "java");
+  return stackTraceJoiner(preset ?? "java", meter);
 }
 
 interface PatternRules {
+  readonly meter: Meter;
   readonly begin?: (kind: number) => number;
   readonly join: (kind: number) => number | undefined;
 }
 
-function byPattern(text: string, { begin = () => OPEN, join }: PatternRules): LineJoiner {
+function byPattern(text: string, { meter, begin = () => OPEN, join }: PatternRules): LineJoiner {
   const pattern = compilePattern(text);
+  const kindOf = (line: ByteRange) => (pattern.test(line, meter) ? MATCHES : OTHER);
   return {
-    kind: (line) => (pattern.test(line) ? MATCHES : OTHER),
+    classifier: () => kindOf,
     begin,
     join: (_state, kind) => join(kind),
     isTentative: () => false,

@@ -1,3 +1,4 @@
+import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import type { Multiline } from "../../../conf/collect/inputs/file.ts";
 import type { LineJoiner } from "./joiner.ts";
 import { DOTNET } from "./traces/dotnet.ts";
@@ -21,14 +22,7 @@ const GRAMMARS: Readonly<Record<Preset, TraceGrammar>> = {
   php: PHP,
 };
 
-const joiners = new Map<Preset, LineJoiner>();
-
 /** Joins the lines of a stack trace to each other, and to the log line that precedes them. */
-export function stackTraceJoiner(preset: Preset): LineJoiner {
-  let joiner = joiners.get(preset);
-  if (joiner === undefined) {
-    joiner = compileGrammar(GRAMMARS[preset]);
-    joiners.set(preset, joiner);
-  }
-  return joiner;
+export function stackTraceJoiner(preset: Preset, meter: Meter): LineJoiner {
+  return compileGrammar(GRAMMARS[preset], meter);
 }

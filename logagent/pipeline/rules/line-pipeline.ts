@@ -10,7 +10,7 @@ import { ContainerPipeline } from "./container-pipeline.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "./record-key.ts";
 import { RecordRules, renumberParts, TRUNCATION_MARK } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
-import { multilineCost, UNLIMITED, type WorkBudget } from "./work-budget.ts";
+import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
 /** A run is one call of `run()`. Framing can't be interrupted, so runs are short for rules and container logs. */
 const LINES_PER_RUN = { rules: 512, container: 1024 };
@@ -183,7 +183,8 @@ function withFirstAt0(starts: Uint32Array, count: number): Uint32Array {
 }
 
 function framingRules(entry: Entry, rules: RecordRules | undefined, budget: WorkBudget): FramingRules {
-  const cost = multilineCost(entry);
+  // A pattern charges one step per byte. Framing can't be interrupted, so it is charged like the other rules.
+  const meter = { spend: (steps: number) => budget.spend(steps * STEPS_PER_BYTE) };
   const { encoding, maxLineBytes, longLines, multiline } = entry;
   return {
     coding: lineCoding(encoding),
@@ -192,10 +193,14 @@ function framingRules(entry: Entry, rules: RecordRules | undefined, budget: Work
     multiline:
       multiline === undefined
         ? undefined
-        : { joiner: lineJoiner(multiline), linesMax: multiline.maxLines, bytesMax: multiline.maxBytes },
-    text: (bytes, start, end) => {
-      budget.spend(cost(end - start));
-      return rules?.text(bytes, start, end) ?? bytes.subarray(start, end);
+        : {
+            joiner: lineJoiner(multiline, meter),
+            linesMax: multiline.maxLines,
+            bytesMax: multiline.maxBytes,
+          },
+    decode: (line) => {
+      meter.spend(line.length);
+      return rules?.text(Buffer.from(line), 0, line.length) ?? line;
     },
   };
 }

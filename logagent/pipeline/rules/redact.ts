@@ -1,4 +1,5 @@
-import { compilePattern, type LinearPattern } from "../../../base/patterns/linear-pattern.ts";
+import { compilePattern, type LinearPattern, rangeOf } from "../../../base/patterns/linear-pattern.ts";
+import { utf8Length } from "../../../base/text/utf8.ts";
 import type { Redaction } from "../../../conf/collect/common-fields.ts";
 import type { WorkBudget } from "./work-budget.ts";
 
@@ -30,11 +31,7 @@ export class Redactor {
   /** Applies the rules in order, ignoring empty matches. Returns `record` itself if nothing matches. */
   redact(record: Uint8Array): Uint8Array {
     let redacted = record;
-    for (const rule of this.#rules) {
-      this.#budget.spend(redacted.length * rule.pattern.steps);
-      // Testing for a match is much faster than locating it.
-      if (rule.pattern.test(redacted)) redacted = replaceMatches(redacted, rule, this.#budget);
-    }
+    for (const rule of this.#rules) redacted = replaceMatches(redacted, rule, this.#budget);
     return redacted;
   }
 }
@@ -42,16 +39,17 @@ export class Redactor {
 function replaceMatches(record: Uint8Array, { pattern, replacement }: Rule, budget: WorkBudget): Uint8Array {
   const pieces: Uint8Array[] = [];
   let keptTo = 0;
-  let matches = 0;
-  pattern.forEachMatch(record, MATCHES_MAX + 1, (from, to) => {
-    // The search for the next match may scan the whole rest.
-    budget.spend((record.length - to) * pattern.steps);
-    matches += 1;
+  for (let at = 0, matches = 1; at <= record.length; matches++) {
+    const [from, to] = pattern.find(rangeOf(record), at, budget) ?? [];
+    if (from === undefined || to === undefined) break;
     const isLast = matches > MATCHES_MAX;
-    if (from === to && !isLast) return;
-    pieces.push(record.subarray(keptTo, from), replacement);
-    keptTo = isLast ? record.length : to;
-  });
+    if (from < to || isLast) {
+      pieces.push(record.subarray(keptTo, from), replacement);
+      keptTo = isLast ? record.length : to;
+    }
+    if (isLast) break;
+    at = from < to ? to : to + (record[to]! >= 0x80 ? Math.max(1, utf8Length(record, to, record.length)) : 1);
+  }
   if (pieces.length === 0) return record;
   pieces.push(record.subarray(keptTo));
   return Buffer.concat(pieces);

@@ -1,4 +1,4 @@
-import { compilePattern, type LinearPattern } from "../../../base/patterns/linear-pattern.ts";
+import { compilePattern, type LinearPattern, rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import { UTF_8 } from "../../../conf/collect/encodings.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { Redactor } from "./redact.ts";
@@ -18,8 +18,8 @@ export class TextRules {
   constructor(entry: Entry, budget: WorkBudget) {
     this.#budget = budget;
     this.#decoder = lineDecoder(entry);
-    this.#include = entry.include.map(compilePattern);
-    this.#exclude = entry.exclude.map(compilePattern);
+    this.#include = entry.include.map((text) => compilePattern(text));
+    this.#exclude = entry.exclude.map((text) => compilePattern(text));
     this.#redactor = entry.redact.length > 0 ? new Redactor(entry.redact, budget) : undefined;
   }
 
@@ -49,11 +49,7 @@ export class TextRules {
   }
 
   #matchesAny(patterns: readonly LinearPattern[], record: Uint8Array): boolean {
-    for (const pattern of patterns) {
-      this.#budget.spend(record.length * pattern.steps);
-      if (pattern.test(record)) return true;
-    }
-    return false;
+    return patterns.some((pattern) => pattern.test(rangeOf(record), this.#budget));
   }
 }
 

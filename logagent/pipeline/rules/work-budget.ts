@@ -16,8 +16,8 @@ export interface WorkBudget {
 
 export const UNLIMITED: WorkBudget = { spend: () => undefined, framed: () => undefined, isOver: false };
 
-/** Decoding, JSON handling and the stack trace presets each cost about this many steps per byte. */
-const STEPS_PER_BYTE = 4;
+/** Decoding and JSON handling each cost about this many steps per byte. */
+export const STEPS_PER_BYTE = 4;
 /** The fixed cost of a record, so that empty lines count too. */
 const STEPS_PER_RECORD = 256;
 /** `timePattern` sees only the start of a line. */
@@ -28,11 +28,4 @@ export function recordCost({ timePattern }: Entry): (bytes: number) => number {
   const timeSteps = timePattern === undefined ? 0 : compilePattern(timePattern).steps;
   return (bytes) =>
     STEPS_PER_RECORD + Math.max(bytes * STEPS_PER_BYTE, Math.min(bytes, TIME_PATTERN_BYTES) * timeSteps);
-}
-
-/** The cost in steps of classifying a line for multiline grouping, by size. */
-export function multilineCost({ multiline }: Entry): (bytes: number) => number {
-  const pattern = multiline?.start ?? multiline?.continuation ?? multiline?.end;
-  const steps = pattern === undefined ? STEPS_PER_BYTE : compilePattern(pattern).steps;
-  return (bytes) => STEPS_PER_RECORD + bytes * steps;
 }

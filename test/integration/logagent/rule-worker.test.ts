@@ -8,6 +8,7 @@ import { npmPackage } from "../../packaging/npm/npm-package.ts";
 import { builtPackage } from "../../support/built-package.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
+import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 const FILLER = "word ".repeat(20_000);
 
@@ -53,10 +54,14 @@ test("an agent from a package starts its worker from the old files after an upda
 
 test("an agent ships other entries, reports cpu-limited and stops while one line keeps a worker busy", async () => {
   await using resources = new AsyncDisposableStack();
-  // Each rule scans the whole line to find its one match, and leaves that match for the next rule.
-  const redact = Array.from({ length: 32 }, () => ({ pattern: "(?:\\w?){200}\\b[!?]", replacement: "x!" }));
+  // The pattern must remember the last 200 letters, which needs too many states for the DFA.
+  const redact = Array.from({ length: 32 }, () => ({ pattern: "a[ab]{200}!", replacement: "x" }));
   const server = await startAgent(resources, root, { redact, maxLineBytes: 8 * 1024 * 1024 });
-  server.write("a", `${FILLER.repeat(80)}x!`);
+  const random = seededRandom(1);
+  server.write(
+    "a",
+    `${Array.from({ length: 8_000_000 }, () => (random.next() < 0.5 ? "a" : "b")).join("")}c!`,
+  );
   await eventually(
     async () => assert.match(JSON.stringify(await server.report()), /cpu-limited/),
     LONG_TIMEOUT,

@@ -1,25 +1,11 @@
-import type { RE2Set } from "re2js";
 import { invariant } from "../../../../base/invariant.ts";
-import { re2 } from "../../../../base/patterns/re2.ts";
+import {
+  type ByteRange,
+  compilePattern,
+  type Meter,
+  rangeOf,
+} from "../../../../base/patterns/linear-pattern.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joiner.ts";
-
-/** RE2 patterns that are matched in a single pass, at about the cost of one. */
-class PatternSet {
-  readonly #patterns: readonly string[];
-  #engine: RE2Set | undefined;
-
-  /** The patterns are anchored at the start, and compiled on first use. */
-  constructor(patterns: readonly string[]) {
-    this.#patterns = patterns;
-  }
-
-  /** The index of the first pattern that matches, if any. */
-  first(bytes: Uint8Array): number | undefined {
-    this.#engine ??= compile(this.#patterns);
-    const matches = this.#engine.match(bytes);
-    return matches.length === 0 ? undefined : Math.min(...matches);
-  }
-}
 
 /**
  * A state machine for one language's stack traces.
@@ -50,8 +36,14 @@ const ESCAPE = 0x1b;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: that is how a colour begins
 const COLOUR = /\x1b\[[\d;]*m/g;
 
-export function compileGrammar({ kinds, states }: TraceGrammar): LineJoiner {
-  const patterns = new PatternSet(Object.values(kinds));
+/** The kinds are built in, so the limits for users' patterns don't apply. */
+const NO_LIMITS = { characters: Number.POSITIVE_INFINITY, steps: Number.POSITIVE_INFINITY };
+
+export function compileGrammar({ kinds, states }: TraceGrammar, meter: Meter): LineJoiner {
+  // One pass matches all kinds. The empty pattern at the end is the default kind.
+  const alternatives = [...Object.values(kinds), ""].map((kind, index) => `(?:${kind})(?P<k${index}>)`);
+  const pattern = compilePattern(`^(?:${alternatives.join("|")})`, NO_LIMITS);
+  const kindOf = (line: ByteRange) => pattern.matchingAlternative(line, meter) + NO_LINE + 1;
   const kindNames = ["end", ...Object.keys(kinds), TEXT];
   const stateNames = Object.keys(states);
   const numberOf = (state: string): number => {
@@ -69,7 +61,7 @@ export function compileGrammar({ kinds, states }: TraceGrammar): LineJoiner {
   const tentative = stateNames.map((name) => name.endsWith("?"));
   const [start, line] = [rows[numberOf("start")], numberOf("line")];
   return {
-    kind: (bytes) => (patterns.first(withoutColours(bytes)) ?? kindNames.length - 2) + NO_LINE + 1,
+    classifier: (text) => (text.includes(ESCAPE) ? (line) => kindOf(withoutColours(line)) : kindOf),
     begin: (kind) => start?.[kind] ?? (alone.has(kind) ? CLOSED : line),
     join: (state, kind) => rows[state]?.[kind],
     isTentative: (state) => tentative[state] === true,
@@ -77,21 +69,13 @@ export function compileGrammar({ kinds, states }: TraceGrammar): LineJoiner {
 }
 
 /** Many loggers colour the time and level, even in a file. */
-function withoutColours(line: Uint8Array): Uint8Array {
-  if (!line.includes(ESCAPE)) return line;
-  return Buffer.from(Buffer.from(line).toString("latin1").replace(COLOUR, ""), "latin1");
+function withoutColours({ bytes, start, end }: ByteRange): ByteRange {
+  const line = Buffer.from(bytes.subarray(start, end)).toString("latin1");
+  return rangeOf(Buffer.from(line.replace(COLOUR, ""), "latin1"));
 }
 
 function indexIn(names: readonly string[], name: string): number {
   const index = names.indexOf(name);
   invariant(index !== -1, `"${name}" is one of ${names.join(", ")}`);
   return index;
-}
-
-function compile(patterns: readonly string[]): RE2Set {
-  const { RE2Set: Engine } = re2();
-  const engine = new Engine(Engine.ANCHOR_START);
-  for (const pattern of patterns) engine.add(pattern);
-  engine.compile();
-  return engine;
 }

@@ -7,11 +7,17 @@ import {
   PATTERN_CHARACTERS_MAX,
   PATTERN_STEPS_MAX,
   patternProblem,
+  rangeOf,
 } from "../../../../base/patterns/linear-pattern.ts";
 
 const matchesOf = (text: string, bytes: Uint8Array, max = 100): [number, number][] => {
   const found: [number, number][] = [];
-  compilePattern(text).forEachMatch(bytes, max, (from, to) => found.push([from, to]));
+  for (let at = 0; at <= bytes.length && found.length < max; ) {
+    const [from, to] = compilePattern(text).find(rangeOf(bytes), at) ?? [];
+    if (from === undefined || to === undefined) break;
+    found.push([from, to]);
+    at = from < to ? to : to + 1;
+  }
   return found;
 };
 
@@ -83,15 +89,15 @@ suite("compilePattern()", () => {
 
 suite("LinearPattern", () => {
   test("test() matches raw bytes, including invalid UTF-8", () => {
-    const bytes = Buffer.from([0x61, 0xff, 0xc3, 0xa9, 0x00, 0x62]);
+    const bytes = rangeOf(Buffer.from([0x61, 0xff, 0xc3, 0xa9, 0x00, 0x62]));
     assert.ok(compilePattern("é").test(bytes));
     assert.ok(compilePattern("^a.é\\x00b$").test(bytes));
     assert.ok(!compilePattern("ÿ").test(bytes));
-    assert.ok(compilePattern("x").test(Buffer.from("axb").subarray(1, 2)));
-    assert.ok(!compilePattern("a|b").test(Buffer.from("axb").subarray(1, 2)));
+    assert.ok(compilePattern("x").test(rangeOf(Buffer.from("axb").subarray(1, 2))));
+    assert.ok(!compilePattern("a|b").test({ bytes: Buffer.from("axb"), start: 1, end: 2 }));
   });
 
-  test("forEachMatch() reports byte ranges, up to a limit", () => {
+  test("find() reports byte ranges", () => {
     assert.deepEqual(matchesOf("[^a]", Buffer.from([0x61, 0xff, 0x62, 0xc3, 0xa9])), [
       [1, 2],
       [2, 3],
@@ -135,7 +141,7 @@ suite("LinearPattern", () => {
       fc.property(pattern, text, (source, line) => {
         const expected = [...line.matchAll(new RegExp(source, "g"))].filter(([found]) => found !== "");
         const found = matchesOf(source, Buffer.from(line)).filter(([from, to]) => from < to);
-        assert.equal(compilePattern(source).test(Buffer.from(line)), new RegExp(source).test(line));
+        assert.equal(compilePattern(source).test(rangeOf(line)), new RegExp(source).test(line));
         // The two engines resume at different positions after an empty match.
         if (new RegExp(`^(?:${source})$`).test("")) return;
         assert.deepEqual(

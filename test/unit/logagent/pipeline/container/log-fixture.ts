@@ -10,6 +10,7 @@ import {
   NO_FLUSH,
   STREAM_NAMES,
 } from "../../../../../logagent/pipeline/framing/types.ts";
+import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 
 export interface LogRecord {
   readonly stream: string;
@@ -47,8 +48,8 @@ export function logRules(limits: Limits = {}): LogRules {
       multiline:
         start === undefined
           ? undefined
-          : { joiner: lineJoiner({ start, ...group }), linesMax, bytesMax: lineBytesMax },
-      text: (bytes, from, to) => bytes.subarray(from, to),
+          : { joiner: lineJoiner({ start, ...group }, UNLIMITED), linesMax, bytesMax: lineBytesMax },
+      decode: (line) => line,
     },
     timeouts: { groupMs: start === undefined ? undefined : 2000, lineMs: 5000 },
     rowBytesMax,
