@@ -1,3 +1,4 @@
+import { invariant } from "../invariant.ts";
 import { codePointAt, REPLACEMENT_CHARACTER, utf8Length } from "../text/utf8.ts";
 import { NEW_THREAD, type Nfa, type NfaState, type NfaStep, NO_RUNE, type Transition } from "./nfa.ts";
 
@@ -89,7 +90,9 @@ export class Dfa {
 
   /** The last transition of the match that the last search found. */
   get lastTransition(): Transition {
-    return this.#steps[this.#match.step]!.match!;
+    const { match } = this.#steps[this.#match.step]!;
+    invariant(match !== undefined, "the last search found a match");
+    return match;
   }
 
   /** Searches `text` from the index `from`. With `isAnyMatch`, it stops early instead of finding the preferred match. */

@@ -94,10 +94,14 @@ export class LinearPattern {
   }
 
   /** Explains a failed search: how many characters match the longest prefix of the pattern, and its last group. */
-  partialMatch(text: string): { readonly characters: number; readonly group: string | undefined } {
+  partialMatch(
+    text: string,
+    meter = UNMETERED,
+  ): { readonly characters: number; readonly group: string | undefined } {
     let state = this.#program.initial(NO_RUNE);
     let furthest = { pc: 0, characters: 0 };
     for (const [index, character] of [...text].entries()) {
+      meter.spend(this.steps);
       state = this.#program.step(state, character.codePointAt(0) ?? 0).next;
       // re2js numbers the instructions in the order of the pattern.
       const pc = Math.max(...state.threads);

@@ -1,6 +1,9 @@
 import { z } from "zod";
 import { compileGroups, patternProblem } from "../../base/patterns/linear-pattern.ts";
-import { variablesIn, withoutVariables } from "./variables.ts";
+import { checkFieldRules, fieldRules } from "./field-rules.ts";
+import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-fields.ts";
+import { topicField } from "./topic.ts";
+import { variablesIn } from "./variables.ts";
 
 /**
  * JSON and double-quoted YAML turn `\b` into a backspace, which no line contains, so a redaction would silently fail.
@@ -24,25 +27,8 @@ export const patternField = z
     }
   });
 
-const TOPIC_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
-
-/** Validates a Kafka topic name. Returns what was expected, or undefined if it is valid. */
-export function expectedOfTopic(name: string): string | undefined {
-  if (!TOPIC_NAME.test(name)) return "1 to 249 characters of a-z A-Z 0-9 . _ -";
-  return name === "." || name === ".." ? 'a name other than "." and ".."' : undefined;
-}
-
-/** If the topic has variables, only the literal part is checked here, and the rest after interpolation. */
-const topicField = z.string().superRefine((topic, context) => {
-  const hasVariables = variablesIn(topic).length > 0;
-  const expected = expectedOfTopic(hasVariables ? `${withoutVariables(topic)}x` : topic);
-  if (expected !== undefined) context.addIssue({ code: "custom", message: expected });
-});
-
-/** The maximum number of patterns, redactions or static fields in one entry. */
+/** The maximum number of patterns or redactions in one entry. */
 const RULES_MAX = 32;
-/** Keys of the JSON envelope, which static fields may not use. */
-const ENVELOPE_FIELDS = ["time", "ip", "path", "offset", "line"];
 const FIELD_KEY = /^field:[^\0]{1,256}$/;
 const KEY_CHARACTERS_MAX = 1024;
 /** A longer line is split into parts, with a warning and a counter. */
@@ -55,21 +41,6 @@ const redactionSchema = z.strictObject({
     .max(1024)
     .default("***")
     .describe("Literal text that replaces each match. Group references such as `$1` are not expanded."),
-});
-
-const staticFields = z.record(z.string(), z.string().max(4096)).superRefine((fields, context) => {
-  const names = Object.keys(fields);
-  if (names.length > RULES_MAX) {
-    context.addIssue({ code: "custom", message: `at most ${RULES_MAX} fields (found ${names.length})` });
-  }
-  for (const name of names) {
-    const message = ENVELOPE_FIELDS.includes(name)
-      ? `a name other than ${ENVELOPE_FIELDS.join(", ")}`
-      : `a name of 1 to 64 characters of a-z A-Z 0-9 _ . - @`;
-    if (ENVELOPE_FIELDS.includes(name) || !/^[\w.@-]{1,64}$/.test(name)) {
-      context.addIssue({ code: "custom", path: [name], message });
-    }
-  }
 });
 
 /** The fields that entries of all input kinds share, along with {@link recordFields}. */
@@ -119,13 +90,13 @@ export const commonFields = {
     ),
   format: z.enum(["raw", "json"]).optional().meta({
     description:
-      "Format of the record value. `raw` is the line itself. `json` is an object with the line, its timestamp, host, path and offset, and `fields`. Setting `schema` or `jsonField` implies `json`.",
+      "Format of the record value. `raw` is the line itself. `json` is an object with the line, its timestamp, host, path and offset, and `fields`. Setting `schema`, `jsonField` or `parse` implies `json`.",
     default: "raw",
   }),
   fields: staticFields
     .default({})
     .describe(
-      'Static fields to add to each JSON record, such as `{"env": "prod"}`. At most 32. Names have 1 to 64 characters of `a-z A-Z 0-9 _ . - @`, and values may contain variables. Requires the `json` format.',
+      'Static fields to add to each JSON record, such as `{"env": "prod"}`. At most 32. Names have 1 to 64 characters of `a-z A-Z 0-9 _ . - @`, and a value is a string, a list or an object. Strings may contain variables. Requires the `json` format.',
     ),
   key: z
     .string()
@@ -134,7 +105,7 @@ export const commonFields = {
     .refine(isKey, '"none", "path", "field:<name>", or a string with variables')
     .default("none")
     .describe(
-      "Record key, which selects the partition. `none`: no key; records are partitioned by agent ID and path. `path`: the file's path. `field:<name>`: the value of a static field, or of a field in a JSON line. A string with variables, such as `${ip}`, gives all records of a file the same key.",
+      "Record key, which selects the partition. `none`: no key; records are partitioned by agent ID and path. `path`: the file's path. `field:<name>`: the value of a static field, a parsed field, or a field in a JSON line. A string with variables, such as `${ip}`, gives all records of a file the same key.",
     ),
   rateLimit: z
     .strictObject({
@@ -208,9 +179,9 @@ const timePatternField = patternField.superRefine((text, context) => {
  * without adding the field to the parsed entry.
  */
 export const recordFields = {
-  schema: z.enum(["logagent", "ecs", "otel"]).optional().meta({
+  schema: z.enum(["logagent", "ecs", "otel", "filebeat", "fluent-bit", "vector"]).optional().meta({
     description:
-      "Field names to use in JSON records: the agent's own, Elastic Common Schema (`ecs`) or OpenTelemetry OTLP/JSON (`otel`). Implies the `json` format.",
+      "Field names to use in JSON records: the agent's own, Elastic Common Schema (`ecs`), OpenTelemetry OTLP/JSON (`otel`), or those of another log shipper. Implies the `json` format.",
     default: "logagent",
   }),
   jsonField: z
@@ -236,7 +207,7 @@ export const recordFields = {
     )
     .optional()
     .describe(
-      "Field that holds the timestamp in lines that are JSON objects, such as `ts` or `meta.time`. By default, common field names are tried. Requires the `json` format.",
+      "Field that holds the timestamp in parsed lines or JSON lines, such as `ts` or `meta.time`. By default, common field names are tried. Requires the `json` format.",
     ),
   timePattern: timePatternField
     .optional()
@@ -262,19 +233,22 @@ export const recordFields = {
     .describe(
       "Compression codec for this entry's record batches. Defaults to `sink.compression` in the agent config.",
     ),
+  ...fieldRules,
 };
 
 type Shape = z.output<z.ZodObject<typeof recordFields>> & {
   readonly format?: "raw" | "json" | undefined;
-  readonly fields: Readonly<Record<string, string>>;
+  readonly fields: StaticFields;
 };
 
-/** `schema` and `jsonField` imply `"format": "json"`. */
+/** `schema` and `jsonField` imply `"format": "json"`. So does `parse`, but raw lines can be parsed just to be routed. */
 export function isJson({
   format,
   schema,
   jsonField,
-}: Pick<Shape, "format" | "schema" | "jsonField">): boolean {
+  parse,
+}: Pick<Shape, "format" | "schema" | "jsonField" | "parse">): boolean {
+  if (format === undefined && parse !== undefined) return true;
   return format === "json" || schema !== undefined || jsonField !== undefined;
 }
 
@@ -286,6 +260,7 @@ export function withFormat<Fields extends Shape>(entry: Fields): Fields {
 /** Rejects fields that would have no effect, and names that would collide in a record. */
 export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void {
   const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
+  checkFieldRules(entry, context);
 
   const makesJson = (["schema", "jsonField"] as const).find((name) => entry[name] !== undefined);
   if (entry.format === "raw" && makesJson !== undefined)
@@ -299,8 +274,11 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
     ...(statics.length > 0 ? ["fields"] : []),
     ...(entry.lineTime === true ? ["lineTime"] : []),
     ...ofTime,
+    ...(["keepFields", "dropFields", "renameFields"] as const).filter((name) => entry[name] !== undefined),
+    ...(["target", "keepLine"] as const).flatMap((name) => (entry.parse?.[name] ? [`parse.${name}`] : [])),
   ];
-  if (!isJson(entry)) for (const name of needJson) refuse([name], '"format": "json" to be set with it');
+  if (!isJson(entry))
+    for (const name of needJson) refuse(name.split("."), '"format": "json" to be set with it');
   else if (entry.lineTime === false)
     for (const name of ofTime) refuse([name], 'it to be omitted when "lineTime" is false');
 
@@ -313,7 +291,8 @@ function checkNames(
 ): void {
   const statics = Object.keys(fields);
   const dotted = statics.filter((name) => name.includes("."));
-  const taken = { logagent: [...OWN_NAMES, ...statics], ecs: [...ECS_NAMES, ...dotted], otel: [] }[schema];
+  const taken =
+    schema === "logagent" ? [...OWN_NAMES, ...statics] : schema === "ecs" ? [...ECS_NAMES, ...dotted] : [];
   if (jsonField !== undefined && taken.some((name) => overlaps(name, jsonField)))
     refuse(["jsonField"], "a name that is not already used in the record");
   if (schema !== "ecs") return;

@@ -84,13 +84,27 @@ export function isDerivedPath(path: string): boolean {
   return MESSAGE_SOURCES.some((name) => path.startsWith(`${name}:`));
 }
 
+/**
+ * Describes a value that older agents reject although they know its field. An agent accepts all such values if it knows
+ * the field `parse`.
+ */
+export function unsupportedValue(written: unknown, knownFields: readonly string[]): string | undefined {
+  if (!isSection(written) || knownFields.includes("parse")) return undefined;
+  const { schema, fields } = written;
+  if (schema === "filebeat" || schema === "fluent-bit" || schema === "vector")
+    return `the schema "${schema}"`;
+  const isNested = isSection(fields) && Object.values(fields).some((value) => typeof value === "object");
+  return isNested ? 'a list or object in "fields"' : undefined;
+}
+
 /** The strings whose variables determine whether an agent accepts the entry. */
 export function decidingTexts(entry: unknown): readonly string[] {
   if (!isSection(entry)) return [];
   const ofSource = MESSAGE_SOURCES.map((name) => entry[name]).flatMap((source) =>
     isSection(source) ? Object.values(source) : [],
   );
-  return [entry.path, entry.topic, entry.excludePaths, ...ofSource]
+  const ofRoutes = [entry.routes].flat().map((route) => (isSection(route) ? route.topic : undefined));
+  return [entry.path, entry.topic, entry.excludePaths, ...ofRoutes, ...ofSource]
     .flat()
     .filter((text) => typeof text === "string");
 }

@@ -1,10 +1,11 @@
 import { escapeGlob } from "../../base/patterns/glob.ts";
 import { compileGroups } from "../../base/patterns/linear-pattern.ts";
 import { parseFields, shownValue } from "../schema/field-issues.ts";
-import { expectedOfTopic } from "./common-fields.ts";
 import { type Entry, isFileEntry, kindOf, type MessageEntry, type Sources, schemaOf } from "./entry.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
 import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodPlaceholders } from "./pod-variables.ts";
+import { mapStrings, stringsIn } from "./static-fields.ts";
+import { expectedOfTopic } from "./topic.ts";
 import {
   BUILT_IN_VARIABLES,
   formatVariables,
@@ -63,7 +64,7 @@ function interpolateMessageEntry(entry: MessageEntry, variables: Variables): Int
 
 /** An agent variable with the same name takes precedence, for backward compatibility. */
 function podVariablesIn({ topic, key, fields }: Entry, ofAgent: Variables): readonly string[] {
-  const texts = [topic, ...(isText(key) ? [key] : []), ...Object.values(fields)];
+  const texts = [topic, ...(isText(key) ? [key] : []), ...stringsIn(fields)];
   const used = texts.flatMap(variablesIn).map((name) => name.toLowerCase());
   return POD_VARIABLES.filter((name) => used.includes(name) && !ofAgent.has(name));
 }
@@ -86,8 +87,10 @@ function interpolateFields(entry: Entry, variables: Variables, isLastGood: boole
       refusal: `after variable expansion, the topic is ${shownValue(topic)}, expected ${expected}`,
     };
   }
+  const inRoutes = routesRefusal(entry, own);
+  if (inRoutes !== undefined) return { entry, refusal: inRoutes };
+  const routes = entry.routes?.map((route) => ({ ...route, topic: interpolate(route.topic, own) }));
   const names = new Map([...variables].map(([name, value]) => [name, escapeGlob(value)]));
-  const fields = Object.entries(entry.fields).map(([name, text]) => [name, fill(text)]);
   return {
     entry: {
       ...entry,
@@ -95,7 +98,8 @@ function interpolateFields(entry: Entry, variables: Variables, isLastGood: boole
       excludePaths: entry.excludePaths.map((path) => interpolate(path, names)),
       topic,
       key: isText(entry.key) ? TEXT_KEY + fill(entry.key) : entry.key,
-      fields: Object.fromEntries(fields),
+      fields: mapStrings(entry.fields, fill),
+      ...(routes && { routes }),
     },
     warnings: [
       ...(inPath === undefined ? [] : [inPath]),
@@ -126,9 +130,23 @@ function textRefusal({ topic, key }: Entry, known: ReadonlySet<string>): string 
   return inKey && `field "key" has ${inKey}`;
 }
 
+/** The topics of routes are the same for all files, so they can't use variables from a file's path. */
+function routesRefusal({ routes = [] }: Entry, ofAgent: Variables): string | undefined {
+  for (const [index, route] of routes.entries()) {
+    const name = `field "routes[${index}].topic"`;
+    const unknown = unknownIn(route.topic, new Set(ofAgent.keys()));
+    if (unknown !== undefined) return `${name} has ${unknown}`;
+    const topic = interpolate(route.topic, ofAgent);
+    const expected = expectedOfTopic(topic);
+    if (expected !== undefined)
+      return `after variable expansion, ${name} is ${shownValue(topic)}, expected ${expected}`;
+  }
+  return undefined;
+}
+
 function unknownInFields({ fields }: Entry, known: ReadonlySet<string>): readonly string[] {
-  return Object.entries(fields).flatMap(([name, text]) => {
-    const unknown = unknownIn(text, known);
+  return Object.entries(fields).flatMap(([name, value]) => {
+    const unknown = unknownIn(stringsIn(value).join(" "), known);
     return unknown === undefined ? [] : [`field "fields.${name}" has ${unknown}; it is not expanded`];
   });
 }

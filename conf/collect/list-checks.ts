@@ -8,6 +8,7 @@ import { deliveryRefusal } from "./inputs/file.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
 import { interpolateEntry } from "./interpolate.ts";
 import type { EntryCheck } from "./parse-config.ts";
+import { topicsOfEntry } from "./topic.ts";
 import type { Variables } from "./variables.ts";
 
 /** The agent settings that a collect config is validated against. */
@@ -40,7 +41,9 @@ export function listChecks(
       { refusal: conflicts.claim(filled, shownValue(filled.path)) },
       unique(filled),
       { refusal: deliveryRefusal(filled, sink) },
-      { refusal: sink === "kafka" ? positionsTopicRefusal(filled.topic, positionsTopic) : undefined },
+      ...topicsOfEntry(filled).map((topic) => ({
+        refusal: sink === "kafka" ? positionsTopicRefusal(topic, positionsTopic) : undefined,
+      })),
     ];
     const { refusal: refused, isOutsideAllow } =
       findings.find((finding) => finding.refusal !== undefined) ?? {};

@@ -152,6 +152,8 @@ export const agentStatusSchema = z.object({
   worst: z.array(statusTaskSchema).max(STATUS_WORST_TASKS_MAX),
   /** Newest first, including earlier runs. Absent for older agents. */
   losses: z.array(statusLossSchema).max(STATUS_LOSSES_MAX).optional(),
+  /** The tasks with the highest share of parse failures since they started. Absent if there are none. */
+  parseFailures: z.array(z.object({ path: z.string(), failures: count, records: count })).optional(),
   /** The collect config fields that this agent supports. */
   knownFields: z.array(z.string()),
   /** Absent for older agents, or if larger than {@link STATUS_ACCEPTS_BYTES_MAX}. */

@@ -47,6 +47,8 @@ const taskSchema = z.object({
   /** Counters since the task started. */
   linesAcked: count,
   linesDropped: count,
+  /** Absent if there are none, and for older agents. */
+  parseFailures: count.optional(),
   linesRejected: count,
   fileCount: count,
   files: z.array(fileSchema),

@@ -137,9 +137,13 @@ function spellingHint(issue: z.core.$ZodIssue, actual: unknown): string | undefi
   return isNumber ? numberHint(actual, unitOfField(String(issue.path.at(-1)))) : undefined;
 }
 
-/** Suggests the object form for `"multiline": "java"` and `"redact": ["password"]`. */
+/** Suggests the object form for `"parse": "nginx"`, `"multiline": "java"` and `"redact": ["password"]`. */
 function objectAround(path: readonly PropertyKey[], text: string): string | undefined {
   const field = path.findLast((step) => typeof step === "string");
+  if (field === "parse") {
+    const name = /^[\w-]+$/.test(text) ? "preset" : text.includes("%{") ? "grok" : "pattern";
+    return JSON.stringify({ [name]: text });
+  }
   const asPattern = field === "redact" ? "pattern" : "start";
   const name = field === "multiline" && /^\w+$/.test(text) ? "preset" : asPattern;
   return field === "redact" || field === "multiline" ? JSON.stringify({ [name]: text }) : undefined;

@@ -67,7 +67,7 @@ export interface PreviewContext {
   readonly showIncomplete: (ship: () => Promise<void>) => Promise<void>;
 }
 
-export type RuleCounts = Pick<TaskStatus, "linesCut" | "linesTruncated" | "linesDropped">;
+export type RuleCounts = Pick<TaskStatus, "linesCut" | "linesTruncated" | "linesDropped" | "parseFailures">;
 
 export interface DoctorContext {
   readonly config: AgentConfig;

@@ -33,6 +33,8 @@ export interface Sink extends AsyncDisposable {
 
 export interface Delivery {
   readonly topic: string;
+  /** For an entry with routes: `topic`, and then that of each route. The delivery waits until all of them exist. */
+  readonly topics?: readonly string[];
   readonly file: ShippedFile;
   readonly spans: LineSpans;
   /** When the chunk was read, in milliseconds since the Unix epoch. Becomes the record timestamp. */
@@ -172,6 +174,19 @@ export interface TransactionCounts {
   readonly fenced: number;
   /** Total duration of committed transactions, from the first request to the commit. */
   readonly commitSeconds: number;
+}
+
+/** The distinct topics that a delivery needs, starting with `topic`. */
+export function topicsOf({ topic, topics }: Delivery): readonly string[] {
+  return topics === undefined || topics.length === 1 ? [topic] : [...new Set(topics)];
+}
+
+/** The problem of each of these topics that blocks its deliveries. */
+export function waitingTopics(sink: Pick<Sink, "topic">, topics: readonly string[]): readonly Problem[] {
+  return [...new Set(topics)].flatMap((name) => {
+    const status = sink.topic(name);
+    return status.kind === "waiting" ? [status.problem] : [];
+  });
 }
 
 /** The prefix of all keys of an identity. Identities contain no slash. The sink reserves the key `<prefix>run`. */

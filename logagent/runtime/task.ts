@@ -84,6 +84,8 @@ export interface TaskStatus {
   readonly bytesTruncated: number;
   /** Records dropped by the entry's rules. */
   readonly linesDropped: number;
+  /** Records that failed to parse, and were shipped whole. */
+  readonly parseFailures: number;
   readonly inputStats?: InputStats;
 }
 

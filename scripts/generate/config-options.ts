@@ -10,7 +10,9 @@ import { fleetFileSchema } from "../../ctl/fleet/plan/fleet-file.ts";
 
 /** The subset of JSON Schema that zod emits for our schemas. */
 export interface Option {
-  readonly type: "string" | "integer" | "boolean" | "array" | "object";
+  /** Absent if the value may have several types. */
+  readonly type?: "string" | "integer" | "number" | "boolean" | "array" | "object";
+  readonly anyOf?: readonly Option[];
   readonly description?: string;
   readonly default?: unknown;
   readonly enum?: readonly string[];
@@ -80,11 +82,14 @@ export function typeText(name: string, option: Option): string {
           .replace(/, (?=[^,]*$)/, " or ") ?? "string"
       );
     case "boolean":
-      return "boolean";
+    case "number":
+      return option.type;
+    case undefined:
+      return option.anyOf?.map((one) => typeText(name, one)).join(", or ") ?? "any";
     case "integer":
       return `integer, ${rangeText(option, unitOfField(name))}`;
     case "array": {
-      const items = option.items?.properties === undefined ? "strings" : "objects";
+      const items = option.items?.type === "object" ? "objects" : "strings";
       if (option.maxItems === undefined) return `list of ${items}`;
       return `list of ${option.minItems ?? "up"} to ${option.maxItems} ${items}`;
     }
@@ -130,5 +135,13 @@ function optionOf(schema: z.ZodType): Option {
     },
   });
   const { $schema: _, ...option } = converted;
-  return option as Option;
+  return JSON.parse(JSON.stringify(option), withTypesAsAnyOf) as Option;
+}
+
+/** zod writes a union of plain types as a list in `type`. */
+function withTypesAsAnyOf(_name: string, value: unknown): unknown {
+  if (typeof value !== "object" || value === null || !("type" in value) || !Array.isArray(value.type))
+    return value;
+  const { type: types, ...rest } = value;
+  return { ...rest, anyOf: types.map((type: unknown) => ({ type })) };
 }

@@ -107,6 +107,10 @@ const ENTRY_GUIDES: Readonly<Record<string, string>> = {
   include: "[Filter and redact](../guides/filter-and-redact.md)",
   redact: "[Filter and redact](../guides/filter-and-redact.md)",
   format: "[JSON records](../guides/json-records.md)",
+  parse: "[Parse lines](../guides/parse.md)",
+  includeWhen: "[Filter and route by field](../guides/route.md)",
+  keepFields: "[Reshape records](../guides/json-records.md#drop-keep-and-rename-fields)",
+  routes: "[Filter and route by field](../guides/route.md)",
   headers: "[Records](records.md)",
 };
 

@@ -37,6 +37,11 @@ const VARIABLE = String.raw`\$\{[^{},]+\}`;
 const KEY_TEMPLATE = { pattern: "%s", expected: "a key that contains %s" };
 const ABSOLUTE_GLOB = { pattern: `^(/|${VARIABLE})`, expected: "an absolute path or glob" };
 
+const TOPIC = {
+  pattern: `^([A-Za-z0-9._-]|${VARIABLE})+$`,
+  expected: "a topic name with the characters a-z A-Z 0-9 . _ -",
+};
+
 const AGENT_RULES: Rules = {
   patterns: {
     "store.endpoints": {
@@ -53,10 +58,8 @@ const AGENT_RULES: Rules = {
 
 const ENTRY_RULES: Rules = {
   patterns: {
-    topic: {
-      pattern: `^([A-Za-z0-9._-]|${VARIABLE})+$`,
-      expected: "a topic name with the characters a-z A-Z 0-9 . _ -",
-    },
+    topic: TOPIC,
+    "routes.topic": TOPIC,
     excludePaths: ABSOLUTE_GLOB,
     key: {
       pattern: `^(none|path|field:.+)$|${VARIABLE}`,
@@ -69,6 +72,7 @@ const ENTRY_RULES: Rules = {
   },
   keywords: {
     multiline: { oneOf: ["preset", "start", "continuation", "end"].map((name) => ({ required: [name] })) },
+    parse: { oneOf: ["preset", "pattern", "grok", "columns"].map((name) => ({ required: [name] })) },
     rateLimit: { minProperties: 1 },
   },
 };
@@ -214,6 +218,10 @@ function constraints(option: Option, place: Place): Schema {
     }
     case "object":
       return objectConstraints(option, place);
+    case "number":
+      return { type: "number" };
+    case undefined:
+      return { anyOf: option.anyOf?.map((one) => constraints(one, place)) };
     default:
       return option.type satisfies never;
   }

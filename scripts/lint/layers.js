@@ -18,7 +18,14 @@ export default {
     mayImport("store/client/", ["base/", "conf/", "store/proto/"]),
     mayImport("logagent/", ["base/", "conf/", "store/client/"]),
     mayImport("ctl/", ["base/", "conf/", "store/(client|proto|backup)/", "console/server/command.ts"]),
-    mayImport("console/server/", ["base/", "conf/", "store/client/", "ctl/", "console/protocol/"]),
+    mayImport("console/server/", [
+      "base/",
+      "conf/",
+      "store/client/",
+      "ctl/",
+      "console/protocol/",
+      "logagent/pipeline/",
+    ]),
     mayImport("console/protocol/", ["base/", "conf/"]),
     mayImport("console/web/", ["base/", "console/protocol/"]),
 
@@ -55,7 +62,7 @@ export default {
       "^logagent/(?!inputs/)",
       "^logagent/inputs/(?!shared/|file/)\\w+/",
     ),
-    ...layers("logagent/pipeline/", ["encode", "framing", "container", "rules"]),
+    ...layers("logagent/pipeline/", ["encode", "framing", "container", "parse", "rules"]),
     ...layers("logagent/inputs/file/", [
       "fs",
       "discovery",

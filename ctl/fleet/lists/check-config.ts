@@ -1,4 +1,5 @@
-import { decidingTexts, messageSourceOf } from "../../../conf/collect/entry.ts";
+import { decidingTexts, messageSourceOf, unsupportedValue } from "../../../conf/collect/entry.ts";
+import { fieldRules } from "../../../conf/collect/field-rules.ts";
 import { listChecks } from "../../../conf/collect/list-checks.ts";
 import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
@@ -33,10 +34,15 @@ export function checkKnownFields(
   for (const [index, entry] of readEntries(value).entries()) {
     if (typeof entry !== "object" || entry === null) continue;
     const unknown = Object.keys(entry).find((field) => !agent.knownFields.includes(field));
+    const unsupported = unknown === undefined ? unsupportedValue(entry, agent.knownFields) : undefined;
+    if (unsupported !== undefined)
+      throw new CommandFailed(
+        `entry ${index + 1} has ${unsupported}, which agent ${agent.ip} (version ${agent.version}) does not support: upgrade the agent first`,
+      );
     if (unknown === undefined) continue;
     throw new CommandFailed(
       `entry ${index + 1} has the field "${unknown}", which agent ${agent.ip} (version ${agent.version}) does not support` +
-        (unknown === messageSourceOf(entry)
+        (unknown === messageSourceOf(entry) || unknown in fieldRules
           ? ": upgrade the agent first"
           : nearestHint(unknown, agent.knownFields)),
     );

@@ -14,6 +14,7 @@ import {
   listConflicts,
   messageSourceOf,
   schemaOf,
+  unsupportedValue,
 } from "../../../conf/collect/entry.ts";
 import type { ConflictCheck } from "../../../conf/collect/inputs/input-schema.ts";
 import { interpolateSource } from "../../../conf/collect/interpolate.ts";
@@ -242,7 +243,9 @@ function conflictRefusal(
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {
   if (status === undefined || !isSection(written)) return undefined;
   const field = Object.keys(written).find((name) => !status.knownFields.includes(name));
-  return field && `agent version ${status.version} does not support the field "${field}"`;
+  const unsupported =
+    field === undefined ? unsupportedValue(written, status.knownFields) : `the field "${field}"`;
+  return unsupported && `agent version ${status.version} does not support ${unsupported}`;
 }
 
 /** Returns a clause without the entry's number, which shifts when other entries are added or removed. */

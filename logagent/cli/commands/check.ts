@@ -7,6 +7,7 @@ import { counted } from "../../../base/text/format.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { isAboutFiles, isFileEntry, kindOf } from "../../../conf/collect/entry.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
+import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { entryChecks } from "../../control/config/entry-checks.ts";
@@ -118,7 +119,7 @@ async function readInput(path: string): Promise<Buffer> {
 }
 
 function summary({ entries, merged: { off } }: MergedConfig, config: AgentConfig): string {
-  const topics = new Set(entries.map((entry) => entry.topic));
+  const topics = new Set(entries.flatMap(topicsOfEntry));
   const rest = off.length === 0 ? "" : `; ${counted(off.length, "entry", "entries")} disabled`;
   return `${counted(entries.length, "entry", "entries")}, ${counted(topics.size, "topic")}, sink type ${config.sink.type}${rest}`;
 }

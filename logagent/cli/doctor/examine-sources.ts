@@ -79,10 +79,10 @@ function topicsOf(
 ): Pick<Sources, "topics" | "unknownTopics"> {
   const topics = new Map<string, TopicNeeds>();
   const unknown = new Set<string>();
-  for (const [at, { topic, key }] of entries.entries()) {
+  for (const [at, { topic, key, routes = [] }] of entries.entries()) {
     const names = variablesIn(topic).length === 0 ? [topic] : (results[at]?.topics ?? []);
     if (names.length === 0) unknown.add(topic);
-    for (const name of names)
+    for (const name of [...names, ...routes.map((route) => route.topic)])
       topics.set(name, {
         name,
         hasLinesWithoutKey: key === "none" || topics.get(name)?.hasLinesWithoutKey === true,

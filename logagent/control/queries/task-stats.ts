@@ -72,6 +72,7 @@ function statsOf(status: TaskStatus): Omit<TaskProgress, "problems" | "files"> {
     oldestUnackedAgeMs: Math.round(status.oldestUnackedAgeMs),
     linesAcked,
     linesDropped,
+    ...(status.parseFailures > 0 && { parseFailures: status.parseFailures }),
     linesRejected,
     fileCount: status.files,
   };

@@ -56,6 +56,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     totals: { ...totalsOf(tasks), sinkErrors: view.sinkErrors() },
     worst: worstOf(tasks, view),
     losses: newestLosses(view, tasks),
+    ...parseFailuresOf(tasks),
     knownFields: [...LIST_FIELDS],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
@@ -86,6 +87,7 @@ export function encodeStatus(status: AgentStatus): Buffer {
     ...status,
     worst: [],
     losses: [],
+    parseFailures: undefined,
     accepts: undefined,
     flags: [...status.flags, "worst-truncated"],
   };
@@ -147,6 +149,20 @@ function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
       tasks.reduce((oldest, task) => Math.max(oldest, task.oldestUnackedAgeMs), 0),
     ),
   };
+}
+
+function parseFailuresOf(tasks: readonly TaskStatus[]): Pick<AgentStatus, "parseFailures"> {
+  const parseFailures = tasks
+    .filter((task) => task.parseFailures > 0)
+    .map(({ path, parseFailures: failures, linesAcked, linesDropped }) => ({
+      path: truncated(path),
+      failures,
+      // A failure is counted before its record is acknowledged.
+      records: Math.max(failures, linesAcked + linesDropped),
+    }))
+    .sort((a, b) => b.failures / b.records - a.failures / a.records)
+    .slice(0, STATUS_WORST_TASKS_MAX);
+  return parseFailures.length === 0 ? {} : { parseFailures };
 }
 
 function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {

@@ -264,13 +264,19 @@ export class StatusWriter {
 const NORMAL_LAG = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: 2_000 } as const;
 
 /** Serializes the stats that an operator or a gate acts on. The result is constant while the agent ships normally. */
-function notableStats({ totals, worst, losses }: AgentStatus): string {
+function notableStats({ totals, worst, losses, parseFailures }: AgentStatus): string {
   const { tasks, bytesLost, lossesUnknown, sinkErrors } = totals;
   const lag = isBehind(totals) && [totals.bytesBehind, totals.oldestUnackedAgeMs];
   const unhealthy = worst.filter(
     (task) => task.problems.length > 0 || task.state === "waiting for file" || isBehind(task),
   );
-  return JSON.stringify([tasks, bytesLost, lossesUnknown, sinkErrors, lag, unhealthy, losses]);
+  // The magnitude of the count and the rounded share, so that a steady trickle of failures is not news.
+  const unparsed = parseFailures?.map(({ path, failures, records }) => [
+    path,
+    Math.floor(Math.log2(failures)),
+    Math.round((100 * failures) / records),
+  ]);
+  return JSON.stringify([tasks, bytesLost, lossesUnknown, sinkErrors, lag, unhealthy, losses, unparsed]);
 }
 
 function isBehind({

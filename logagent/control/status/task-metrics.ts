@@ -74,9 +74,15 @@ export const TASK_METRICS: readonly TaskMetric[] = [
   },
   {
     name: "logagent_lines_dropped_total",
-    help: "Records dropped by the include and exclude filters.",
+    help: "Records dropped by include, exclude, includeWhen and excludeWhen.",
     kind: "counter",
     of: (task) => task.linesDropped,
+  },
+  {
+    name: "logagent_parse_failures_total",
+    help: "Records that failed to parse, and were shipped whole.",
+    kind: "counter",
+    of: (task) => task.parseFailures,
   },
   {
     name: "logagent_open_files",

@@ -1,5 +1,6 @@
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
+import { waitingTopics } from "../../outputs/output.ts";
 import type { TaskState, TaskStatus } from "../../runtime/task.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { isWatchedByName } from "./stream/stream.ts";
@@ -24,10 +25,9 @@ export function tailStatus(
   const { entry, deps, totals } = context;
   const { streams, shipping, openFiles } = source;
   const topics = shipping.topicTurns.names;
-  const waiting = topics.flatMap((name) => {
-    const topic = deps.sink.topic(name);
-    return topic.kind === "waiting" ? [topic.problem] : [];
-  });
+  const waiting = waitingTopics(deps.sink, topics);
+  // Every file needs the topics of all routes.
+  const isBlocked = waiting.length > 0 && (waiting.length === topics.length || entry.routes !== undefined);
   const { closedFiles, waitingFiles, ...backlog } = backlogOf(streams);
   const problems = [
     ...context.problems.list(),
@@ -37,15 +37,12 @@ export function tailStatus(
     ...shipping.scheduler.problems,
   ];
   const { bytesRead, bytesAcked, linesAcked, bytesLost, lossesUnknown, copyTruncations } = totals;
-  const { linesRejected, linesCut, linesTruncated, bytesTruncated, linesDropped } = totals;
+  const { linesRejected, linesCut, linesTruncated, bytesTruncated, linesDropped, parseFailures } = totals;
   return {
     path: entry.path,
     topic: entry.topic,
     topics,
-    state:
-      state === "running"
-        ? runningState(waiting.length > 0 && waiting.length === topics.length, context, source)
-        : state,
+    state: state === "running" ? runningState(isBlocked, context, source) : state,
     problems: [...shortened(waiting), ...problems],
     ...(shipping.rateLimit?.isThrottling(deps.clock.monotonicMs()) && { isHeldByRate: true }),
     files: openFiles + closedFiles,
@@ -63,6 +60,7 @@ export function tailStatus(
     linesTruncated,
     bytesTruncated,
     linesDropped,
+    parseFailures,
     ...backlog,
   };
 }

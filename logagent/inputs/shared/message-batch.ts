@@ -1,7 +1,7 @@
+import { ByteWriter } from "../../pipeline/encode/byte-writer.ts";
 import type { LineSpans, PartMark } from "../../pipeline/framing/types.ts";
-import { ByteArena } from "../../pipeline/rules/byte-arena.ts";
 import type { Chunk } from "./chunk-pool.ts";
-import type { MessageRecord } from "./message-rules.ts";
+import type { MessageRecord, ProcessedMessage } from "./message-rules.ts";
 
 /** A batch is full at this many value bytes. */
 const BATCH_BYTES = 256 * 1024;
@@ -14,9 +14,10 @@ export class MessageBatch {
   readonly id: string;
   readonly #base: number;
   readonly #chunk: Pick<Chunk, "starts" | "ends">;
-  readonly #arena: ByteArena;
+  readonly #values: ByteWriter;
   readonly #positions: number[] = [];
   readonly #keys: (Buffer | undefined)[] = [];
+  readonly #routes: number[] = [];
   readonly #parts: PartMark[] = [];
 
   /** `id` and `offset` are those of the first record. */
@@ -24,29 +25,29 @@ export class MessageBatch {
     this.id = id;
     this.#base = offset;
     this.#chunk = chunk;
-    this.#arena = new ByteArena(CAPACITY_MIN, chunk.starts.buffer);
+    this.#values = new ByteWriter(CAPACITY_MIN, chunk.starts.buffer);
   }
 
   accepts(id: string, offset: number): boolean {
     const position = offset - this.#base;
-    const isFull = this.#positions.length === this.#chunk.starts.length || this.#arena.length >= BATCH_BYTES;
+    const isFull = this.#positions.length === this.#chunk.starts.length || this.#values.length >= BATCH_BYTES;
     return !isFull && id === this.id && position > (this.#positions.at(-1) ?? -1) && position < OFFSETS_MAX;
   }
 
-  add({ value, part }: MessageRecord, offset: number, key: Buffer | undefined): void {
+  add({ value, part }: MessageRecord, offset: number, { key, route }: ProcessedMessage): void {
     const record = this.#positions.length;
     this.#positions.push(offset - this.#base);
     this.#keys.push(key);
+    this.#routes.push(route);
     if (part !== undefined) this.#parts.push({ ...part, record });
-    this.#chunk.starts[record] = this.#arena.length;
-    if (typeof value === "string") this.#arena.writeText(value);
-    else this.#arena.write(value);
-    this.#chunk.ends[record] = this.#arena.length;
+    this.#chunk.starts[record] = this.#values.length;
+    this.#values.write(value);
+    this.#chunk.ends[record] = this.#values.length;
   }
 
   get spans(): LineSpans {
     return {
-      bytes: this.#arena.bytes,
+      bytes: this.#values.written,
       base: this.#base,
       count: this.#positions.length,
       starts: this.#chunk.starts,
@@ -54,6 +55,7 @@ export class MessageBatch {
       positions: Uint32Array.from(this.#positions),
       ...(this.#parts.length > 0 ? { parts: this.#parts } : {}),
       ...(this.#keys.some((key) => key !== undefined) ? { keys: this.#keys } : {}),
+      ...(this.#routes.some((route) => route > 0) ? { routes: Uint8Array.from(this.#routes) } : {}),
       from: this.#base,
       to: this.#base + (this.#positions.at(-1) ?? -1) + 1,
     };

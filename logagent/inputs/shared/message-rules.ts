@@ -1,14 +1,12 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { ByteWriter, Text } from "../../pipeline/encode/byte-writer.ts";
 import { UTF_8_LINES } from "../../pipeline/framing/line-coding.ts";
 import type { PartMark } from "../../pipeline/framing/types.ts";
-import { type JsonEnvelope, jsonEnvelopes } from "../../pipeline/rules/json-envelope.ts";
-import { valueAt } from "../../pipeline/rules/json-line.ts";
-import { keyOfAll, type RecordKeys, recordKeys } from "../../pipeline/rules/record-key.ts";
-import { TRUNCATION_MARK } from "../../pipeline/rules/record-rules.ts";
-import { type Attributes, mapStrings } from "../../pipeline/rules/schemas/attributes.ts";
-import type { RecordOrigin } from "../../pipeline/rules/schemas/schema.ts";
-import { TextRules } from "../../pipeline/rules/text-rules.ts";
+import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "../../pipeline/rules/log-record.ts";
+import { keyOfAll } from "../../pipeline/rules/record-key.ts";
+import { RecordPipeline } from "../../pipeline/rules/record-pipeline.ts";
+import type { Attributes } from "../../pipeline/rules/schemas/attributes.ts";
 import { recordCost, UNLIMITED, type WorkBudget } from "../../pipeline/rules/work-budget.ts";
 import type { Message, MessageContent, MessageParser } from "./types.ts";
 
@@ -18,8 +16,7 @@ export type MessageOrigin = Omit<RecordOrigin, "fileId" | "readAt">;
 export interface MessageRecord {
   /** The part of `pos` before the colon. */
   readonly id: string;
-  /** A string is a JSON envelope. */
-  readonly value: Uint8Array | string;
+  readonly value: Uint8Array;
   readonly part: Omit<PartMark, "record"> | undefined;
 }
 
@@ -29,7 +26,10 @@ export interface ProcessedMessage {
   readonly records: readonly MessageRecord[];
   /** All parts share one key, so that they stay in order. */
   readonly key: Buffer | undefined;
+  /** An index into the entry's topics. */
+  readonly route: number;
   readonly truncatedBytes: number;
+  readonly hasParseError: boolean;
 }
 
 /** The arguments of `apply()`, for a worker thread. */
@@ -46,7 +46,15 @@ interface MessageRulesOptions<Input extends Message> {
   readonly budget?: WorkBudget;
 }
 
-const DROPPED: ProcessedMessage = { records: [], key: undefined, truncatedBytes: 0 };
+const DROPPED: ProcessedMessage = {
+  records: [],
+  key: undefined,
+  route: 0,
+  truncatedBytes: 0,
+  hasParseError: false,
+};
+/** Shared, because each value is copied out of it at once. */
+const encoded = new ByteWriter();
 
 /** Turns a message into records. Filters and redaction run before it is split, so a split can't hide a secret. */
 export class MessageRules<Input extends Message> {
@@ -54,14 +62,12 @@ export class MessageRules<Input extends Message> {
   readonly isCostly: boolean;
   readonly #entry: Entry;
   readonly #origin: MessageOrigin;
-  readonly #texts: TextRules;
+  readonly #pipeline: RecordPipeline;
   readonly #parser: MessageParser<Input> | undefined;
-  readonly #keys: RecordKeys;
   readonly #keyOfAll: Buffer | undefined;
-  readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
   readonly #budget: WorkBudget;
   readonly #cost: ReturnType<typeof recordCost>;
-  #last: { readonly fileId: string; readonly readAt: string; readonly envelope: JsonEnvelope } | undefined;
+  #lastOrigin: RecordOrigin | undefined;
 
   /** Throws PatternError. */
   constructor(
@@ -71,43 +77,57 @@ export class MessageRules<Input extends Message> {
   ) {
     this.#entry = entry;
     this.#origin = origin;
-    this.#texts = new TextRules(entry, budget);
+    this.#pipeline = new RecordPipeline(entry, budget);
     this.#parser = parser;
-    this.#keys = recordKeys(entry);
-    this.#keyOfAll = keyOfAll(this.#keys, origin).keys;
-    this.#envelopeFor = jsonEnvelopes(entry);
-    this.isCostly = this.#texts.filters || this.#texts.changes || this.usesAttributes;
+    this.#keyOfAll = keyOfAll(this.#pipeline.keys, origin).keys;
+    this.isCostly = this.#pipeline.inspectsText || this.usesAttributes;
     this.#budget = this.isCostly ? budget : UNLIMITED;
     this.#cost = recordCost(entry);
   }
 
   /** Whether any rule reads the attributes. */
   get usesAttributes(): boolean {
-    return this.#envelopeFor !== undefined || this.#keys.kind === "of each";
+    return this.#pipeline.isJson || this.#pipeline.inspectsFields;
   }
 
   /** `readAt` is ISO 8601 in UTC. */
   apply(message: Input, readAt: string): ProcessedMessage {
     this.#budget.spend(this.#cost(message.bytes.length));
-    const decoded = this.#decoded(message.bytes);
-    if (!this.#texts.isShipped(decoded)) return DROPPED;
-    const { bytes, time, attributes } = this.#contentOf(message, this.#texts.redacted(decoded));
+    const prepared = this.#prepared(message.bytes);
+    if (prepared === undefined) return DROPPED;
+    const { bytes, time, attributes } = this.#contentOf(message, prepared);
     const text = asBuffer(bytes);
     // Replacements can make a message much longer.
     if (text.length > message.bytes.length) this.#budget.spend(this.#cost(text.length));
     const { pieces, truncatedBytes } = piecesOf(text, message.skippedBytes ?? 0, this.#entry);
+    const partAt = (index: number) =>
+      pieces.length === 1
+        ? undefined
+        : ({ part: index + 1, isLast: index === pieces.length - 1, of: "line" } as const);
+
+    const record = new LogRecord(this.#originOf(message.source, readAt));
+    record.moveTo(text);
+    record.offset = message.offset;
+    record.part = partAt(0);
+    record.isTruncated = truncatedBytes > 0;
+    record.message = { time, attributes };
+    if (!this.#pipeline.process(record)) return DROPPED;
+
     const records = pieces.map((piece, index): MessageRecord => {
       // Each part repeats the attributes.
       if (index > 0) this.#budget.spend(this.#cost(piece.length));
       const id = index === 0 ? message.source : `${message.source}-${index + 1}`;
-      const isLast = index === pieces.length - 1;
-      const part =
-        pieces.length === 1 ? undefined : ({ record: 0, part: index + 1, isLast, of: "line" } as const);
-      const { offset } = message;
-      const place = { offset, mark: part, stamp: undefined, message: { time, attributes } };
-      return { id, part, value: this.#envelope(id, readAt)?.(piece, place) ?? piece };
+      const part = partAt(index);
+      if (!this.#pipeline.isJson) return { id, part, value: piece };
+      record.origin = this.#originOf(id, readAt);
+      record.part = part;
+      record.moveTo(piece);
+      encoded.clear();
+      this.#pipeline.encode(record, encoded);
+      return { id, part, value: Buffer.from(encoded.written) };
     });
-    return { records, key: this.#keyOf(text, attributes), truncatedBytes };
+    const { key = this.#keyOfAll, route, parseError } = record;
+    return { records, key, route, truncatedBytes, hasParseError: parseError !== undefined };
   }
 
   /** Packages `apply(message, readAt)` for a worker thread. */
@@ -116,9 +136,14 @@ export class MessageRules<Input extends Message> {
     return { kind: "message", entry: this.#entry, origin: this.#origin, message: copy, readAt };
   }
 
-  #decoded(bytes: Uint8Array): Uint8Array {
-    if (!this.#texts.filters && !this.#texts.changes) return bytes;
-    return this.#parser?.decoded(bytes) ?? this.#texts.decoded(bytes);
+  /** Decodes, filters and redacts. Returns `raw` itself if it is unchanged, and undefined if it is dropped. */
+  #prepared(raw: Uint8Array): Uint8Array | undefined {
+    if (!this.#pipeline.inspectsText) return raw;
+    const text = new Text();
+    const unchanged = asBuffer(raw);
+    text.moveTo(asBuffer(this.#parser?.decoded(raw) ?? unchanged));
+    if (!this.#pipeline.prepare(text)) return undefined;
+    return text.bytes === unchanged ? raw : Buffer.from(text.toBuffer());
   }
 
   #contentOf(message: Input, text: Uint8Array): MessageContent {
@@ -128,22 +153,14 @@ export class MessageRules<Input extends Message> {
 
   #redacted(attributes: Attributes): Attributes {
     if (this.#entry.redact.length === 0 || !this.usesAttributes) return attributes;
-    return mapStrings(attributes, (text) => asBuffer(this.#texts.redacted(Buffer.from(text))).toString());
+    return this.#pipeline.redactor.redactStrings(attributes);
   }
 
-  /** `field:<name>` refers to an attribute, or else to a field of the text if that is a JSON object. */
-  #keyOf(text: Buffer, attributes: Attributes): Buffer | undefined {
-    if (this.#keys.kind !== "of each") return this.#keyOfAll;
-    const value = valueAt(attributes, this.#keys.name);
-    const isKey = typeof value === "string" || typeof value === "number";
-    return isKey ? Buffer.from(String(value)) : this.#keys.keyOf(text);
-  }
-
-  #envelope(fileId: string, readAt: string): JsonEnvelope | undefined {
-    if (this.#envelopeFor === undefined) return undefined;
-    if (this.#last?.fileId !== fileId || this.#last.readAt !== readAt)
-      this.#last = { fileId, readAt, envelope: this.#envelopeFor({ ...this.#origin, fileId, readAt }) };
-    return this.#last.envelope;
+  /** The encoder prepares its constant text once for each origin object. */
+  #originOf(fileId: string, readAt: string): RecordOrigin {
+    if (this.#lastOrigin?.fileId !== fileId || this.#lastOrigin.readAt !== readAt)
+      this.#lastOrigin = { ...this.#origin, fileId, readAt };
+    return this.#lastOrigin;
   }
 }
 

@@ -5,7 +5,9 @@ import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
+import { waitingTopics } from "../../outputs/output.ts";
 import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
 import { RuleScheduler } from "../../runtime/rules/rule-scheduler.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
@@ -50,6 +52,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   /** The task adds its losses. Byte counts are message bytes. */
   readonly totals: TailTotals = newTotals();
   readonly #entry: Entry;
+  readonly #topics: readonly string[];
   readonly #deps: MessageDeps;
   readonly #rules: MessageRules<Input>;
   readonly #scheduler: RuleScheduler;
@@ -68,6 +71,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     const { path, topic, fields, rateLimit } = entry;
     const { ip, partitionBy, clock } = deps;
     this.#entry = entry;
+    this.#topics = topicsOfEntry(entry);
     this.#deps = deps;
     this.logger = deps.logger.child({ entry: path, topic });
     this.problems = new Problems(this.logger, source);
@@ -119,15 +123,14 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   /** `unreadBytes` is the input's backlog that has not been passed to `ship()` yet. */
   status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
     const { path, topic } = this.#entry;
-    const destination = this.#deps.sink.topic(topic);
-    const waiting = destination.kind === "waiting" ? [destination.problem] : [];
+    const waiting = waitingTopics(this.#deps.sink, this.#topics);
     const running = waiting.length > 0 ? "waiting" : "running";
     const nowMs = this.#deps.clock.monotonicMs();
     this.#refused.clearIfOver();
     return {
       path,
       topic,
-      topics: [topic],
+      topics: [...new Set(this.#topics)],
       state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
       problems: [...waiting, ...this.problems.list(), ...this.#scheduler.problems],
       ...(this.#rateLimit?.isThrottling(nowMs) && { isHeldByRate: true }),
@@ -157,7 +160,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
         "task stopped before everything was acknowledged; unacknowledged lines will be resent",
       );
     }
-    this.#deps.sink.abandon?.({ topics: [this.#entry.topic], files: this.#ledger.close() });
+    this.#deps.sink.abandon?.({ topics: this.#topics, files: this.#ledger.close() });
   }
 
   /** Waits until the rate limit admits a message, and returns the end index of the admitted messages. */
@@ -216,7 +219,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
           draft = { processed: [], readAtMs };
         }
         draft.batch ??= new MessageBatch(record.id, message.offset, chunk);
-        draft.batch.add(record, message.offset, processed.key);
+        draft.batch.add(record, message.offset, processed);
       }
       draft.processed.push(processed);
       draft.progress = { mark: message.mark, bytes: (draft.progress?.bytes ?? 0) + message.bytes.length };
@@ -240,7 +243,10 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       const file = this.#ledger.enter(batch.id, spans, clock.monotonicMs());
       if (progress !== undefined) this.#ledger.addProgress(progress);
       try {
-        await sink.deliver({ topic, file, spans, readAtMs, headers, compression }, { signal: this.signal });
+        await sink.deliver(
+          { topic, topics: this.#topics, file, spans, readAtMs, headers, compression },
+          { signal: this.signal },
+        );
       } catch (error) {
         this.#ledger.withdraw();
         throw error;
@@ -253,10 +259,11 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     this.problems.clear("shipping");
   }
 
-  #count({ records, truncatedBytes }: ProcessedMessage): void {
+  #count({ records, truncatedBytes, hasParseError }: ProcessedMessage): void {
     const { totals } = this;
     if (records.length === 0) totals.linesDropped += 1;
     else totals.linesCut += records.length - 1;
+    if (hasParseError) totals.parseFailures += records.length;
     if (truncatedBytes > 0) totals.linesTruncated += 1;
     totals.bytesTruncated += truncatedBytes;
   }

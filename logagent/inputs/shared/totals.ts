@@ -16,6 +16,8 @@ export interface TailTotals {
   bytesTruncated: number;
   /** Lines that the entry's rules leave out. */
   linesDropped: number;
+  /** Records that failed to parse, and were shipped whole. */
+  parseFailures: number;
 }
 
 export function newTotals(): TailTotals {
@@ -31,5 +33,6 @@ export function newTotals(): TailTotals {
     linesTruncated: 0,
     bytesTruncated: 0,
     linesDropped: 0,
+    parseFailures: 0,
   };
 }

@@ -3,7 +3,14 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
 import type { QueueDeps } from "../options.ts";
-import type { Delivery, ShippedFile, Sink, StoppedTask, TopicStatus } from "../output.ts";
+import {
+  type Delivery,
+  type ShippedFile,
+  type Sink,
+  type StoppedTask,
+  type TopicStatus,
+  topicsOf,
+} from "../output.ts";
 import type { Destination } from "./destination.ts";
 import { FailureLog } from "./failure-log.ts";
 import { MemoryBudget } from "./memory-budget.ts";
@@ -104,7 +111,13 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    await this.#queuesOf(delivery.topic).accept(splitByPartition(delivery, this.#destination), options);
+    const others = topicsOf(delivery)
+      .slice(1)
+      .map((name) => this.#queuesOf(name));
+    await this.#queuesOf(delivery.topic).accept(splitByPartition(delivery, this.#destination), {
+      others,
+      signal,
+    });
     this.#inFlightBytes += spans.to - spans.from;
   }
 

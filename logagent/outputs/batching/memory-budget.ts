@@ -103,6 +103,12 @@ export class MemoryBudget {
     });
   }
 
+  /** Moves acquired bytes to the topic that will release them. */
+  transfer(bytes: number, { from, to }: { readonly from: ByteAccount; readonly to: ByteAccount }): void {
+    (from as Account).heldBytes -= bytes;
+    (to as Account).heldBytes += bytes;
+  }
+
   release(account: ByteAccount, bytes: number): void {
     (account as Account).heldBytes -= bytes;
     this.#heldBytes -= bytes;

@@ -3,7 +3,7 @@ import type { Delivery, ShippedFile } from "../output.ts";
 import { bookkeepingBytesPerLine } from "./batch-ledger.ts";
 import type { Destination } from "./destination.ts";
 
-/** Consecutive lines of a delivery that go to one partition. */
+/** Consecutive lines of a delivery that go to one partition of `delivery.topic`. */
 export interface PartitionSlice {
   readonly delivery: Delivery;
   readonly key: Buffer | undefined;
@@ -14,13 +14,14 @@ export interface PartitionSlice {
   readonly chargedBytes: number;
 }
 
-/** Splits a delivery by key, and computes each slice's partition hash and memory charge. */
+/** Splits a delivery by key and route, and computes each slice's partition hash and memory charge. */
 export function splitByPartition(
   delivery: Delivery,
   destination: Pick<Destination, "lineOverheadBytes">,
 ): readonly PartitionSlice[] {
-  return keyRuns(delivery.spans).map(({ spans, key }) => {
-    const slice = spans === delivery.spans ? delivery : { ...delivery, spans };
+  return keyRuns(delivery.spans).map(({ spans, key, route }) => {
+    const topic = delivery.topics?.[route] ?? delivery.topic;
+    const slice = spans === delivery.spans ? delivery : { ...delivery, topic, spans };
     const lineOverheadBytes = destination.lineOverheadBytes(slice) + bookkeepingBytesPerLine(spans);
     return {
       delivery: slice,
@@ -30,6 +31,10 @@ export function splitByPartition(
       chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
     };
   });
+}
+
+export function chargeOf(slices: readonly PartitionSlice[]): number {
+  return slices.reduce((sum, slice) => sum + slice.chargedBytes, 0);
 }
 
 /**
@@ -77,29 +82,32 @@ function murmur2(bytes: Uint8Array): number {
   return h ^ (h >>> 15);
 }
 
-/** Consecutive lines with the same key, or without a key. They go to the same partition. */
+/** Consecutive lines with the same route, and the same key or none. They go to the same partition. */
 export interface KeyRun {
   readonly spans: LineSpans;
   readonly key: Buffer | undefined;
+  readonly route: number;
 }
 
-/** Splits the spans wherever the key changes. Together the runs cover the same file range. */
+/** Splits the spans wherever the key or the route changes. Together the runs cover the same file range. */
 export function keyRuns(spans: LineSpans): readonly KeyRun[] {
-  const { keys, count } = spans;
-  if (keys === undefined) return [{ spans, key: undefined }];
-  if (keys instanceof Uint8Array) return [{ spans, key: keys }];
+  const { keys, routes, count } = spans;
+  const keyAt = (line: number) => (keys === undefined || keys instanceof Uint8Array ? keys : keys[line]);
+  if (routes === undefined && !Array.isArray(keys)) return [{ spans, key: keyAt(0), route: 0 }];
   const runs: KeyRun[] = [];
   const { parts = [] } = spans;
   let marked = 0;
   for (let first = 0; first < count; ) {
-    const key = keys[first];
+    const key = keyAt(first);
+    const route = routes?.[first] ?? 0;
     let end = first + 1;
-    while (end < count && isSame(keys[end], key)) end += 1;
+    while (end < count && (routes?.[end] ?? 0) === route && isSame(keyAt(end), key)) end += 1;
     const firstMarked = marked;
     while (marked < parts.length && parts[marked]!.record < end) marked += 1;
     runs.push({
       spans: sliceSpans(spans, { first, end, key, parts: parts.slice(firstMarked, marked) }),
       key,
+      route,
     });
     first = end;
   }

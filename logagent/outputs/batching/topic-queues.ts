@@ -7,7 +7,7 @@ import { Latch } from "./latch.ts";
 import type { ByteAccount, MemoryBudget } from "./memory-budget.ts";
 import type { QueueContext, QueueHost } from "./partition-queue.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
-import { type PartitionSlice, partitionFor, partitionOf } from "./partitioner.ts";
+import { chargeOf, type PartitionSlice, partitionFor, partitionOf } from "./partitioner.ts";
 import { TopicInfoCache } from "./topic-info-cache.ts";
 
 interface Failure {
@@ -76,19 +76,24 @@ export class TopicQueues implements QueueHost {
     return this.#metadataVersion;
   }
 
-  /** Waits until the target partitions accept lines and memory is available, then appends the lines. */
+  /**
+   * Waits until the target partitions accept lines and memory is available, then appends the lines. `others` are the
+   * further topics of an entry with routes. All topics get their slices at once, or none does.
+   */
   async accept(
     slices: readonly PartitionSlice[],
-    { signal }: { readonly signal: AbortSignal },
+    { others, signal }: { readonly others: readonly TopicQueues[]; readonly signal: AbortSignal },
   ): Promise<void> {
     const { budget } = this.#context;
-    const chargedBytes = slices.reduce((sum, slice) => sum + slice.chargedBytes, 0);
-    const isPaused = () => !this.#hasRoomFor(slices);
-    this.#isLetGo = false;
-    this.#waitingDeliveries += 1;
-    if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
+    const shares = [this, ...others].map((topic) => ({
+      topic,
+      own: others.length === 0 ? slices : slices.filter(({ delivery }) => delivery.topic === topic.name),
+    }));
+    const chargedBytes = chargeOf(slices);
+    const isPaused = () => !shares.every(({ topic, own }) => topic.#hasRoomFor(own));
+    for (const { topic } of shares) topic.#beginWaiting();
     try {
-      if (!this.#admission.isOpen) await this.#admission.wait({ signal });
+      for (const { topic } of shares) if (!topic.#admission.isOpen) await topic.#admission.wait({ signal });
       while (!budget.tryAcquire(this.#account, chargedBytes, isPaused)) {
         await budget.acquire(this.#account, chargedBytes, { signal, isPaused });
         // A partition may have filled up or failed since the memory was granted.
@@ -96,11 +101,14 @@ export class TopicQueues implements QueueHost {
         budget.release(this.#account, chargedBytes);
       }
     } finally {
-      this.#waitingDeliveries -= 1;
+      for (const { topic } of shares) topic.#waitingDeliveries -= 1;
     }
     this.#context.signal.throwIfAborted();
-    for (const { delivery, hash, lineOverheadBytes } of slices)
-      this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
+    for (const { topic, own } of shares) {
+      budget.transfer(chargeOf(own), { from: this.#account, to: topic.#account });
+      for (const { delivery, hash, lineOverheadBytes } of own)
+        topic.#queue(partitionOf(hash, topic.info.partitions)).append(delivery, lineOverheadBytes);
+    }
   }
 
   /** Whether the partition for this file and key accepts lines now. */
@@ -160,6 +168,12 @@ export class TopicQueues implements QueueHost {
     this.#context.onFreed(lines);
     this.#context.budget.release(this.#account, lines.chargedBytes);
     this.#clearFailuresIfUnused();
+  }
+
+  #beginWaiting(): void {
+    this.#isLetGo = false;
+    this.#waitingDeliveries += 1;
+    if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
   }
 
   get #isUnused(): boolean {

@@ -1,5 +1,6 @@
-import { splitByPartition } from "../batching/partitioner.ts";
-import type { ShippedFile, StagedChanges } from "../output.ts";
+import { getOrCompute } from "../../../base/memoize.ts";
+import { chargeOf, splitByPartition } from "../batching/partitioner.ts";
+import { type ShippedFile, type StagedChanges, type TopicStatus, topicsOf } from "../output.ts";
 import type { SessionContext } from "./context.ts";
 import type { BacklogState } from "./schedule.ts";
 import { TopicBacklog, type TopicTxnBatch } from "./topic-backlog.ts";
@@ -22,7 +23,10 @@ interface Flush {
 export class Backlog {
   readonly #context: SessionContext;
   readonly #onChange: () => void;
+  /** By their topic names, joined with spaces. */
   readonly #topics = new Map<string, TopicBacklog>();
+  /** The backlogs that write to each topic. */
+  readonly #users = new Map<string, TopicBacklog[]>();
   readonly #unwanted = new WeakSet<ShippedFile>();
   readonly #flushes = new Set<Flush>();
   /** Maps to the time of staging, oldest first. */
@@ -45,8 +49,10 @@ export class Backlog {
     return this.#hasUnwanted;
   }
 
-  topic(name: string): TopicBacklog | undefined {
-    return this.#topics.get(name);
+  topicStatus(name: string): TopicStatus {
+    const statuses = (this.#users.get(name) ?? []).map((backlog) => backlog.statusOf(name));
+    const first = (kind: TopicStatus["kind"]) => statuses.find((status) => status.kind === kind);
+    return first("waiting") ?? first("ready") ?? { kind: "unknown" };
   }
 
   state(): BacklogState<TopicTxnBatch> {
@@ -67,10 +73,9 @@ export class Backlog {
     { signal }: { readonly signal: AbortSignal },
   ): Promise<void> {
     const { destination, budget, signal: ended } = this.#context;
-    const topic = this.#topicOf(delivery.topic);
+    const topic = this.#backlogOf(topicsOf(delivery));
     const slices = delivery.spans.count === 0 ? [] : splitByPartition(delivery, destination);
-    const chargedBytes =
-      slices.length === 0 ? EMPTY_DELIVERY_BYTES : slices.reduce((sum, slice) => sum + slice.chargedBytes, 0);
+    const chargedBytes = slices.length === 0 ? EMPTY_DELIVERY_BYTES : chargeOf(slices);
     const isPaused = () => ended.aborted || !topic.acceptsLines || this.#unwanted.has(delivery.file);
     while (!topic.tryAdmit(chargedBytes, isPaused)) {
       await topic.admit(chargedBytes, { signal, isPaused });
@@ -159,9 +164,11 @@ export class Backlog {
     }
   }
 
-  #topicOf(name: string): TopicBacklog {
-    const topic = this.#topics.get(name) ?? new TopicBacklog(name, this.#context, this.#onChange);
-    this.#topics.set(name, topic);
-    return topic;
+  #backlogOf(names: readonly string[]): TopicBacklog {
+    return getOrCompute(this.#topics, names.join(" "), () => {
+      const backlog = new TopicBacklog(names, this.#context, this.#onChange);
+      for (const name of names) getOrCompute(this.#users, name, () => []).push(backlog);
+      return backlog;
+    });
   }
 }

@@ -13,44 +13,52 @@ import { type AdmittedDelivery, type PartitionBatch, TxnBatch, type TxnBatchHost
 
 export type TopicTxnBatch = TxnBatch<TopicBacklog>;
 
-/** One topic's metadata and uncommitted lines within a session. */
+/**
+ * One topic's metadata and uncommitted lines within a session. An entry with routes has one backlog for all its topics,
+ * because a file position can be committed only with all the lines before it.
+ */
 export class TopicBacklog implements TxnBatchHost {
-  readonly name: string;
   readonly account: ByteAccount;
   /** Oldest first. Only the last one can be open. */
   readonly txnBatches: TopicTxnBatch[] = [];
   readonly #context: SessionContext;
   readonly #onChange: () => void;
-  readonly #metadata: TopicInfoCache;
-  #failure: { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number } | undefined;
+  readonly #metadata: ReadonlyMap<string, TopicInfoCache>;
+  /** By topic. Any one of them blocks the backlog. */
+  readonly #failures = new Map<
+    string,
+    { readonly problem: Problem<SinkProblemCode>; readonly sinceMs: number }
+  >();
   #trialAtMs: number | undefined;
   #failureCount = 0;
   #unpreparedBytes = 0;
   #waitingDeliveries = 0;
 
-  constructor(name: string, context: SessionContext, onChange: () => void) {
-    this.name = name;
+  constructor(names: readonly string[], context: SessionContext, onChange: () => void) {
     this.#context = context;
     this.#onChange = onChange;
     this.account = context.budget.newAccount();
-    this.#metadata = new TopicInfoCache(name, {
-      ...context,
-      isUnused: () => this.#isUnused,
-      onUpdate: (info, previous) => this.#onMetadata(info, previous),
-      onError: (error) => {
-        if (this.#metadata.isStale) this.#report(error);
-      },
-    });
+    const cacheOf = (name: string) =>
+      new TopicInfoCache(name, {
+        ...context,
+        isUnused: () => this.#isUnused,
+        onUpdate: (info, previous) => this.#onMetadata(name, info, previous),
+        onError: (error) => {
+          if (this.#metadataOf(name).isStale) this.#report(name, error);
+        },
+      });
+    this.#metadata = new Map(names.map((name) => [name, cacheOf(name)]));
   }
 
-  get status(): TopicStatus {
-    if (this.#failure !== undefined) return { kind: "waiting", ...this.#failure };
-    if (!this.#metadata.isLoaded) return { kind: "unknown" };
-    return { kind: "ready", warnings: this.#metadata.info.warnings };
+  statusOf(name: string): TopicStatus {
+    const failure = this.#failures.get(name);
+    if (failure !== undefined) return { kind: "waiting", ...failure };
+    const metadata = this.#metadataOf(name);
+    return metadata.isLoaded ? { kind: "ready", warnings: metadata.info.warnings } : { kind: "unknown" };
   }
 
-  get partitions(): number {
-    return this.#metadata.info.partitions;
+  partitionsOf(name: string): number {
+    return this.#metadataOf(name).info.partitions;
   }
 
   get trialAtMs(): number | undefined {
@@ -59,18 +67,17 @@ export class TopicBacklog implements TxnBatchHost {
 
   /** Whether it has lines that are ready for a transaction. */
   get isCandidate(): boolean {
-    return this.txnBatches.length > 0 && !this.#metadata.isStale;
+    return this.txnBatches.length > 0 && !this.#isStale;
   }
 
   get acceptsLines(): boolean {
-    return (
-      !this.#metadata.isStale && this.#failure === undefined && this.#unpreparedBytes < UNPREPARED_BYTES_MAX
-    );
+    return !this.#isStale && this.#failures.size === 0 && this.#unpreparedBytes < UNPREPARED_BYTES_MAX;
   }
 
   /** Acquires memory for a delivery without waiting, or returns false. */
   tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
-    if (this.#metadata.isExpired && !this.#metadata.isStale) void this.#metadata.refresh();
+    for (const metadata of this.#metadata.values())
+      if (metadata.isExpired && !metadata.isStale) void metadata.refresh();
     return this.#context.budget.tryAcquire(this.account, chargedBytes, isPaused);
   }
 
@@ -79,7 +86,7 @@ export class TopicBacklog implements TxnBatchHost {
     options: { readonly signal: AbortSignal; readonly isPaused: () => boolean },
   ): Promise<void> {
     this.#waitingDeliveries += 1;
-    if (this.#metadata.isStale) void this.#metadata.refresh();
+    for (const metadata of this.#metadata.values()) if (metadata.isStale) void metadata.refresh();
     try {
       await this.#context.budget.acquire(this.account, chargedBytes, options);
     } finally {
@@ -98,8 +105,8 @@ export class TopicBacklog implements TxnBatchHost {
     return txnBatch !== last || txnBatch.isClosed;
   }
 
-  newBatch(compression: Delivery["compression"]): Batch {
-    return this.#context.destination.newBatch(this.#metadata.info, compression);
+  newBatch(topic: string, compression: Delivery["compression"]): Batch {
+    return this.#context.destination.newBatch(this.#metadataOf(topic).info, compression);
   }
 
   async prepare(batch: Batch): Promise<void> {
@@ -116,7 +123,7 @@ export class TopicBacklog implements TxnBatchHost {
 
   committed(txnBatch: TopicTxnBatch): void {
     invariant(this.txnBatches[0] === txnBatch, "the transaction batches of a topic are committed in order");
-    this.#recovered();
+    this.#recovered([...this.#metadata.keys()]);
     this.#remove(txnBatch);
     txnBatch.acknowledge();
   }
@@ -128,28 +135,29 @@ export class TopicBacklog implements TxnBatchHost {
     error: DeliveryError,
   ): Promise<"fixed" | "blocked"> {
     const { destination, deps, failureLog } = this.#context;
+    const { topic } = partitionBatch;
     if (!error.needsFix) {
-      this.#block(error);
+      this.#block(topic, error);
       return "blocked";
     }
-    deps.observer?.onError({ topic: this.name, code: error.code });
+    deps.observer?.onError({ topic, code: error.code });
     try {
       const fixed = await fixRejectedBatch(partitionBatch.batch, error, {
-        topic: this.name,
+        topic,
         destination,
         deps,
       });
       txnBatch.replace(partitionBatch, fixed, error);
       const { deadLettered } = fixed;
       if (deadLettered !== undefined)
-        failureLog.rejected(this.name, { error, lineBytes: deadLettered.bytes, lines: deadLettered.lines });
+        failureLog.rejected(topic, { error, lineBytes: deadLettered.bytes, lines: deadLettered.lines });
     } catch (thrown) {
       if (!(thrown instanceof DeliveryError)) throw thrown;
-      this.#block(thrown);
+      this.#block(topic, thrown);
       return "blocked";
     }
     this.#trialAtMs = Math.max(this.#trialAtMs ?? 0, deps.clock.monotonicMs());
-    if (error.isTopicStale) this.#metadata.invalidate();
+    if (error.isTopicStale) this.#metadataOf(topic).invalidate();
     return "fixed";
   }
 
@@ -160,13 +168,23 @@ export class TopicBacklog implements TxnBatchHost {
       if (txnBatch.chargedBytes === 0) this.#remove(txnBatch);
     }
     // Without lines, no trial would ever clear the failure.
-    if (this.txnBatches.length === 0 && (this.#isUnused || !this.#metadata.isStale)) this.#clearFailure();
+    if (this.txnBatches.length === 0) this.#clearFailures(({ isStale }) => this.#isUnused || !isStale);
   }
 
   /** Call after the session has ended, with no batch in flight. */
   discard(): void {
     for (const txnBatch of [...this.txnBatches]) this.#remove(txnBatch);
-    this.#clearFailure();
+    this.#clearFailures(() => true);
+  }
+
+  get #isStale(): boolean {
+    return this.#metadata.values().some(({ isStale }) => isStale);
+  }
+
+  #metadataOf(name: string): TopicInfoCache {
+    const metadata = this.#metadata.get(name);
+    invariant(metadata !== undefined, "a backlog gets only lines for its own topics");
+    return metadata;
   }
 
   get #isUnused(): boolean {
@@ -178,31 +196,34 @@ export class TopicBacklog implements TxnBatchHost {
     txnBatch.release();
   }
 
-  #block(error: DeliveryError): void {
-    this.#report(error);
+  #block(topic: string, error: DeliveryError): void {
+    this.#report(topic, error);
     this.#trialAtMs = this.#retryAtMs(error, this.#failureCount++);
-    if (error.isTopicStale) this.#metadata.invalidate();
+    if (error.isTopicStale) this.#metadataOf(topic).invalidate();
   }
 
-  #report(error: DeliveryError): void {
+  #report(topic: string, error: DeliveryError): void {
     const { deps, failureLog } = this.#context;
-    deps.observer?.onError({ topic: this.name, code: error.code });
-    failureLog.failed(this.name, error);
-    this.#failure = {
-      problem: sinkProblem(error, this.name),
-      sinceMs: this.#failure?.sinceMs ?? deps.clock.wallMs(),
-    };
+    deps.observer?.onError({ topic, code: error.code });
+    failureLog.failed(topic, error);
+    const sinceMs = this.#failures.get(topic)?.sinceMs ?? deps.clock.wallMs();
+    this.#failures.set(topic, { problem: sinkProblem(error, topic), sinceMs });
   }
 
-  #clearFailure(): void {
-    this.#context.failureLog.forget(this.name);
-    this.#recovered();
+  #clearFailures(isOver: (metadata: TopicInfoCache) => boolean): void {
+    const topics = [...this.#metadata].flatMap(([name, metadata]) => (isOver(metadata) ? name : []));
+    if (topics.length === 0) return;
+    for (const topic of topics) this.#context.failureLog.forget(topic);
+    this.#recovered(topics);
     this.#context.budget.wake();
   }
 
-  #recovered(): void {
-    this.#context.failureLog.recovered(this.name);
-    this.#failure = undefined;
+  #recovered(topics: readonly string[]): void {
+    for (const topic of topics) {
+      this.#context.failureLog.recovered(topic);
+      this.#failures.delete(topic);
+    }
+    if (this.#failures.size > 0) return;
     this.#trialAtMs = undefined;
     this.#failureCount = 0;
   }
@@ -212,15 +233,12 @@ export class TopicBacklog implements TxnBatchHost {
     return retryAtMs(error, failures, { nowMs: clock.monotonicMs(), random });
   }
 
-  #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
+  #onMetadata(topic: string, info: TopicInfo, previous: TopicInfo | undefined): void {
     const { deps, budget } = this.#context;
     for (const warning of info.warnings.filter((one) => previous?.warnings.includes(one) !== true))
-      deps.logger.warn(
-        { topic: this.name, warning },
-        "topic can lose acknowledged records if one broker fails",
-      );
+      deps.logger.warn({ topic, warning }, "topic can lose acknowledged records if one broker fails");
     if (info.partitions !== previous?.partitions) this.txnBatches.at(-1)?.close();
-    if (this.#trialAtMs === undefined || this.txnBatches.length === 0) this.#recovered();
+    if (this.#trialAtMs === undefined || this.txnBatches.length === 0) this.#recovered([topic]);
     budget.wake();
     this.#onChange();
   }

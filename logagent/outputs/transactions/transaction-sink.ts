@@ -138,7 +138,7 @@ export class TransactionSink implements TransactionalSink {
     if (this.#phase === "closed") return { kind: "unknown" };
     const failure = this.#committer?.failure;
     if (failure !== undefined) return { kind: "waiting", ...failure };
-    return this.#committer?.backlog.topic(name)?.status ?? { kind: "unknown" };
+    return this.#committer?.backlog.topicStatus(name) ?? { kind: "unknown" };
   }
 
   abandon({ files }: StoppedTask): void {

@@ -84,10 +84,8 @@ export class Transaction {
       await partitionBatch.prepared;
       if (this.#mustAbort) break;
       // A recreated topic may have fewer partitions.
-      const target = {
-        topic: txnBatch.topic.name,
-        partition: partitionBatch.partition % txnBatch.topic.partitions,
-      };
+      const { topic, partition } = partitionBatch;
+      const target = { topic, partition: partition % txnBatch.topic.partitionsOf(topic) };
       writes.push(
         this.#watch(producer.send(target, partitionBatch.batch), (error) =>
           this.failures.push({ txnBatch, partitionBatch, error }),

@@ -7,17 +7,17 @@ import type { Delivery, PositionedFile, ShippedFile } from "../output.ts";
 /** The minimum buffer size of a record batch. */
 const BUFFER_BYTES_MIN = 1024;
 
-/** What a transaction batch needs from its topic. */
+/** What a transaction batch needs from its topics. */
 export interface TxnBatchHost {
-  readonly name: string;
-  readonly partitions: number;
-  newBatch(compression: Delivery["compression"]): Batch;
+  partitionsOf(topic: string): number;
+  newBatch(topic: string, compression: Delivery["compression"]): Batch;
   prepare(batch: Batch): Promise<void>;
   /** Returns memory to the budget. */
   releaseBytes(bytes: number): void;
 }
 
 export interface PartitionBatch {
+  readonly topic: string;
   readonly partition: number;
   readonly batch: Batch;
   readonly prepared: Promise<void>;
@@ -39,24 +39,26 @@ interface FileRange {
   readonly emptyRanges: { readonly from: number; readonly to: number }[];
 }
 
+interface OpenBatch extends Omit<PartitionBatch, "prepared"> {
+  readonly compression: Delivery["compression"];
+}
+
 interface DeadLettered {
   readonly lines: BatchLedger;
   readonly error: DeliveryError;
 }
 
 /**
- * A transaction batch: whole deliveries of one topic, encoded as record batches for its partitions. A transaction takes
- * all of it or none, so a committed file position is always the end of a delivery.
+ * A transaction batch: whole deliveries with the same topics, encoded as record batches for their partitions. A transaction
+ * takes all of it or none, so a committed file position is always the end of a delivery.
  */
 export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   readonly topic: H;
   /** Arrival of the first delivery, in monotonic milliseconds. */
   readonly sinceMs: number;
   readonly #ranges = new Map<PositionedFile, FileRange>();
-  readonly #open = new Map<
-    number,
-    { readonly batch: Batch; readonly compression: Delivery["compression"] }
-  >();
+  /** By partition and topic. */
+  readonly #open = new Map<string, OpenBatch>();
   #partitionBatches: PartitionBatch[] = [];
   #deadLettered: DeadLettered[] = [];
   #bytes = 0;
@@ -119,7 +121,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   /** Stops accepting deliveries and compresses the open record batches. Idempotent. */
   close(): void {
     this.#isClosed = true;
-    for (const partition of this.#open.keys()) this.#closeBatch(partition);
+    for (const target of this.#open.keys()) this.#closeBatch(target);
   }
 
   /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
@@ -167,25 +169,32 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   }
 
   #encode({ delivery, hash, lineOverheadBytes }: PartitionSlice): void {
-    const { compression, spans } = delivery;
-    const partition = partitionOf(hash, this.topic.partitions);
-    if (this.#open.get(partition)?.compression !== compression) this.#closeBatch(partition);
+    const { topic, compression, spans } = delivery;
+    const partition = partitionOf(hash, this.topic.partitionsOf(topic));
+    const target = `${partition} ${topic}`;
+    if (this.#open.get(target)?.compression !== compression) this.#closeBatch(target);
     for (let first = 0; first < spans.count; ) {
-      const open = this.#open.get(partition) ?? { batch: this.topic.newBatch(compression), compression };
-      this.#open.set(partition, open);
+      const open = this.#open.get(target) ?? {
+        topic,
+        partition,
+        batch: this.topic.newBatch(topic, compression),
+        compression,
+      };
+      this.#open.set(target, open);
       first = open.batch.append(delivery, { first, lineOverheadBytes });
-      if (first < spans.count) this.#closeBatch(partition);
+      if (first < spans.count) this.#closeBatch(target);
     }
   }
 
-  #closeBatch(partition: number): void {
-    const batch = this.#open.get(partition)?.batch;
-    if (batch === undefined) return;
-    this.#open.delete(partition);
+  #closeBatch(target: string): void {
+    const open = this.#open.get(target);
+    if (open === undefined) return;
+    const { topic, partition, batch } = open;
+    this.#open.delete(target);
     const prepared = this.#prepare(batch);
     // It is awaited before the send. Until then a failure must not count as an unhandled rejection.
     prepared.catch(() => undefined);
-    this.#partitionBatches.push({ partition, batch, prepared });
+    this.#partitionBatches.push({ topic, partition, batch, prepared });
   }
 
   /** Lines stay in memory until the commit. Charging their uncompressed size for that long would limit throughput. */

@@ -14,7 +14,7 @@ export interface FramingRules {
     | { readonly joiner: LineJoiner; readonly linesMax: number; readonly bytesMax: number }
     | undefined;
   /** Converts a line to UTF-8. Not called if `coding` is UTF-8. */
-  readonly decode: (line: Uint8Array) => Uint8Array;
+  readonly decode: (line: Buffer) => Buffer;
 }
 
 /** Positions are indexes into `bytes`. */

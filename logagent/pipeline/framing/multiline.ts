@@ -121,7 +121,7 @@ function lineKinds({ joiner, bytes, count, starts, ends }: Grouping): (line: num
 export function groupingInUtf8(
   group: (grouping: Grouping) => Groups,
   { unitBytes }: LineCoding,
-  decode: (line: Uint8Array) => Uint8Array,
+  decode: (line: Buffer) => Buffer,
 ) {
   return (grouping: Grouping): Groups => {
     const { count, starts, ends } = grouping;

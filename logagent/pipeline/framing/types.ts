@@ -19,6 +19,8 @@ export interface LineSpans {
   readonly stamps?: RuntimeStamps;
   /** One key for all records, or one per record. */
   readonly keys?: Buffer | readonly (Buffer | undefined)[];
+  /** Each record's topic, as an index into the delivery's `topics`. Present only if the entry has routes. */
+  readonly routes?: Uint8Array;
   /**
    * The spans account for the file's bytes [from, to), including the last newline and any lines that rules dropped. If
    * `count` is 0, the whole range was dropped.
@@ -61,7 +63,7 @@ export const FINAL_FLUSH: Flush = { final: true, partialLine: false, group: fals
 export const NO_FLUSH: Flush = { final: false, partialLine: false, group: false };
 
 /** The value of the `part` header: `2` for a second part that is not the last, `3/3` for the last of three. */
-export function partHeader({ part, isLast }: PartMark): string {
+export function partHeader({ part, isLast }: Pick<PartMark, "part" | "isLast">): string {
   return isLast ? `${part}/${part}` : String(part);
 }
 

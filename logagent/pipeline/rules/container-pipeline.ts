@@ -93,6 +93,7 @@ export class ContainerPipeline {
       truncatedLines: truncated.length,
       truncatedBytes: truncated.reduce((sum, [, left]) => sum + left, records.skippedBytes),
       droppedRecords: taken - spans.count,
+      parseFailures: result?.parseFailures ?? 0,
       foreignLines: rows.foreign,
     };
   }

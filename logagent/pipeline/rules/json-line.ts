@@ -72,6 +72,12 @@ export function valueAt(object: unknown, name: string): unknown {
   return valueAt((object as Readonly<Record<string, unknown>>)[name.slice(0, dot)], name.slice(dot + 1));
 }
 
+/** A string, number or boolean at a dotted name, as text. */
+export function scalarAt(object: unknown, name: string): string | undefined {
+  const value = valueAt(object, name);
+  return typeof value === "object" || value === undefined ? undefined : String(value);
+}
+
 /** Counts the members of all objects in a value. Returns NaN if it is too deep or has a value that consumers reject. */
 function readableMembers(value: unknown, levelsLeft: number): number {
   if (typeof value === "string") return value.isWellFormed() ? 0 : Number.NaN;

@@ -1,5 +1,3 @@
-import { isJson } from "../../../conf/collect/common-fields.ts";
-import { UTF_8 } from "../../../conf/collect/encodings.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
 import { lineCoding } from "../framing/line-coding.ts";
@@ -7,13 +5,15 @@ import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.t
 import { lineJoiner } from "../framing/multiline.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
-import { keyOfAll, type RecordKeys, recordKeys } from "./record-key.ts";
-import { RecordRules, renumberParts, TRUNCATION_MARK } from "./record-rules.ts";
+import { TRUNCATION_MARK } from "./log-record.ts";
+import { keyOfAll, type RecordKeys } from "./record-key.ts";
+import { RecordPipeline } from "./record-pipeline.ts";
+import { RecordRules, renumberParts } from "./record-rules.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
-/** A run is one call of `run()`. Framing can't be interrupted, so runs are short for rules and container logs. */
-const LINES_PER_RUN = { rules: 512, container: 1024 };
+/** A run is one call of `run()`. Framing can't be interrupted, so its lines are limited unless it only finds newlines. */
+const LINES_PER_RUN = 4096;
 
 /** A pipeline run that can be sent to a worker thread. */
 export interface LineJob {
@@ -23,7 +23,7 @@ export interface LineJob {
 }
 
 /**
- * Turns file bytes into records by an entry's rules: framing, then filtering, redaction and formatting. It keeps no
+ * Turns file bytes into records by an entry's rules: framing, and then the {@link RecordPipeline}. It keeps no
  * per-file state. The output depends only on the bytes from a record's start and on `input.position`.
  */
 export class LinePipeline {
@@ -42,11 +42,13 @@ export class LinePipeline {
   /** Throws PatternError. */
   constructor(entry: Entry, budget: WorkBudget = UNLIMITED) {
     this.#entry = entry;
-    this.#recordKeys = recordKeys(entry);
-    const hasRules = hasRecordRules(entry) || this.#recordKeys.kind === "of each";
-    const rules = hasRules ? new RecordRules(entry, this.#recordKeys, budget) : undefined;
+    const pipeline = new RecordPipeline(entry, budget);
+    const hasRules =
+      pipeline.inspectsText || pipeline.inspectsFields || pipeline.isJson || entry.longLines !== "cut";
+    const rules = hasRules ? new RecordRules(entry, pipeline, budget) : undefined;
+    this.#recordKeys = pipeline.keys;
     this.#rules = rules;
-    this.#framing = framingRules(entry, rules, budget);
+    this.#framing = framingRules(entry, pipeline, budget);
     const { coding, lineBytesMax, multiline } = this.#framing;
     this.#containers = ContainerPipeline.for(entry, {
       framing: this.#framing,
@@ -84,9 +86,8 @@ export class LinePipeline {
 
   /** The recommended maximum of lines per run for this file. */
   linesPerRun(path: string): number {
-    if (this.isCostly) return LINES_PER_RUN.rules;
     const isContainer = (this.#containers?.formatOf(path) ?? "none") !== "none";
-    return isContainer ? LINES_PER_RUN.container : Number.POSITIVE_INFINITY;
+    return this.isCostly || isContainer ? LINES_PER_RUN : Number.POSITIVE_INFINITY;
   }
 
   /** A serializable equivalent of `run(input)`. */
@@ -158,6 +159,7 @@ export class LinePipeline {
         .filter(({ record }) => record < result.taken)
         .reduce((sum, skip) => sum + skip.bytes, 0),
       droppedRecords: result.taken - result.values.count,
+      parseFailures: result.parseFailures,
     };
   }
 }
@@ -182,7 +184,7 @@ function withFirstAt0(starts: Uint32Array, count: number): Uint32Array {
   return positions;
 }
 
-function framingRules(entry: Entry, rules: RecordRules | undefined, budget: WorkBudget): FramingRules {
+function framingRules(entry: Entry, pipeline: RecordPipeline, budget: WorkBudget): FramingRules {
   // A pattern charges one step per byte. Framing can't be interrupted, so it is charged like the other rules.
   const meter = { spend: (steps: number) => budget.spend(steps * STEPS_PER_BYTE) };
   const { encoding, maxLineBytes, longLines, multiline } = entry;
@@ -200,15 +202,9 @@ function framingRules(entry: Entry, rules: RecordRules | undefined, budget: Work
           },
     decode: (line) => {
       meter.spend(line.length);
-      return rules?.text(Buffer.from(line), 0, line.length) ?? line;
+      return pipeline.decoded(line);
     },
   };
-}
-
-function hasRecordRules(entry: Entry): boolean {
-  const { encoding, include, exclude, redact, invalidUtf8, longLines } = entry;
-  if (encoding !== UTF_8 || invalidUtf8 === "replace" || isJson(entry) || longLines !== "cut") return true;
-  return include.length + exclude.length + redact.length > 0;
 }
 
 /** The bytes skipped after each truncated record. Record -1 means before the first record. */

@@ -1,8 +1,9 @@
 import { compileGroups, type GroupPattern } from "../../../base/patterns/linear-pattern.ts";
 import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
-import { expectedOfTopic } from "../../../conf/collect/common-fields.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
+import { mapStrings } from "../../../conf/collect/static-fields.ts";
+import { expectedOfTopic } from "../../../conf/collect/topic.ts";
 import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 
@@ -73,6 +74,5 @@ function expand(entry: TemplatedEntry, variables: Variables): Expansion {
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
     return { problem: `its topic would be ${shownValue(topic)}, expected ${expected}` };
-  const fields = Object.entries(entry.fields).map(([name, text]) => [name, interpolate(text, variables)]);
-  return { texts: { topic, fields: Object.fromEntries(fields) } };
+  return { texts: { topic, fields: mapStrings(entry.fields, (text) => interpolate(text, variables)) } };
 }

@@ -1,10 +1,9 @@
-import { asBuffer } from "../../../base/as-buffer.ts";
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { interpolate, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
-import { quoteNumbers, valueAt } from "./json-line.ts";
+import { quoteNumbers, scalarAt, valueAt } from "./json-line.ts";
+import type { LogRecord, RecordOrigin } from "./log-record.ts";
 import { pathVariables } from "./path-variables.ts";
-import type { RecordOrigin } from "./schemas/schema.ts";
 
 const FIELD_PREFIX = "field:";
 const NO_VARIABLES: Variables = new Map();
@@ -17,12 +16,12 @@ export type RecordKeys =
   | {
       readonly kind: "of each";
       readonly name: string;
-      readonly keyOf: (record: Uint8Array) => Buffer | undefined;
+      readonly keyOf: (record: LogRecord) => Buffer | undefined;
     };
 
 /**
- * Compiles an entry's `key` setting. `field:<name>` is the static field of that name, or else that field of a JSON
- * line: a string's value, or a number or boolean as written. `user.id` also matches `id` nested in `user`. A record
+ * Compiles an entry's `key` setting. `field:<name>` is the static field of that name, or else that field of the
+ * record: a string's value, or a number or boolean as written. `user.id` also matches `id` nested in `user`. A record
  * without the field has no key.
  */
 export function recordKeys(
@@ -32,10 +31,10 @@ export function recordKeys(
   if (entry.key === "path") return { kind: "of all", keyOf: ({ path }) => Buffer.from(path) };
   if (entry.key.startsWith(TEXT_KEY)) return textKey(entry.key.slice(TEXT_KEY.length), entry.pathPattern);
   const name = entry.key.slice(FIELD_PREFIX.length);
-  const fixed = Object.hasOwn(entry.fields, name) ? entry.fields[name] : undefined;
-  if (fixed === undefined) return { kind: "of each", name, keyOf: (record) => keyInJson(record, name) };
+  const fixed = scalarAt(entry.fields, name);
+  if (fixed === undefined) return { kind: "of each", name, keyOf: (record) => keyInRecord(record, name) };
   // The origin's fields have the path variables expanded.
-  return { kind: "of all", keyOf: ({ fields }) => Buffer.from(fields[name] ?? fixed) };
+  return { kind: "of all", keyOf: ({ fields }) => Buffer.from(scalarAt(fields, name) ?? fixed) };
 }
 
 function textKey(text: string, pathPattern: string | undefined): RecordKeys {
@@ -58,9 +57,16 @@ export function keyOfAll(
   return recordKeys.kind === "of all" ? { keys: recordKeys.keyOf(origin) } : {};
 }
 
-function keyInJson(record: Uint8Array, name: string): Buffer | undefined {
+/** A parsed field wins over an attribute of the message. A line that was not parsed may still be a JSON object. */
+function keyInRecord(record: LogRecord, name: string): Buffer | undefined {
+  const key = record.fields?.textAt(name) ?? scalarAt(record.message?.attributes, name);
+  if (key !== undefined) return Buffer.from(key);
+  return record.fields === undefined ? keyInJson(record.toBuffer(), name) : undefined;
+}
+
+function keyInJson(record: Buffer, name: string): Buffer | undefined {
   if (!record.subarray(0, 16).includes(OPENING_BRACE)) return undefined;
-  const text = asBuffer(record).toString();
+  const text = record.toString();
   let value: unknown;
   try {
     value = JSON.parse(text);

@@ -1,23 +1,37 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
-import type { LineSpans, PartMark } from "../framing/types.ts";
-import { jsonEnvelopes } from "./json-envelope.ts";
-import { keyOfAll, type RecordKeys } from "./record-key.ts";
-import { type RawRecords, RecordOutput } from "./record-output.ts";
-import type { RecordOrigin } from "./schemas/schema.ts";
-import { TextRules } from "./text-rules.ts";
+import { ByteWriter } from "../encode/byte-writer.ts";
+import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
+import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
+import { keyOfAll } from "./record-key.ts";
+import type { RecordPipeline } from "./record-pipeline.ts";
 import { recordCost, type WorkBudget } from "./work-budget.ts";
 
-/** Appended to a truncated line. */
-export const TRUNCATION_MARK = Buffer.from("[truncated]");
 /** The output index of a record that was filtered out. */
 const DROPPED = -1;
+/** A run stops at this output size. The rest of the chunk goes to the next run. */
+const OUTPUT_BYTES = 896 * 1024;
+const CAPACITY_MIN = 4096;
+
+/** Framed records. The output overwrites their `starts` and `ends`. */
+interface FramedRecords {
+  readonly bytes: Buffer;
+  /** File offset of `bytes[0]`. */
+  readonly base: number;
+  readonly count: number;
+  readonly starts: Uint32Array;
+  readonly ends: Uint32Array;
+  /** For container logs: each record's position in the file, and its stream and timestamp. Also overwritten. */
+  readonly positions?: Uint32Array;
+  readonly stamps?: RuntimeStamps;
+}
 
 export interface RuleResult {
-  readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys">;
+  readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys" | "routes">;
   /** The number of input records processed: all, or as many as fit into this run. */
   readonly taken: number;
   /** The output index of each processed record, or DROPPED. Undefined if the entry has no filters. */
   readonly outputIndexes: Int32Array | undefined;
+  readonly parseFailures: number;
 }
 
 interface ApplyOptions {
@@ -30,72 +44,75 @@ interface ApplyOptions {
   readonly isEnd?: (index: number) => boolean;
 }
 
-/** Applies an entry's per-record rules, in this order: encoding, include and exclude, redact, key, format. */
+/** Runs the framed records of a file through a {@link RecordPipeline}. They stay in the chunk unless they can change. */
 export class RecordRules {
-  readonly #entry: Entry;
-  readonly #texts: TextRules;
-  readonly #recordKeys: RecordKeys;
-  readonly #envelopeFor: ReturnType<typeof jsonEnvelopes>;
+  readonly #pipeline: RecordPipeline;
+  readonly #copies: boolean;
   readonly #budget: WorkBudget;
   readonly #cost: ReturnType<typeof recordCost>;
 
-  /** Throws PatternError. */
-  constructor(entry: Entry, recordKeys: RecordKeys, budget: WorkBudget) {
+  constructor(entry: Entry, pipeline: RecordPipeline, budget: WorkBudget) {
+    this.#pipeline = pipeline;
+    this.#copies = pipeline.changes || entry.longLines === "truncate";
     this.#budget = budget;
     this.#cost = recordCost(entry);
-    this.#entry = entry;
-    this.#texts = new TextRules(entry, budget);
-    this.#envelopeFor = jsonEnvelopes(entry);
-    this.#recordKeys = recordKeys;
   }
 
-  /** Whether values can differ from the file's bytes. */
-  get #copies(): boolean {
-    const { longLines } = this.#entry;
-    return this.#texts.changes || this.#envelopeFor !== undefined || longLines === "truncate";
-  }
-
-  /** Returns a line in UTF-8. */
-  text(bytes: Buffer, start: number, end: number): Uint8Array {
-    return this.#texts.decoded(bytes.subarray(start, end));
-  }
-
-  apply(records: RawRecords, { truncated, parts, origin, bomBytes, isEnd }: ApplyOptions): RuleResult {
-    const { bytes, count, starts, ends } = records;
-    const marks = new Map(parts.map((mark) => [mark.record, mark]));
-    const recordKeys = this.#recordKeys;
-    const envelope = this.#envelopeFor?.(origin);
-    const output = new RecordOutput(records, { copies: this.#copies || bomBytes > 0, envelope });
-    const outputIndexes = this.#texts.filters ? new Int32Array(count) : undefined;
-    const keys: (Buffer | undefined)[] = [];
+  apply(records: FramedRecords, { truncated, parts, origin, bomBytes, isEnd }: ApplyOptions): RuleResult {
+    const { bytes, base, count, starts, ends, stamps } = records;
+    const pipeline = this.#pipeline;
     const budget = this.#budget;
-    budget.framed();
+    const marks = new Map(parts.map((mark) => [mark.record, mark]));
+    // The buffer lives as long as the contents of `starts`: until the next run with the same arrays.
+    const out =
+      this.#copies || bomBytes > 0 ? new ByteWriter(capacityFor(records), starts.buffer) : undefined;
+    const positions = records.positions ?? (out && starts.slice(0, count));
+    const outputIndexes = pipeline.filters ? new Int32Array(count).fill(DROPPED) : undefined;
+    const routes = pipeline.hasRoutes ? new Uint8Array(count) : undefined;
+    const keys: (Buffer | undefined)[] | undefined = pipeline.keys.kind === "of each" ? [] : undefined;
+    const record = new LogRecord(origin);
+    let kept = 0;
+    let parseFailures = 0;
     let taken = 0;
+    budget.framed();
     for (; taken < count; taken++) {
-      if (taken > 0 && (output.isFull || budget.isOver) && (isEnd?.(taken) ?? true)) break;
-      const end = ends[taken]!;
+      const isOver = budget.isOver || (out !== undefined && out.length >= OUTPUT_BYTES);
+      if (isOver && taken > 0 && (isEnd?.(taken) ?? true)) break;
       const start = taken === 0 ? starts[0]! + bomBytes : starts[taken]!;
+      const end = ends[taken]!;
       budget.spend(this.#cost(end - start));
-      let record = this.text(bytes, start, end);
-      if (outputIndexes !== undefined) {
-        outputIndexes[taken] = this.#texts.isShipped(record) ? output.count : DROPPED;
-        if (outputIndexes[taken] === DROPPED) continue;
-      }
-      record = this.#texts.redacted(record);
+      record.moveTo(bytes, start, end);
+      if (!pipeline.prepare(record)) continue;
       // Redaction can make a record much longer than its line.
-      if (record.length > end - start) budget.spend(this.#cost(record.length));
-      if (recordKeys.kind === "of each") keys.push(recordKeys.keyOf(record));
-      if (truncated.has(taken)) record = Buffer.concat([record, TRUNCATION_MARK]);
-      output.keep(taken, record, marks.get(taken));
+      if (record.end - record.start > end - start) budget.spend(this.#cost(record.end - record.start));
+
+      const position = (positions ?? starts)[taken]!;
+      record.offset = base + position;
+      record.part = marks.size === 0 ? undefined : marks.get(taken);
+      record.isTruncated = truncated.size > 0 && truncated.has(taken);
+      if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
+      if (!pipeline.process(record)) continue;
+      if (record.parseError !== undefined) parseFailures += 1;
+      if (record.isTruncated) record.moveTo(Buffer.concat([record.toBuffer(), TRUNCATION_MARK]));
+
+      starts[kept] = out === undefined ? start : out.length;
+      if (out !== undefined) pipeline.encode(record, out);
+      ends[kept] = out === undefined ? end : out.length;
+      if (positions !== undefined) positions[kept] = position;
+      if (routes !== undefined) routes[kept] = record.route;
+      if (outputIndexes !== undefined) outputIndexes[taken] = kept;
+      keys?.push(record.key);
+      kept += 1;
     }
-    return {
-      values: {
-        ...output.values,
-        ...(recordKeys.kind === "of each" ? { keys } : keyOfAll(recordKeys, origin)),
-      },
-      taken,
-      outputIndexes,
+    const values = {
+      bytes: out?.written ?? bytes,
+      count: kept,
+      ...(positions && { positions }),
+      ...(stamps && { stamps }),
+      ...(routes && { routes }),
+      ...(keys === undefined ? keyOfAll(pipeline.keys, origin) : { keys }),
     };
+    return { values, taken, outputIndexes, parseFailures };
   }
 }
 
@@ -108,4 +125,19 @@ export function renumberParts(
   return parts
     .map((mark) => ({ ...mark, record: outputIndexes[mark.record]! }))
     .filter(({ record }) => record !== DROPPED);
+}
+
+/** Moves a stamp from its input index to its output index, and gives it to the record. */
+function moveStamp(stamps: RuntimeStamps, from: number, to: number, record: LogRecord): void {
+  const { bytes, streams, timeStarts, timeLengths } = stamps;
+  streams[to] = streams[from]!;
+  timeStarts[to] = timeStarts[from]!;
+  timeLengths[to] = timeLengths[from]!;
+  record.stream = streams[to]!;
+  record.stamp.moveTo(bytes, timeStarts[to]!, timeStarts[to]! + timeLengths[to]!);
+}
+
+function capacityFor({ count, starts, ends }: FramedRecords): number {
+  const bytes = count === 0 ? 0 : ends[count - 1]! - starts[0]!;
+  return Math.min(OUTPUT_BYTES, Math.max(CAPACITY_MIN, Math.ceil(bytes * 1.25)));
 }

@@ -1,5 +1,5 @@
 import type { Flush, LinePosition, LineSpans } from "../framing/types.ts";
-import type { RecordOrigin } from "./schemas/schema.ts";
+import type { RecordOrigin } from "./log-record.ts";
 
 /** A chunk that was read from a file. Positions are indexes into `bytes`. */
 export interface PipelineInput {
@@ -29,8 +29,10 @@ export interface PipelineOutput {
   readonly cuts: number;
   readonly truncatedLines: number;
   readonly truncatedBytes: number;
-  /** Records that `include` or `exclude` filtered out. */
+  /** Records that a filter dropped. */
   readonly droppedRecords: number;
+  /** Records that were shipped unparsed. Absent if the entry has no record rules. */
+  readonly parseFailures?: number;
   /** Lines of a container log that are not in a runtime's format. Some may have been counted by an earlier run too. */
   readonly foreignLines?: number;
 }

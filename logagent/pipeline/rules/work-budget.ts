@@ -23,7 +23,7 @@ const STEPS_PER_RECORD = 256;
 /** `timePattern` sees only the start of a line. */
 const TIME_PATTERN_BYTES = 4096;
 
-/** The cost of a record in steps, by size. `include`, `exclude` and `redact` charge separately. */
+/** The cost of a record in steps, by size. Patterns charge separately. */
 export function recordCost({ timePattern }: Entry): (bytes: number) => number {
   const timeSteps = timePattern === undefined ? 0 : compilePattern(timePattern).steps;
   return (bytes) =>

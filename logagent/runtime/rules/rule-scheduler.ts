@@ -6,10 +6,15 @@ import { invariant } from "../../../base/invariant.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { WorkBudget } from "../../pipeline/rules/work-budget.ts";
 import { EXPRESS_MS, type RuleWorkers } from "./rule-workers.ts";
-import { OVERRUN_MS_MAX, OverBudget, TimeBudget } from "./time-budget.ts";
+import { OVERRUN_MS_MAX, OverBudget, Overrun, TimeBudget } from "./time-budget.ts";
 
 /** After an expensive job, runs within this time go straight to a worker. Trying the event loop first would waste a slice each. */
 const STAY_ON_WORKER_MS = 100;
+/**
+ * The first runs of an entry are slow, because DFAs and V8's compiled code are still being built. That work is kept, so
+ * this many overruns are retried on the event loop. A worker would cost 40 MB, and would have to warm up too.
+ */
+const WARM_UP_RETRIES = 32;
 /** The time constant of the moving average of the load. */
 const LOAD_WINDOW_MS = 10_000;
 /** An entry counts as limited by CPU from the first load on, until it falls below the second. Full load reaches the first in 16 s. */
@@ -36,6 +41,7 @@ export class RuleScheduler {
   #sliceEndMs = Number.NEGATIVE_INFINITY;
   /** The end of the queue of callers that wait for a slice. */
   #lastInQueue: Promise<void> = Promise.resolve();
+  #warmUpRetries = WARM_UP_RETRIES;
   #lastJobMs = 0;
   #onWorkerUntilMs = Number.NEGATIVE_INFINITY;
   /** Runs that are in progress, or wait for a slice or a worker. */
@@ -84,13 +90,16 @@ export class RuleScheduler {
     this.#pending += 1;
     try {
       if (nowMs >= this.#sliceEndMs) await this.nextSlice(options);
-      if (nowMs >= this.#onWorkerUntilMs) {
+      while (nowMs >= this.#onWorkerUntilMs) {
         try {
           this.#budget.start(this.#sliceEndMs);
           return run.inline();
         } catch (error) {
           if (!(error instanceof OverBudget)) throw error;
+          if (!(error instanceof Overrun) || this.#warmUpRetries === 0) break;
         }
+        this.#warmUpRetries -= 1;
+        await this.nextSlice(options);
       }
       return await this.#runOnWorker(run, options);
     } finally {

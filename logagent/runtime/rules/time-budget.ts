@@ -11,6 +11,9 @@ export const OVERRUN_MS_MAX = 15;
 /** Thrown through the rules when a run is too expensive for the event loop. */
 export class OverBudget extends Error {}
 
+/** The run took too long, although none of its operations was too large. */
+export class Overrun extends OverBudget {}
+
 export interface TimeBudgetOptions {
   readonly clock: Pick<Clock, "monotonicMs">;
   /** Undefined: no other thread could do the work, so `spend` never throws. */
@@ -65,6 +68,6 @@ export class TimeBudget implements WorkBudget {
     if (!this.isOver && this.#overrunFromCpuMs === undefined) return;
     const cpuMs = inline.cpuMs();
     this.#overrunFromCpuMs ??= cpuMs;
-    if (cpuMs - this.#overrunFromCpuMs > OVERRUN_MS_MAX) throw new OverBudget();
+    if (cpuMs - this.#overrunFromCpuMs > OVERRUN_MS_MAX) throw new Overrun();
   }
 }

@@ -32,7 +32,7 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "abandon"> 
   deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     // The next session may have started, and this task does not know its positions.
     if (this.#ended.aborted) return rejectWhenAborted(options);
-    this.topics.add(delivery.topic);
+    for (const topic of delivery.topics ?? [delivery.topic]) this.topics.add(topic);
     return this.#sink.deliver({ ...delivery, file: this.#positioned(delivery.file) }, options);
   }
 

@@ -1,5 +1,7 @@
 import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
+import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { waitingTopics } from "../../../outputs/output.ts";
 import { textsOfFile, topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/record-key.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -44,12 +46,19 @@ export class TopicBackpressure {
   /** The topics that are in use, or were used recently. */
   get names(): readonly string[] {
     const { entry } = this.#context;
-    return entry.pathPattern === undefined ? [entry.topic] : [...this.#topics.keys()];
+    const ofFiles = entry.pathPattern === undefined ? [entry.topic] : this.#topics.keys();
+    return [...new Set([...ofFiles, ...topicsOfEntry(entry).slice(1)])];
   }
 
   /** Whether the file's topic has accepted nothing for a while. If so, the caller should read only a small chunk. */
   isStuckFor(shipment: Shipment): boolean {
     return this.#topicOf(shipment)?.isStuck === true && !this.#canAccept(shipment);
+  }
+
+  /** Whether the sink reports that a file with this topic can't ship, because of it or of a route's topic. */
+  isWaiting(topic: string): boolean {
+    const { entry, deps } = this.#context;
+    return waitingTopics(deps.sink, topicsOfEntry({ topic, routes: entry.routes })).length > 0;
   }
 
   get isShipping(): boolean {
@@ -106,7 +115,7 @@ export class TopicBackpressure {
     if (deps.chunks.waiting + this.#chunkQuota.waiting === 0) return;
     for (const [name, topic] of this.#topics) {
       if (topic.shipping.size === 0) continue;
-      const isKnown = deps.sink.topic(name).kind === "waiting";
+      const isKnown = this.isWaiting(name);
       const blocksOthers = ({ deliveringSinceMs }: Shipment) =>
         deliveringSinceMs !== undefined && (isKnown || nowMs - deliveringSinceMs >= STUCK_AFTER_MS);
       const waiting = [...topic.shipping]
@@ -123,11 +132,11 @@ export class TopicBackpressure {
     }
   }
 
-  /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys use all partitions. */
+  /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys and routes use all partitions. */
   #canAccept({ checkpoint: { path }, cursor }: Reading): boolean {
     const { entry, deps } = this.#context;
     const found = textsOfFile(entry, path);
-    if ("problem" in found || this.#keys.kind === "of each") return false;
+    if ("problem" in found || this.#keys.kind === "of each" || entry.routes !== undefined) return false;
     const { topic, fields } = found.texts;
     const { keys } = keyOfAll(this.#keys, { path, fields });
     return (

@@ -4,6 +4,7 @@ import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
+import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
@@ -273,7 +274,7 @@ async function deliver(
   { tail, readAtMs }: { readonly tail: BytesHash; readonly readAtMs: number },
 ): Promise<void> {
   const { clock, sink } = shipping.context.deps;
-  const { headers, compression } = shipping.context.entry;
+  const { headers, compression, routes } = shipping.context.entry;
   const { topic } = textsOf(shipment, shipping);
   const { cursor } = shipment;
   const nowMs = clock.monotonicMs();
@@ -283,7 +284,15 @@ async function deliver(
   shipment.deliveringSinceMs = nowMs;
   try {
     await sink.deliver(
-      { topic, file: cursor.acks, spans, readAtMs, headers, compression },
+      {
+        topic,
+        ...(routes && { topics: topicsOfEntry({ topic, routes }) }),
+        file: cursor.acks,
+        spans,
+        readAtMs,
+        headers,
+        compression,
+      },
       { signal: shipment.abort.signal },
     );
   } catch (error) {
@@ -342,9 +351,17 @@ export class LineReport {
 
   /** Records the result of the rules for the lines from `offset` on. */
   ruled({ checkpoint }: Shipment, offset: number, output: PipelineOutput): void {
-    const { cuts, truncatedLines, truncatedBytes, droppedRecords, foreignLines = 0 } = output;
+    const {
+      cuts,
+      truncatedLines,
+      truncatedBytes,
+      droppedRecords,
+      parseFailures = 0,
+      foreignLines = 0,
+    } = output;
     const { totals } = this.#context;
     totals.linesDropped += droppedRecords;
+    totals.parseFailures += parseFailures;
     totals.linesTruncated += truncatedLines;
     totals.bytesTruncated += truncatedBytes;
     totals.linesCut += cuts;

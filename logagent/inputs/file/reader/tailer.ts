@@ -189,10 +189,10 @@ export class Tailer {
 
   /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
   #interrupt(file: OpenFile, { abort }: ShipmentState): void {
-    const { entry, deps } = this.#context;
+    const { entry } = this.#context;
     abortIfLeaving(file.stream);
     if (file.givesWaySinceMs === undefined) return;
-    if (deps.sink.topic(topicOfFile(entry, file.checkpoint.path)).kind === "waiting")
+    if (this.#shipping.topicTurns.isWaiting(topicOfFile(entry, file.checkpoint.path)))
       abort.abort(new Error("another file is waiting to be opened"));
   }
 

@@ -28,16 +28,6 @@ export interface Attributes {
   readonly journal?: NamedValues | undefined;
 }
 
-/** Returns a copy with `change` applied to every string value, at any depth. Keys and numbers are unchanged. */
-export function mapStrings<Value>(value: Value, change: (text: string) => string): Value {
-  if (typeof value === "string") return change(value) as Value;
-  if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map((inner) => mapStrings(inner, change)) as Value;
-  return Object.fromEntries(
-    Object.entries(value).map(([name, inner]) => [name, mapStrings(inner, change)]),
-  ) as Value;
-}
-
 /** Returns undefined unless the text is an integer that a double holds exactly. */
 export function integerOf(text: string | undefined): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;

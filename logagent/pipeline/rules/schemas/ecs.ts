@@ -1,53 +1,16 @@
 import { overlaps } from "../../../../conf/collect/common-fields.ts";
 import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
-import { toRfc3339 } from "../time/instant.ts";
-import { type Attributes, integerOf, senderOf } from "./attributes.ts";
-import { eventTime, members, objectBesideText, objectMember, type Schema } from "./schema.ts";
+import { integerOf, senderOf } from "./attributes.ts";
+import { type Member, member } from "./layout.ts";
+import { type Contents, objectMember, type Schema, staticMembers } from "./schema.ts";
+import { computed, constant, HOST, IP, LINE, OFFSET, PATH, POS, READ_AT, STREAM, TIME } from "./values.ts";
 
 const ECS_VERSION = "8.11.0";
-
-/** Elastic Common Schema. `log.offset` and `stream` are not in ECS; they follow Filebeat. */
-export const ecsSchema: Schema = ({ ip, host, path, readAt, fields }, jsonField) => {
-  const { "host.name": givenName, ...statics } = fields;
-  const { dotted = [], labels } = Object.groupBy(Object.entries(statics), ([key]) =>
-    key.includes(".") ? "dotted" : "labels",
-  );
-  const ecs = members({ ecs: { version: ECS_VERSION } });
-  const rest = members({
-    agent: { type: "logagent", name: ip },
-    labels: labels && Object.fromEntries(labels),
-    ...Object.fromEntries(dotted),
-  });
-  const shared = ecs + members({ host: { name: givenName ?? host } }) + rest;
-  const file = JSON.stringify({ path });
-  let withAttributes: ReturnType<typeof ecsAttributes> | undefined;
-  return (record) => {
-    const { text, offset, pos, part, stamp } = record;
-    const object = objectBesideText(record);
-    const time = eventTime(record);
-    const message = object?.line.textAt("message") ?? object?.line.textAt("msg") ?? text;
-    const event = `,"event":{"id":"${pos}","created":"${readAt}"}`;
-    let json = `{"@timestamp":"${time === undefined ? readAt : toRfc3339(time)}","message":${JSON.stringify(message)}`;
-    if (object !== undefined) json += objectMember(object);
-    if (record.message === undefined) json += `,"log":{"file":${file},"offset":${offset}}${event}${shared}`;
-    else {
-      const { attributes } = record.message;
-      withAttributes ??= ecsAttributes([...dotted.map(([key]) => key), ...(jsonField ? [jsonField] : [])]);
-      const known = {
-        log: { offset: Number(offset) },
-        host: { name: givenName ?? senderOf(attributes) ?? host },
-      };
-      json += members(withAttributes(known, attributes)) + event + ecs + rest;
-    }
-    if (stamp !== undefined) json += `,"stream":"${stamp.stream}"`;
-    return part === undefined ? `${json}}` : `${json},"logagent":{"part":"${part}"}}`;
-  };
-};
-
-type Tree = { [name: string]: unknown };
+const HOST_NAME = "host.name";
 
 /** `log.source.address`, `systemd.unit` and `journald.custom` are not in ECS; they follow Filebeat. */
-const FIELDS: Readonly<Record<string, (attributes: Attributes) => unknown>> = {
+export const ECS_ATTRIBUTES: Schema["attributes"] = {
+  [HOST_NAME]: senderOf,
   "host.boot.id": ({ bootId }) => bootId,
   "log.level": ({ priority }) => PRIORITIES[priority ?? -1],
   "log.source.address": ({ peer }) => peer,
@@ -68,24 +31,57 @@ const FIELDS: Readonly<Record<string, (attributes: Attributes) => unknown>> = {
   "journald.custom": ({ journal }) => journal,
 };
 
-/** Merges attributes into a record. One that collides with a name in `taken` is omitted, so the entry's field wins. */
-function ecsAttributes(taken: readonly string[]): (record: Tree, attributes: Attributes) => Tree {
-  const fields = Object.entries(FIELDS)
-    .filter(([name]) => !taken.some((other) => overlaps(name, other)))
-    .map(([name, pick]) => {
-      const parents = name.split(".");
-      return { leaf: parents.pop() ?? name, parents, pick };
-    });
-  return (record, attributes) => {
-    for (const { parents, leaf, pick } of fields) {
-      const value = pick(attributes);
-      if (value !== undefined) parents.reduce(branch, record)[leaf] = value;
-    }
-    return record;
-  };
-}
+const OBJECT_MESSAGE = computed(
+  (_, { object }) => object?.textAt("message") ?? object?.textAt("msg") ?? object?.text,
+);
 
-function branch(tree: Tree, name: string): Tree {
-  tree[name] ??= {};
-  return tree[name] as Tree;
+/** Elastic Common Schema. `log.offset` and `stream` are not in ECS; they follow Filebeat. */
+export const ecsSchema: Schema = {
+  time: "event",
+  attributes: ECS_ATTRIBUTES,
+  members(contents) {
+    const { input, staticFields, jsonField, hasStamp, hasTime, object, part, parseError, attributes } =
+      contents;
+    const {
+      labels = [],
+      hostName = [],
+      others = [],
+    } = Object.groupBy(staticMembers(staticFields), ({ path }) => {
+      const name = path.join(".");
+      if (name === HOST_NAME) return "hostName";
+      return name.includes(".") || typeof staticFields[name] !== "string" ? "others" : "labels";
+    });
+    const host = member(HOST_NAME, hostName[0]?.value ?? attributes.get(HOST_NAME) ?? HOST);
+    const event = [
+      member("event.id", POS),
+      member("event.created", READ_AT),
+      member("ecs.version", constant(ECS_VERSION)),
+    ];
+    const taken = [
+      ...others.map(({ path }) => path.join(".")),
+      ...(jsonField === undefined ? [] : [jsonField]),
+    ];
+    return [
+      member("@timestamp", hasTime ? TIME : READ_AT),
+      member("message", object === undefined ? LINE : OBJECT_MESSAGE),
+      ...objectMember(contents),
+      ...(input === "file"
+        ? [member("log.file.path", PATH), member("log.offset", OFFSET), ...event, host]
+        : [member("log.offset", OFFSET), host, ...attributeMembers(contents, taken), ...event]),
+      member("agent.type", constant("logagent")),
+      member("agent.name", IP),
+      ...labels.map((label) => ({ ...label, path: ["labels", ...label.path] })),
+      ...others,
+      ...(hasStamp ? [member("stream", STREAM)] : []),
+      member("logagent.part", part),
+      member("logagent.parse_error", parseError),
+    ];
+  },
+};
+
+/** A message's attributes, except its host name. One that overlaps a name in `taken` is omitted, so the entry's field wins. */
+export function attributeMembers({ attributes }: Contents, taken: readonly string[] = []): readonly Member[] {
+  return [...attributes]
+    .filter(([name]) => name !== HOST_NAME && !taken.some((other) => overlaps(name, other)))
+    .map(([name, value]) => member(name, value));
 }

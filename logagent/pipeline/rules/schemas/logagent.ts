@@ -1,24 +1,36 @@
 import { toRfc3339 } from "../time/instant.ts";
-import { members, objectMember, type Schema } from "./schema.ts";
+import { member } from "./layout.ts";
+import { objectMember, type Schema, staticMembers } from "./schema.ts";
+import { computed, HOST, IP, LINE, OFFSET, PATH, POS, READ_AT, STAMP, STREAM, TIME } from "./values.ts";
 
-/** `{"time", "ip", "path", "offset", "stream", "line", <static fields>, "pos", "host", "lineTime", "attributes", "part"}` */
-export const logagentSchema: Schema = ({ ip, host, path, readAt, fields }, jsonField) => {
-  // If a static field has one of these names, it wins, and the built-in field gets a leading underscore.
-  const free = (name: string): string => (Object.hasOwn(fields, name) ? free(`_${name}`) : name);
-  const place = members({ ip, path });
-  const beforePos = `${members(fields)},"${free("pos")}":"`;
-  const afterPos = `"${members({ [free("host")]: host })}`;
-  const [timeName, partName] = [free("lineTime"), free("part")];
-  const attributesName = free(jsonField === "attributes" ? "_attributes" : "attributes");
-  const hasStream = !Object.hasOwn(fields, "stream");
-  return ({ text, object, offset, pos, part, lineTime, stamp, message }) => {
-    const time = message?.time === undefined ? readAt : toRfc3339(message.time);
-    let json = `{"time":${stamp === undefined ? `"${time}"` : JSON.stringify(stamp.time)}${place},"offset":${offset}`;
-    if (stamp !== undefined && hasStream) json += `,"stream":"${stamp.stream}"`;
-    json += object === undefined ? `,"line":${JSON.stringify(text)}` : objectMember(object);
-    json += beforePos + pos + afterPos;
-    if (lineTime !== undefined) json += `,"${timeName}":"${toRfc3339(lineTime)}"`;
-    if (message !== undefined) json += `,"${attributesName}":${JSON.stringify(message.attributes)}`;
-    return part === undefined ? `${json}}` : `${json},"${partName}":"${part}"}`;
-  };
+const MESSAGE_TIME = computed(({ message, origin }) =>
+  message?.time === undefined ? origin.readAt : toRfc3339(message.time),
+);
+
+export const logagentSchema: Schema = {
+  time: "line",
+  objectReplacesLine: true,
+  attributes: { all: (attributes) => attributes },
+  members(contents) {
+    const { input, staticFields, jsonField, hasStamp, hasTime, object, part, parseError, attributes } =
+      contents;
+    // These fields are newer than static fields, so a static field with the same name keeps it.
+    const free = (name: string): string => (Object.hasOwn(staticFields, name) ? free(`_${name}`) : name);
+    const attributesName = free(jsonField === "attributes" ? "_attributes" : "attributes");
+    return [
+      member("time", hasStamp ? STAMP : input === "file" ? READ_AT : MESSAGE_TIME),
+      member("ip", IP),
+      member("path", PATH),
+      member("offset", OFFSET),
+      ...(hasStamp && !Object.hasOwn(staticFields, "stream") ? [member("stream", STREAM)] : []),
+      ...(object === undefined ? [member("line", LINE)] : objectMember(contents)),
+      ...staticMembers(staticFields),
+      member(free("pos"), POS),
+      member(free("host"), HOST),
+      member(free("lineTime"), hasTime ? TIME : undefined),
+      ...(input === "file" ? [] : [member(attributesName, attributes.get("all"))]),
+      member(free("part"), part),
+      member(free("parseError"), parseError),
+    ];
+  },
 };

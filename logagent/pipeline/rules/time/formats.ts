@@ -34,8 +34,12 @@ const CLOCK = new RegExp(
 const OWN_CLOCK_BEFORE = 13;
 const MONTH = "(?<month>jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}";
 /** The longest date, including the separator before the time of day. */
-const DATE_CHARACTERS_MAX = 24;
-const CLOCK_CHARACTERS_MAX = 64;
+export const DATE_CHARACTERS_MAX = 24;
+export const CLOCK_CHARACTERS_MAX = 64;
+/** A timestamp further into a line is probably content, and not the line's own time. */
+export const SEARCHED_CHARACTERS = 160;
+/** Words after the seconds that CLOCK interprets by what follows them, or by whether a fraction precedes them. */
+const NEEDS_CONTEXT = new RegExp(String.raw`^(?::\d| -1[0-2]| (?:\d{4}|${PLAIN_ZONE}) $)`);
 
 /** Date formats that can precede the time of day. `03/04/2026` is left out because it is ambiguous. */
 const DATES = [
@@ -60,11 +64,15 @@ let lastDate: { readonly before: string; readonly date: Readonly<Record<string, 
   date: undefined,
 };
 
-/** Finds the first date with a time of day. The time must start within the first `searched` characters. */
-export function findTime(line: string, searched: number): TimeParts | undefined {
-  const text = line.slice(0, searched + CLOCK_CHARACTERS_MAX);
+/** Finds the first date with a time of day. The time must start within the first SEARCHED_CHARACTERS. */
+export function findTime(line: string): TimeParts | undefined {
+  const text = line.slice(0, SEARCHED_CHARACTERS + CLOCK_CHARACTERS_MAX);
   CLOCK.lastIndex = 0;
-  for (let clock = CLOCK.exec(text); clock !== null && clock.index < searched; clock = CLOCK.exec(text)) {
+  for (
+    let clock = CLOCK.exec(text);
+    clock !== null && clock.index < SEARCHED_CHARACTERS;
+    clock = CLOCK.exec(text)
+  ) {
     const before = text.slice(Math.max(0, clock.index - DATE_CHARACTERS_MAX), clock.index);
     const date = dateAtEndOf(before);
     if (date !== undefined) return partsOf(date, clock.groups ?? {});
@@ -72,6 +80,21 @@ export function findTime(line: string, searched: number): TimeParts | undefined 
     if (clock.index < OWN_CLOCK_BEFORE && text[CLOCK.lastIndex] !== ":" && !before.endsWith(":")) break;
   }
   return undefined;
+}
+
+/**
+ * Like {@link findTime}, for the start of a line up to `lastWord`, the word after its first time of day. It
+ * gives up if that time has no date, or if the rest of the line could change the result.
+ */
+export function timeAtFirstClock(text: string, lastWord: string): TimeParts | "no date" | "needs context" {
+  CLOCK.lastIndex = 0;
+  const clock = CLOCK.exec(text);
+  const date = clock && dateAtEndOf(text.slice(Math.max(0, clock.index - DATE_CHARACTERS_MAX), clock.index));
+  if (!date) return "no date";
+  const groups = clock.groups ?? {};
+  // The `date` command writes the year after the zone.
+  const mayContinue = groups.ampm !== undefined || (date.weekday !== undefined && groups.zone !== undefined);
+  return mayContinue || NEEDS_CONTEXT.test(lastWord) ? "needs context" : partsOf(date, groups);
 }
 
 function partsOf(date: Readonly<Record<string, string>>, clock: Readonly<Record<string, string>>): TimeParts {

@@ -7,8 +7,8 @@ export interface Instant {
 }
 
 /** Consumers store nanoseconds in an int64, which overflows in 2262. */
-const SECONDS_MAX = 9_214_646_400;
-const FRACTION_DIGITS_MAX = 9;
+export const SECONDS_MAX = 9_214_646_400;
+export const FRACTION_DIGITS_MAX = 9;
 /** Seconds since 2001 have ten digits. Milli-, micro- and nanoseconds each add three. */
 const EPOCH = /^([1-9]\d{9})((?:\d{3}){0,3})(?:\.(\d+))?$/;
 

@@ -5,12 +5,10 @@ import { findTime, type TimeParts } from "./formats.ts";
 import { fromEpoch, type Instant, instantOf } from "./instant.ts";
 import { isDatabaseName, offsetMsOf, Zone } from "./zones.ts";
 
-/** A timestamp further into a line is probably content, and not the line's own time. */
-const SEARCHED_CHARACTERS = 160;
 /** Limit on the input of `timePattern`, because capturing groups is slow. */
 const MATCHED_CHARACTERS = 4_096;
 /** How far a line may be ahead of the agent's clock. A later time is from the previous year, or is content. */
-const AHEAD_MAX_MS = 7 * 86_400_000;
+export const AHEAD_MAX_MS = 7 * 86_400_000;
 /** How far a line may be ahead of its file's mtime: its zone may be UTC+14 while the entry's is UTC-12. */
 const ZONE_SPAN_MS = 26 * 3_600_000;
 /** An earlier mtime comes from a build tool or an unset clock. */
@@ -21,7 +19,7 @@ const YEARS_BACK_MAX = 4;
 const ZONES_MAX = 64;
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 /** The timestamp fields of common loggers. The first one with a valid time wins. */
-const COMMON_FIELDS = [
+export const COMMON_FIELDS = [
   "@timestamp",
   "timestamp",
   "time",
@@ -42,7 +40,7 @@ const COMMON_FIELDS = [
 ];
 
 /** Seconds and nanoseconds in two fields, as log4j2 and Google's libraries write them. */
-const COMMON_PAIRS = [
+export const COMMON_PAIRS = [
   ["instant.epochSecond", "instant.nanoOfSecond"],
   ["timestamp.seconds", "timestamp.nanos"],
 ] as const;
@@ -69,13 +67,23 @@ export class LineTimes {
   }
 
   /** `json` is the parsed line, if it is an object. A missing year is inferred from the mtime, or else from `readAtMs`. */
-  of(text: string, json: JsonLine | undefined, readAtMs: number, modifiedAtMs?: number): Instant | undefined {
+  of(
+    text: string,
+    json: Pick<JsonLine, "textAt"> | undefined,
+    readAtMs: number,
+    modifiedAtMs?: number,
+  ): Instant | undefined {
     const bound = boundOf(readAtMs, modifiedAtMs);
     const fields = json ?? fieldsOfTruncatedJson(text.slice(0, MATCHED_CHARACTERS));
     if (this.#field !== undefined) return this.#inValue(fields?.textAt(this.#field), bound);
     if (this.#pattern !== undefined) return this.#inValue(text, bound);
     const found = fields === undefined ? this.#inText(text, bound) : this.#inCommonFields(fields, bound);
     return found !== undefined && found.seconds * 1000 <= readAtMs + AHEAD_MAX_MS ? found : undefined;
+  }
+
+  /** The instant that a timestamp stands for, in a line that was read at `readAtMs`. */
+  instantOf(parts: TimeParts, readAtMs: number, modifiedAtMs?: number): Instant | undefined {
+    return this.#resolve(parts, boundOf(readAtMs, modifiedAtMs));
   }
 
   #inCommonFields(fields: Pick<JsonLine, "textAt">, bound: Bound): Instant | undefined {
@@ -100,7 +108,7 @@ export class LineTimes {
   }
 
   #inText(text: string, bound: Bound): Instant | undefined {
-    const parts = findTime(text, SEARCHED_CHARACTERS);
+    const parts = findTime(text);
     return parts && this.#resolve(parts, bound);
   }
 

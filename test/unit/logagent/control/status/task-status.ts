@@ -29,6 +29,7 @@ export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {
     linesTruncated: 0,
     bytesTruncated: 0,
     linesDropped: 0,
+    parseFailures: 0,
     ...fields,
   };
 }

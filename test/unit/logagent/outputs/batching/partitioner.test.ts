@@ -72,9 +72,9 @@ test("keyRuns() returns each line once, with its key, and accounts for each byte
 
 test("keyRuns() returns the spans unchanged if they have one key or none", () => {
   const spans = spansOf(["a", "b"]);
-  assert.deepEqual(keyRuns(spans), [{ spans, key: undefined }]);
+  assert.deepEqual(keyRuns(spans), [{ spans, key: undefined, route: 0 }]);
   const keyed = { ...spans, keys: Buffer.from("k") };
-  assert.deepEqual(keyRuns(keyed), [{ spans: keyed, key: keyed.keys }]);
+  assert.deepEqual(keyRuns(keyed), [{ spans: keyed, key: keyed.keys, route: 0 }]);
 });
 
 test("keyRuns() scans the part marks once, however many runs there are", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { entrySchema } from "../../../../../conf/collect/entry.ts";
-import { jsonEnvelopes } from "../../../../../logagent/pipeline/rules/json-envelope.ts";
+import { parseCollectConfig } from "../../../../../conf/collect/parse-config.ts";
+import { MessageRules } from "../../../../../logagent/inputs/shared/message-rules.ts";
 import { entryOf, ORIGIN, ship, values } from "./pipeline-fixture.ts";
 
 const TIME = "2026-12-01T09:04:05.123Z";
@@ -130,16 +130,12 @@ test("a message without a host uses its sender as host.name, unless the sender i
     fields: {},
   };
   for (const schema of ["ecs", "otel"]) {
-    const envelope =
-      jsonEnvelopes(entrySchema.parse({ path: "/a", topic: "t", schema }))?.(origin) ?? assert.fail();
+    const list = [{ syslog: { listen: "udp://127.0.0.1:514" }, topic: "t", schema }];
+    const [entry = assert.fail()] = parseCollectConfig(Buffer.from(JSON.stringify(list))).entries;
+    const rules = new MessageRules(entry, origin);
     const hostOf = (attributes: object) => {
-      const place = {
-        offset: 0,
-        mark: undefined,
-        stamp: undefined,
-        message: { time: undefined, attributes },
-      };
-      const record = JSON.parse(envelope(Buffer.from("a"), place));
+      const message = { source: "f", offset: 0, bytes: Buffer.from("a"), attributes, mark: 0 };
+      const record = JSON.parse(String(rules.apply(message, origin.readAt).records[0]?.value));
       return record.host?.name ?? record.resourceLogs[0].resource.attributes[0].value.stringValue;
     };
     assert.deepEqual(

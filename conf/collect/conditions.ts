@@ -1,0 +1,47 @@
+import { z } from "zod";
+import { patternProblem } from "../../base/patterns/linear-pattern.ts";
+import { FIELD_NAME_EXPECTED, isFieldName } from "./parse/parse-field.ts";
+
+const VALUES_MAX = 256;
+const FIELDS_MAX = 32;
+
+const scalarSchema = z.union([z.string(), z.number(), z.boolean()]);
+const operatorsSchema = z.strictObject({
+  pattern: z.string().min(1).optional(),
+  min: z.number().optional(),
+  max: z.number().optional(),
+  exists: z.boolean().optional(),
+});
+const testSchema = z.union([scalarSchema, z.array(scalarSchema).min(1).max(VALUES_MAX), operatorsSchema], {
+  error: `a value, a list of 1 to ${VALUES_MAX} values, or an object with "pattern", "min", "max" or "exists"`,
+});
+
+/** What one field must be: a value, one of several values, or something that passes all the operators. */
+export type FieldTest = z.output<typeof testSchema>;
+/** A record matches if all the named fields pass their tests. */
+export type Condition = Readonly<Record<string, FieldTest>>;
+
+export const conditionField = z.record(z.string(), testSchema).superRefine((condition, context) => {
+  const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
+  const count = Object.keys(condition).length;
+  if (count === 0 || count > FIELDS_MAX) refuse([], `1 to ${FIELDS_MAX} fields, as in {"level": "error"}`);
+  for (const [name, test] of Object.entries(condition)) {
+    const expected = isFieldName(name) ? expectedOfTest(test) : FIELD_NAME_EXPECTED;
+    if (expected !== undefined) refuse([name], expected);
+  }
+});
+
+function expectedOfTest(test: FieldTest): string | undefined {
+  if (typeof test !== "object" || Array.isArray(test)) {
+    const isRounded = [test].flat().some((one) => Number.isInteger(one) && !Number.isSafeInteger(one));
+    return isRounded ? "a string, because this number is too large to compare exactly" : undefined;
+  }
+  const { pattern, min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY, exists } = test;
+  const operators = Object.keys(test).length;
+  if (operators === 0) return 'at least one of "pattern", "min", "max" and "exists"';
+  if (exists === false && operators > 1) return '"exists": false without other operators';
+  if (min > max) return 'a "min" that is not above "max"';
+  if (pattern?.includes("\b")) return String.raw`a pattern without a backspace character: write "\\b"`;
+  const problem = pattern === undefined ? undefined : patternProblem(pattern);
+  return problem && `a valid regular expression: ${problem}`;
+}

@@ -1,0 +1,156 @@
+import { z } from "zod";
+import { invariant } from "../../../base/invariant.ts";
+import {
+  type Compiled,
+  type Expression,
+  FIELD_TYPES,
+  grokExpression,
+  regexExpression,
+} from "./expressions.ts";
+import { PATTERN_PRESETS, type PatternPresetName } from "./presets.ts";
+
+/** A line with more fields fails to parse. Elasticsearch has the same default limit for an index. */
+export const FIELDS_MAX = 1000;
+const EXPRESSIONS_MAX = 16;
+const EXPRESSION_CHARACTERS_MAX = 4096;
+const PARSERS = ["preset", "pattern", "grok", "columns"] as const;
+const PRESETS = ["json", "logfmt", ...(Object.keys(PATTERN_PRESETS) as PatternPresetName[])] as const;
+
+export const FIELD_NAME_EXPECTED = 'a field name of up to 256 characters, such as "status" or "http.status"';
+
+export function isFieldName(name: string): boolean {
+  return name.length <= 256 && /^[^.\p{Cc}]+(?:\.[^.\p{Cc}]+)*$/u.test(name);
+}
+
+export const fieldNameField = z.string().refine(isFieldName, FIELD_NAME_EXPECTED);
+
+const expressionField = z.string().min(1).max(EXPRESSION_CHARACTERS_MAX);
+const expressionsField = z
+  .union([expressionField, z.array(expressionField).min(1).max(EXPRESSIONS_MAX)], {
+    error: `a string of up to ${EXPRESSION_CHARACTERS_MAX} characters, or a list of 1 to ${EXPRESSIONS_MAX} such strings`,
+  })
+  .optional();
+
+const parseFields = z.strictObject({
+  preset: z.enum(PRESETS).optional().describe("A built-in log format."),
+  pattern: expressionsField.describe(
+    "Regular expression (RE2) whose named groups become fields. In a list, the first one that matches is used.",
+  ),
+  grok: expressionsField.describe(
+    "Grok expression, such as `%{IP:client} %{INT:status:int}`. In a list, the first one that matches is used.",
+  ),
+  definitions: z
+    .record(z.string(), expressionField)
+    .optional()
+    .describe("Additional named patterns for `grok`."),
+  columns: z
+    .array(fieldNameField)
+    .min(1)
+    .max(FIELDS_MAX)
+    .optional()
+    .describe("Field names for the columns of delimited text, such as CSV."),
+  delimiter: z
+    .string()
+    .min(1)
+    .max(16)
+    .optional()
+    .meta({ description: "The text between two `columns`.", default: "," }),
+  quote: z
+    .string()
+    .regex(/^[!-~]?$/, "one ASCII character, or an empty string")
+    .optional()
+    .meta({
+      description:
+        "The character that encloses a column with a delimiter in it. Inside, it is written twice. An empty string disables quoting.",
+      default: '"',
+    }),
+  types: z
+    .record(z.string(), z.enum(FIELD_TYPES))
+    .optional()
+    .describe(
+      'Types by field name: `string`, `integer`, `float` or `boolean`, as in `{"status": "integer"}`. An empty value or `-` becomes `null`.',
+    ),
+  target: fieldNameField
+    .optional()
+    .describe(
+      "Put the fields in an object of this name. By default, they are at the top level of the record.",
+    ),
+  keepLine: z
+    .boolean()
+    .optional()
+    .meta({ description: "Ship the line as well as its fields.", default: false }),
+});
+
+export type Parse = z.output<typeof parseFields>;
+
+export const parseField = parseFields.superRefine((parse, context) => {
+  const refuse = (path: (string | number)[], message: string) =>
+    context.addIssue({ code: "custom", path, message });
+  const given = PARSERS.filter((name) => parse[name] !== undefined).length;
+  if (given !== 1)
+    return refuse([], `exactly one of "preset", "pattern", "grok" and "columns" (found ${given})`);
+  for (const [option, owner] of [
+    ["definitions", "grok"],
+    ["delimiter", "columns"],
+    ["quote", "columns"],
+  ] as const) {
+    if (parse[option] !== undefined && parse[owner] === undefined)
+      refuse([option], `"${owner}" to be set with it`);
+  }
+  const { delimiter = ",", quote = '"' } = parse;
+  if (quote !== "" && delimiter.includes(quote))
+    refuse(["delimiter"], "a delimiter without the quote character");
+  if (delimiter === String.raw`\t`) refuse(["delimiter"], String.raw`a tab, which is "\t" in double quotes`);
+
+  const source = parse.grok === undefined ? "pattern" : "grok";
+  const noun = source === "grok" ? "grok expression" : "regular expression";
+  for (const [index, one] of userExpressions(parse).entries()) {
+    const path = Array.isArray(parse[source]) ? [source, index] : [source];
+    const problem = "problem" in one ? one.problem : expressionProblem(one, source);
+    if (problem !== undefined) refuse(path, `a valid ${noun}: ${problem}`);
+  }
+});
+
+/** The expressions of a validated `parse`. Empty unless it uses a pattern, grok or a preset that is made of patterns. */
+export function expressionsOf(parse: Parse): readonly Expression[] {
+  const { preset } = parse;
+  if (preset === undefined || preset === "json" || preset === "logfmt")
+    return userExpressions(parse).map(valid);
+  const integers = new Set<string>(PATTERN_PRESETS[preset].integers);
+  return PATTERN_PRESETS[preset].patterns.map((pattern) => ({
+    pattern,
+    fields: valid(regexExpression(pattern)).fields.map(({ name }) => ({
+      name,
+      type: integers.has(name) ? "integer" : undefined,
+    })),
+  }));
+}
+
+/** The fields that a validated `parse` can produce, or undefined if they depend on the line. */
+export function parsedNames(parse: Parse): readonly string[] | undefined {
+  if (parse.preset === "json" || parse.preset === "logfmt") return undefined;
+  const names = parse.columns ?? expressionsOf(parse).flatMap(({ fields }) => fields.map(({ name }) => name));
+  return [...new Set(names)];
+}
+
+function userExpressions({ pattern = [], grok = [], definitions }: Parse): readonly Compiled[] {
+  return [
+    ...[pattern].flat().map(regexExpression),
+    ...[grok].flat().map((one) => grokExpression(one, definitions)),
+  ];
+}
+
+function expressionProblem({ pattern, fields }: Expression, source: "pattern" | "grok"): string | undefined {
+  if (pattern.includes("\b")) return String.raw`it has a backspace character ("\b" in JSON): write "\\b"`;
+  if (source === "pattern" && /%\{[A-Z]/.test(pattern)) return 'it has grok references: use "grok" instead';
+  if (fields.length === 0)
+    return `it has no field, such as ${source === "grok" ? "%{WORD:level}" : String.raw`(?P<level>\w+)`}`;
+  if (fields.length > FIELDS_MAX) return `it has more than ${FIELDS_MAX} fields`;
+  const invalid = fields.find(({ name }) => !isFieldName(name));
+  return invalid && `${JSON.stringify(invalid.name)} is not ${FIELD_NAME_EXPECTED}`;
+}
+
+function valid(compiled: Compiled): Expression {
+  invariant(!("problem" in compiled), "the expressions of a validated entry compile");
+  return compiled;
+}

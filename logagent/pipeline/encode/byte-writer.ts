@@ -1,0 +1,214 @@
+import { utf8Length } from "../../../base/text/utf8.ts";
+
+/** A larger buffer is not kept for reuse. */
+const KEPT_BYTES_MAX = 1024 * 1024;
+/** Copies use whole words, so they may run past their end by less than this. */
+const SLACK_BYTES = 8;
+/** From this size on, a native copy is faster than a loop. */
+const NATIVE_COPY_BYTES_MIN = 256;
+/** `\u001f` is the longest output for one byte. */
+const ESCAPE_BYTES_MAX = 6;
+const DIGIT_0 = 0x30;
+const LF = 0x0a;
+const CR = 0x0d;
+const SPACE = 0x20;
+/** The high bit of each byte of an int32. */
+const HIGH_BITS = 0x8080_8080 | 0;
+const REPLACEMENT = Buffer.from("\ufffd");
+const EMPTY = Buffer.alloc(0);
+const EMPTY_VIEW = viewOf(EMPTY);
+/** The JSON escape of each ASCII character that needs one. */
+const ESCAPES = Array.from({ length: 0x80 }, (_, byte) => {
+  const escaped = JSON.stringify(String.fromCharCode(byte)).slice(1, -1);
+  return escaped.length > 1 ? Buffer.from(escaped) : undefined;
+});
+
+const kept = new WeakMap<object, Buffer>();
+
+/** Bytes that can also be read a word at a time. */
+export interface ByteSource {
+  readonly bytes: Buffer;
+  readonly view: DataView;
+}
+
+/** The text `bytes[start, end)`. It is moved from line to line, so that no object is allocated for each. */
+export class Text implements ByteSource {
+  bytes: Buffer = EMPTY;
+  view = EMPTY_VIEW;
+  start = 0;
+  end = 0;
+
+  moveTo(bytes: Buffer, start = 0, end = bytes.length): void {
+    if (bytes !== this.bytes) {
+      this.bytes = bytes;
+      this.view = viewOf(bytes);
+    }
+    this.start = start;
+    this.end = end;
+  }
+
+  toBuffer(): Buffer {
+    return this.bytes.subarray(this.start, this.end);
+  }
+
+  toString(): string {
+    return this.bytes.toString("utf8", this.start, this.end);
+  }
+}
+
+/** A growable, append-only byte buffer. Its content is `bytes[0, length)`. */
+export class ByteWriter implements ByteSource {
+  bytes: Buffer = EMPTY;
+  view = EMPTY_VIEW;
+  length = 0;
+  readonly #owner: object | undefined;
+
+  /** Reuses the buffer of the previous writer with the same `owner`, which invalidates that writer. */
+  constructor(capacity = 0, owner?: object) {
+    this.#owner = owner;
+    const reused = owner && kept.get(owner);
+    if (reused !== undefined) this.#use(reused);
+    else if (capacity > 0) this.#grow(capacity);
+  }
+
+  /** A view that is valid until the next write. */
+  get written(): Buffer {
+    return this.bytes.subarray(0, this.length);
+  }
+
+  clear(): void {
+    this.length = 0;
+    if (this.bytes.length > KEPT_BYTES_MAX) this.#use(EMPTY);
+  }
+
+  /** Makes room for `count` more bytes. */
+  reserve(count: number): void {
+    if (this.length + count + SLACK_BYTES > this.bytes.length) this.#grow(this.length + count + SLACK_BYTES);
+  }
+
+  byte(byte: number): void {
+    this.reserve(1);
+    this.bytes[this.length++] = byte;
+  }
+
+  write(bytes: Uint8Array): void {
+    this.reserve(bytes.length);
+    this.bytes.set(bytes, this.length);
+    this.length += bytes.length;
+  }
+
+  /** In UTF-8. */
+  text(text: string): void {
+    // A UTF-16 code unit takes at most three bytes in UTF-8.
+    this.reserve(text.length * 3);
+    this.length += this.bytes.write(text, this.length);
+  }
+
+  /** Writes a non-negative safe integer in decimal, with leading zeros up to `digitsMin` digits. */
+  integer(value: number, digitsMin = 1): void {
+    if (value >= 1e9) {
+      // Division is much faster on an int32.
+      const high = Math.floor(value / 1e9);
+      this.integer(high, digitsMin - 9);
+      this.integer(value - high * 1e9, 9);
+      return;
+    }
+    let rest = value | 0;
+    let digits = 1;
+    for (let limit = 10; rest >= limit; limit *= 10) digits += 1;
+    if (digits < digitsMin) digits = digitsMin;
+    this.reserve(digits);
+    const { bytes, length } = this;
+    for (let at = length + digits - 1; at >= length; at--) {
+      const quotient = (rest / 10) | 0;
+      bytes[at] = DIGIT_0 + rest - quotient * 10;
+      rest = quotient;
+    }
+    this.length = length + digits;
+  }
+
+  copy({ bytes, view }: ByteSource, start: number, end: number): void {
+    this.reserve(end - start);
+    const target = this.view;
+    let at = this.length;
+    this.length += end - start;
+    if (end - start >= NATIVE_COPY_BYTES_MIN || end + SLACK_BYTES > bytes.length) {
+      bytes.copy(this.bytes, at, start, end);
+      return;
+    }
+    for (let i = start; i < end; i += 8, at += 8) {
+      target.setInt32(at, view.getInt32(i, true), true);
+      target.setInt32(at + 4, view.getInt32(i + 4, true), true);
+    }
+  }
+
+  /** Writes text as the content of a JSON string, exactly as `JSON.stringify` would after decoding it. */
+  escape(source: ByteSource, start: number, end: number): void {
+    const { bytes, view } = source;
+    for (let i = start; i < end; ) {
+      this.reserve(end - i + ESCAPE_BYTES_MAX);
+      const target = this.view;
+      let at = this.length;
+      for (; i + 4 <= end; i += 4, at += 4) {
+        const word = view.getInt32(i, true);
+        // Sets a high bit if a byte is a control character, a quote, a backslash or not ASCII.
+        const special =
+          (word - 0x2020_2020) | ((word ^ 0x2222_2222) - 0x0101_0101) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
+        if ((special | word) & HIGH_BITS) break;
+        target.setInt32(at, word, true);
+      }
+      for (; i < end && bytes[i]! < 0x80 && ESCAPES[bytes[i]!] === undefined; i++)
+        this.bytes[at++] = bytes[i]!;
+      this.length = at;
+      if (i < end) i = this.#escapeCharacter(bytes, i, end);
+    }
+  }
+
+  /** Copies valid JSON onto one line, and replaces invalid UTF-8. In JSON, a line break can only be whitespace. */
+  copyJson({ bytes, view }: ByteSource, start: number, end: number): void {
+    for (let i = start; i < end; ) {
+      this.reserve(end - i + ESCAPE_BYTES_MAX);
+      const target = this.view;
+      let at = this.length;
+      for (; i + 4 <= end; i += 4, at += 4) {
+        const word = view.getInt32(i, true);
+        if (((word - 0x2020_2020) | word) & HIGH_BITS) break;
+        target.setInt32(at, word, true);
+      }
+      const stop = Math.min(end, i + 4);
+      for (; i < stop && bytes[i]! < 0x80; i++)
+        this.bytes[at++] = bytes[i] === LF || bytes[i] === CR ? SPACE : bytes[i]!;
+      this.length = at;
+      if (i < stop) i = this.#escapeCharacter(bytes, i, end);
+    }
+  }
+
+  /** Writes the character at `at`, which needs an escape or is not ASCII, and returns its end. */
+  #escapeCharacter(bytes: Buffer, at: number, end: number): number {
+    const isAscii = bytes[at]! < 0x80;
+    const length = isAscii ? 1 : utf8Length(bytes, at, end);
+    const substitute = isAscii ? ESCAPES[bytes[at]!] : length < 0 ? REPLACEMENT : undefined;
+    if (substitute === undefined) for (let i = 0; i < length; i++) this.bytes[this.length++] = bytes[at + i]!;
+    else for (let i = 0; i < substitute.length; i++) this.bytes[this.length++] = substitute[i]!;
+    return at + Math.abs(length);
+  }
+
+  #grow(needed: number): void {
+    const doubled = Math.max(needed, this.bytes.length * 2);
+    const grown = Buffer.allocUnsafeSlow(
+      needed > KEPT_BYTES_MAX ? doubled : Math.min(doubled, KEPT_BYTES_MAX),
+    );
+    this.bytes.copy(grown, 0, 0, this.length);
+    this.#use(grown);
+    if (this.#owner !== undefined && grown.length <= KEPT_BYTES_MAX) kept.set(this.#owner, grown);
+  }
+
+  #use(bytes: Buffer): void {
+    this.bytes = bytes;
+    this.view = viewOf(bytes);
+  }
+}
+
+function viewOf(bytes: Buffer): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}

@@ -1,0 +1,93 @@
+import type { Meter } from "../../../base/patterns/linear-pattern.ts";
+import { FIELDS_MAX } from "../../../conf/collect/parse/parse-field.ts";
+import { writeJsonText } from "../container/json-text.ts";
+import { type ByteSource, ByteWriter, Text } from "../encode/byte-writer.ts";
+import { type Shape, ShapeTree } from "./shapes.ts";
+
+// The kinds of values.
+export const STRING = 0;
+/** The content of a JSON string, with its escapes. */
+export const JSON_STRING = 1;
+/** A JSON number. It stays text, so it keeps all its digits. */
+export const NUMBER = 2;
+/** `true`, `false`, `null`, an array or an object. */
+export const JSON_VALUE = 3;
+
+export const TOO_MANY_FIELDS = `the line has more than ${FIELDS_MAX} fields`;
+const LETTER_N = 0x6e;
+
+/** Parses a line into `fields`, and returns the reason if it can't. The reason must not quote the line. */
+export type Parser = (line: Text, fields: Fields, meter: Meter) => string | undefined;
+
+/** The fields of one line, as byte ranges. They are valid until the line changes or the next one is parsed. */
+export class Fields {
+  shape: Shape = new ShapeTree({ pathOf: () => [], typeOf: () => undefined }).root();
+  /** The parser left out some of the line. */
+  isPartial = false;
+  readonly kinds = new Uint8Array(FIELDS_MAX);
+  readonly starts = new Uint32Array(FIELDS_MAX);
+  readonly ends = new Uint32Array(FIELDS_MAX);
+  /** Holds the values that differ from their text in the line. */
+  readonly copies = new ByteWriter();
+  readonly #isCopy = new Uint8Array(FIELDS_MAX);
+  #line = new Text();
+
+  begin(line: Text, shapes: ShapeTree): void {
+    this.#line = line;
+    this.shape = shapes.root();
+    this.isPartial = false;
+    this.copies.clear();
+  }
+
+  /** Adds a field whose key is `bytes[start, end)`. Returns its index, or -1 if there are too many. */
+  add(bytes: Buffer, start: number, end: number, depth: number): number {
+    if (this.shape.index + 1 === FIELDS_MAX) return -1;
+    this.shape = this.shape.plus(bytes, start, end, depth);
+    return this.shape.index;
+  }
+
+  /** Adds a field whose key comes from the config, which limits their number. Returns its index. */
+  addNamed(key: Buffer): number {
+    this.shape = this.shape.plusNamed(key);
+    return this.shape.index;
+  }
+
+  /** Sets a value to a range of the line. */
+  set(index: number, kind: number, start: number, end: number): void {
+    this.kinds[index] = kind;
+    this.starts[index] = start;
+    this.ends[index] = end;
+    this.#isCopy[index] = 0;
+  }
+
+  /** Sets a value to what was written to `copies` from `start` on. */
+  setCopy(index: number, kind: number, start: number): void {
+    this.set(index, kind, start, this.copies.length);
+    this.#isCopy[index] = 1;
+  }
+
+  sourceOf(index: number): ByteSource {
+    return this.#isCopy[index] === 1 ? this.copies : this.#line;
+  }
+
+  /** A string's value, or the JSON text of another value. Undefined for `null`. */
+  textOf(index: number): string | undefined {
+    const { bytes } = this.sourceOf(index);
+    const start = this.starts[index]!;
+    const end = this.ends[index]!;
+    if (this.kinds[index] === JSON_VALUE && bytes[start] === LETTER_N) return undefined;
+    const text = bytes.toString("utf8", start, end);
+    return this.kinds[index] === JSON_STRING && text.includes("\\") ? unescapeJson(bytes, start, end) : text;
+  }
+
+  textAt(name: string): string | undefined {
+    const index = this.shape.indexOf(name);
+    return index === undefined ? undefined : this.textOf(index);
+  }
+}
+
+/** Decodes the content of a JSON string. */
+export function unescapeJson(bytes: Buffer, start = 0, end = bytes.length): string {
+  const text = Buffer.allocUnsafe(end - start);
+  return text.toString("utf8", 0, writeJsonText(text, 0, bytes, start, end));
+}

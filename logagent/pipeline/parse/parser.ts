@@ -1,0 +1,34 @@
+import { expressionsOf, type Parse } from "../../../conf/collect/parse/parse-field.ts";
+import { convertTypes } from "./convert.ts";
+import { delimitedParser } from "./delimited.ts";
+import type { Parser } from "./fields.ts";
+import { jsonParser } from "./json.ts";
+import { logfmtParser } from "./logfmt.ts";
+import { patternParser } from "./patterns.ts";
+import type { FieldNaming } from "./shapes.ts";
+
+/**
+ * Compiles an entry's `parse`. `usedNames` are the dotted names that later stages refer to. A nested JSON object is split
+ * into its members only if one of these is inside it, and is otherwise copied as it is.
+ */
+export function compileParser(parse: Parse, usedNames: readonly string[]): Parser {
+  const types = new Map(Object.entries(parse.types ?? {}));
+  const opened = new Set([...usedNames, ...types.keys()].flatMap(parentsOf));
+  const split = parserOf(parse, { typeOf: (name) => types.get(name), isOpened: (name) => opened.has(name) });
+  return (line, fields, meter) => {
+    if (line.start === line.end) return "the line is empty";
+    return split(line, fields, meter) ?? convertTypes(fields);
+  };
+}
+
+function parserOf(parse: Parse, naming: Omit<FieldNaming, "pathOf">): Parser {
+  if (parse.preset === "json") return jsonParser(naming);
+  if (parse.preset === "logfmt") return logfmtParser(naming);
+  if (parse.columns !== undefined) return delimitedParser(parse, naming);
+  return patternParser(expressionsOf(parse), naming);
+}
+
+/** `a.b.c` gives `a` and `a.b`. */
+function parentsOf(name: string): readonly string[] {
+  return [...name.matchAll(/\./g)].map(({ index }) => name.slice(0, index));
+}

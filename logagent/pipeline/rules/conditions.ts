@@ -1,0 +1,46 @@
+import { compilePattern, type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
+import type { Condition, FieldTest } from "../../../conf/collect/conditions.ts";
+import { STREAM_NAMES } from "../framing/types.ts";
+import { scalarAt } from "./json-line.ts";
+import type { LogRecord } from "./log-record.ts";
+
+const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+
+export type Predicate = (record: LogRecord) => boolean;
+
+/** Throws PatternError. */
+export function compileCondition(condition: Condition, meter: Meter): Predicate {
+  const tests = Object.entries(condition).map(([name, test]) => ({ name, passes: compileTest(test, meter) }));
+  return (record) => {
+    for (const { name, passes } of tests) if (!passes(fieldText(record, name))) return false;
+    return true;
+  };
+}
+
+/** A static field wins over a parsed one, and that over an attribute of the message. */
+function fieldText({ origin, message, stamp, stream, fields }: LogRecord, name: string): string | undefined {
+  if (name === "stream" && stamp.start < stamp.end) return STREAM_NAMES[stream];
+  return scalarAt(origin.fields, name) ?? fields?.textAt(name) ?? scalarAt(message?.attributes, name);
+}
+
+/** Values are compared as text, whatever their type in the line. A number in the config is compared by its value. */
+function compileTest(test: FieldTest, meter: Meter): (text: string | undefined) => boolean {
+  if (typeof test !== "object" || Array.isArray(test)) {
+    const values = [test].flat();
+    const texts = new Set<string | undefined>(values.map(String));
+    const numbers = new Set(values.filter((value) => typeof value === "number"));
+    return (text) => texts.has(text) || (numbers.size > 0 && numbers.has(numberOf(text)));
+  }
+  const { min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY, exists = true } = test;
+  const hasRange = test.min !== undefined || test.max !== undefined;
+  const pattern = test.pattern === undefined ? undefined : compilePattern(test.pattern);
+  return (text) => {
+    if (text === undefined || !exists) return text === undefined && !exists;
+    const number = hasRange ? numberOf(text) : 0;
+    return number >= min && number <= max && (pattern?.test(rangeOf(text), meter) ?? true);
+  };
+}
+
+function numberOf(text: string | undefined): number {
+  return text !== undefined && DECIMAL.test(text) ? Number(text) : Number.NaN;
+}

@@ -1,0 +1,189 @@
+import type { Meter } from "../../../base/patterns/linear-pattern.ts";
+import { type Entry, isOfKind } from "../../../conf/collect/entry.ts";
+import type { ByteWriter } from "../encode/byte-writer.ts";
+import { JSON_DEPTH_MAX } from "../parse/json.ts";
+import type { Shape } from "../parse/shapes.ts";
+import { JsonLine } from "./json-line.ts";
+import type { LogRecord, RecordOrigin } from "./log-record.ts";
+import { ecsSchema } from "./schemas/ecs.ts";
+import { filebeatSchema } from "./schemas/filebeat.ts";
+import { fluentBitSchema } from "./schemas/fluent-bit.ts";
+import { jsonObject, type Member, reshape } from "./schemas/layout.ts";
+import { logagentSchema } from "./schemas/logagent.ts";
+import { otelSchema } from "./schemas/otel.ts";
+import type { Contents, Schema } from "./schemas/schema.ts";
+import { type Derived, Template } from "./schemas/template.ts";
+import { computed, LINE, OBJECT, PARSE_ERROR, PART, parsedField } from "./schemas/values.ts";
+import { vectorSchema } from "./schemas/vector.ts";
+import { fromRfc3339, type Instant } from "./time/instant.ts";
+import { RecordTimes, readSourceTime, timeFieldNames } from "./time/record-times.ts";
+
+const SCHEMAS: Readonly<Record<NonNullable<Entry["schema"]>, Schema>> = {
+  logagent: logagentSchema,
+  ecs: ecsSchema,
+  otel: otelSchema,
+  filebeat: filebeatSchema,
+  "fluent-bit": fluentBitSchema,
+  vector: vectorSchema,
+};
+
+/** A longer line is not included as both text and object, because the record could exceed the topic's size limit. */
+const DUPLICATE_CHARACTERS_MAX = 64 * 1024;
+/** Limit on the constant text of an entry's cached templates. They take some tens of times as much memory. */
+const CACHED_CHARACTERS_MAX = 128 * 1024;
+const STEPS_PER_MEMBER = 64;
+
+// A variant is a set of these bits. It holds what a record's template depends on, except for its parsed fields.
+const HAS_STAMP = 1;
+const HAS_TIME = 2;
+const HAS_OBJECT = 4;
+const HAS_PART = 8;
+const HAS_PARSE_ERROR = 16;
+const HAS_LINE = 32;
+const IS_MESSAGE = 64;
+/** The higher bits tell which of the schema's attributes are present. */
+const FIRST_ATTRIBUTE = 128;
+
+/** Serializes records as single-line JSON, with a cached {@link Template} for each combination of members. */
+export class JsonEncoder {
+  readonly #entry: Entry;
+  readonly #schema: Schema;
+  readonly #meter: Meter;
+  readonly #times: RecordTimes | undefined;
+  readonly #picks: readonly Schema["attributes"][string][];
+  readonly #derived: Derived = { object: undefined, attributes: [] };
+  /** By the shape of the parsed fields, or by the encoder itself if there are none, and then by variant. */
+  #templates = new WeakMap<Shape | JsonEncoder, Map<number, Template>>();
+  #cachedCharacters = 0;
+  #last:
+    | { readonly shape: Shape | undefined; readonly variant: number; readonly template: Template }
+    | undefined;
+  #readAt: { readonly origin: RecordOrigin; readonly instant: Instant | undefined } | undefined;
+
+  constructor(entry: Entry, meter: Meter) {
+    this.#entry = entry;
+    this.#schema = SCHEMAS[entry.schema ?? "logagent"];
+    this.#meter = meter;
+    this.#times = entry.lineTime === false ? undefined : new RecordTimes(entry);
+    this.#picks = Object.values(this.#schema.attributes);
+  }
+
+  /** The parsed fields that the encoder may read, reshape or merge with the schema's own. */
+  usedNames(): readonly string[] {
+    const { parse, keepFields = [], dropFields = [], renameFields = {} } = this.#entry;
+    const own = [HAS_STAMP, IS_MESSAGE]
+      .flatMap((variant) => this.#schema.members(this.#contents(variant)))
+      .map(({ path }) => path.join("."));
+    // A rename to the top level needs the members of its object.
+    const renamed = Object.entries(renameFields).flatMap(([from, to]) => [to === "" ? `${from}.` : from, to]);
+    const prefix = parse?.target === undefined ? "" : `${parse.target}.`;
+    const inRecord = [...own, ...keepFields, ...dropFields, ...renamed].flatMap((name) => [
+      name,
+      name.replace(/(^|\.)_/g, "$1"),
+    ]);
+    return [
+      ...timeFieldNames(this.#entry),
+      ...inRecord.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : [])),
+    ];
+  }
+
+  encode(record: LogRecord, out: ByteWriter): void {
+    const variant = this.#variantOf(record);
+    const shape = record.fields?.shape;
+    if (this.#last?.variant !== variant || this.#last.shape !== shape)
+      this.#last = { shape, variant, template: this.#templateFor(shape, variant) };
+    this.#last.template.write(out, record, this.#derived);
+    this.#derived.object = undefined;
+  }
+
+  /** Also sets the record's time and the derived values. */
+  #variantOf(record: LogRecord): number {
+    const { stamp, part, parseError, fields, message } = record;
+    const { jsonField, parse } = this.#entry;
+    const json =
+      jsonField !== undefined && part === undefined ? JsonLine.parse(record.toString()) : undefined;
+    let variant = this.#setTime(record, json) ? HAS_TIME : 0;
+    if (stamp.start < stamp.end) variant |= HAS_STAMP;
+    if (part !== undefined) variant |= HAS_PART;
+    if (parseError !== undefined) variant |= HAS_PARSE_ERROR;
+    if (fields === undefined || fields.isPartial || parse?.keepLine === true) variant |= HAS_LINE;
+    if (json !== undefined && this.#embeds(json)) {
+      this.#derived.object = json;
+      variant |= HAS_OBJECT;
+    }
+    if (message !== undefined) {
+      variant |= IS_MESSAGE;
+      this.#derived.attributes = this.#picks.map((pick) => pick(message.attributes));
+      for (let index = 0; index < this.#picks.length; index++)
+        if (this.#derived.attributes[index] !== undefined) variant |= FIRST_ATTRIBUTE << index;
+    }
+    return variant;
+  }
+
+  #setTime(record: LogRecord, json: JsonLine | undefined): boolean {
+    const { time } = this.#schema;
+    if (this.#times?.find(record, json) || (time !== "line" && readSourceTime(record))) return true;
+    if (time !== "always") return false;
+    const { origin } = record;
+    if (this.#readAt?.origin !== origin) this.#readAt = { origin, instant: fromRfc3339(origin.readAt) };
+    return record.time.set(this.#readAt.instant);
+  }
+
+  #embeds(json: JsonLine): boolean {
+    const fits = this.#schema.objectReplacesLine ?? json.text.length <= DUPLICATE_CHARACTERS_MAX;
+    return fits && json.isReadable(JSON_DEPTH_MAX);
+  }
+
+  #templateFor(shape: Shape | undefined, variant: number): Template {
+    const known = this.#templates.get(shape ?? this)?.get(variant);
+    if (known !== undefined) return known;
+    this.#meter.spend((shape?.index ?? 0) * STEPS_PER_MEMBER + STEPS_PER_MEMBER);
+    const template = this.#build(shape, variant);
+    this.#cachedCharacters += template.size;
+    if (this.#cachedCharacters > CACHED_CHARACTERS_MAX) {
+      this.#templates = new WeakMap();
+      this.#cachedCharacters = template.size;
+    }
+    const byVariant = this.#templates.get(shape ?? this) ?? new Map<number, Template>();
+    this.#templates.set(shape ?? this, byVariant.set(variant, template));
+    return template;
+  }
+
+  #build(shape: Shape | undefined, variant: number): Template {
+    const contents = this.#contents(variant);
+    // Without these, a consumer could not tell that a record is incomplete, or what it failed to parse.
+    const required = variant & HAS_PARSE_ERROR ? [PART, PARSE_ERROR, LINE] : [PART];
+    const own = this.#schema
+      .members(contents)
+      .filter(({ value }) => value !== LINE || variant & HAS_LINE)
+      .map((one) => ({ ...one, isRequired: required.some((value) => value === one.value) }));
+    const members = reshape([...own, ...parsedMembers(shape, this.#entry.parse?.target)], this.#entry);
+    return new Template(this.#schema.serialize?.(members, contents) ?? jsonObject(members));
+  }
+
+  #contents(variant: number): Contents {
+    const input = variant & IS_MESSAGE ? (isOfKind(this.#entry, "syslog") ? "syslog" : "journal") : "file";
+    const names = input === "file" ? [] : Object.keys(this.#schema.attributes);
+    const attribute = (index: number) =>
+      variant & (FIRST_ATTRIBUTE << index) ? computed((_, { attributes }) => attributes[index]) : undefined;
+    return {
+      input,
+      staticFields: this.#entry.fields,
+      jsonField: this.#entry.jsonField,
+      hasStamp: (variant & HAS_STAMP) !== 0,
+      hasTime: (variant & HAS_TIME) !== 0,
+      object: variant & HAS_OBJECT ? OBJECT : undefined,
+      part: variant & HAS_PART ? PART : undefined,
+      parseError: variant & HAS_PARSE_ERROR ? PARSE_ERROR : undefined,
+      attributes: new Map(names.map((name, index) => [name, attribute(index)])),
+    };
+  }
+}
+
+function parsedMembers(shape: Shape | undefined, target: string | undefined): readonly Member[] {
+  const parents = target?.split(".") ?? [];
+  return (shape?.leaves ?? []).map(({ index, path }) => ({
+    path: [...parents, ...path],
+    value: parsedField(index),
+  }));
+}

@@ -1,0 +1,140 @@
+import { compilePattern, type LinearPattern } from "../../../base/patterns/linear-pattern.ts";
+import { isJson } from "../../../conf/collect/common-fields.ts";
+import { UTF_8 } from "../../../conf/collect/encodings.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { testedFields } from "../../../conf/collect/field-rules.ts";
+import type { ByteWriter, Text } from "../encode/byte-writer.ts";
+import { Fields, type Parser } from "../parse/fields.ts";
+import { compileParser } from "../parse/parser.ts";
+import { compileCondition, type Predicate } from "./conditions.ts";
+import { JsonEncoder } from "./json-encoder.ts";
+import type { LogRecord } from "./log-record.ts";
+import { type RecordKeys, recordKeys } from "./record-key.ts";
+import { Redactor } from "./redact.ts";
+import type { WorkBudget } from "./work-budget.ts";
+
+/** Shared by all entries, because a record is parsed and encoded without a pause. */
+let sharedFields: Fields | undefined;
+
+/**
+ * An entry's rules for single records, compiled once and used by every input. After an input has joined lines into a
+ * record, the stages run in this order:
+ *
+ *     prepare:  decode → filter by text → redact
+ *     process:  parse → filter by field → route → key
+ *     encode:   reshape and serialize
+ *
+ * Everything after `prepare` sees only the redacted text. Between the three calls, the input may split or truncate it.
+ */
+export class RecordPipeline {
+  readonly keys: RecordKeys;
+  readonly redactor: Redactor;
+  /** Whether `prepare` can drop or change a record. */
+  readonly inspectsText: boolean;
+  /** Whether `process` reads the record's fields or attributes. */
+  readonly inspectsFields: boolean;
+  /** Whether a record can be dropped. */
+  readonly filters: boolean;
+  /** Whether a value can differ from the bytes that were read. */
+  readonly changes: boolean;
+  readonly isJson: boolean;
+  readonly hasRoutes: boolean;
+  readonly #budget: WorkBudget;
+  readonly #decoder: InstanceType<typeof TextDecoder> | undefined;
+  readonly #include: readonly LinearPattern[];
+  readonly #exclude: readonly LinearPattern[];
+  readonly #parser: Parser | undefined;
+  readonly #includeWhen: readonly Predicate[];
+  readonly #excludeWhen: readonly Predicate[];
+  readonly #routes: readonly Predicate[];
+  readonly #encoder: JsonEncoder | undefined;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, budget: WorkBudget) {
+    const { encoding, invalidUtf8, include, exclude, redact, parse } = entry;
+    const { includeWhen = [], excludeWhen = [], routes = [] } = entry;
+    this.#budget = budget;
+    // UTF-8 needs no decoder, unless invalid bytes are to be replaced.
+    const decodes = encoding !== UTF_8 || invalidUtf8 === "replace";
+    this.#decoder = decodes ? new TextDecoder(encoding, { ignoreBOM: true }) : undefined;
+    this.#include = include.map((text) => compilePattern(text));
+    this.#exclude = exclude.map((text) => compilePattern(text));
+    this.redactor = new Redactor(redact, budget);
+    this.#includeWhen = includeWhen.map((when) => compileCondition(when, budget));
+    this.#excludeWhen = excludeWhen.map((when) => compileCondition(when, budget));
+    this.#routes = routes.map(({ when }) => compileCondition(when, budget));
+    this.keys = recordKeys(entry);
+    this.#encoder = isJson(entry) ? new JsonEncoder(entry, budget) : undefined;
+    const tested = testedFields(entry).map(({ name }) => name);
+    const ofKey = this.keys.kind === "of each" ? [this.keys.name] : [];
+    this.#parser =
+      parse && compileParser(parse, [...tested, ...ofKey, ...(this.#encoder?.usedNames() ?? [])]);
+
+    this.isJson = this.#encoder !== undefined;
+    this.hasRoutes = routes.length > 0;
+    this.inspectsText = decodes || include.length + exclude.length + redact.length > 0;
+    this.inspectsFields = parse !== undefined || tested.length + ofKey.length > 0;
+    this.filters = include.length + exclude.length + includeWhen.length + excludeWhen.length > 0;
+    this.changes = decodes || redact.length > 0 || this.isJson;
+  }
+
+  /** Returns false if the record is dropped. */
+  prepare(text: Text): boolean {
+    if (this.#decoder !== undefined) text.moveTo(this.decoded(text.toBuffer()));
+    if (this.textFilterOf(text) !== undefined) return false;
+    this.redactor.redact(text);
+    return true;
+  }
+
+  /** Sets the record's fields, route and key. Returns false if it is dropped. */
+  process(record: LogRecord): boolean {
+    if (!this.inspectsFields) return true;
+    this.#parse(record);
+    if (this.fieldFilterOf(record) !== undefined) return false;
+    record.route = this.#routeOf(record);
+    if (this.keys.kind === "of each") record.key = this.keys.keyOf(record);
+    return true;
+  }
+
+  /** Appends the record's value to `out`. */
+  encode(record: LogRecord, out: ByteWriter): void {
+    if (this.#encoder === undefined) out.copy(record, record.start, record.end);
+    else this.#encoder.encode(record, out);
+  }
+
+  /** In UTF-8. */
+  decoded(raw: Buffer): Buffer {
+    return this.#decoder === undefined ? raw : Buffer.from(this.#decoder.decode(raw));
+  }
+
+  /** The option that drops this text, if any. */
+  textFilterOf(text: Text): "exclude" | "include" | undefined {
+    for (const pattern of this.#exclude) if (pattern.test(text, this.#budget)) return "exclude";
+    for (const pattern of this.#include) if (pattern.test(text, this.#budget)) return undefined;
+    return this.#include.length === 0 ? undefined : "include";
+  }
+
+  /** The option that drops this record, if any. A line that failed to parse is kept, because its fields are unknown. */
+  fieldFilterOf(record: LogRecord): "excludeWhen" | "includeWhen" | undefined {
+    if (record.parseError !== undefined) return undefined;
+    for (const matches of this.#excludeWhen) if (matches(record)) return "excludeWhen";
+    for (const matches of this.#includeWhen) if (matches(record)) return undefined;
+    return this.#includeWhen.length === 0 ? undefined : "includeWhen";
+  }
+
+  #parse(record: LogRecord): void {
+    if (this.#parser === undefined) return;
+    sharedFields ??= new Fields();
+    if (record.isTruncated) record.parseError = "the line is truncated";
+    else if (record.part !== undefined) record.parseError = "the line is split into parts";
+    else record.parseError = this.#parser(record, sharedFields, this.#budget);
+    record.fields = record.parseError === undefined ? sharedFields : undefined;
+  }
+
+  #routeOf(record: LogRecord): number {
+    if (record.parseError !== undefined) return 0;
+    for (let index = 0; index < this.#routes.length; index++)
+      if (this.#routes[index]!(record)) return index + 1;
+    return 0;
+  }
+}

@@ -1,0 +1,137 @@
+// The members of a JSON record as a list, which is reshaped and then serialized. None of this runs for each record.
+import type { FieldRules } from "../../../../conf/collect/field-rules.ts";
+import type { Piece } from "./template.ts";
+import type { Value } from "./values.ts";
+
+/** A value at a path of nested objects. A key in the path may itself contain dots. */
+export interface Member {
+  readonly path: readonly string[];
+  /** Undefined if this record has no such value. The member then only reserves its name. */
+  readonly value: Value | undefined;
+  /** `keepFields` and `dropFields` can't remove it. */
+  readonly isRequired?: boolean;
+}
+
+type Tree = Map<string, Tree | Member>;
+
+/** A member at a dotted path. */
+export function member(name: string, value: Value | undefined): Member {
+  return { path: name.split("."), value };
+}
+
+/** Resolves collisions, and then applies `keepFields`, `dropFields` and `renameFields`. */
+export function reshape(members: readonly Member[], rules: FieldRules): readonly Member[] {
+  const { keepFields, dropFields = [], renameFields = {} } = rules;
+  // The most specific name wins.
+  const renames = Object.entries(renameFields).sort(([a], [b]) => b.length - a.length);
+  const [staying, moved]: [Member[], Member[]] = [[], []];
+  for (const one of withoutCollisions(members)) {
+    const isIn = (name: string) => pathBelow(one.path, name) !== undefined;
+    const [from, to] = renames.find(([name]) => isIn(name)) ?? [];
+    const isKept = (keepFields?.some(isIn) ?? true) || from !== undefined;
+    if (!one.isRequired && (!isKept || dropFields.some(isIn))) continue;
+    const path =
+      from === undefined ? [] : [...(to ? to.split(".") : []), ...(pathBelow(one.path, from) ?? [])];
+    if (path.length === 0) staying.push(one);
+    else moved.push({ ...one, path });
+  }
+  return moved.length === 0 ? staying : withoutCollisions([...staying, ...moved]);
+}
+
+/** Serializes the members as a JSON object. */
+export function jsonObject(members: readonly Member[]): readonly Piece[] {
+  const object = (tree: Tree): readonly Piece[] => {
+    const pairs = [...tree].map(([key, node]) => [
+      `${JSON.stringify(key)}:`,
+      ...(node instanceof Map ? object(node) : (node.value?.json ?? [])),
+    ]);
+    return ["{", ...commaSeparated(pairs), "}"];
+  };
+  return object(treeOf(members));
+}
+
+/** Serializes the members as an OTLP list of `KeyValue`. */
+export function otlpKeyValues(members: readonly Member[]): readonly Piece[] {
+  const list = (tree: Tree): readonly Piece[] => {
+    const pairs = [...tree].map(([key, node]) => [
+      `{"key":${JSON.stringify(key)},"value":`,
+      ...(node instanceof Map
+        ? ['{"kvlistValue":{"values":', ...list(node), "}}"]
+        : (node.value?.otlp ?? [])),
+      "}",
+    ]);
+    return ["[", ...commaSeparated(pairs), "]"];
+  };
+  return list(treeOf(members));
+}
+
+/**
+ * The collision rule: the earlier member keeps its name, and the later one gets a leading underscore. If that is taken
+ * too, it also gets a number. Objects with the same name are merged.
+ */
+function withoutCollisions(members: readonly Member[]): readonly Member[] {
+  const root: Tree = new Map();
+  // Elasticsearch treats {"a.b": 1} and {"a": {"b": 1}} as the same field.
+  const leafNames = new Set<string>();
+  /** How many alternatives of each name are known to be taken. */
+  const skipped = new Map<string, number>();
+  return members.map((one) => {
+    const path: string[] = [];
+    let tree = root;
+    for (const [depth, wanted] of one.path.entries()) {
+      const isLeaf = depth === one.path.length - 1;
+      const isTaken = (key: string) =>
+        isLeaf
+          ? tree.has(key) || leafNames.has([...path, key].join("."))
+          : tree.has(key) && !(tree.get(key) instanceof Map);
+      const id = JSON.stringify([isLeaf, ...path, wanted]);
+      let attempt = skipped.get(id) ?? 0;
+      while (isTaken(alternative(wanted, attempt))) attempt += 1;
+      skipped.set(id, attempt);
+      const key = alternative(wanted, attempt);
+      path.push(key);
+      if (isLeaf) tree.set(key, one);
+      else tree = branch(tree, key);
+    }
+    leafNames.add(path.join("."));
+    return { ...one, path };
+  });
+}
+
+function alternative(key: string, attempt: number): string {
+  return attempt === 0 ? key : attempt === 1 ? `_${key}` : `_${key}_${attempt}`;
+}
+
+/** The rest of `path` below a dotted name, which is empty if they are equal. Undefined if the path is elsewhere. */
+function pathBelow(path: readonly string[], name: string): readonly string[] | undefined {
+  let joined = "";
+  for (const [depth, key] of path.entries()) {
+    joined += depth === 0 ? key : `.${key}`;
+    if (joined === name) return path.slice(depth + 1);
+    if (joined.startsWith(`${name}.`)) return [joined.slice(name.length + 1), ...path.slice(depth + 1)];
+  }
+  return undefined;
+}
+
+/** Nests the members that have a value. An object stands where its first member does. */
+function treeOf(members: readonly Member[]): Tree {
+  const root: Tree = new Map();
+  for (const one of members)
+    if (one.value !== undefined)
+      one.path
+        .slice(0, -1)
+        .reduce(branch, root)
+        .set(one.path.at(-1) ?? "", one);
+  return root;
+}
+
+function branch(tree: Tree, key: string): Tree {
+  const known = tree.get(key);
+  const inner: Tree = known instanceof Map ? known : new Map();
+  tree.set(key, inner);
+  return inner;
+}
+
+function commaSeparated(items: readonly (readonly Piece[])[]): readonly Piece[] {
+  return items.flatMap((item, index) => (index === 0 ? item : [",", ...item]));
+}

@@ -1,0 +1,62 @@
+import { ByteWriter } from "../../encode/byte-writer.ts";
+import type { JsonLine } from "../json-line.ts";
+import type { LogRecord, RecordOrigin } from "../log-record.ts";
+
+/** What the encoder has worked out for the current record. */
+export interface Derived {
+  /** The line as an object, if it is embedded under `jsonField`. */
+  object: JsonLine | undefined;
+  /** The values of the schema's `attributes`, in order. */
+  attributes: readonly unknown[];
+}
+
+/** Writes text that differs from record to record. */
+export type Writer = (out: ByteWriter, record: LogRecord, derived: Derived) => void;
+
+/** A piece of a serialized record: constant text, text that is the same for a whole read, or a writer. */
+export type Piece = string | { readonly ofOrigin: (origin: RecordOrigin) => string } | Writer;
+
+/** Serializes records that have the same members. The text between two writers is encoded once for each read. */
+export class Template {
+  readonly size: number;
+  readonly #writers: Writer[] = [];
+  /** The pieces before each writer, and after the last one. */
+  readonly #gaps: Exclude<Piece, Writer>[][] = [[]];
+  readonly #text = new ByteWriter();
+  /** Where each gap ends in `#text`. */
+  readonly #ends: number[] = [];
+  #origin: RecordOrigin | undefined;
+
+  constructor(pieces: readonly Piece[]) {
+    this.size = pieces.reduce((sum, piece) => sum + (typeof piece === "string" ? piece.length : 0), 0);
+    for (const piece of pieces) {
+      if (typeof piece !== "function") this.#gaps.at(-1)?.push(piece);
+      else {
+        this.#writers.push(piece);
+        this.#gaps.push([]);
+      }
+    }
+  }
+
+  write(out: ByteWriter, record: LogRecord, derived: Derived): void {
+    if (record.origin !== this.#origin) this.#bind(record.origin);
+    const writers = this.#writers;
+    const ends = this.#ends;
+    out.copy(this.#text, 0, ends[0]!);
+    for (let i = 0; i < writers.length; i++) {
+      writers[i]!(out, record, derived);
+      out.copy(this.#text, ends[i]!, ends[i + 1]!);
+    }
+  }
+
+  #bind(origin: RecordOrigin): void {
+    this.#text.clear();
+    for (const [index, gap] of this.#gaps.entries()) {
+      this.#text.text(
+        gap.map((piece) => (typeof piece === "string" ? piece : piece.ofOrigin(origin))).join(""),
+      );
+      this.#ends[index] = this.#text.length;
+    }
+    this.#origin = origin;
+  }
+}

@@ -1,0 +1,251 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { GROK_PATTERNS } from "../../../../../conf/collect/parse/grok-patterns.ts";
+import { parsed } from "./parse-fixture.ts";
+
+const AT = "20/Dec/2026:10:00:01 +0100";
+const access = (middle: string, user = "-") => `10.0.0.1 - ${user} [${AT}] ${middle}`;
+const ACCESS = { client: "10.0.0.1", timestamp: AT };
+const GET = { ...ACCESS, method: "GET", uri: "/", protocol: "HTTP/1.1", status: 200, bytes: 5 };
+const TRACE = "java.lang.Error: x\n\tat a.B.c(B.java:1)";
+
+const CASES: Record<string, Record<string, readonly [line: string, fields: object]>> = {
+  nginx: {
+    "the combined format": [
+      access('"GET / HTTP/1.1" 200 5 "https://a.example/" "curl/8"', "ann"),
+      { ...GET, user: "ann", referer: "https://a.example/", user_agent: "curl/8" },
+    ],
+    "the common format without a size": [
+      access('"GET / HTTP/1.1" 304 -'),
+      { ...GET, status: 304, bytes: undefined },
+    ],
+    "a TLS handshake": [
+      access('"\\x16\\x03\\x01" 400 0 "-" "-"'),
+      { ...ACCESS, request: "\\x16\\x03\\x01", status: 400, bytes: 0 },
+    ],
+    "an empty request": [access('"" 400 0 "-" "-"'), { ...ACCESS, request: "", status: 400, bytes: 0 }],
+    "HTTP/0.9": [access('"GET /" 200 5'), { ...GET, protocol: undefined }],
+    "a space in the URI": [access('"GET /a b HTTP/1.1" 200 5'), { ...GET, uri: "/a b" }],
+    "a space in the user name": [
+      access('"GET / HTTP/1.1" 200 5', "Ann B. Lee"),
+      { ...GET, user: "Ann B. Lee" },
+    ],
+    "X-Forwarded-For, and custom fields": [
+      access('"GET / HTTP/1.1" 200 5 "-" "-" "10.1.1.1, 10.2.2.2" rt=0.004'),
+      { ...GET, forwarded_for: "10.1.1.1, 10.2.2.2", extra: "rt=0.004" },
+    ],
+    "an IPv6 client": [
+      access('"GET / HTTP/1.1" 200 5').replace("10.0.0.1", "2001:db8::1:80"),
+      { ...GET, client: "2001:db8::1:80" },
+    ],
+  },
+  apache: {
+    "a virtual host, and escaped quotes": [
+      `a.example:443 ${access('"GET / HTTP/1.1" 200 5 "-" "say \\"hi\\""', '""')}`,
+      { ...GET, vhost: "a.example:443", user: '""', user_agent: 'say \\"hi\\"' },
+    ],
+    "a timeout without a request": [access('"-" 408 - "-" "-"'), { ...ACCESS, request: "-", status: 408 }],
+  },
+  "nginx-error": {
+    "a request's error": [
+      "2026/12/20 10:00:01 [error] 7#8: *9 open() failed",
+      {
+        timestamp: "2026/12/20 10:00:01",
+        level: "error",
+        pid: 7,
+        tid: 8,
+        connection: 9,
+        message: "open() failed",
+      },
+    ],
+    "no connection": [
+      "2026/12/20 10:00:01 [notice] 1#1: start worker",
+      { timestamp: "2026/12/20 10:00:01", level: "notice", pid: 1, tid: 1, message: "start worker" },
+    ],
+  },
+  "apache-error": {
+    "version 2.4": [
+      "[Sun Dec 20 10:00:01.123456 2026] [core:error] [pid 7:tid 140] [client ::1:5] AH00126: bad",
+      {
+        timestamp: "Sun Dec 20 10:00:01.123456 2026",
+        module: "core",
+        level: "error",
+        pid: 7,
+        tid: 140,
+        client: "::1:5",
+        message: "AH00126: bad",
+      },
+    ],
+    "version 2.2": [
+      "[Sun Dec 20 10:00:01 2026] [notice] up",
+      { timestamp: "Sun Dec 20 10:00:01 2026", level: "notice", message: "up" },
+    ],
+  },
+  syslog: {
+    "RFC 3164": [
+      "Dec  1 10:00:01 web postfix/smtp[7]: sent: ok",
+      { timestamp: "Dec  1 10:00:01", hostname: "web", app: "postfix/smtp", pid: 7, message: "sent: ok" },
+    ],
+    "rsyslog's format, without a tag": [
+      "2026-12-01T10:00:01.5+01:00 web -- MARK --",
+      { timestamp: "2026-12-01T10:00:01.5+01:00", hostname: "web", message: "-- MARK --" },
+    ],
+    "RFC 5424": [
+      '<13>1 2026-12-01T10:00:01Z web app w1 - [a b="\\]"] \ufeffhi',
+      {
+        pri: 13,
+        timestamp: "2026-12-01T10:00:01Z",
+        hostname: "web",
+        app: "app",
+        procid: "w1",
+        structured_data: '[a b="\\]"]',
+        message: "hi",
+      },
+    ],
+  },
+  java: {
+    "Spring Boot, with a stack trace": [
+      `2026-12-01T10:00:01.123Z ERROR 7 --- [shop] [   exec-1] c.e.Orders      : failed\n${TRACE}`,
+      {
+        timestamp: "2026-12-01T10:00:01.123Z",
+        level: "ERROR",
+        pid: 7,
+        application: "shop",
+        thread: "exec-1",
+        logger: "c.e.Orders",
+        message: "failed",
+        stack_trace: TRACE,
+      },
+    ],
+    Logback: [
+      "10:00:01.123 [pool[1]] WARN  c.e.Orders - slow - very",
+      {
+        timestamp: "10:00:01.123",
+        thread: "pool[1]",
+        level: "WARN",
+        logger: "c.e.Orders",
+        message: "slow - very",
+      },
+    ],
+    WildFly: [
+      "2026-12-01 10:00:01,123 INFO  [org.jboss.as] (MSC thread) up",
+      {
+        timestamp: "2026-12-01 10:00:01,123",
+        level: "INFO",
+        logger: "org.jboss.as",
+        thread: "MSC thread",
+        message: "up",
+      },
+    ],
+    Tomcat: [
+      "01-Dec-2026 10:00:01.123 SEVERE [main] org.apache.Catalina.start no port",
+      {
+        timestamp: "01-Dec-2026 10:00:01.123",
+        level: "SEVERE",
+        thread: "main",
+        logger: "org.apache.Catalina.start",
+        message: "no port",
+      },
+    ],
+    Kafka: [
+      "[2026-12-01 10:00:01,123] INFO [Broker 1] up (x) (kafka.Server)",
+      {
+        timestamp: "2026-12-01 10:00:01,123",
+        level: "INFO",
+        message: "[Broker 1] up (x)",
+        logger: "kafka.Server",
+      },
+    ],
+    "another layout": [
+      "2026-12-01 10:00:01 [INFO ] up",
+      { timestamp: "2026-12-01 10:00:01", level: "INFO", message: "up" },
+    ],
+  },
+  klog: {
+    "an error": [
+      "E1201 10:00:01.123456       7 sync.go:12] failed",
+      { level: "E", timestamp: "1201 10:00:01.123456", pid: 7, source: "sync.go:12", message: "failed" },
+    ],
+  },
+};
+
+for (const [preset, cases] of Object.entries(CASES)) {
+  suite(`the preset ${preset}`, () => {
+    for (const [name, [line, fields]] of Object.entries(cases)) {
+      test(`parses ${name}`, () => {
+        const more = preset === "java" ? { multiline: { preset } } : {};
+        assert.deepEqual(parsed({ preset }, line, more), JSON.parse(JSON.stringify(fields)));
+      });
+    }
+  });
+}
+
+suite("grok", () => {
+  test("expands references, types and nested names", () => {
+    const grok =
+      "%{IP:[client][ip]} %{NUMBER:took:float} %{INT:n:int} (?<http.verb>[A-Z]+) %{ID:id} [%{]%{GREEDYDATA:rest}";
+    assert.deepEqual(
+      parsed({ grok, definitions: { ID: "o-%{POSINT}" } }, "::ffff:1.2.3.4 .5 +007 GET o-12 %x y"),
+      {
+        client: { ip: "::ffff:1.2.3.4" },
+        took: 0.5,
+        n: 7,
+        http: { verb: "GET" },
+        id: "o-12",
+        rest: "x y",
+      },
+    );
+  });
+
+  test("uses the first expression that matches, and allows a name in two alternatives", () => {
+    const parse = { grok: ["^a=%{INT:a}$", "^(?:%{INT:v}|%{WORD:v})$"] };
+    assert.deepEqual(
+      ["a=1", "2", "x"].map((line) => parsed(parse, line)),
+      [{ a: "1" }, { v: "2" }, { v: "x" }],
+    );
+  });
+
+  test("lets a dot match a newline after (?m), as Logstash does", () => {
+    assert.deepEqual(
+      parsed({ grok: "(?m)%{WORD:a} %{GREEDYDATA:b}" }, "x y\n z", { multiline: { start: "^x" } }),
+      { a: "x", b: "y\n z" },
+    );
+  });
+
+  test("has Logstash's field names for access logs", () => {
+    assert.partialDeepStrictEqual(
+      parsed({ grok: "%{COMBINEDAPACHELOG}" }, access('"GET /a HTTP/1.1" 200 5 "-" "curl"')),
+      {
+        clientip: "10.0.0.1",
+        verb: "GET",
+        request: "/a",
+        httpversion: "1.1",
+        response: "200",
+        agent: '"curl"',
+      },
+    );
+  });
+
+  test("each built-in pattern compiles, and the common ones match whole values", () => {
+    const samples: Record<string, string> = {
+      IP: "2001:db8::8a2e:370:7334",
+      IPORHOST: "10.0.0.1.example.org",
+      HOSTPORT: "db-1:5432",
+      URI: "https://ann:pw@a.example:8443/x/y?z=[1]",
+      PATH: "C:\\logs\\a b.log",
+      UUID: "123e4567-e89b-12d3-a456-426614174000",
+      MAC: "00:1a:2b:3c:4d:5e",
+      EMAILADDRESS: "a.b+c@example.org",
+      TIMESTAMP_ISO8601: "2026-12-31 23:59:60,123+01:00",
+      DATESTAMP: "31.12.2026 9:05:07",
+      SYSLOGBASE: "Dec  1 10:00:01 web sshd[7]:",
+      LOGLEVEL: "WARNING",
+      JAVACLASS: "a.b.C$D",
+      QS: "'a \\' b'",
+    };
+    for (const name of Object.keys(GROK_PATTERNS)) {
+      const { value, line } = parsed({ grok: `^%{${name}:value}$` }, samples[name] ?? "x");
+      if (name in samples) assert.deepEqual([value, line], [samples[name], undefined], name);
+    }
+  });
+});

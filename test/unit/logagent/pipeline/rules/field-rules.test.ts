@@ -1,0 +1,232 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { parseCollectConfig } from "../../../../../conf/collect/parse-config.ts";
+import { MessageRules } from "../../../../../logagent/inputs/shared/message-rules.ts";
+import { parsed, shippedTexts } from "../parse/parse-fixture.ts";
+import { entryOf, ORIGIN, ship } from "./pipeline-fixture.ts";
+
+const JSON_LINES = { preset: "json" };
+const LOGFMT = { preset: "logfmt" };
+const recordOf = (entry: Record<string, unknown>, line: string) =>
+  JSON.parse(shippedTexts(entry, line)[0] ?? "");
+
+function messageRecord(entry: object, text: string, attributes: object) {
+  const list = Buffer.from(JSON.stringify([{ topic: "t", ...entry }]));
+  const [parsedEntry = assert.fail()] = parseCollectConfig(list).entries;
+  const rules = new MessageRules(parsedEntry, { ...ORIGIN, fields: parsedEntry.fields });
+  const message = { source: "s", offset: 0, bytes: Buffer.from(text), attributes, mark: 0 };
+  const { records, ...rest } = rules.apply(message, ORIGIN.readAt);
+  return { ...rest, value: records[0] && JSON.parse(String(records[0].value)) };
+}
+
+suite("reshaping", () => {
+  test("a line can't overwrite or forge the envelope, a static field or a mark", () => {
+    const line = '{"pos":1,"host":{"a":2},"env":3,"parseError":4,"part":5,"lineTime":6,"line":7}';
+    assert.partialDeepStrictEqual(recordOf({ parse: JSON_LINES, fields: { env: "prod" } }, line), {
+      ...{ pos: "f1:0", host: "web-1", env: "prod" },
+      ...{ _pos: 1, _host: { a: 2 }, _env: 3, _parseError: 4, _part: 5, _lineTime: 6, line: 7 },
+    });
+  });
+
+  test("objects with the same name are merged, and a dotted key counts as nested", () => {
+    const line = '{"message":"hi","log":{"level":"warn","offset":9},"ecs.version":"1.2","service":{"id":1}}';
+    const record = recordOf(
+      { parse: JSON_LINES, schema: "ecs", fields: { service: { name: "shop" } } },
+      line,
+    );
+    assert.deepEqual(record.log, { file: { path: ORIGIN.path }, offset: 0, level: "warn", _offset: 9 });
+    assert.deepEqual(
+      [record.message, record["_ecs.version"], record.service],
+      ["hi", "1.2", { name: "shop", id: 1 }],
+    );
+  });
+
+  test("drops, keeps and renames nested fields of the envelope and the line", () => {
+    const line = '{"time":"T","level":"warn","user":{"id":1,"mail":"m"},"a.b":2,"ctx":{"x":3}}';
+    const entry = {
+      parse: JSON_LINES,
+      keepFields: ["user", "a", "pos"],
+      dropFields: ["user.mail"],
+      renameFields: { _time: "time", level: "user.level", pos: "meta.id", ctx: "" },
+    };
+    assert.deepEqual(recordOf(entry, line), {
+      user: { id: 1, level: "warn" },
+      "a.b": 2,
+      meta: { id: "f1:0" },
+      time: "T",
+      x: 3,
+    });
+  });
+
+  test("a rename never overwrites, and two names can be swapped", () => {
+    assert.deepEqual(parsed(LOGFMT, "a=1 b=2", { renameFields: { a: "b" } }), { b: "2", _b: "1" });
+    assert.deepEqual(parsed(LOGFMT, "a=1 b=2", { renameFields: { a: "b", b: "a" } }), { b: "1", a: "2" });
+  });
+
+  test("a line that fails to parse keeps its text and its mark", () => {
+    const entry = { parse: LOGFMT, keepFields: ["a"], dropFields: ["line", "parseError"] };
+    assert.deepEqual(recordOf(entry, "oops"), { line: "oops", parseError: "the line has no key=value pair" });
+  });
+
+  test("works without parse, and static fields may be lists and objects", () => {
+    const fields = { tags: ["a", 1], k8s: { on: true, none: null, empty: {} } };
+    assert.deepEqual(
+      recordOf({ format: "json", fields, keepFields: ["tags", "k8s"], renameFields: { line: "msg" } }, "x"),
+      { ...fields, msg: "x" },
+    );
+  });
+
+  test("a redacted value is in no field and no key", () => {
+    const entry = entryOf({
+      parse: { ...LOGFMT, keepLine: true },
+      key: "field:user",
+      redact: [{ pattern: "s3cret" }],
+    });
+    const { records } = ship(entry, Buffer.from('user=s3cret s3cret=1\ns3cret "\n'));
+    assert.deepEqual(
+      records.map(({ key }) => key),
+      ["***", undefined],
+    );
+    assert.doesNotMatch(JSON.stringify(records), /s3cret/);
+  });
+});
+
+suite("conditions", () => {
+  const LINES = [
+    '{"s":200,"l":"info"}',
+    '{"s":"503","l":"error","u":{"id":7}}',
+    '{"s":500.0,"l":null}',
+    "oops",
+  ];
+  const kept = (rules: object) =>
+    shippedTexts({ parse: JSON_LINES, format: "raw", ...rules }, ...LINES).map((line) => LINES.indexOf(line));
+
+  test("select by value, list, range, pattern and presence, and never drop a line that failed to parse", () => {
+    for (const [when, expected] of [
+      [{ s: 500 }, [2]],
+      [{ s: ["200", 503] }, [0, 1]],
+      [{ s: { min: 500, max: 502 } }, [2]],
+      [{ l: { pattern: "(?i)^ERR" } }, [1]],
+      [{ l: { min: 0 } }, []],
+      [{ l: { exists: false } }, [2]],
+      [{ "u.id": 7, s: { min: 500 } }, [1]],
+      [{ "u.id": 7, s: 200 }, []],
+    ] as const) {
+      assert.deepEqual(kept({ includeWhen: [when] }), [...expected, 3], JSON.stringify(when));
+      assert.deepEqual(
+        kept({ excludeWhen: [when] }),
+        [0, 1, 2, 3].filter((n) => !expected.some((one) => one === n)),
+      );
+    }
+  });
+
+  test("see a container's stream and the static fields", () => {
+    const lines = ["stdout F a", "stderr F b"].map((line) => `2026-12-01T09:04:05Z ${line}`);
+    assert.deepEqual(shippedTexts({ container: "cri", includeWhen: [{ stream: "stderr" }] }, ...lines), [
+      "b",
+    ]);
+    assert.deepEqual(
+      shippedTexts({ format: "json", fields: { env: "dev" }, excludeWhen: [{ env: "dev" }] }, "a"),
+      [],
+    );
+  });
+
+  test("parse, filter and route messages like lines, by their fields or attributes", () => {
+    const entry = {
+      journal: {},
+      parse: { ...LOGFMT, types: { n: "integer" } },
+      key: "field:n",
+      excludeWhen: [{ unit: "noisy.service" }],
+      routes: [
+        { topic: "big", when: { n: { min: 10 } } },
+        { topic: "severe", when: { priority: { max: 3 } } },
+      ],
+    };
+    const routeOf = (text: string, attributes = {}) => messageRecord(entry, text, attributes).route;
+    assert.deepEqual(
+      [routeOf("n=1"), routeOf("n=10", { priority: 3 }), routeOf("n=1", { priority: 3 }), routeOf("n=x")],
+      [0, 1, 2, 0],
+    );
+    assert.equal(messageRecord(entry, "n=1", { unit: "noisy.service" }).value, undefined);
+    const { value, key, hasParseError } = messageRecord(entry, "n=1", { unit: "u" });
+    assert.deepEqual([value.n, value.attributes, String(key), hasParseError], [1, { unit: "u" }, "1", false]);
+  });
+});
+
+suite("the schemas of other shippers", () => {
+  const LINE = "2026-12-01T09:04:05.123456Z paid";
+
+  test("filebeat", () => {
+    assert.deepEqual(recordOf({ schema: "filebeat", fields: { env: "prod" } }, LINE), {
+      "@timestamp": "2026-12-01T09:04:05.123Z",
+      "@metadata": { beat: "filebeat", type: "_doc", version: "8.19.0" },
+      message: LINE,
+      log: { offset: 0, file: { path: ORIGIN.path } },
+      input: { type: "filestream" },
+      ecs: { version: "8.0.0" },
+      host: { name: "web-1" },
+      agent: { id: ORIGIN.ip, name: "web-1", type: "filebeat", version: "8.19.0" },
+      fields: { env: "prod" },
+    });
+  });
+
+  test("fluent-bit has the members that Fluent Bit 5.1 writes, in their order", () => {
+    assert.deepEqual(shippedTexts({ schema: "fluent-bit" }, 'hello "x"'), [
+      '{"@timestamp":1893553445.000000,"log":"hello \\"x\\""}',
+    ]);
+    assert.deepEqual(
+      shippedTexts({ schema: "fluent-bit", container: "cri" }, "2026-12-01T09:04:05.123456Z stdout F hi"),
+      [
+        '{"@timestamp":1796115845.123456,"time":"2026-12-01T09:04:05.123456Z","stream":"stdout","_p":"F","log":"hi"}',
+      ],
+    );
+  });
+
+  test("vector", () => {
+    assert.deepEqual(recordOf({ schema: "vector" }, LINE), {
+      file: ORIGIN.path,
+      host: "web-1",
+      message: LINE,
+      source_type: "file",
+      timestamp: "2026-12-01T09:04:05.123456Z",
+    });
+  });
+
+  test("name the attributes of journal and syslog messages as those shippers do", () => {
+    const attributes = { host: "db", app: "pg", pid: "7", priority: 3, facility: 16, unit: "pg.service" };
+    const [journal, syslog] = [{ journal: {} }, { syslog: { listen: "udp://127.0.0.1:514" } }];
+    for (const [schema, source, expected] of [
+      [
+        "filebeat",
+        journal,
+        { message: "hi", input: { type: "journald" }, systemd: { unit: "pg.service" }, host: { name: "db" } },
+      ],
+      ["fluent-bit", journal, { MESSAGE: "hi", PRIORITY: "3", _SYSTEMD_UNIT: "pg.service" }],
+      ["fluent-bit", syslog, { message: "hi", pri: "131", ident: "pg", host: "db" }],
+      ["vector", journal, { message: "hi", source_type: "journald", _PID: "7", host: "db" }],
+      ["vector", syslog, { message: "hi", appname: "pg", procid: 7, facility: "local0", severity: "err" }],
+    ] as const)
+      assert.partialDeepStrictEqual(messageRecord({ ...source, schema }, "hi", attributes).value, expected);
+  });
+
+  test("every schema marks a failure, and otel gets typed attributes", () => {
+    for (const schema of ["logagent", "ecs", "otel", "filebeat", "fluent-bit", "vector"])
+      assert.match(
+        shippedTexts({ schema, parse: JSON_LINES }, "oops").join(),
+        /"oops".*parse_?error".*not a JSON object/i,
+      );
+    const line = '{"n":9007199254740993,"s":"é\\n","l":[1.5,true],"z":null}';
+    const [record] = recordOf({ schema: "otel", parse: { ...JSON_LINES, target: "app" } }, line)
+      .resourceLogs[0].scopeLogs[0].logRecords;
+    const values = [
+      { key: "n", value: { intValue: "9007199254740993" } },
+      { key: "s", value: { stringValue: "é\n" } },
+      { key: "l", value: { arrayValue: { values: [{ doubleValue: 1.5 }, { boolValue: true }] } } },
+      { key: "z", value: {} },
+    ];
+    assert.deepEqual(
+      [record.body, record.attributes.at(-1)],
+      [{ stringValue: line }, { key: "app", value: { kvlistValue: { values } } }],
+    );
+  });
+});

@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { ByteWriter, Text } from "../../../../../../logagent/pipeline/encode/byte-writer.ts";
+import { HourCache } from "../../../../../../logagent/pipeline/rules/time/hour-cache.ts";
+import { toRfc3339 } from "../../../../../../logagent/pipeline/rules/time/instant.ts";
+import { LineTimes } from "../../../../../../logagent/pipeline/rules/time/line-times.ts";
+import { Timestamp } from "../../../../../../logagent/pipeline/rules/time/timestamp.ts";
+
+/** In the repeated hour at the end of daylight saving time in Berlin. */
+const WRITTEN_MS = Date.parse("2026-10-25T01:20:00Z");
+const READ_MS = Date.parse("2026-12-25T00:00:00Z");
+
+const some = (...texts: string[]) => fc.constantFrom(...texts);
+const before = some("", "", "[", "INFO ", "1", "a=", "é ", "::1:22:33 ", "x".repeat(140));
+const date = some(
+  "2026-10-25 2",
+  "2026-10-25T02",
+  "25/Oct/2026:02",
+  "Oct 26 04",
+  "Sun Oct 25 02",
+  "I1025 02",
+  "10-25 02",
+  "2026-02-30 02",
+);
+const clock = some(":00:00", ":19:59", ":20:30", ":59:59", ":59:60", ":61:00", ":00:001", ":0a:00");
+const fraction = some("", ".5", ",123", ".123456789012", ":123");
+const zone = some(
+  "",
+  "Z",
+  " INFO",
+  " UTC",
+  " +0100]",
+  " -10",
+  " PM",
+  "\u202fPM",
+  " 2025",
+  " Japan",
+  " Asia/Tokyo",
+  "|x",
+);
+const after = some("", " a", " 2024", " +0200", " EST", " [7] LOG:  x", " 2026-01-01 00:00:00");
+
+test("HourCache.find() agrees with the full search, whatever lines came before", () => {
+  let found = 0;
+  fc.assert(
+    fc.property(
+      date,
+      zone,
+      fc.array(fc.tuple(before, clock, fraction, after), { minLength: 30 }),
+      (day, word, rests) => {
+        const times = new LineTimes({ timeZone: "Europe/Berlin" });
+        const cache = new HourCache((parts) => times.instantOf(parts, READ_MS, WRITTEN_MS));
+        for (const [front, minutes, digits, back] of rests) {
+          const line = front + day + minutes + digits + word + back;
+          const [text, time, out] = [new Text(), new Timestamp(), new ByteWriter()];
+          text.moveTo(Buffer.from(`9${line}9`), 1, 1 + Buffer.byteLength(line));
+          const lookup = cache.find(text, text.start, text.end, time);
+          if (lookup === "unknown") continue;
+          if (lookup === "found") time.writeRfc3339(out);
+          const expected = times.of(line, undefined, READ_MS, WRITTEN_MS);
+          assert.equal(out.written.toString(), expected === undefined ? "" : toRfc3339(expected), line);
+          found += lookup === "found" ? 1 : 0;
+        }
+      },
+    ),
+    { numRuns: 500 },
+  );
+  assert.ok(found > 200, `only ${found} lines took the fast path`);
+});
