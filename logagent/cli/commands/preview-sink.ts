@@ -13,6 +13,8 @@ export interface PreviewOptions {
   readonly notes: Writable;
   /** `<path>:<offset>` and a tab before each line. */
   readonly offsets: boolean;
+  /** Replaces the text of each record. */
+  readonly format?: ((delivery: Delivery, index: number) => Buffer) | undefined;
   /** After this many lines, output stops and `onLimit` is called. */
   readonly linesMax: number;
   readonly onLimit: () => void;
@@ -33,14 +35,15 @@ export class PreviewSink implements Sink {
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     options.signal.throwIfAborted();
     const { spans, file } = delivery;
-    const { output, isTerminal, offsets, linesMax, onLimit } = this.#options;
+    const { output, isTerminal, offsets, format, linesMax, onLimit } = this.#options;
     const positions = spans.positions ?? spans.starts;
     const parts: Buffer[] = [];
     const path = isTerminal ? printable(file.path) : file.path;
     for (let i = 0; i < spans.count && this.lines < linesMax; i++) {
       const start = spans.starts[i] as number;
       const place = offsets ? `${path}:${spans.base + (positions[i] as number)}\t` : "";
-      const record = Buffer.concat([Buffer.from(place), spans.bytes.subarray(start, spans.ends[i]), LF]);
+      const text = format?.(delivery, i) ?? spans.bytes.subarray(start, spans.ends[i]);
+      const record = Buffer.concat([Buffer.from(place), text, LF]);
       // A record is complete once another follows it.
       const complete = this.#last ?? record;
       if (this.#last !== undefined) this.#last = record;

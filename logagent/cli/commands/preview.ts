@@ -18,6 +18,7 @@ import { nullDisk } from "../../state/checkpoints/null-disk.ts";
 import { loadConfig } from "./config-option.ts";
 import { dryRunDeps } from "./dry-run.ts";
 import { isAboutMessages } from "./explain-messages.ts";
+import { ExplainedPreview } from "./preview-explain.ts";
 import { PreviewSink } from "./preview-sink.ts";
 import { printNote } from "./terminal.ts";
 
@@ -27,6 +28,7 @@ interface PreviewFlags {
   readonly maxLineBytes?: number;
   readonly entry?: string;
   readonly offsets?: true;
+  readonly explain?: true;
   readonly follow?: true;
   readonly config?: string;
 }
@@ -54,6 +56,12 @@ export function previewCommand(): Command {
       "additional entry fields to apply, such as multiline or exclude, as a JSON object",
     )
     .option("--offsets", "prefix each record with its path and byte offset")
+    .addOption(
+      new Option(
+        "--explain",
+        "show the result of each stage, and why a line is dropped or does not parse",
+      ).conflicts("offsets"),
+    )
     .option("--follow", "keep running and print new records as they are written")
     .option(
       "--config <file>",
@@ -76,11 +84,13 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     if (errorCode(error) === "EPIPE") end();
     else throw error;
   });
+  const explained = flags.explain && new ExplainedPreview(entry);
   const sink = new PreviewSink({
     output: process.stdout,
     isTerminal: process.stdout.isTTY === true,
     notes: process.stderr,
     offsets: flags.offsets ?? false,
+    format: explained?.format.bind(explained),
     linesMax: flags.lines ?? Number.POSITIVE_INFINITY,
     onLimit: end,
   });
@@ -95,21 +105,22 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     folder: "/",
   });
   try {
-    const counts = await commands.preview(entry, {
+    const counts = await commands.preview(explained?.inputEntry ?? entry, {
       deps,
       follow: flags.follow ?? false,
       signal: ending.signal,
       note: printNote,
       showIncomplete: (ship) => sink.showIncomplete(ship),
     });
-    reportRules(counts, entry, sink);
+    const { linesDropped, parseFailures } = explained ?? counts;
+    reportRules({ ...counts, linesDropped, parseFailures }, entry, sink);
   } finally {
     await deps.checkpoints.close();
   }
 }
 
 function reportRules(
-  { linesCut, linesTruncated, linesDropped }: RuleCounts,
+  { linesCut, linesTruncated, linesDropped, parseFailures }: RuleCounts,
   entry: Entry,
   sink: PreviewSink,
 ): void {
@@ -117,6 +128,8 @@ function reportRules(
     printNote(`${counted(linesCut, "split")} in lines longer than ${entry.maxLineBytes} bytes`);
   if (linesTruncated > 0) printNote(`${counted(linesTruncated, "line")} truncated`);
   if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by include or exclude`);
+  if (parseFailures > 0)
+    printNote(`${counted(parseFailures, "record")} failed to parse (--explain shows why)`);
   printNote(`${counted(sink.lines, "record")} printed`);
 }
 
@@ -146,10 +159,13 @@ async function previewedEntry(path: string, flags: PreviewFlags, variables: Vari
   if (parsed.kind === "invalid") throw refused(parsed.issues[0]?.sentence);
   const { entry, refusal } = interpolateEntry(parsed.value, variables);
   if (refusal !== undefined) throw refused(refusal);
-  return entry;
+  // Only --explain shows the topic.
+  return flags.explain && entry.pathPattern === undefined && typeof extra.topic === "string"
+    ? { ...entry, topic: extra.topic }
+    : entry;
 }
 
-function extraFields(path: string, text = "{}"): { readonly off?: unknown } {
+function extraFields(path: string, text = "{}"): { readonly off?: unknown; readonly topic?: unknown } {
   const error = findJsonError(text);
   if (error !== undefined) {
     const problem = `--entry is not valid JSON at line ${error.line}, column ${error.column}: ${error.reason}`;
