@@ -43,6 +43,12 @@ const GATE_FLAGS = [
   { gate: "sink", flag: "--max-failing", attribute: "maxFailing", may: "fail to deliver or stop shipping" },
   { gate: "lost", flag: "--max-losing", attribute: "maxLosing", may: "lose data" },
   { gate: "lag", flag: "--max-lagging", attribute: "maxLagging", may: "fall behind" },
+  {
+    gate: "parse",
+    flag: "--max-unparsed",
+    attribute: "maxUnparsed",
+    may: "fail to parse more lines than before",
+  },
   { gate: "dead", flag: "--max-dead", attribute: "maxDead", may: "go offline or restart" },
 ] as const satisfies readonly { gate: GateName; flag: string; attribute: string; may: string }[];
 

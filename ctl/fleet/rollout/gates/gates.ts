@@ -19,6 +19,7 @@ export const DEFAULT_GATES: Gates = {
   lost: { hosts: 0 },
   lag: { percent: 1 },
   dead: { percent: 1 },
+  parse: { percent: 1 },
   applyTimeoutMs: 60_000,
   lagMs: 30_000,
 };
@@ -28,6 +29,9 @@ const SINK_ERRORS_MAX = 3;
 /** A backlog counts as growing after this many consecutive rises that add up to this many bytes. */
 const RISES_MIN = 3;
 const BACKLOG_BYTES_MIN = 1024 * 1024;
+/** Fewer parse failures, or a smaller rise in their share of the records, are noise. */
+const PARSE_FAILURES_MIN = 5;
+const PARSE_SHARE_RISE_MIN = 0.01;
 const TOPIC_WAITING = "topic-waiting:";
 const SILENT = "silent-since-change";
 /** A line that is unacknowledged for this long shows that the sink, not the input, is why nothing is shipped. */
@@ -85,6 +89,7 @@ const GATES: readonly Gate[] = [
   { name: "sink", description: "stopped shipping", check: silence },
   { name: "sink", description: "cannot open an input", check: inputDown },
   { name: "lag", description: "fell behind", check: lag },
+  { name: "parse", description: "failed to parse more lines", check: parseFailures },
 ];
 
 export function failedGates(hosts: readonly ObservedHost[], gates: Gates): readonly Failure[] {
@@ -232,6 +237,19 @@ function lag({ before, isBeforeKnown, now, trend }: ObservedHost, { lagMs }: Gat
     return undefined;
   if (bytesBehind - trend.fromBytes < BACKLOG_BYTES_MIN) return undefined;
   return `its backlog grew from ${formatBytes(trend.fromBytes)} to ${formatBytes(bytesBehind)}`;
+}
+
+/** Compares shares, because the counters restart when an entry changes. The share must double, or get halfway to 100%. */
+function parseFailures({ before, isBeforeKnown, now }: ObservedHost): string | undefined {
+  const percent = (share: number) => `${Math.round(100 * share)}%`;
+  for (const { path, failures, records } of now?.parseFailures ?? []) {
+    const old = isBeforeKnown ? before.parseFailures?.find((task) => task.path === path) : undefined;
+    const oldShare = old === undefined ? 0 : old.failures / old.records;
+    const riseMin = Math.max(PARSE_SHARE_RISE_MIN, Math.min(oldShare, (1 - oldShare) / 2));
+    if (failures >= PARSE_FAILURES_MIN && failures / records > oldShare + riseMin)
+      return `${failures} of ${counted(records, "record")} of ${path} (${percent(failures / records)}, up from ${percent(oldShare)})`;
+  }
+  return undefined;
 }
 
 /** A counter's increase, and as `usual` twice the increase at its earlier rate. Without a true baseline, `usual` is 0. */

@@ -66,6 +66,8 @@ const gatesSchema = z.object({
   lost: limitSchema,
   lag: limitSchema,
   dead: limitSchema,
+  /** Absent in a rollout that an older logctl has started. */
+  parse: limitSchema.default({ percent: 1 }),
   /** A host that has not applied after this time is late. */
   applyTimeoutMs: z.number(),
   /** A host lags if a line has been unacknowledged for longer than this. */

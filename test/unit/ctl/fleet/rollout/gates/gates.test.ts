@@ -319,3 +319,20 @@ test("nextAction() gives hosts time to reconnect after a store outage", () => {
     "roll back",
   );
 });
+
+test("the parse gate fails if an entry's share of parse failures rises", () => {
+  const status = (failures: number, records: number) =>
+    later({}, { parseFailures: [{ path: "/a", failures, records }] });
+  const gatesOf = (before: AgentStatus, now: AgentStatus) =>
+    failedGates([host({ before, now })], DEFAULT_GATES).map(({ gate }) => gate);
+  assert.deepEqual(gatesOf(statusOf(), status(5, 5)), ["parse"]);
+  assert.deepEqual(
+    gatesOf(status(5_000, 100_000), status(20, 100)),
+    ["parse"],
+    "although the counter restarted",
+  );
+  assert.deepEqual(gatesOf(status(600, 1000), status(100, 100)), ["parse"]);
+  assert.deepEqual(gatesOf(statusOf(), status(4, 4)), [], "too few");
+  assert.deepEqual(gatesOf(statusOf(), status(50, 10_000)), [], "a small share");
+  assert.deepEqual(gatesOf(status(50, 1000), status(8, 100)), [], "about as before");
+});
