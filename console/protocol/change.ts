@@ -184,3 +184,25 @@ export interface ApplyResult {
   readonly revision: number | null;
   readonly warning: string | null;
 }
+
+export const SAMPLE_CHARACTERS_MAX = 32 * 1024;
+
+/** The body of `change/try`, which responds with {@link TryResult}. */
+export interface TryRequest extends Draft {
+  /** The path of the entry to try. Null selects the first one. */
+  readonly path: string | null;
+  readonly lines: string;
+}
+
+export interface TryResult {
+  /** The paths of the draft's entries, and the one that was tried. */
+  readonly paths: readonly string[];
+  readonly path: string | null;
+  /** For each of the first records, the result of each stage. */
+  readonly records: readonly (readonly {
+    readonly stage: string;
+    readonly outcome: "ok" | "dropped" | "failed";
+    readonly text: string;
+  }[])[];
+  readonly problem: string | null;
+}

@@ -81,6 +81,7 @@ export interface HostTask {
   readonly linesPerSecond: number | undefined;
   /** Dropped by the entry's rules since the task started. */
   readonly linesDropped: number | undefined;
+  readonly parseFailures?: number;
   /** Largest backlog first. */
   readonly files: readonly HostFile[];
   readonly moreFiles: number;
@@ -142,4 +143,18 @@ interface TailLine {
   readonly text: string;
   /** The number of bytes cut from the end of `text` for display. They were shipped. */
   readonly moreBytes?: number | undefined;
+}
+
+/** The body of `host/sample`, which responds with {@link SampleResult}. */
+export interface SampleRequest {
+  readonly id: string;
+  /** The path of a running entry. */
+  readonly path: string;
+}
+
+export interface SampleResult {
+  /** As the running entry has shipped them: filtered and redacted. */
+  readonly lines: readonly string[];
+  /** Why there are no lines. */
+  readonly problem: string | null;
 }

@@ -6,13 +6,14 @@ import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
 import { queryHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../../../ctl/fleet/rollout/engine.ts";
 import { MESSAGE_CHARACTERS_MAX } from "../../../ctl/fleet/rollout/history/history.ts";
-import type { Draft, FileMatches, Review } from "../../protocol/change.ts";
+import { type Draft, type FileMatches, type Review, SAMPLE_CHARACTERS_MAX } from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import { action, type ConsoleModule, type RequestContext } from "../http/module.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { changeFeed } from "./change-feed.ts";
 import { checkApplyPermission, runEngine, startEngine } from "./drive-rollout.ts";
 import { targetSchema } from "./target.ts";
+import { tryDraft } from "./try-draft.ts";
 import { checkDraft, reviewDraft } from "./validate-draft.ts";
 import { WorkThrottle } from "./work-throttle.ts";
 
@@ -25,6 +26,10 @@ const applySchema = draftSchema.extend({
   reason: reasonField,
   pace: z.object({ steps: z.string(), bake: z.string() }).nullable(),
 });
+const trySchema = draftSchema.extend({
+  path: z.string().nullable(),
+  lines: z.string().max(SAMPLE_CHARACTERS_MAX),
+});
 const querySchema = z.object({
   entry: z.object({ path: z.string(), excludePaths: z.array(z.string()).optional() }),
   asked: z.array(identityField).max(DEFAULT_SAMPLE.hostsPerEntry),
@@ -36,6 +41,7 @@ export function changeModule(): ConsoleModule {
   const feedThrottle = new WorkThrottle();
   const checkThrottle = new WorkThrottle();
   const reviewThrottle = new WorkThrottle();
+  const tryThrottle = new WorkThrottle();
   return {
     feeds: { change: (context, params) => changeFeed(context, params, feedThrottle) },
     actions: {
@@ -45,6 +51,9 @@ export function changeModule(): ConsoleModule {
         return checkThrottle.run(context, () => checkDraft(draft, live.current).checked);
       }),
       "change/review": action(draftSchema, (context, draft) => review(context, draft, reviewThrottle)),
+      "change/try": action(trySchema, (context, request) =>
+        tryThrottle.run(context, () => tryDraft(request, context.clock.wallMs())),
+      ),
       "change/matches": action(matchesSchema, matches),
       "change/apply": action(applySchema, (context, apply) => applyDraft(context, apply, reviewThrottle)),
       "change/pause": action(rolloutSchema, async (context, { id }) => {

@@ -79,6 +79,7 @@ export function knownTasks(
       entriesBehind: stats.entriesBehind,
       linesPerSecond: rates.get(stats.path),
       linesDropped: stats.linesDropped,
+      ...(stats.parseFailures !== undefined && { parseFailures: stats.parseFailures }),
       files,
       moreFiles: unnamedFiles(stats),
       rotated: stats.rotated,

@@ -70,8 +70,8 @@ export function ApplyForm({ draft, against, liveHosts, obstacle, onReason }: Pro
           {paceField("steps", "Steps")}
           {paceField("bake", "Bake time per step")}
           <p class="muted small">
-            The change is rolled back automatically if updated hosts reject it, fail, lose lines, lag or go
-            offline.
+            The change is rolled back automatically if updated hosts reject it, fail, lose lines, fail to
+            parse them, lag or go offline.
           </p>
         </div>
       )}

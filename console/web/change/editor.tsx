@@ -8,6 +8,7 @@ import { History } from "./history.tsx";
 import { titleOf } from "./links.tsx";
 import { Preview } from "./preview.tsx";
 import { Progress } from "./rollout.tsx";
+import { Samples } from "./samples.tsx";
 import { TextBox } from "./text-box.tsx";
 import { addEntry, addField } from "./text-commands.ts";
 import { type EditorProps, useEditing } from "./use-editing.ts";
@@ -82,6 +83,12 @@ export function Editor(props: EditorProps) {
         </Card>
         {labels === LIST && <Fields fields={fields} onAdd={(name) => edit((box) => addField(box, name))} />}
       </div>
+      {labels === LIST && (
+        <Samples
+          draft={{ target, text: draft.text }}
+          host={target.kind === "host" ? target.name : props.uptake?.applied.names[0]}
+        />
+      )}
       <History history={history} onDraft={isLocked ? undefined : editing.loadOld} />
     </>
   );

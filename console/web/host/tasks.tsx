@@ -60,7 +60,17 @@ export function Tasks({ host }: { readonly host: HostView }) {
 }
 
 function Task({ host: { id, health }, task }: { readonly host: HostView; readonly task: HostTask }) {
-  const { list, state, severity, files, moreFiles, rotated, linesDropped = 0, linesPerSecond } = task;
+  const {
+    list,
+    state,
+    severity,
+    files,
+    moreFiles,
+    rotated,
+    linesDropped = 0,
+    parseFailures = 0,
+    linesPerSecond,
+  } = task;
   const path = printable(task.path);
   const tone = severity ? TONES[severity] : state === "running" ? "good" : "plain";
   return (
@@ -79,6 +89,7 @@ function Task({ host: { id, health }, task }: { readonly host: HostView; readonl
             </>
           )}
           {linesDropped > 0 && ` · ${countedText(linesDropped, "line")} dropped by rules`}
+          {parseFailures > 0 && ` · ${countedText(parseFailures, "line")} failed to parse`}
         </p>
       </div>
       <p class="amount">
