@@ -24,6 +24,8 @@ interface Contestants<Ours extends string, Peer extends string> {
   /** Our agent, once for each set of entry fields. */
   readonly ours: Readonly<Record<Ours, Partial<Entry>>>;
   readonly peers: Readonly<Record<Peer, Shipper>>;
+  /** The peers ship the whole file too, so that their `cpuSeconds` can be compared. */
+  readonly isWholeFile?: true;
 }
 
 /** A broker and a store, on which shippers take turns with the same file. */
@@ -53,7 +55,8 @@ export async function startContest(context: BenchContext): Promise<Contest> {
   const started = starting.move();
   return {
     logPath: join(folder, "a.log"),
-    run(log, { ours, peers }) {
+    run(log, { ours, peers, isWholeFile }) {
+      const peerSeconds = context.isQuick ? QUICK_PEER_SECONDS : PEER_SECONDS;
       const turn = (shipper: Shipper, secondsMax: number) => () => {
         warm(log);
         return measure(shipper, { kafka, kafkaFolder, log, secondsMax });
@@ -65,7 +68,7 @@ export async function startContest(context: BenchContext): Promise<Contest> {
         ]),
         ...Object.entries<Shipper>(peers).map(([name, peer]) => [
           name,
-          turn(peer, context.isQuick ? QUICK_PEER_SECONDS : PEER_SECONDS),
+          turn(peer, isWholeFile ? Number.POSITIVE_INFINITY : peerSeconds),
         ]),
       ];
       return interleave(Object.fromEntries(turns), context);

@@ -26,8 +26,9 @@ export interface Job {
 /** Starts a program that ships the file with acks=all. */
 export type Shipper = (job: Job) => Promise<RunningProcess>;
 
+/** `cpuSeconds` includes the start and the warm-up. The rates don't. */
 export type Cost = Record<
-  "millionsPerCpuSecond" | "millionsPerSecond" | "peakMb" | "storedBytesPerLine",
+  "cpuSeconds" | "millionsPerCpuSecond" | "millionsPerSecond" | "peakMb" | "storedBytesPerLine",
   number
 >;
 
@@ -66,6 +67,7 @@ export async function measure(shipper: Shipper, options: MeasureOptions): Promis
     await admin.deleteTopics({ topics: [topic] });
     const millions = (last.lines - first.lines) / 1e6;
     return {
+      cpuSeconds: last.cpuSeconds,
       millionsPerCpuSecond: millions / (last.cpuSeconds - first.cpuSeconds),
       millionsPerSecond: millions / (last.seconds - first.seconds),
       peakMb: last.peakMb,
