@@ -1,14 +1,24 @@
 import { invariant } from "../../../base/invariant.ts";
 
+interface Range {
+  readonly from: number;
+  readonly to: number;
+}
+
 /**
- * Tracks the acknowledged bytes of a file. Acknowledgements may arrive in any order. Only ranges after the first gap are stored,
- * so there is at most one for each batch that overtook another.
+ * Tracks the acknowledged bytes of a file. Acknowledgements may arrive in any order. Only the ranges after the first
+ * gap, the islands, are stored. They are disjoint and don't touch.
+ *
+ * With per-record keys or routes, every other line in flight can be an island. A batch acknowledges its ranges in
+ * ascending order, so the islands are kept in a gap buffer, where such a sequence takes linear time.
  */
 export class AckedRanges {
   /** Every byte before it is acknowledged. */
   #contiguousTo: number;
-  /** Beyond the gap: disjoint, not touching, ascending. */
-  readonly #islands: { from: number; to: number }[] = [];
+  /** The islands before the last added range, ascending. */
+  readonly #before: Range[] = [];
+  /** The other islands, descending. */
+  readonly #after: Range[] = [];
 
   constructor(from: number) {
     this.#contiguousTo = from;
@@ -18,38 +28,26 @@ export class AckedRanges {
     return this.#contiguousTo;
   }
 
-  get islands(): readonly { readonly from: number; readonly to: number }[] {
-    return this.#islands;
+  get islands(): readonly Range[] {
+    return [...this.#before, ...this.#after.toReversed()];
   }
 
   /** Adds [from, to). Adding a range twice is harmless. */
   add(from: number, to: number): void {
     invariant(from <= to, `acknowledged range [${from}, ${to}) is not reversed`);
     if (from === to) return;
-    if (from <= this.#contiguousTo) this.#contiguousTo = Math.max(this.#contiguousTo, to);
-    else this.#insert(from, to);
-    this.#joinIslands();
-  }
-
-  #insert(from: number, to: number): void {
-    const islands = this.#islands;
-    let first = islands.length;
-    while (first > 0 && (islands[first - 1]?.to ?? 0) >= from) first -= 1;
-    let next = first;
+    const before = this.#before;
+    const after = this.#after;
+    while (before.length > 0 && before.at(-1)!.to >= from) after.push(before.pop()!);
+    while (after.length > 0 && after.at(-1)!.to < from) before.push(after.pop()!);
     let low = from;
     let high = to;
-    for (let island = islands[next]; island !== undefined && island.from <= high; island = islands[++next]) {
+    while (after.length > 0 && after.at(-1)!.from <= high) {
+      const island = after.pop()!;
       low = Math.min(low, island.from);
       high = Math.max(high, island.to);
     }
-    islands.splice(first, next - first, { from: low, to: high });
-  }
-
-  #joinIslands(): void {
-    for (let island = this.#islands[0]; island !== undefined; island = this.#islands[0]) {
-      if (island.from > this.#contiguousTo) return;
-      this.#contiguousTo = Math.max(this.#contiguousTo, island.to);
-      this.#islands.shift();
-    }
+    if (low <= this.#contiguousTo) this.#contiguousTo = Math.max(this.#contiguousTo, high);
+    else after.push({ from: low, to: high });
   }
 }

@@ -4,7 +4,7 @@ import type { Rejection, ShippedFile } from "../output.ts";
 
 /** Ledger memory per line. */
 const LEDGER_BYTES = 4;
-/** Ledger memory per run. With per-record keys, every line can be its own run. */
+/** Ledger memory per run. With per-record keys or routes, every line can be its own run. */
 const LEDGER_RUN_BYTES = 96;
 
 /** Consecutive lines of one file within a batch. */
@@ -170,9 +170,9 @@ export class BatchLedger {
  * the value through rules. Rounded up.
  */
 export function bookkeepingBytesPerLine(spans: LineSpans): number {
-  const { keys, positions, starts, ends, count, from, to } = spans;
+  const { keys, routes, positions, starts, ends, count, from, to } = spans;
   if (count === 0) return LEDGER_BYTES;
-  const runBytes = keys === undefined ? 0 : LEDGER_RUN_BYTES;
+  const runBytes = keys === undefined && routes === undefined ? 0 : LEDGER_RUN_BYTES;
   // Without `positions`, the values are the file's own bytes and have not grown.
   const valueBytes = positions === undefined ? 0 : ends[count - 1]! - starts[0]! - (to - from);
   return LEDGER_BYTES + Math.ceil((runBytes + keyBytes(spans) + Math.max(0, valueBytes)) / count);

@@ -127,7 +127,7 @@ interface Run {
 }
 
 function sliceSpans(spans: LineSpans, { first, end, key, parts }: Run): LineSpans {
-  const { bytes, base, count, starts, ends, positions, stamps } = spans;
+  const { bytes, base, count, starts, ends, positions, stamps, routes } = spans;
   const lineStarts = positions ?? starts;
   const marks = parts.map((mark) => ({ ...mark, record: mark.record - first }));
   return {
@@ -140,6 +140,7 @@ function sliceSpans(spans: LineSpans, { first, end, key, parts }: Run): LineSpan
     ...(stamps === undefined ? {} : { stamps: stampsFrom(stamps, first) }),
     ...(marks.length === 0 ? {} : { parts: marks }),
     ...(key === undefined ? {} : { keys: key }),
+    ...(routes === undefined ? {} : { routes: routes.subarray(first, end) }),
     from: first === 0 ? spans.from : base + lineStarts[first]!,
     to: end === count ? spans.to : base + lineStarts[end]!,
   };

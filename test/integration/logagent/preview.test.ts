@@ -145,6 +145,26 @@ suite("logagent preview", () => {
     assert.deepEqual(readdirSync(folder).sort(), ["a.log", "b.log", "c.txt"]);
   });
 
+  test("--explain shows each stage, and where a line stops matching", async () => {
+    writeFileSync(join(folder, "c.out"), "200 /ok key=abc\n503 /down\n200 /healthz\n404x/bad\n");
+    const entry = {
+      exclude: ["healthz"],
+      redact: [{ pattern: "abc" }],
+      parse: { grok: "^%{INT:status:int} %{GREEDYDATA:uri}" },
+      routes: [{ when: { status: { min: 500 } }, topic: "errors" }],
+    };
+    const { code, stdout, stderr } = await preview(["c.out", "--explain", "--entry", JSON.stringify(entry)]);
+    rmSync(join(folder, "c.out"));
+    const [ok, down, health, bad] = stdout.split(`${folder}/c.out:`).slice(1);
+    assert.match(ok, /^ {2}parse +status=200 uri="\/ok key=\*{3}"$/m);
+    assert.match(down, /^ {2}route +topic errors /m);
+    assert.match(health, /^ {2}filter +dropped.*exclude$/m);
+    assert.doesNotMatch(health, /output/);
+    assert.match(bad, /^ {2}parse +failed: .*"status".*character 4: x\/bad$/m);
+    assert.match(bad, /^ {2}output +\{.*"line":"404x\/bad"/m);
+    assert.equal(code, 0, stderr);
+  });
+
   test("fails with a clear message when there is nothing to read", async () => {
     const { code, stderr } = await preview([`${folder}/none*.log`]);
     assert.equal(code, 1);

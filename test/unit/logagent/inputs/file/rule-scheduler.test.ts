@@ -15,7 +15,7 @@ import { MessageShipper } from "../../../../../logagent/inputs/shared/message-sh
 import { type SyslogMessage, SyslogParser } from "../../../../../logagent/inputs/syslog/syslog-parser.ts";
 import { RuleScheduler } from "../../../../../logagent/runtime/rules/rule-scheduler.ts";
 import { RuleWorkers, WORKERS_MAX } from "../../../../../logagent/runtime/rules/rule-workers.ts";
-import { OverBudget, TimeBudget } from "../../../../../logagent/runtime/rules/time-budget.ts";
+import { OverBudget, Overrun, TimeBudget } from "../../../../../logagent/runtime/rules/time-budget.ts";
 import { startRuleWorker } from "../../../../../logagent/start-rule-worker.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { MemorySink } from "../../../../support/fakes/memory-sink.ts";
@@ -291,6 +291,23 @@ suite("RuleScheduler", () => {
       assert.ok(clock.monotonicMs() - beforeMs <= 10);
     }
     await done;
+  });
+
+  test("retries a slow first run on the event loop, and moves one that stays slow to a worker", async () => {
+    await using pool = poolOf(echoWorker);
+    const scheduler = new RuleScheduler({ clock: new ManualClock(), workers: pool.workers });
+    const overrunning = (times: number) => {
+      let left = times;
+      const inline = () => {
+        if (left-- > 0) throw new Overrun();
+        return "inline";
+      };
+      return { inline, job: () => ({ output: "worker" }) };
+    };
+    assert.equal(await scheduler.run(overrunning(3), NEVER), "inline");
+    assert.equal(pool.started.length, 0);
+    assert.equal(await scheduler.run(overrunning(Number.POSITIVE_INFINITY), NEVER), "worker");
+    assert.equal(await scheduler.run(overrunning(1), NEVER), "worker", "the retries are used up");
   });
 
   test("reports cpu-limited for sustained load only, and clears it", async () => {
