@@ -45,6 +45,13 @@ const WORKS: readonly Work[] = [
     ratio: 4,
   },
   {
+    name: "JSON envelope, with `lineTime` off like the peer",
+    records: same,
+    ours: { format: "json", lineTime: false },
+    peer: { format: "json", input: { path_key: "path", offset_key: "offset" } },
+    ratio: 4,
+  },
+  {
     name: "one `exclude` pattern",
     records: same,
     isKept: (line) => !new RegExp(EXCLUDED).test(line),

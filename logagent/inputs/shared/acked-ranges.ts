@@ -38,16 +38,23 @@ export class AckedRanges {
     if (from === to) return;
     const before = this.#before;
     const after = this.#after;
-    while (before.length > 0 && before.at(-1)!.to >= from) after.push(before.pop()!);
-    while (after.length > 0 && after.at(-1)!.to < from) before.push(after.pop()!);
+    moveWhile(before, after, (island) => island.to >= from);
+    moveWhile(after, before, (island) => island.to < from);
     let low = from;
     let high = to;
-    while (after.length > 0 && after.at(-1)!.from <= high) {
-      const island = after.pop()!;
+    for (let island = after.at(-1); island !== undefined && island.from <= high; island = after.at(-1)) {
+      after.pop();
       low = Math.min(low, island.from);
       high = Math.max(high, island.to);
     }
     if (low <= this.#contiguousTo) this.#contiguousTo = Math.max(this.#contiguousTo, high);
     else after.push({ from: low, to: high });
+  }
+}
+
+function moveWhile(source: Range[], target: Range[], test: (island: Range) => boolean): void {
+  for (let island = source.at(-1); island !== undefined && test(island); island = source.at(-1)) {
+    source.pop();
+    target.push(island);
   }
 }

@@ -5,13 +5,14 @@ import { JSON_DEPTH_MAX } from "../parse/json.ts";
 import type { Shape } from "../parse/shapes.ts";
 import { JsonLine } from "./json-line.ts";
 import type { LogRecord, RecordOrigin } from "./log-record.ts";
+import type { Attributes } from "./schemas/attributes.ts";
 import { ecsSchema } from "./schemas/ecs.ts";
 import { filebeatSchema } from "./schemas/filebeat.ts";
 import { fluentBitSchema } from "./schemas/fluent-bit.ts";
 import { jsonObject, type Member, reshape } from "./schemas/layout.ts";
 import { logagentSchema } from "./schemas/logagent.ts";
 import { otelSchema } from "./schemas/otel.ts";
-import type { Contents, Schema } from "./schemas/schema.ts";
+import type { Contents, NamedAttributes, Schema } from "./schemas/schema.ts";
 import { type Derived, Template } from "./schemas/template.ts";
 import { computed, LINE, OBJECT, PARSE_ERROR, PART, parsedField } from "./schemas/values.ts";
 import { vectorSchema } from "./schemas/vector.ts";
@@ -33,7 +34,8 @@ const DUPLICATE_CHARACTERS_MAX = 64 * 1024;
 const CACHED_CHARACTERS_MAX = 128 * 1024;
 const STEPS_PER_MEMBER = 64;
 
-// A variant is a set of these bits. It holds what a record's template depends on, except for its parsed fields.
+// A variant is a set of these bits. It holds what a record's template depends on, except for its parsed fields and
+// attributes.
 const HAS_STAMP = 1;
 const HAS_TIME = 2;
 const HAS_OBJECT = 4;
@@ -41,8 +43,14 @@ const HAS_PART = 8;
 const HAS_PARSE_ERROR = 16;
 const HAS_LINE = 32;
 const IS_MESSAGE = 64;
-/** The higher bits tell which of the schema's attributes are present. */
-const FIRST_ATTRIBUTE = 128;
+const IS_TRUNCATED = 128;
+const IS_MULTILINE = 256;
+
+const NEWLINE = 0x0a;
+const NO_ATTRIBUTES: NamedAttributes = {};
+
+/** The variant, or for a message its {@link templateKey}. */
+type TemplateKey = number | string;
 
 /** Serializes records as single-line JSON, with a cached {@link Template} for each combination of members. */
 export class JsonEncoder {
@@ -50,13 +58,13 @@ export class JsonEncoder {
   readonly #schema: Schema;
   readonly #meter: Meter;
   readonly #times: RecordTimes | undefined;
-  readonly #picks: readonly Schema["attributes"][string][];
-  readonly #derived: Derived = { object: undefined, attributes: [] };
-  /** By the shape of the parsed fields, or by the encoder itself if there are none, and then by variant. */
-  #templates = new WeakMap<Shape | JsonEncoder, Map<number, Template>>();
+  readonly #messageInput: "journal" | "syslog";
+  readonly #derived: Derived = { object: undefined, attributes: NO_ATTRIBUTES };
+  /** By the shape of the parsed fields, or by the encoder itself if there are none, and then by {@link templateKey}. */
+  #templates = new WeakMap<Shape | JsonEncoder, Map<TemplateKey, Template>>();
   #cachedCharacters = 0;
   #last:
-    | { readonly shape: Shape | undefined; readonly variant: number; readonly template: Template }
+    | { readonly shape: Shape | undefined; readonly key: TemplateKey; readonly template: Template }
     | undefined;
   #readAt: { readonly origin: RecordOrigin; readonly instant: Instant | undefined } | undefined;
 
@@ -65,14 +73,14 @@ export class JsonEncoder {
     this.#schema = SCHEMAS[entry.schema ?? "logagent"];
     this.#meter = meter;
     this.#times = entry.lineTime === false ? undefined : new RecordTimes(entry);
-    this.#picks = Object.values(this.#schema.attributes);
+    this.#messageInput = isOfKind(entry, "syslog") ? "syslog" : "journal";
   }
 
   /** The parsed fields that the encoder may read, reshape or merge with the schema's own. */
   usedNames(): readonly string[] {
     const { parse, keepFields = [], dropFields = [], renameFields = {} } = this.#entry;
-    const own = [HAS_STAMP, IS_MESSAGE]
-      .flatMap((variant) => this.#schema.members(this.#contents(variant)))
+    const own = [this.#contents(HAS_STAMP, NO_ATTRIBUTES), this.#contents(IS_MESSAGE, this.#attributesOf({}))]
+      .flatMap((contents) => this.#schema.members(contents))
       .map(({ path }) => path.join("."));
     // A rename to the top level needs the members of its object.
     const renamed = Object.entries(renameFields).flatMap(([from, to]) => [to === "" ? `${from}.` : from, to]);
@@ -90,8 +98,9 @@ export class JsonEncoder {
   encode(record: LogRecord, out: ByteWriter): void {
     const variant = this.#variantOf(record);
     const shape = record.fields?.shape;
-    if (this.#last?.variant !== variant || this.#last.shape !== shape)
-      this.#last = { shape, variant, template: this.#templateFor(shape, variant) };
+    const key = variant & IS_MESSAGE ? templateKey(variant, this.#derived.attributes) : variant;
+    if (this.#last?.key !== key || this.#last.shape !== shape)
+      this.#last = { shape, key, template: this.#templateFor(shape, variant, key) };
     this.#last.template.write(out, record, this.#derived);
     this.#derived.object = undefined;
   }
@@ -111,13 +120,18 @@ export class JsonEncoder {
       this.#derived.object = json;
       variant |= HAS_OBJECT;
     }
-    if (message !== undefined) {
-      variant |= IS_MESSAGE;
-      this.#derived.attributes = this.#picks.map((pick) => pick(message.attributes));
-      for (let index = 0; index < this.#picks.length; index++)
-        if (this.#derived.attributes[index] !== undefined) variant |= FIRST_ATTRIBUTE << index;
+    if (this.#schema.hasFlags) {
+      if (record.isTruncated) variant |= IS_TRUNCATED;
+      if ("multiline" in this.#entry && this.#entry.multiline && record.toBuffer().includes(NEWLINE))
+        variant |= IS_MULTILINE;
     }
+    if (message !== undefined) variant |= IS_MESSAGE;
+    this.#derived.attributes = message === undefined ? NO_ATTRIBUTES : this.#attributesOf(message.attributes);
     return variant;
+  }
+
+  #attributesOf(attributes: Attributes): NamedAttributes {
+    return this.#schema.attributes(attributes, this.#messageInput);
   }
 
   #setTime(record: LogRecord, json: JsonLine | undefined): boolean {
@@ -134,8 +148,8 @@ export class JsonEncoder {
     return fits && json.isReadable(JSON_DEPTH_MAX);
   }
 
-  #templateFor(shape: Shape | undefined, variant: number): Template {
-    const known = this.#templates.get(shape ?? this)?.get(variant);
+  #templateFor(shape: Shape | undefined, variant: number, key: TemplateKey): Template {
+    const known = this.#templates.get(shape ?? this)?.get(key);
     if (known !== undefined) return known;
     this.#meter.spend((shape?.index ?? 0) * STEPS_PER_MEMBER + STEPS_PER_MEMBER);
     const template = this.#build(shape, variant);
@@ -144,13 +158,13 @@ export class JsonEncoder {
       this.#templates = new WeakMap();
       this.#cachedCharacters = template.size;
     }
-    const byVariant = this.#templates.get(shape ?? this) ?? new Map<number, Template>();
-    this.#templates.set(shape ?? this, byVariant.set(variant, template));
+    const byKey = this.#templates.get(shape ?? this) ?? new Map<TemplateKey, Template>();
+    this.#templates.set(shape ?? this, byKey.set(key, template));
     return template;
   }
 
   #build(shape: Shape | undefined, variant: number): Template {
-    const contents = this.#contents(variant);
+    const contents = this.#contents(variant, this.#derived.attributes);
     // Without these, a consumer could not tell that a record is incomplete, or what it failed to parse.
     const required = variant & HAS_PARSE_ERROR ? [PART, PARSE_ERROR, LINE] : [PART];
     const own = this.#schema
@@ -161,23 +175,33 @@ export class JsonEncoder {
     return new Template(this.#schema.serialize?.(members, contents) ?? jsonObject(members));
   }
 
-  #contents(variant: number): Contents {
-    const input = variant & IS_MESSAGE ? (isOfKind(this.#entry, "syslog") ? "syslog" : "journal") : "file";
-    const names = input === "file" ? [] : Object.keys(this.#schema.attributes);
-    const attribute = (index: number) =>
-      variant & (FIRST_ATTRIBUTE << index) ? computed((_, { attributes }) => attributes[index]) : undefined;
+  #contents(variant: number, attributes: NamedAttributes): Contents {
+    const attribute = (name: string) =>
+      attributes[name] === undefined ? undefined : computed((_, derived) => derived.attributes[name]);
     return {
-      input,
+      input: variant & IS_MESSAGE ? this.#messageInput : "file",
+      entryPath: this.#entry.path,
       staticFields: this.#entry.fields,
       jsonField: this.#entry.jsonField,
       hasStamp: (variant & HAS_STAMP) !== 0,
       hasTime: (variant & HAS_TIME) !== 0,
+      flags: [
+        ...(variant & IS_TRUNCATED ? (["truncated"] as const) : []),
+        ...(variant & IS_MULTILINE ? (["multiline"] as const) : []),
+      ],
       object: variant & HAS_OBJECT ? OBJECT : undefined,
       part: variant & HAS_PART ? PART : undefined,
       parseError: variant & HAS_PARSE_ERROR ? PARSE_ERROR : undefined,
-      attributes: new Map(names.map((name, index) => [name, attribute(index)])),
+      attributes: new Map(Object.keys(attributes).map((name) => [name, attribute(name)])),
     };
   }
+}
+
+/** A message's template also depends on which attributes it has. Their names contain no newline. */
+function templateKey(variant: number, attributes: NamedAttributes): string {
+  let key = String(variant);
+  for (const name in attributes) if (attributes[name] !== undefined) key += `\n${name}`;
+  return key;
 }
 
 function parsedMembers(shape: Shape | undefined, target: string | undefined): readonly Member[] {

@@ -155,7 +155,7 @@ suite("logagent preview", () => {
     };
     const { code, stdout, stderr } = await preview(["c.out", "--explain", "--entry", JSON.stringify(entry)]);
     rmSync(join(folder, "c.out"));
-    const [ok, down, health, bad] = stdout.split(`${folder}/c.out:`).slice(1);
+    const [ok = "", down = "", health = "", bad = ""] = stdout.split(`${folder}/c.out:`).slice(1);
     assert.match(ok, /^ {2}parse +status=200 uri="\/ok key=\*{3}"$/m);
     assert.match(down, /^ {2}route +topic errors /m);
     assert.match(health, /^ {2}filter +dropped.*exclude$/m);

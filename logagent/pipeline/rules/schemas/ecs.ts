@@ -1,35 +1,12 @@
 import { overlaps } from "../../../../conf/collect/common-fields.ts";
 import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
-import { integerOf, senderOf } from "./attributes.ts";
+import { type Attributes, integerOf, senderOf } from "./attributes.ts";
 import { type Member, member } from "./layout.ts";
-import { type Contents, objectMember, type Schema, staticMembers } from "./schema.ts";
+import { type Contents, type NamedAttributes, objectMember, type Schema, staticMembers } from "./schema.ts";
 import { computed, constant, HOST, IP, LINE, OFFSET, PATH, POS, READ_AT, STREAM, TIME } from "./values.ts";
 
 const ECS_VERSION = "8.11.0";
 const HOST_NAME = "host.name";
-
-/** `log.source.address`, `systemd.unit` and `journald.custom` are not in ECS; they follow Filebeat. */
-export const ECS_ATTRIBUTES: Schema["attributes"] = {
-  [HOST_NAME]: senderOf,
-  "host.boot.id": ({ bootId }) => bootId,
-  "log.level": ({ priority }) => PRIORITIES[priority ?? -1],
-  "log.source.address": ({ peer }) => peer,
-  "log.syslog.hostname": ({ host }) => host,
-  "log.syslog.appname": ({ app }) => app,
-  "log.syslog.procid": ({ pid }) => pid,
-  "log.syslog.msgid": ({ messageId }) => messageId,
-  "log.syslog.priority": ({ priority, facility }) =>
-    priority === undefined || facility === undefined ? undefined : facility * 8 + priority,
-  "log.syslog.severity.code": ({ priority }) => priority,
-  "log.syslog.facility.code": ({ facility }) => facility,
-  "log.syslog.structured_data": ({ structuredData }) => structuredData,
-  "process.name": ({ app }) => app,
-  "process.pid": ({ pid }) => integerOf(pid),
-  "process.executable": ({ executable }) => executable,
-  "user.id": ({ uid }) => uid,
-  "systemd.unit": ({ unit }) => unit,
-  "journald.custom": ({ journal }) => journal,
-};
 
 const OBJECT_MESSAGE = computed(
   (_, { object }) => object?.textAt("message") ?? object?.textAt("msg") ?? object?.text,
@@ -38,7 +15,7 @@ const OBJECT_MESSAGE = computed(
 /** Elastic Common Schema. `log.offset` and `stream` are not in ECS; they follow Filebeat. */
 export const ecsSchema: Schema = {
   time: "event",
-  attributes: ECS_ATTRIBUTES,
+  attributes: ecsAttributes,
   members(contents) {
     const { input, staticFields, jsonField, hasStamp, hasTime, object, part, parseError, attributes } =
       contents;
@@ -80,8 +57,48 @@ export const ecsSchema: Schema = {
 };
 
 /** A message's attributes, except its host name. One that overlaps a name in `taken` is omitted, so the entry's field wins. */
-export function attributeMembers({ attributes }: Contents, taken: readonly string[] = []): readonly Member[] {
+function attributeMembers({ attributes }: Contents, taken: readonly string[]): readonly Member[] {
   return [...attributes]
     .filter(([name]) => name !== HOST_NAME && !taken.some((other) => overlaps(name, other)))
     .map(([name, value]) => member(name, value));
+}
+
+/** `log.source.address`, `systemd.unit` and `journald.custom` are not in ECS; they follow Filebeat. */
+function ecsAttributes(attributes: Attributes): NamedAttributes {
+  const {
+    bootId,
+    priority,
+    peer,
+    host,
+    app,
+    pid,
+    messageId,
+    facility,
+    structuredData,
+    executable,
+    uid,
+    unit,
+    journal,
+  } = attributes;
+  return {
+    [HOST_NAME]: senderOf(attributes),
+    "host.boot.id": bootId,
+    "log.level": PRIORITIES[priority ?? -1],
+    "log.source.address": peer,
+    "log.syslog.hostname": host,
+    "log.syslog.appname": app,
+    "log.syslog.procid": pid,
+    "log.syslog.msgid": messageId,
+    "log.syslog.priority":
+      priority === undefined || facility === undefined ? undefined : facility * 8 + priority,
+    "log.syslog.severity.code": priority,
+    "log.syslog.facility.code": facility,
+    "log.syslog.structured_data": structuredData,
+    "process.name": app,
+    "process.pid": integerOf(pid),
+    "process.executable": executable,
+    "user.id": uid,
+    "systemd.unit": unit,
+    "journald.custom": journal,
+  };
 }

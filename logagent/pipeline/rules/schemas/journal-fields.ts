@@ -1,21 +1,20 @@
-import { type Member, member } from "./layout.ts";
-import type { Contents, Schema } from "./schema.ts";
+import type { Attributes, AttributeValue } from "./attributes.ts";
 
-/** The attributes of a journal entry under journald's own names, as Fluent Bit and Vector write them. */
-export const JOURNAL_FIELDS: Schema["attributes"] = {
-  PRIORITY: ({ priority }) => priority?.toString(),
-  SYSLOG_FACILITY: ({ facility }) => facility?.toString(),
-  SYSLOG_IDENTIFIER: ({ app }) => app,
-  MESSAGE_ID: ({ messageId }) => messageId,
-  _HOSTNAME: ({ host }) => host,
-  _PID: ({ pid }) => pid,
-  _UID: ({ uid }) => uid,
-  _EXE: ({ executable }) => executable,
-  _SYSTEMD_UNIT: ({ unit }) => unit,
-  _BOOT_ID: ({ bootId }) => bootId,
-  journal: ({ journal }) => journal,
-};
-
-export function journalMembers({ attributes }: Contents): readonly Member[] {
-  return Object.keys(JOURNAL_FIELDS).map((name) => member(name, attributes.get(name)));
+/** The attributes of a journal entry under journald's own names. */
+export function journalFields(attributes: Attributes): Readonly<Record<string, AttributeValue | undefined>> {
+  const { priority, facility, app, messageId, host, pid, uid, executable, unit, bootId, journal } =
+    attributes;
+  return {
+    PRIORITY: priority?.toString(),
+    SYSLOG_FACILITY: facility?.toString(),
+    SYSLOG_IDENTIFIER: app,
+    MESSAGE_ID: messageId,
+    _HOSTNAME: host,
+    _PID: pid,
+    _UID: uid,
+    _EXE: executable,
+    _SYSTEMD_UNIT: unit,
+    _BOOT_ID: bootId,
+    ...journal,
+  };
 }

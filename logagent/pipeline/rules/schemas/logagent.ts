@@ -10,7 +10,7 @@ const MESSAGE_TIME = computed(({ message, origin }) =>
 export const logagentSchema: Schema = {
   time: "line",
   objectReplacesLine: true,
-  attributes: { all: (attributes) => attributes },
+  attributes: (all) => ({ all }),
   members(contents) {
     const { input, staticFields, jsonField, hasStamp, hasTime, object, part, parseError, attributes } =
       contents;

@@ -1,39 +1,13 @@
 import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
 import { fromRfc3339, toUnixNano } from "../time/instant.ts";
-import { integerOf, senderOf } from "./attributes.ts";
+import { type Attributes, integerOf, senderOf } from "./attributes.ts";
 import { type Member, otlpKeyValues } from "./layout.ts";
-import { type Contents, objectMember, type Schema } from "./schema.ts";
+import { type Contents, type NamedAttributes, objectMember, type Schema } from "./schema.ts";
 import type { Piece } from "./template.ts";
 import { HOST, IP, LINE, OFFSET, ofOrigin, PATH, POS, STREAM, type Value } from "./values.ts";
 
 /** Indexed by syslog severity (OpenTelemetry Logs Data Model, Appendix B). */
 const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
-
-/** Named by the semantic conventions. */
-const RESOURCE_ATTRIBUTES: Schema["attributes"] = {
-  "host.name": senderOf,
-  "service.name": ({ app }) => app,
-  "process.pid": ({ pid }) => integerOf(pid),
-  "process.executable.path": ({ executable }) => executable,
-  "process.user.id": ({ uid }) => integerOf(uid),
-  "systemd.unit.name": ({ unit }) => unit,
-};
-
-/** The `syslog` names are from the Logs Data Model, Appendix A. The `journald` names have no convention. */
-const RECORD_ATTRIBUTES: Schema["attributes"] = {
-  "syslog.facility": ({ facility }) => facility,
-  "syslog.procid": ({ pid }) => pid,
-  "syslog.msgid": ({ messageId }) => messageId,
-  "syslog.structured_data": ({ structuredData }) => structuredData,
-  "network.peer.address": ({ peer }) => peer,
-  "journald.boot_id": ({ bootId }) => bootId,
-  "journald.fields": ({ journal }) => journal,
-};
-
-const SEVERITY: Schema["attributes"] = {
-  severityNumber: ({ priority }) => SEVERITY_NUMBERS[priority ?? -1],
-  severityText: ({ priority }) => PRIORITIES[priority ?? -1],
-};
 
 const FILE_NAME = ofOrigin(({ path }) => path.slice(path.lastIndexOf("/") + 1));
 const TIME: readonly Piece[] = ['"timeUnixNano":"', (out, { time }) => time.writeUnixNanos(out), '",'];
@@ -45,12 +19,12 @@ const OBSERVED_TIME: Piece = {
 /** OpenTelemetry's `LogsData` with one log record, in OTLP/JSON. The members are the log record's attributes. */
 export const otelSchema: Schema = {
   time: "event",
-  attributes: { ...RESOURCE_ATTRIBUTES, ...RECORD_ATTRIBUTES, ...SEVERITY },
+  attributes: (all) => ({ ...resourceAttributes(all), ...recordAttributes(all), ...severity(all) }),
   members(contents) {
     const { input, hasStamp, part, parseError } = contents;
     const ofFile = { "log.file.path": PATH, "log.file.name": FILE_NAME, "log.file.record_offset": OFFSET };
     const own = flat({
-      ...(input === "file" ? ofFile : present(contents, RECORD_ATTRIBUTES)),
+      ...(input === "file" ? ofFile : present(contents, recordAttributes)),
       "log.record.uid": POS,
       "log.iostream": hasStamp ? STREAM : undefined,
       "logagent.part": part,
@@ -66,7 +40,7 @@ export const otelSchema: Schema = {
     const resource = {
       "host.name": HOST,
       "logagent.ip": IP,
-      ...present(contents, RESOURCE_ATTRIBUTES),
+      ...present(contents, resourceAttributes),
       ...Object.fromEntries(statics),
     };
     return [
@@ -75,7 +49,7 @@ export const otelSchema: Schema = {
       '},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{',
       ...(contents.hasTime ? TIME : []),
       OBSERVED_TIME,
-      ...Object.entries(present(contents, SEVERITY)).flatMap(([name, { json }]) => [`,"${name}":`, ...json]),
+      ...Object.entries(present(contents, severity)).flatMap(([name, { json }]) => [`,"${name}":`, ...json]),
       ',"body":',
       ...LINE.otlp,
       ',"attributes":',
@@ -90,8 +64,48 @@ function flat(values: Readonly<Record<string, Value | undefined>>): readonly Mem
   return Object.entries(values).map(([name, value]) => ({ path: [name], value }));
 }
 
-function present({ attributes }: Contents, some: Schema["attributes"]): Readonly<Record<string, Value>> {
+/** The values that the record has, of those that `group` names. */
+function present(
+  { attributes }: Contents,
+  group: (all: Attributes) => NamedAttributes,
+): Readonly<Record<string, Value>> {
+  const names = group({});
   return Object.fromEntries(
-    [...attributes].flatMap(([name, value]) => (value !== undefined && name in some ? [[name, value]] : [])),
+    [...attributes].flatMap(([name, value]) => (value !== undefined && name in names ? [[name, value]] : [])),
   );
+}
+
+/** Named by the semantic conventions. */
+function resourceAttributes(attributes: Attributes): NamedAttributes {
+  const { app, pid, executable, uid, unit } = attributes;
+  return {
+    "host.name": senderOf(attributes),
+    "service.name": app,
+    "process.pid": integerOf(pid),
+    "process.executable.path": executable,
+    "process.user.id": integerOf(uid),
+    "systemd.unit.name": unit,
+  };
+}
+
+/** The `syslog` names are from the Logs Data Model, Appendix A. The `journald` names have no convention. */
+function recordAttributes(attributes: Attributes): NamedAttributes {
+  const { facility, pid, messageId, structuredData, peer, bootId, journal } = attributes;
+  return {
+    "syslog.facility": facility,
+    "syslog.procid": pid,
+    "syslog.msgid": messageId,
+    "syslog.structured_data": structuredData,
+    "network.peer.address": peer,
+    "journald.boot_id": bootId,
+    "journald.fields": journal,
+  };
+}
+
+function severity(attributes: Attributes): NamedAttributes {
+  const { priority } = attributes;
+  return {
+    severityNumber: SEVERITY_NUMBERS[priority ?? -1],
+    severityText: PRIORITIES[priority ?? -1],
+  };
 }

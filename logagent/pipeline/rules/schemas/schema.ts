@@ -8,19 +8,26 @@ import { ofOrigin, type Value } from "./values.ts";
 /** What a kind of record has. The encoder asks the schema once for each combination. */
 export interface Contents {
   readonly input: "file" | "journal" | "syslog";
+  /** The entry's `path`, which may be a glob. */
+  readonly entryPath: string;
   readonly staticFields: StaticFields;
   readonly jsonField: string | undefined;
   /** A container runtime wrote the line. */
   readonly hasStamp: boolean;
   /** The record's `time` is set. */
   readonly hasTime: boolean;
+  /** Empty unless the schema {@link Schema.hasFlags}. */
+  readonly flags: readonly ("truncated" | "multiline")[];
   /** The following values are undefined if the record lacks them. */
   readonly object: Value | undefined;
   readonly part: Value | undefined;
   readonly parseError: Value | undefined;
-  /** By the keys of {@link Schema.attributes}. Empty for a file. */
+  /** By the names from {@link Schema.attributes}. Empty for a file. */
   readonly attributes: ReadonlyMap<string, Value | undefined>;
 }
+
+/** An undefined value is omitted, but reserves its name. */
+export type NamedAttributes = Readonly<Record<string, unknown>>;
 
 /** The layout of JSON records. */
 export interface Schema {
@@ -34,8 +41,10 @@ export interface Schema {
   readonly time: "line" | "event" | "always";
   /** Whether an object under `jsonField` takes the place of the line, instead of repeating it. */
   readonly objectReplacesLine?: true;
-  /** Picks the values that the schema uses from a journal or syslog message. At most 23. */
-  readonly attributes: Readonly<Record<string, (attributes: Attributes) => unknown>>;
+  /** Whether it marks truncated and multiline records. */
+  readonly hasFlags?: true;
+  /** Names the values that the schema uses from a journal or syslog message. */
+  attributes(attributes: Attributes, input: "journal" | "syslog"): NamedAttributes;
   /** The members that the user can reshape, including the static fields. On a collision, the earlier one wins. */
   members(contents: Contents): readonly Member[];
   /** By default, the members are serialized as an object. */

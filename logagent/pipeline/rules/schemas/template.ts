@@ -6,8 +6,8 @@ import type { LogRecord, RecordOrigin } from "../log-record.ts";
 export interface Derived {
   /** The line as an object, if it is embedded under `jsonField`. */
   object: JsonLine | undefined;
-  /** The values of the schema's `attributes`, in order. */
-  attributes: readonly unknown[];
+  /** The values of the schema's `attributes`. */
+  attributes: Readonly<Record<string, unknown>>;
 }
 
 /** Writes text that differs from record to record. */

@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { parseCollectConfig } from "../../../../../conf/collect/parse-config.ts";
 import { MessageRules } from "../../../../../logagent/inputs/shared/message-rules.ts";
+import { ByteWriter } from "../../../../../logagent/pipeline/encode/byte-writer.ts";
+import { LogRecord } from "../../../../../logagent/pipeline/rules/log-record.ts";
+import { RecordPipeline } from "../../../../../logagent/pipeline/rules/record-pipeline.ts";
+import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { parsed, shippedTexts } from "../parse/parse-fixture.ts";
 import { entryOf, ORIGIN, ship } from "./pipeline-fixture.ts";
 
@@ -193,20 +197,79 @@ suite("the schemas of other shippers", () => {
   });
 
   test("name the attributes of journal and syslog messages as those shippers do", () => {
-    const attributes = { host: "db", app: "pg", pid: "7", priority: 3, facility: 16, unit: "pg.service" };
-    const [journal, syslog] = [{ journal: {} }, { syslog: { listen: "udp://127.0.0.1:514" } }];
-    for (const [schema, source, expected] of [
-      [
-        "filebeat",
-        journal,
-        { message: "hi", input: { type: "journald" }, systemd: { unit: "pg.service" }, host: { name: "db" } },
-      ],
-      ["fluent-bit", journal, { MESSAGE: "hi", PRIORITY: "3", _SYSTEMD_UNIT: "pg.service" }],
-      ["fluent-bit", syslog, { message: "hi", pri: "131", ident: "pg", host: "db" }],
-      ["vector", journal, { message: "hi", source_type: "journald", _PID: "7", host: "db" }],
-      ["vector", syslog, { message: "hi", appname: "pg", procid: 7, facility: "local0", severity: "err" }],
-    ] as const)
-      assert.partialDeepStrictEqual(messageRecord({ ...source, schema }, "hi", attributes).value, expected);
+    const common = { host: "db", app: "pg", pid: "7", priority: 3, facility: 16 };
+    const ofJournal = {
+      ...common,
+      unit: "pg.service",
+      journal: { _COMM: "postgres", _GID: "5", _FOO: ["a", "b"] },
+    };
+    const structuredData = { "order@32473.1": { id: "9" }, message: { a: "1" }, host: { b: "2" } };
+    const ofSyslog = { ...common, peer: "10.1.1.1", structuredData };
+    const journal = (schema: string) => messageRecord({ journal: {}, schema }, "hi", ofJournal).value;
+    const syslog = (schema: string) =>
+      messageRecord({ syslog: { listen: "udp://127.0.0.1:514" }, schema }, "hi", ofSyslog).value;
+
+    assert.partialDeepStrictEqual(journal("filebeat"), {
+      ...{ message: "hi", input: { type: "journald" }, systemd: { unit: "pg.service" } },
+      ...{ host: { name: "web-1", hostname: "db" }, process: { pid: 7 }, user: { group: { id: "5" } } },
+      log: { syslog: { priority: 3, facility: { code: 16 }, appname: "pg" } },
+      journald: { pid: 7, gid: 5, process: { name: "postgres" }, custom: { foo: ["a", "b"] } },
+    });
+    assert.partialDeepStrictEqual(syslog("filebeat"), {
+      ...{
+        hostname: "db",
+        host: { name: "web-1" },
+        event: { severity: 3 },
+        process: { program: "pg", pid: 7 },
+      },
+      syslog: { priority: 131, facility_label: "local0", severity_label: "Error", data: structuredData },
+    });
+    const fields = { PRIORITY: "3", _PID: "7", _SYSTEMD_UNIT: "pg.service", _COMM: "postgres" };
+    assert.partialDeepStrictEqual(journal("fluent-bit"), { ...fields, MESSAGE: "hi", _HOSTNAME: "db" });
+    assert.partialDeepStrictEqual(syslog("fluent-bit"), {
+      message: "hi",
+      pri: "131",
+      ident: "pg",
+      host: "db",
+    });
+    assert.partialDeepStrictEqual(journal("vector"), {
+      ...fields,
+      message: "hi",
+      host: "db",
+      _FOO: '["a","b"]',
+    });
+    assert.partialDeepStrictEqual(syslog("vector"), {
+      ...{ message: "hi", host: "db", appname: "pg", procid: 7, facility: "local0", severity: "err" },
+      ...{ "order@32473.1": { id: "9" }, _message: { a: "1" }, "host (structured data)": { b: "2" } },
+    });
+  });
+
+  test("filebeat flags truncated and multiline records", () => {
+    const entry = {
+      schema: "filebeat",
+      multiline: { continuation: "^ " },
+      longLines: "truncate",
+      maxLineBytes: 1024,
+    };
+    const records = shippedTexts(entry, `one\ntwo\n more\n${"x".repeat(2000)}\nlast`).map((text) =>
+      JSON.parse(text),
+    );
+    assert.deepEqual(
+      records.slice(0, 3).map(({ log }) => log.flags),
+      [undefined, ["multiline"], ["truncated"]],
+    );
+  });
+
+  test("vector has the pod's metadata for a path of the kubelet", () => {
+    const entry = entryOf({ schema: "vector", container: "cri", path: "/var/log/pods/*/*/*.log" });
+    const record = new LogRecord({ ...ORIGIN, fields: {}, path: "/var/log/pods/shop_web-0_1f2e/app/0.log" });
+    record.stamp.moveTo(Buffer.from("2026-12-01T09:04:05Z"));
+    const out = new ByteWriter();
+    new RecordPipeline(entry, UNLIMITED).encode(record, out);
+    assert.partialDeepStrictEqual(JSON.parse(out.written.toString()), {
+      source_type: "kubernetes_logs",
+      kubernetes: { pod_name: "web-0", pod_namespace: "shop", container_name: "app" },
+    });
   });
 
   test("every schema marks a failure, and otel gets typed attributes", () => {
