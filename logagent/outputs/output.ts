@@ -67,6 +67,8 @@ export interface Rejection {
   /** A Kafka error name. */
   readonly code: string;
   readonly message: string;
+  /** Absent if the sink has only the file's own topic. */
+  readonly topic?: string;
 }
 
 export type TopicStatus =
@@ -182,7 +184,7 @@ export function topicsOf({ topic, topics }: Delivery): readonly string[] {
 }
 
 /** The problem of each of these topics that blocks its deliveries. */
-export function waitingTopics(sink: Pick<Sink, "topic">, topics: readonly string[]): readonly Problem[] {
+export function topicProblems(sink: Pick<Sink, "topic">, topics: readonly string[]): readonly Problem[] {
   return [...new Set(topics)].flatMap((name) => {
     const status = sink.topic(name);
     return status.kind === "waiting" ? [status.problem] : [];

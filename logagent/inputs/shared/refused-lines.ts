@@ -57,7 +57,7 @@ export class RefusedLines {
     this.#lines += lines;
     if (nowMs - this.#toldAtMs < REFUSED_TELL_MS) return;
     const reason = error.message;
-    const params = { topic: topicOfFile(entry, path), error: error.code, reason };
+    const params = { topic: error.topic ?? topicOfFile(entry, path), error: error.code, reason };
     problems.set("rejected", problem(REJECTION_CODES[error.code] ?? "lines-rejected", params));
     logger.error({ file: id, path, from, to, lines: this.#lines, reason }, "lines were rejected permanently");
     this.#lines = 0;

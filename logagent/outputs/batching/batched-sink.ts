@@ -14,7 +14,7 @@ import {
 import type { Destination } from "./destination.ts";
 import { FailureLog } from "./failure-log.ts";
 import { MemoryBudget } from "./memory-budget.ts";
-import { splitByPartition } from "./partitioner.ts";
+import { chargeOf, type PartitionSlice, splitByPartition } from "./partitioner.ts";
 import { TopicQueues } from "./topic-queues.ts";
 
 /** Buffer pools may hold this fraction of the in-flight limit, on top of it. */
@@ -34,6 +34,12 @@ export interface SiblingSink {
 export interface MemoryShare {
   readonly budget: MemoryBudget;
   readonly leave: () => void;
+}
+
+/** The lines of a delivery that go to one topic. There may be none. */
+interface TopicShare {
+  readonly topic: TopicQueues;
+  readonly slices: readonly PartitionSlice[];
 }
 
 /**
@@ -111,13 +117,13 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    const others = topicsOf(delivery)
-      .slice(1)
-      .map((name) => this.#queuesOf(name));
-    await this.#queuesOf(delivery.topic).accept(splitByPartition(delivery, this.#destination), {
-      others,
-      signal,
-    });
+    const slices = splitByPartition(delivery, this.#destination);
+    const names = topicsOf(delivery);
+    const shares = names.map((name) => ({
+      topic: this.#queuesOf(name),
+      slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
+    }));
+    await this.#accept(shares, options);
     this.#inFlightBytes += spans.to - spans.from;
   }
 
@@ -147,6 +153,28 @@ export class BatchedSink implements Sink {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** Waits until the target partitions accept lines and memory is available. All topics then get their lines at once. */
+  async #accept(shares: readonly TopicShare[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
+    const budget = this.#budget;
+    const claims = shares.flatMap(({ topic, slices }) =>
+      slices.length === 0 ? [] : { account: topic.account, bytes: chargeOf(slices) },
+    );
+    // An entry's topics share its checkpoints. Lines shipped while one topic fails would be sent again after a restart.
+    const isPaused = () =>
+      shares.some(({ topic, slices }) => !topic.hasRoomFor(slices) || (shares.length > 1 && topic.isFailing));
+    using waiting = new DisposableStack();
+    for (const { topic } of shares) waiting.use(topic.expectDelivery());
+    for (const { topic } of shares) if (!topic.admission.isOpen) await topic.admission.wait({ signal });
+    while (!budget.tryAcquire(claims, isPaused)) {
+      await budget.acquire(claims, { signal, isPaused });
+      // A partition may have filled up or failed since the memory was granted.
+      if (!isPaused()) break;
+      for (const { account, bytes } of claims) budget.release(account, bytes);
+    }
+    this.#closing.signal.throwIfAborted();
+    for (const { topic, slices } of shares) topic.append(slices);
   }
 
   async #close(): Promise<void> {

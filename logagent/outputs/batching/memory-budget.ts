@@ -11,9 +11,14 @@ interface Account extends ByteAccount {
   heldBytes: number;
 }
 
-interface Waiter {
-  readonly account: Account;
+/** The memory that a delivery needs for one topic. */
+export interface Claim {
+  readonly account: ByteAccount;
   readonly bytes: number;
+}
+
+interface Waiter {
+  readonly claims: readonly Claim[];
   readonly isPaused: () => boolean;
   readonly grant: () => void;
   readonly fail: (reason: unknown) => void;
@@ -62,22 +67,19 @@ export class MemoryBudget {
     return { heldBytes: 0, stuckBytes };
   }
 
-  /** Acquires `bytes` without waiting, or returns false. Never overtakes a waiter. */
-  tryAcquire(account: ByteAccount, bytes: number, isPaused: () => boolean): boolean {
-    if (this.#waiters.size > 0 || isPaused() || !this.#isWithinShare(account, bytes)) return false;
-    if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#limitBytes) return false;
-    (account as Account).heldBytes += bytes;
-    this.#heldBytes += bytes;
-    return true;
+  /** Acquires all the claims without waiting, or returns false. Never overtakes a waiter. */
+  tryAcquire(claims: readonly Claim[], isPaused: () => boolean): boolean {
+    if (this.#waiters.size > 0 || isPaused() || !claims.every((claim) => this.#isWithinShare(claim)))
+      return false;
+    return this.#take(claims);
   }
 
   /**
-   * Resolves once `bytes` are acquired. If the signal aborts, it rejects and acquires nothing. It keeps waiting while
+   * Resolves once all the claims are acquired. If the signal aborts, it rejects and acquires nothing. It keeps waiting while
    * `isPaused()` is true; call {@link wake} when that changes.
    */
   acquire(
-    account: ByteAccount,
-    bytes: number,
+    claims: readonly Claim[],
     options: { readonly signal: AbortSignal; readonly isPaused: () => boolean },
   ): Promise<void> {
     const { signal, isPaused } = options;
@@ -96,17 +98,11 @@ export class MemoryBudget {
         signal.removeEventListener("abort", onAbort);
         reject(reason);
       };
-      const waiter: Waiter = { account: account as Account, bytes, isPaused, grant, fail };
+      const waiter: Waiter = { claims, isPaused, grant, fail };
       signal.addEventListener("abort", onAbort, { once: true });
       this.#waiters.add(waiter);
       this.wake();
     });
-  }
-
-  /** Moves acquired bytes to the topic that will release them. */
-  transfer(bytes: number, { from, to }: { readonly from: ByteAccount; readonly to: ByteAccount }): void {
-    (from as Account).heldBytes -= bytes;
-    (to as Account).heldBytes += bytes;
   }
 
   release(account: ByteAccount, bytes: number): void {
@@ -121,18 +117,17 @@ export class MemoryBudget {
 
   /** Grants every waiter that can proceed. One that is blocked by the total limit, not its share, blocks those after it. */
   wake(): void {
-    const full = new Set<Account>();
+    const full = new Set<ByteAccount>();
     for (const waiter of this.#waiters) {
-      const { account, bytes } = waiter;
-      if (waiter.isPaused() || full.has(account)) continue;
-      if (!this.#isWithinShare(account, bytes)) {
-        full.add(account);
+      const { claims } = waiter;
+      if (waiter.isPaused() || claims.some(({ account }) => full.has(account))) continue;
+      const over = claims.find((claim) => !this.#isWithinShare(claim));
+      if (over !== undefined) {
+        full.add(over.account);
         continue;
       }
-      if (this.#heldBytes > 0 && this.#heldBytes + bytes > this.#limitBytes) return;
+      if (!this.#take(claims)) return;
       this.#waiters.delete(waiter);
-      account.heldBytes += bytes;
-      this.#heldBytes += bytes;
       waiter.grant();
     }
   }
@@ -143,7 +138,16 @@ export class MemoryBudget {
     this.#waiters.clear();
   }
 
-  #isWithinShare(account: ByteAccount, bytes: number): boolean {
+  /** Returns false if the claims would exceed the total limit. */
+  #take(claims: readonly Claim[]): boolean {
+    const total = claims.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (this.#heldBytes > 0 && this.#heldBytes + total > this.#limitBytes) return false;
+    for (const { account, bytes } of claims) (account as Account).heldBytes += bytes;
+    this.#heldBytes += total;
+    return true;
+  }
+
+  #isWithinShare({ account, bytes }: Claim): boolean {
     if (account.heldBytes === 0) return true;
     const shareBytes = (this.#limitBytes - this.#heldBytes) * SHARE_OF_FREE;
     const overBytes = account.heldBytes + bytes - shareBytes;

@@ -251,7 +251,7 @@ export class PartitionQueue {
     if (deadLettered === undefined) return;
     this.#setFailure(undefined);
     this.#host.rejected(deadLettered, error);
-    deadLettered.rejected(error);
+    deadLettered.rejected({ code: error.code, message: error.message, topic: this.#host.name });
     this.#free(deadLettered);
   }
 

@@ -19,7 +19,7 @@ export function splitByPartition(
   delivery: Delivery,
   destination: Pick<Destination, "lineOverheadBytes">,
 ): readonly PartitionSlice[] {
-  return keyRuns(delivery.spans).map(({ spans, key, route }) => {
+  return partitionRuns(delivery.spans).map(({ spans, key, route }) => {
     const topic = delivery.topics?.[route] ?? delivery.topic;
     const slice = spans === delivery.spans ? delivery : { ...delivery, topic, spans };
     const lineOverheadBytes = destination.lineOverheadBytes(slice) + bookkeepingBytesPerLine(spans);
@@ -83,18 +83,18 @@ function murmur2(bytes: Uint8Array): number {
 }
 
 /** Consecutive lines with the same route, and the same key or none. They go to the same partition. */
-export interface KeyRun {
+export interface PartitionRun {
   readonly spans: LineSpans;
   readonly key: Buffer | undefined;
   readonly route: number;
 }
 
 /** Splits the spans wherever the key or the route changes. Together the runs cover the same file range. */
-export function keyRuns(spans: LineSpans): readonly KeyRun[] {
+export function partitionRuns(spans: LineSpans): readonly PartitionRun[] {
   const { keys, routes, count } = spans;
   const keyAt = (line: number) => (keys === undefined || keys instanceof Uint8Array ? keys : keys[line]);
   if (routes === undefined && !Array.isArray(keys)) return [{ spans, key: keyAt(0), route: 0 }];
-  const runs: KeyRun[] = [];
+  const runs: PartitionRun[] = [];
   const { parts = [] } = spans;
   let marked = 0;
   for (let first = 0; first < count; ) {

@@ -7,7 +7,7 @@ import { Latch } from "./latch.ts";
 import type { ByteAccount, MemoryBudget } from "./memory-budget.ts";
 import type { QueueContext, QueueHost } from "./partition-queue.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
-import { chargeOf, type PartitionSlice, partitionFor, partitionOf } from "./partitioner.ts";
+import { type PartitionSlice, partitionFor, partitionOf } from "./partitioner.ts";
 import { TopicInfoCache } from "./topic-info-cache.ts";
 
 interface Failure {
@@ -32,16 +32,16 @@ interface TopicContext extends QueueContext {
 /** One topic's metadata and partition queues. A failing partition does not block the others. */
 export class TopicQueues implements QueueHost {
   readonly name: string;
+  readonly account: ByteAccount;
+  /** Closed until the first metadata arrives, and while a required refresh keeps failing. */
+  readonly admission = new Latch();
   readonly #context: TopicContext;
-  readonly #account: ByteAccount;
   /** Queues are never removed, because a new one would reuse sequence numbers. */
   readonly #queues = new Map<number, PartitionQueue>();
   readonly #leftovers = new Set<Leftover>();
   readonly #unwanted = new WeakSet<ShippedFile>();
   readonly #failures = new Map<number | "topic", Failure>();
   readonly #warned = new Set<string>();
-  /** Closed until the first metadata arrives, and while a required refresh keeps failing. */
-  readonly #admission = new Latch();
   readonly #metadata: TopicInfoCache;
   #metadataVersion = 0;
   #waitingDeliveries = 0;
@@ -51,7 +51,7 @@ export class TopicQueues implements QueueHost {
   constructor(name: string, context: TopicContext) {
     this.name = name;
     this.#context = context;
-    this.#account = context.budget.newAccount(() => this.#stuckBytes());
+    this.account = context.budget.newAccount(() => this.#stuckBytes());
     this.#metadata = new TopicInfoCache(name, {
       ...context,
       isUnused: () => this.#isUnused,
@@ -65,7 +65,7 @@ export class TopicQueues implements QueueHost {
     const worst = this.#failures.get("topic") ?? failures[0];
     if (worst !== undefined)
       return { kind: "waiting", problem: sinkProblem(worst.error, this.name), sinceMs: worst.sinceMs };
-    return this.#admission.isOpen ? { kind: "ready", warnings: this.info.warnings } : { kind: "unknown" };
+    return this.admission.isOpen ? { kind: "ready", warnings: this.info.warnings } : { kind: "unknown" };
   }
 
   get info(): TopicInfo {
@@ -76,44 +76,44 @@ export class TopicQueues implements QueueHost {
     return this.#metadataVersion;
   }
 
-  /**
-   * Waits until the target partitions accept lines and memory is available, then appends the lines. `others` are the
-   * further topics of an entry with routes. All topics get their slices at once, or none does.
-   */
-  async accept(
-    slices: readonly PartitionSlice[],
-    { others, signal }: { readonly others: readonly TopicQueues[]; readonly signal: AbortSignal },
-  ): Promise<void> {
-    const { budget } = this.#context;
-    const shares = [this, ...others].map((topic) => ({
-      topic,
-      own: others.length === 0 ? slices : slices.filter(({ delivery }) => delivery.topic === topic.name),
-    }));
-    const chargedBytes = chargeOf(slices);
-    const isPaused = () => !shares.every(({ topic, own }) => topic.#hasRoomFor(own));
-    for (const { topic } of shares) topic.#beginWaiting();
-    try {
-      for (const { topic } of shares) if (!topic.#admission.isOpen) await topic.#admission.wait({ signal });
-      while (!budget.tryAcquire(this.#account, chargedBytes, isPaused)) {
-        await budget.acquire(this.#account, chargedBytes, { signal, isPaused });
-        // A partition may have filled up or failed since the memory was granted.
-        if (!isPaused()) break;
-        budget.release(this.#account, chargedBytes);
-      }
-    } finally {
-      for (const { topic } of shares) topic.#waitingDeliveries -= 1;
-    }
-    this.#context.signal.throwIfAborted();
-    for (const { topic, own } of shares) {
-      budget.transfer(chargeOf(own), { from: this.#account, to: topic.#account });
-      for (const { delivery, hash, lineOverheadBytes } of own)
-        topic.#queue(partitionOf(hash, topic.info.partitions)).append(delivery, lineOverheadBytes);
-    }
+  get isFailing(): boolean {
+    return this.#failures.size > 0;
+  }
+
+  /** Call when a delivery starts to wait for this topic, and dispose of the result when it stops. */
+  expectDelivery(): Disposable {
+    this.#isLetGo = false;
+    this.#waitingDeliveries += 1;
+    if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
+    return {
+      [Symbol.dispose]: () => {
+        this.#waitingDeliveries -= 1;
+      },
+    };
+  }
+
+  /** Whether the target partitions accept these lines now. */
+  hasRoomFor(slices: readonly PartitionSlice[]): boolean {
+    if (!this.admission.isOpen) return false;
+    // Fast path: no partition can be blocked or full, so skip the per-slice checks.
+    if (this.#failures.size + this.#leftovers.size === 0 && this.account.heldBytes < UNPREPARED_BYTES_MAX)
+      return true;
+    return slices.every(
+      ({ delivery, key, hash }) =>
+        this.canAccept(delivery.file, key) &&
+        this.#queues.get(partitionOf(hash, this.info.partitions))?.isFull !== true,
+    );
+  }
+
+  /** The slices' memory must have been acquired for `account`. */
+  append(slices: readonly PartitionSlice[]): void {
+    for (const { delivery, hash, lineOverheadBytes } of slices)
+      this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
   }
 
   /** Whether the partition for this file and key accepts lines now. */
   canAccept(file: ShippedFile, key: Uint8Array | undefined): boolean {
-    if (!this.#admission.isOpen) return false;
+    if (!this.admission.isOpen) return false;
     if (this.#failures.size + this.#leftovers.size === 0) return true;
     const target = partitionFor(file, key, this.info.partitions);
     const isOvertaken = ({ index, partitions, paths }: Leftover) =>
@@ -135,7 +135,7 @@ export class TopicQueues implements QueueHost {
 
   /** Rejects all waiters and discards the queues. Called when the sink closes. */
   fail(reason: unknown): void {
-    this.#admission.fail(reason);
+    this.admission.fail(reason);
     for (const queue of this.#queues.values()) queue.discard();
   }
 
@@ -166,20 +166,14 @@ export class TopicQueues implements QueueHost {
 
   freed(lines: BatchLedger): void {
     this.#context.onFreed(lines);
-    this.#context.budget.release(this.#account, lines.chargedBytes);
+    this.#context.budget.release(this.account, lines.chargedBytes);
     this.#clearFailuresIfUnused();
-  }
-
-  #beginWaiting(): void {
-    this.#isLetGo = false;
-    this.#waitingDeliveries += 1;
-    if (this.#metadata.isStale || this.#metadata.isExpired) void this.#metadata.refresh();
   }
 
   get #isUnused(): boolean {
     return (
       this.#context.signal.aborted ||
-      (this.#isLetGo && this.#account.heldBytes + this.#waitingDeliveries === 0)
+      (this.#isLetGo && this.account.heldBytes + this.#waitingDeliveries === 0)
     );
   }
 
@@ -187,18 +181,6 @@ export class TopicQueues implements QueueHost {
     if (this.#failures.size === 0 || !this.#isUnused) return;
     this.#failures.clear();
     this.#context.failureLog.forget(this.name);
-  }
-
-  #hasRoomFor(slices: readonly PartitionSlice[]): boolean {
-    if (!this.#admission.isOpen) return false;
-    // Fast path: no partition can be blocked or full, so skip the per-slice checks.
-    if (this.#failures.size + this.#leftovers.size === 0 && this.#account.heldBytes < UNPREPARED_BYTES_MAX)
-      return true;
-    return slices.every(
-      ({ delivery, key, hash }) =>
-        this.canAccept(delivery.file, key) &&
-        this.#queues.get(partitionOf(hash, this.info.partitions))?.isFull !== true,
-    );
   }
 
   #stuckBytes(): number {
@@ -219,7 +201,7 @@ export class TopicQueues implements QueueHost {
   #onMetadataError(error: DeliveryError): void {
     this.#context.deps.observer?.onError({ topic: this.name, code: error.code });
     if (!this.#metadata.isStale) return;
-    this.#admission.close();
+    this.admission.close();
     this.setFailure("topic", error);
   }
 
@@ -231,7 +213,7 @@ export class TopicQueues implements QueueHost {
       queue.wake();
     }
     this.#metadataVersion += 1;
-    this.#admission.open();
+    this.admission.open();
     this.setFailure("topic", undefined);
     for (const warning of info.warnings.filter((one) => !this.#warned.has(one))) {
       this.#warned.add(warning);

@@ -103,7 +103,7 @@ export class Backlog {
     this.#settled([...txnBatches, ...taken.filter((changes) => !this.#staged.has(changes))]);
     this.#taken.clear();
     for (const changes of taken) changes.committed();
-    for (const txnBatch of txnBatches) txnBatch.topic.committed(txnBatch);
+    for (const txnBatch of txnBatches) txnBatch.backlog.committed(txnBatch);
   }
 
   aborted(): void {

@@ -166,10 +166,10 @@ export class Committer {
     const blocked = new Set<object>();
     for (const { txnBatch, partitionBatch, error } of blamed)
       if (
-        !blocked.has(txnBatch.topic) &&
-        (await txnBatch.topic.failed(txnBatch, partitionBatch, error)) === "blocked"
+        !blocked.has(txnBatch.backlog) &&
+        (await txnBatch.backlog.failed(txnBatch, partitionBatch, error)) === "blocked"
       )
-        blocked.add(txnBatch.topic);
+        blocked.add(txnBatch.backlog);
     if (trialBeganAtMs !== undefined && blocked.size > 0)
       this.#schedule.trialFailed({ beganAtMs: trialBeganAtMs, nowMs: deps.clock.monotonicMs() });
     if (positionsFailure !== undefined) await this.#producers.backOff(positionsFailure);

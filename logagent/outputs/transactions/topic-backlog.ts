@@ -78,7 +78,7 @@ export class TopicBacklog implements TxnBatchHost {
   tryAdmit(chargedBytes: number, isPaused: () => boolean): boolean {
     for (const metadata of this.#metadata.values())
       if (metadata.isExpired && !metadata.isStale) void metadata.refresh();
-    return this.#context.budget.tryAcquire(this.account, chargedBytes, isPaused);
+    return this.#context.budget.tryAcquire([{ account: this.account, bytes: chargedBytes }], isPaused);
   }
 
   async admit(
@@ -88,7 +88,7 @@ export class TopicBacklog implements TxnBatchHost {
     this.#waitingDeliveries += 1;
     for (const metadata of this.#metadata.values()) if (metadata.isStale) void metadata.refresh();
     try {
-      await this.#context.budget.acquire(this.account, chargedBytes, options);
+      await this.#context.budget.acquire([{ account: this.account, bytes: chargedBytes }], options);
     } finally {
       this.#waitingDeliveries -= 1;
     }

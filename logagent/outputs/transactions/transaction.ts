@@ -85,7 +85,7 @@ export class Transaction {
       if (this.#mustAbort) break;
       // A recreated topic may have fewer partitions.
       const { topic, partition } = partitionBatch;
-      const target = { topic, partition: partition % txnBatch.topic.partitionsOf(topic) };
+      const target = { topic, partition: partition % txnBatch.backlog.partitionsOf(topic) };
       writes.push(
         this.#watch(producer.send(target, partitionBatch.batch), (error) =>
           this.failures.push({ txnBatch, partitionBatch, error }),

@@ -2,7 +2,7 @@ import type { BatchLedger } from "../batching/batch-ledger.ts";
 import type { Batch, DeliveryError } from "../batching/destination.ts";
 import type { FixedBatch } from "../batching/fix-rejected-batch.ts";
 import { type PartitionSlice, partitionOf } from "../batching/partitioner.ts";
-import type { Delivery, PositionedFile, ShippedFile } from "../output.ts";
+import type { Delivery, PositionedFile, Rejection, ShippedFile } from "../output.ts";
 
 /** The minimum buffer size of a record batch. */
 const BUFFER_BYTES_MIN = 1024;
@@ -45,7 +45,7 @@ interface OpenBatch extends Omit<PartitionBatch, "prepared"> {
 
 interface DeadLettered {
   readonly lines: BatchLedger;
-  readonly error: DeliveryError;
+  readonly error: Rejection;
 }
 
 /**
@@ -53,7 +53,7 @@ interface DeadLettered {
  * takes all of it or none, so a committed file position is always the end of a delivery.
  */
 export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
-  readonly topic: H;
+  readonly backlog: H;
   /** Arrival of the first delivery, in monotonic milliseconds. */
   readonly sinceMs: number;
   readonly #ranges = new Map<PositionedFile, FileRange>();
@@ -66,8 +66,8 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   #heldBytes = 0;
   #isClosed = false;
 
-  constructor(topic: H, sinceMs: number) {
-    this.topic = topic;
+  constructor(backlog: H, sinceMs: number) {
+    this.backlog = backlog;
     this.sinceMs = sinceMs;
   }
 
@@ -127,7 +127,11 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
   replace(partitionBatch: PartitionBatch, { parts, deadLettered }: FixedBatch, error: DeliveryError): void {
     this.#replace(partitionBatch, parts);
-    if (deadLettered !== undefined) this.#deadLettered.push({ lines: deadLettered, error });
+    if (deadLettered !== undefined)
+      this.#deadLettered.push({
+        lines: deadLettered,
+        error: { code: error.code, message: error.message, topic: partitionBatch.topic },
+      });
   }
 
   /** Removes the lines of the matching files. */
@@ -170,14 +174,14 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
 
   #encode({ delivery, hash, lineOverheadBytes }: PartitionSlice): void {
     const { topic, compression, spans } = delivery;
-    const partition = partitionOf(hash, this.topic.partitionsOf(topic));
+    const partition = partitionOf(hash, this.backlog.partitionsOf(topic));
     const target = `${partition} ${topic}`;
     if (this.#open.get(target)?.compression !== compression) this.#closeBatch(target);
     for (let first = 0; first < spans.count; ) {
       const open = this.#open.get(target) ?? {
         topic,
         partition,
-        batch: this.topic.newBatch(topic, compression),
+        batch: this.backlog.newBatch(topic, compression),
         compression,
       };
       this.#open.set(target, open);
@@ -199,7 +203,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
 
   /** Lines stay in memory until the commit. Charging their uncompressed size for that long would limit throughput. */
   async #prepare(batch: Batch): Promise<void> {
-    await this.topic.prepare(batch);
+    await this.backlog.prepare(batch);
     if (this.#heldBytes === 0) return;
     const { ledger, recordsBytes = ledger.chargedBytes } = batch;
     this.#releaseBytes(ledger.chargedBytes - Math.max(BUFFER_BYTES_MIN, 2 * recordsBytes) - ledger.ownBytes);
@@ -208,7 +212,7 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   #releaseBytes(bytes: number): void {
     if (bytes <= 0) return;
     this.#heldBytes -= bytes;
-    this.topic.releaseBytes(bytes);
+    this.backlog.releaseBytes(bytes);
   }
 
   #replace(old: PartitionBatch, parts: readonly Batch[]): void {

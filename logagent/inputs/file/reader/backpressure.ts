@@ -1,7 +1,7 @@
 import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import { waitingTopics } from "../../../outputs/output.ts";
+import { topicProblems } from "../../../outputs/output.ts";
 import { textsOfFile, topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/record-key.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -58,7 +58,7 @@ export class TopicBackpressure {
   /** Whether the sink reports that a file with this topic can't ship, because of it or of a route's topic. */
   isWaiting(topic: string): boolean {
     const { entry, deps } = this.#context;
-    return waitingTopics(deps.sink, topicsOfEntry({ topic, routes: entry.routes })).length > 0;
+    return topicProblems(deps.sink, topicsOfEntry({ topic, routes: entry.routes })).length > 0;
   }
 
   get isShipping(): boolean {

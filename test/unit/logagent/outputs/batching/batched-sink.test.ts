@@ -12,6 +12,7 @@ import {
 import type { LineSpans } from "../../../../../logagent/pipeline/framing/types.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { eventually } from "../../../../support/process.ts";
 import { RecordedFile, spansOf, testDeps } from "../recorded-file.ts";
 
 const LINE_BYTES = 10;
@@ -75,6 +76,55 @@ describe("BatchedSink", () => {
       });
     }
   }
+
+  describe("with routes", () => {
+    /** Only sends to the topic `bad` have a problem. */
+    const sinkWith = (sendToBad: () => Promise<void>) => {
+      const destination: Destination = {
+        describe: async (name) => ({ name, partitions: 1, batchBytesMax: 10_000, warnings: [] }),
+        newBatch: () => new LineBatch(10_000),
+        lineOverheadBytes: newlineBytes,
+        send: async ({ topic }) => (topic === "bad" ? sendToBad() : undefined),
+        close: async () => undefined,
+      };
+      return new BatchedSink({ destination, deps: testDeps(), maxInFlightBytes: 100_000 });
+    };
+    const isTaken = (sink: BatchedSink, file: RecordedFile, route: number) => {
+      const delivery = file.next("main", ["x".repeat(1000)]);
+      const routed = {
+        ...delivery,
+        topics: ["main", "bad"],
+        spans: { ...delivery.spans, routes: Uint8Array.of(route) },
+      };
+      return sink.deliver(routed, { signal: AbortSignal.timeout(200) }).then(
+        () => true,
+        () => false,
+      );
+    };
+
+    it("a slow route's topic gets only one topic's share of the memory", async () => {
+      await using sink = sinkWith(() => new Promise(() => undefined));
+      const file = new RecordedFile("slow");
+      while (await isTaken(sink, file, 1));
+      assert.ok(
+        sink.heldBytes > 0 && sink.heldBytes <= sink.limitBytes / 5,
+        `${sink.heldBytes} bytes are held`,
+      );
+    });
+
+    it("the entry waits while a route's topic rejects its records, and then goes on", async () => {
+      let isDenied = true;
+      await using sink = sinkWith(async () => {
+        if (isDenied) throw new DeliveryError("TOPIC_AUTHORIZATION_FAILED", "denied", { remedy: "retry" });
+      });
+      const file = new RecordedFile("denied");
+      assert.equal(await isTaken(sink, file, 1), true);
+      await eventually(() => assert.equal(sink.topic("bad").kind, "waiting"));
+      assert.equal(await isTaken(sink, file, 0), false);
+      isDenied = false;
+      await eventually(async () => assert.equal(await isTaken(sink, file, 0), true));
+    });
+  });
 
   it("topic() stays ready while lines flow, even if the metadata refresh fails", async () => {
     const clock = new SettlingClock();

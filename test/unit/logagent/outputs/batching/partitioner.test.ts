@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it, test } from "node:test";
 import fc from "fast-check";
 import kafkajs from "kafkajs";
-import { keyRuns, partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
+import { partitionFor, partitionRuns } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
 
@@ -26,7 +26,7 @@ const linesOf = ({ bytes, starts, ends, count, base, parts = [], positions = sta
     part: parts.find(({ record }) => record === i)?.part,
   }));
 
-test("keyRuns() returns each line once, with its key, and accounts for each byte once", () => {
+test("partitionRuns() returns each line once, with its key, and accounts for each byte once", () => {
   const property = fc.property(
     fc.array(line, { minLength: 1, maxLength: 12 }),
     fc.boolean(),
@@ -46,7 +46,7 @@ test("keyRuns() returns each line once, with its key, and accounts for each byte
         from: plain.from - 7,
         to: plain.to + 7,
       };
-      const runs = keyRuns(spans);
+      const runs = partitionRuns(spans);
       assert.deepEqual(
         runs.flatMap((run) => linesOf(run.spans)),
         linesOf(spans),
@@ -70,14 +70,14 @@ test("keyRuns() returns each line once, with its key, and accounts for each byte
   fc.assert(property);
 });
 
-test("keyRuns() returns the spans unchanged if they have one key or none", () => {
+test("partitionRuns() returns the spans unchanged if they have one key or none", () => {
   const spans = spansOf(["a", "b"]);
-  assert.deepEqual(keyRuns(spans), [{ spans, key: undefined, route: 0 }]);
+  assert.deepEqual(partitionRuns(spans), [{ spans, key: undefined, route: 0 }]);
   const keyed = { ...spans, keys: Buffer.from("k") };
-  assert.deepEqual(keyRuns(keyed), [{ spans: keyed, key: keyed.keys, route: 0 }]);
+  assert.deepEqual(partitionRuns(keyed), [{ spans: keyed, key: keyed.keys, route: 0 }]);
 });
 
-test("keyRuns() scans the part marks once, however many runs there are", () => {
+test("partitionRuns() scans the part marks once, however many runs there are", () => {
   const count = 1_000;
   const plain = spansOf(Array.from({ length: count }, () => "x"));
   let reads = 0;
@@ -91,11 +91,11 @@ test("keyRuns() scans the part marks once, however many runs there are", () => {
     of: "line" as const,
   }));
   const keys = Array.from({ length: count }, (_, i) => Buffer.from(i % 2 === 0 ? "a" : "b"));
-  assert.equal(keyRuns({ ...plain, parts, keys }).length, count);
+  assert.equal(partitionRuns({ ...plain, parts, keys }).length, count);
   assert.ok(reads <= 5 * count, `${reads} looks at ${count} marks`);
 });
 
-test("keyRuns() preserves each record's container stream and timestamp", () => {
+test("partitionRuns() preserves each record's container stream and timestamp", () => {
   const spans = {
     ...spansOf(["1", "2", "3"]),
     keys: ["a", "b", "b"].map((key) => Buffer.from(key)),
@@ -106,7 +106,7 @@ test("keyRuns() preserves each record's container stream and timestamp", () => {
       timeLengths: Uint8Array.of(1, 1, 0),
     },
   };
-  const found = keyRuns(spans).flatMap(({ spans: { count, stamps } }) =>
+  const found = partitionRuns(spans).flatMap(({ spans: { count, stamps } }) =>
     Array.from({ length: count }, (_, i) => [
       stamps?.streams[i],
       stamps?.timeStarts[i],

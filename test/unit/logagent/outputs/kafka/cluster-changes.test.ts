@@ -196,7 +196,7 @@ test("a topic whose stuck partitions exceed its share still accepts a delivery f
   const bytes = new MemoryBudget(1_000);
   const account = bytes.newAccount(() => 800);
   assert.deepEqual(
-    [800, 10, 10].map((size) => bytes.tryAcquire(account, size, () => false)),
+    [800, 10, 10].map((size) => bytes.tryAcquire([{ account: account, bytes: size }], () => false)),
     [true, true, false],
   );
 });
