@@ -10,6 +10,8 @@ export type { ByteRange, Meter };
 export const PATTERN_CHARACTERS_MAX = 1024;
 /** Limits the size of the compiled program, and so the cost per input byte. */
 export const PATTERN_STEPS_MAX = 500;
+/** Stepping the NFA allocates, so it costs this many steps for each instruction. */
+const UNCACHED_STEP_COST = 4;
 /** The size of the cache of compiled patterns and compile errors. Config entries often share patterns. */
 const CACHE_SIZE_MAX = 256;
 
@@ -101,7 +103,7 @@ export class LinearPattern {
     let state = this.#program.initial(NO_RUNE);
     let furthest = { pc: 0, characters: 0 };
     for (const [index, character] of [...text].entries()) {
-      meter.spend(this.steps);
+      meter.spend(this.steps * UNCACHED_STEP_COST);
       state = this.#program.step(state, character.codePointAt(0) ?? 0).next;
       // re2js numbers the instructions in the order of the pattern.
       const pc = Math.max(...state.threads);

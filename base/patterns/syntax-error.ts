@@ -13,7 +13,9 @@ export function describeSyntaxError(text: string, error: RE2JSException): string
   const at = isOpen ? openBracket(text) : startOf(text, error);
   const bracket = isOpen ? ` for the ${text[at] ?? ""}` : "";
   const character = [...text.slice(0, at)].length + 1;
-  return `${description}${bracket} at character ${character}${excerpt(text, at)}`;
+  // RE2 takes a lookbehind for a named group.
+  const what = /^\(\?<[=!]/.test(text.slice(at)) && !isOpen ? "unsupported lookbehind" : description;
+  return `${what}${bracket} at character ${character}${excerpt(text, at)}`;
 }
 
 function excerpt(text: string, at: number): string {

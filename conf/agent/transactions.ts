@@ -6,13 +6,17 @@ export const POSITIONS_TOPIC_PREFIX = "logagent-positions-";
  * Returns an error message if an entry would write to a positions topic. `named` is the agent's `positionsTopic`. Other
  * agents' default topics count too, so that all hosts in a group get the same result.
  */
-export function positionsTopicRefusal(topic: string, named: string | undefined): string | undefined {
+export function positionsTopicRefusal(
+  topic: string,
+  named: string | undefined,
+  field = "topic",
+): string | undefined {
   if (topic !== named && !topic.startsWith(POSITIONS_TOPIC_PREFIX)) return undefined;
   const what =
     topic === named
       ? "is the agent's sink.transactions.positionsTopic"
       : `starts with "${POSITIONS_TOPIC_PREFIX}"`;
-  return `field "topic" ${what}, which is reserved for the file positions of exactly-once entries. Choose another topic`;
+  return `field "${field}" ${what}, which is reserved for the file positions of exactly-once entries. Choose another topic`;
 }
 
 /** The `sink.transactions` options, which apply only to entries with `delivery: exactly-once`. */

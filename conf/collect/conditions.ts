@@ -45,3 +45,6 @@ function expectedOfTest(test: FieldTest): string | undefined {
   const problem = pattern === undefined ? undefined : patternProblem(pattern);
   return problem && `a valid regular expression: ${problem}`;
 }
+
+/** Selects an attribute of a journal or syslog message, even if a parsed field has the same name. */
+export const ATTRIBUTES_PREFIX = "attributes.";

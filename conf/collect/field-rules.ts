@@ -1,7 +1,8 @@
 // The options that parse a line into fields, and then filter, reshape and route records by them.
 import { z } from "zod";
-import { nearestHint } from "../schema/suggestions.ts";
-import { conditionField } from "./conditions.ts";
+import { isOneEditAway, nearestHint } from "../schema/suggestions.ts";
+import { ATTRIBUTES_PREFIX, conditionField } from "./conditions.ts";
+import { type ContainerFormat, mayMatchContainers } from "./containers.ts";
 import {
   FIELD_NAME_EXPECTED,
   fieldNameField,
@@ -14,6 +15,8 @@ import { topicField } from "./topic.ts";
 
 const CONDITIONS_MAX = 32;
 const NAMES_MAX = 256;
+/** Shorter names, such as `host` and `vhost`, often differ by one letter on purpose. */
+const TYPO_LENGTH_MIN = 5;
 
 /** The attributes of journal and syslog messages that conditions can test. */
 const MESSAGE_ATTRIBUTES = {
@@ -32,6 +35,8 @@ const MESSAGE_ATTRIBUTES = {
   ],
   syslog: ["host", "app", "pid", "priority", "facility", "messageId", "peer", "structuredData"],
 };
+
+const OBJECT_ATTRIBUTES = ["journal", "structuredData"];
 
 const conditionsField = z.array(conditionField).min(1).max(CONDITIONS_MAX).optional();
 const namesField = z.array(fieldNameField).min(1).max(NAMES_MAX).optional();
@@ -83,6 +88,8 @@ export type FieldRules = z.output<z.ZodObject<typeof fieldRules>>;
 
 type Checked = FieldRules & {
   readonly fields: StaticFields;
+  readonly path?: string | undefined;
+  readonly container?: ContainerFormat | undefined;
   readonly timeField?: string | undefined;
   readonly jsonField?: string | undefined;
   readonly journal?: unknown;
@@ -98,6 +105,14 @@ export function testedFields({ includeWhen = [], excludeWhen = [], routes = [] }
   ].flatMap(({ when, path }) => Object.keys(when).map((name) => ({ name, path: [...path, name] })));
 }
 
+/** The fields that an entry's input provides for conditions. */
+export function sourceFields(entry: Checked): readonly string[] {
+  const source = (["journal", "syslog"] as const).find((kind) => entry[kind] !== undefined);
+  if (source !== undefined)
+    return MESSAGE_ATTRIBUTES[source].flatMap((name) => [name, ATTRIBUTES_PREFIX + name]);
+  return mayMatchContainers(entry.container, entry.path ?? "") ? ["stream"] : [];
+}
+
 /** Rejects references to fields that no record can have. A misspelled name in `includeWhen` would drop every line. */
 export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void {
   const refuse = (path: (string | number)[], message: string) =>
@@ -106,6 +121,12 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
   if (context.issues.length > 0) return;
   if (parse !== undefined && jsonField !== undefined)
     refuse(["jsonField"], 'it to be omitted with "parse": use "parse.target" instead');
+  for (const { name, path } of reshapedFields(entry))
+    if (jsonField !== undefined && name.startsWith(`${jsonField}.`))
+      refuse(
+        path,
+        `a field outside "jsonField", which is copied as it is: use "parse": {"preset": "json", "target": "${jsonField}"} instead`,
+      );
   const parsed = parse === undefined ? [] : parsedNames(parse);
   if (parsed === undefined) return;
 
@@ -115,16 +136,52 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
   if (parse !== undefined && timeField !== undefined && !parsed.includes(timeField))
     refuse(["timeField"], notParsed(timeField));
 
-  const source = (["journal", "syslog"] as const).find((kind) => entry[kind] !== undefined);
-  const others = [
-    ...(source === undefined ? ["stream"] : MESSAGE_ATTRIBUTES[source]),
-    ...Object.keys(entry.fields),
-  ];
+  const others = [...sourceFields(entry), ...Object.keys(entry.fields)];
+  const objects = others.filter(
+    (name) =>
+      OBJECT_ATTRIBUTES.includes(name.replace(ATTRIBUTES_PREFIX, "")) ||
+      typeof entry.fields[name] === "object",
+  );
   for (const { name, path } of testedFields(entry)) {
-    if (parsed.includes(name) || others.some((other) => `${name}.`.startsWith(`${other}.`))) continue;
+    if ([...parsed, ...others].includes(name) || objects.some((object) => name.startsWith(`${object}.`)))
+      continue;
     const fix = parse === undefined ? ', or "parse" to be set' : "";
     refuse(path, `a field that the records have${hint(name, [...parsed, ...others])}${fix}`);
   }
+}
+
+/** Warnings for names that are valid, because the line or the schema could have them, but probably wrong. */
+export function fieldWarnings(entry: Checked): readonly string[] {
+  const { parse, renameFields = {} } = entry;
+  if (parse === undefined) return [];
+  const parsed = parsedNames(parse);
+  const prefix = parse.target === undefined ? "" : `${parse.target}.`;
+  const tested = testedFields(entry).flatMap(({ name, path }) => {
+    const renamed = Object.keys(renameFields).find(
+      (from) => renameFields[from] === name && from !== `_${name}`,
+    );
+    const meant = renamed ?? name;
+    const original = meant.startsWith(prefix) ? meant.slice(prefix.length) : meant;
+    if (parsed !== undefined || original === name) return [];
+    return `field "${path[0]}" tests "${name}", but conditions use the names in the line: did you mean "${original}"?`;
+  });
+  const known = (parsed ?? []).map((name) => prefix + name);
+  const reshaped = reshapedFields(entry).flatMap(({ name, path }) => {
+    const meant = known.find(
+      (one) => one === prefix + name || (name.length >= TYPO_LENGTH_MIN && isOneEditAway(one, name)),
+    );
+    if (meant === undefined || known.includes(name.replace(/^_/, ""))) return [];
+    return `field "${path[0]}" has "${name}", which "parse" does not produce: did you mean "${meant}"?`;
+  });
+  return [...tested, ...reshaped];
+}
+
+function reshapedFields({ keepFields = [], dropFields = [], renameFields = {} }: FieldRules) {
+  return [
+    ...keepFields.map((name, index) => ({ name, path: ["keepFields", index] })),
+    ...dropFields.map((name, index) => ({ name, path: ["dropFields", index] })),
+    ...Object.keys(renameFields).map((name) => ({ name, path: ["renameFields", name] })),
+  ];
 }
 
 function hint(name: string, known: readonly string[]): string {

@@ -41,8 +41,15 @@ export function listChecks(
       { refusal: conflicts.claim(filled, shownValue(filled.path)) },
       unique(filled),
       { refusal: deliveryRefusal(filled, sink) },
-      ...topicsOfEntry(filled).map((topic) => ({
-        refusal: sink === "kafka" ? positionsTopicRefusal(topic, positionsTopic) : undefined,
+      ...topicsOfEntry(filled).map((topic, index) => ({
+        refusal:
+          sink === "kafka"
+            ? positionsTopicRefusal(
+                topic,
+                positionsTopic,
+                index === 0 ? "topic" : `routes[${index - 1}].topic`,
+              )
+            : undefined,
       })),
     ];
     const { refusal: refused, isOutsideAllow } =

@@ -19,6 +19,7 @@ import {
   messageSourceOf,
   schemaOf,
 } from "./entry.ts";
+import { fieldWarnings } from "./field-rules.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
 import { MESSAGE_SOURCES } from "./inputs/kinds.ts";
 import { parseEntry } from "./parse-entry.ts";
@@ -187,7 +188,13 @@ function readEntry(
 }
 
 function entryWarnings(entry: Entry): EntryFinding {
-  return { warnings: [...(schemaOf(kindOf(entry)).warnings?.(entry) ?? []), ...ruleWarnings(entry)] };
+  return {
+    warnings: [
+      ...(schemaOf(kindOf(entry)).warnings?.(entry) ?? []),
+      ...ruleWarnings(entry),
+      ...fieldWarnings(entry),
+    ],
+  };
 }
 
 /** Legal in a file name, but usually a JSON escape as in `"/logs\new"`, so the entry would never match. */

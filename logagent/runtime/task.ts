@@ -86,6 +86,8 @@ export interface TaskStatus {
   readonly linesDropped: number;
   /** Records that failed to parse, and were shipped whole. */
   readonly parseFailures: number;
+  /** Records that passed the rules, whether or not they are acknowledged yet. */
+  readonly recordsEmitted: number;
   readonly inputStats?: InputStats;
 }
 

@@ -4,6 +4,7 @@ import { compileGroups, patternProblem } from "../../../base/patterns/linear-pat
 import { shownValue } from "../../schema/field-issues.ts";
 import type { Allowed } from "../allow.ts";
 import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
+import { CONTAINER_FORMATS } from "../containers.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
 import { pathWarnings } from "../warnings.ts";
 import type { EntryFinding, InputSchema } from "./input-schema.ts";
@@ -11,15 +12,6 @@ import type { EntryFinding, InputSchema } from "./input-schema.ts";
 const EXCLUDED_PATTERNS_MAX = 64;
 const DAY_MS = 86_400_000;
 const YEAR_SECONDS = 31_536_000;
-
-const CONTAINER_FORMATS = ["auto", "docker", "cri", "none"] as const;
-
-/** The format of a container log. `none` is a plain file. */
-export type ContainerFormat = (typeof CONTAINER_FORMATS)[number];
-
-/** Where container runtimes write logs, and where the kubelet links to them. */
-const RUNTIME_FOLDERS = ["/var/log/containers/", "/var/log/pods/", "/var/lib/docker/containers/"];
-const WILDCARD = /[*?[{\\]/;
 
 /** A WHATWG Encoding Standard label. Files in other encodings are converted to UTF-8. */
 const encodingField = z
@@ -224,20 +216,6 @@ export function isExactlyOnce({ delivery }: Delivering): boolean {
 export function deliveryRefusal(entry: Delivering, sinkType: string | undefined): string | undefined {
   if (!isExactlyOnce(entry) || sinkType === undefined || sinkType === "kafka") return undefined;
   return `field "delivery" is "exactly-once", which requires sink.type "kafka", but the agent has sink.type ${JSON.stringify(sinkType)}`;
-}
-
-/** The format of the file at `path`, given the entry's `container` field. */
-export function containerFormat(field: ContainerFormat | undefined, path: string): ContainerFormat {
-  if (field !== undefined) return field;
-  return RUNTIME_FOLDERS.some((folder) => path.startsWith(folder)) ? "auto" : "none";
-}
-
-/** Whether the glob could match a container log. */
-export function mayMatchContainers(field: ContainerFormat | undefined, pattern: string): boolean {
-  if (field !== undefined) return field !== "none";
-  const wildcard = pattern.search(WILDCARD);
-  const start = wildcard === -1 ? pattern : pattern.slice(0, wildcard);
-  return RUNTIME_FOLDERS.some((folder) => start.startsWith(folder) || folder.startsWith(start));
 }
 
 /** Rejects an entry whose `path` could match a file outside `allow`. */

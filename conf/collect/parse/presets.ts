@@ -13,7 +13,10 @@ const unlessHyphen = (name: string, pattern: string) => `(?:-|(?P<${name}>${patt
 
 /** The common and combined formats. Scanners and TLS clients send requests that have no method or URI. */
 const ACCESS = [
-  raw`(?P<client>\S+) \S+ ${unlessHyphen("user", ".+?")} \[(?P<timestamp>\d[^\]]*)\]`,
+  // Debian's vhost_combined format starts with the virtual host.
+  raw`(?:(?P<vhost>[^\s:]+:\d+) )?`,
+  // A user name can contain spaces. One that starts with "- " means that the line has another field in front.
+  raw`(?P<client>\S+) \S+ ${unlessHyphen("user", "(?:[^-]|-[^ ]).*?")} \[(?P<timestamp>\d[^\]]*)\]`,
   raw` "(?:(?P<method>[A-Z][A-Z-]*) (?P<uri>${QUOTED}*?)(?: (?P<protocol>HTTP/[\d.]+))?|(?P<request>${QUOTED}*))"`,
   raw` (?P<status>\d{3}) ${unlessHyphen("bytes", raw`\d+`)}`,
   `(?: "${unlessHyphen("referer", `${QUOTED}*`)}" "${unlessHyphen("user_agent", `${QUOTED}*`)}")?`,
@@ -40,13 +43,12 @@ export const PATTERN_PRESETS = {
     integers: ["pid", "tid", "connection"],
   },
   apache: {
-    // Debian's vhost_combined format starts with the virtual host.
-    patterns: [raw`^(?:(?P<vhost>[^\s:]+:\d+) )?${ACCESS}${ACCESS_EXTRA}`],
+    patterns: [`^${ACCESS}${ACCESS_EXTRA}`],
     integers: ["status", "bytes"],
   },
   "apache-error": {
     patterns: [
-      raw`^\[(?P<timestamp>\w{3} \w{3} [^\]]+)\] \[(?:(?P<module>[^:\]]*):)?(?P<level>\w+)\] (?:\[pid (?P<pid>\d+)(?::tid (?P<tid>\d+))?\] )?(?:\[client (?P<client>\S+)\] )?${MESSAGE}`,
+      raw`^\[(?P<timestamp>\w{3} \w{3} [^\]]+)\] \[(?:(?P<module>[^:\]]*):)?(?P<level>\w+)\] (?:\[pid (?P<pid>\d+)(?::tid (?P<tid>\d+))?\] )?(?:(?P<os_error>\(-?\d+\)[^:]*): )?(?:\[client (?P<client>\S+)\] )?${MESSAGE}`,
     ],
     integers: ["pid", "tid"],
   },
@@ -65,6 +67,9 @@ export const PATTERN_PRESETS = {
   },
   java: {
     patterns: [
+      // Spring Boot with Micrometer Tracing, and with Spring Cloud Sleuth.
+      raw`^${JAVA_TIME} +${JAVA_LEVEL} +(?P<pid>\d+) --- (?:\[(?P<application>[^\]]*)\] )?\[ *(?P<thread>[^\]]*)\] \[(?: +|(?P<correlation>[\da-f]{16,}-[\da-f]+) *)\] (?P<logger>\S+) +:${JAVA_MESSAGE}`,
+      raw`^${JAVA_TIME} +${JAVA_LEVEL} +\[(?P<correlation>[^\]]*)\] (?P<pid>\d+) --- \[ *(?P<thread>.*?)\] (?P<logger>\S+) +:${JAVA_MESSAGE}`,
       // Spring Boot.
       raw`^${JAVA_TIME} +${JAVA_LEVEL} +(?P<pid>\d+) --- (?:\[(?P<application>[^\]]*)\] )?\[ *(?P<thread>.*?)\] (?P<logger>\S+) +:${JAVA_MESSAGE}`,
       // The default layouts of Logback and Log4j 2.
@@ -73,6 +78,8 @@ export const PATTERN_PRESETS = {
       raw`^${JAVA_TIME} +${JAVA_LEVEL} +\[${JAVA_LOGGER}\] \((?P<thread>.*?)\)${JAVA_MESSAGE}`,
       // Tomcat and Hadoop.
       raw`^${JAVA_TIME} +${JAVA_LEVEL} +\[ *(?P<thread>.*?)\] +(?P<logger>[\w$]+(?:\.[\w$]+)+)(?::| +-)?${JAVA_MESSAGE}`,
+      // Elasticsearch and Logstash.
+      raw`^\[${JAVA_TIME}\]\[${JAVA_LEVEL} *\]\[${JAVA_LOGGER} *\] ?${JAVA_LINE}${JAVA_TRACE}`,
       // Kafka.
       raw`^\[${JAVA_TIME}\] ${JAVA_LEVEL} ${JAVA_LINE} \(${JAVA_LOGGER}\)${JAVA_TRACE}`,
       // Any other layout that starts with the time and the level.

@@ -1,5 +1,6 @@
 /** Runs an entry of a draft on sample lines, with the agent's own pipeline. */
 import { type Entry, isFileEntry, pathOf } from "../../../conf/collect/entry.ts";
+import { sourceFields, testedFields } from "../../../conf/collect/field-rules.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { coerceEntry } from "../../../ctl/fleet/lists/entries.ts";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
@@ -26,7 +27,11 @@ export function tryDraft({ path, lines, ...draft }: TryRequest, nowMs: number): 
   if (parsed.kind === "invalid")
     return { ...result, problem: "The entry is missing, disabled or has errors." };
   try {
-    return { ...result, records: explainLines(parsed.value, lines, nowMs) };
+    return {
+      ...result,
+      records: explainLines(parsed.value, lines, nowMs),
+      problem: untestable(parsed.value),
+    };
   } catch (error) {
     if (!(error instanceof TooExpensive)) throw error;
     return {
@@ -34,6 +39,16 @@ export function tryDraft({ path, lines, ...draft }: TryRequest, nowMs: number): 
       problem: "The rules are too expensive for the console. Try fewer lines, or use logagent preview.",
     };
   }
+}
+
+/** A sample is only text, without the stream of a container or the attributes of a message. */
+function untestable(entry: Entry): string | null {
+  const names = sourceFields(entry);
+  const { name } =
+    testedFields(entry).find((one) => names.some((source) => `${one.name}.`.startsWith(`${source}.`))) ?? {};
+  return name === undefined
+    ? null
+    : `Samples have only the text, so conditions on "${name}" can give other results on a host. Use logagent preview there.`;
 }
 
 function explainLines(written: Entry, lines: string, nowMs: number): TryResult["records"] {

@@ -127,7 +127,7 @@ function reportRules(
   if (linesCut > 0)
     printNote(`${counted(linesCut, "split")} in lines longer than ${entry.maxLineBytes} bytes`);
   if (linesTruncated > 0) printNote(`${counted(linesTruncated, "line")} truncated`);
-  if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by include or exclude`);
+  if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by filters`);
   if (parseFailures > 0)
     printNote(`${counted(parseFailures, "record")} failed to parse (--explain shows why)`);
   printNote(`${counted(sink.lines, "record")} printed`);

@@ -154,11 +154,10 @@ function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
 function parseFailuresOf(tasks: readonly TaskStatus[]): Pick<AgentStatus, "parseFailures"> {
   const parseFailures = tasks
     .filter((task) => task.parseFailures > 0)
-    .map(({ path, parseFailures: failures, linesAcked, linesDropped }) => ({
+    .map(({ path, parseFailures: failures, recordsEmitted, linesDropped }) => ({
       path: truncated(path),
       failures,
-      // A failure is counted before its record is acknowledged.
-      records: Math.max(failures, linesAcked + linesDropped),
+      records: recordsEmitted + linesDropped,
     }))
     .sort((a, b) => b.failures / b.records - a.failures / a.records)
     .slice(0, STATUS_WORST_TASKS_MAX);

@@ -1,6 +1,6 @@
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
-import { waitingTopics } from "../../outputs/output.ts";
+import { topicProblems } from "../../outputs/output.ts";
 import type { TaskState, TaskStatus } from "../../runtime/task.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { isWatchedByName } from "./stream/stream.ts";
@@ -25,7 +25,7 @@ export function tailStatus(
   const { entry, deps, totals } = context;
   const { streams, shipping, openFiles } = source;
   const topics = shipping.topicTurns.names;
-  const waiting = waitingTopics(deps.sink, topics);
+  const waiting = topicProblems(deps.sink, topics);
   // Every file needs the topics of all routes.
   const isBlocked = waiting.length > 0 && (waiting.length === topics.length || entry.routes !== undefined);
   const { closedFiles, waitingFiles, ...backlog } = backlogOf(streams);
@@ -61,6 +61,7 @@ export function tailStatus(
     bytesTruncated,
     linesDropped,
     parseFailures,
+    recordsEmitted: totals.recordsEmitted,
     ...backlog,
   };
 }

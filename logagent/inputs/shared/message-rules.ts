@@ -95,7 +95,7 @@ export class MessageRules<Input extends Message> {
     this.#budget.spend(this.#cost(message.bytes.length));
     const prepared = this.#prepared(message.bytes);
     if (prepared === undefined) return DROPPED;
-    const { bytes, time, attributes } = this.#contentOf(message, prepared);
+    const { bytes, body = bytes, time, attributes } = this.#contentOf(message, prepared);
     const text = asBuffer(bytes);
     // Replacements can make a message much longer.
     if (text.length > message.bytes.length) this.#budget.spend(this.#cost(text.length));
@@ -106,7 +106,7 @@ export class MessageRules<Input extends Message> {
         : ({ part: index + 1, isLast: index === pieces.length - 1, of: "line" } as const);
 
     const record = new LogRecord(this.#originOf(message.source, readAt));
-    record.moveTo(text);
+    record.moveTo(this.#entry.parse === undefined ? text : asBuffer(body));
     record.offset = message.offset;
     record.part = partAt(0);
     record.isTruncated = truncatedBytes > 0;

@@ -7,7 +7,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
-import { waitingTopics } from "../../outputs/output.ts";
+import { topicProblems } from "../../outputs/output.ts";
 import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
 import { RuleScheduler } from "../../runtime/rules/rule-scheduler.ts";
 import type { TaskStatus } from "../../runtime/task.ts";
@@ -123,7 +123,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   /** `unreadBytes` is the input's backlog that has not been passed to `ship()` yet. */
   status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
     const { path, topic } = this.#entry;
-    const waiting = waitingTopics(this.#deps.sink, this.#topics);
+    const waiting = topicProblems(this.#deps.sink, this.#topics);
     const running = waiting.length > 0 ? "waiting" : "running";
     const nowMs = this.#deps.clock.monotonicMs();
     this.#refused.clearIfOver();
@@ -263,6 +263,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     const { totals } = this;
     if (records.length === 0) totals.linesDropped += 1;
     else totals.linesCut += records.length - 1;
+    totals.recordsEmitted += records.length;
     if (hasParseError) totals.parseFailures += records.length;
     if (truncatedBytes > 0) totals.linesTruncated += 1;
     totals.bytesTruncated += truncatedBytes;

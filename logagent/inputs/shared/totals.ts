@@ -18,6 +18,8 @@ export interface TailTotals {
   linesDropped: number;
   /** Records that failed to parse, and were shipped whole. */
   parseFailures: number;
+  /** Records that passed the rules, whether or not they are acknowledged yet. */
+  recordsEmitted: number;
 }
 
 export function newTotals(): TailTotals {
@@ -34,5 +36,6 @@ export function newTotals(): TailTotals {
     bytesTruncated: 0,
     linesDropped: 0,
     parseFailures: 0,
+    recordsEmitted: 0,
   };
 }

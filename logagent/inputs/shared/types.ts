@@ -31,7 +31,10 @@ export interface Message<Mark = unknown> {
   readonly mark: Mark;
 }
 
-export type MessageContent = Pick<Message, "bytes" | "time" | "attributes">;
+export interface MessageContent extends Pick<Message, "bytes" | "time" | "attributes"> {
+  /** What `parse` reads, if `bytes` still has the message's header. */
+  readonly body?: Uint8Array;
+}
 
 /**
  * Parses a message after the text rules have run on all of it, so that changing `format` can't alter what is filtered

@@ -37,7 +37,7 @@ export class SyslogParser implements MessageParser<SyslogMessage> {
     const bytes = needsLatin1 ? toLatin1(asBuffer(text)) : asBuffer(text);
     if (!wanted.usesAttributes) return { bytes, attributes: message.attributes };
     const parts = this.#splitter.split({ ...message.arrival, bytes });
-    return this.#isJson ? parts : { ...parts, bytes };
+    return this.#isJson ? parts : { ...parts, bytes, body: parts.bytes };
   }
 
   #isLatin1(bytes: Uint8Array): boolean {

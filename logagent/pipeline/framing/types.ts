@@ -19,7 +19,7 @@ export interface LineSpans {
   readonly stamps?: RuntimeStamps;
   /** One key for all records, or one per record. */
   readonly keys?: Buffer | readonly (Buffer | undefined)[];
-  /** Each record's topic, as an index into the delivery's `topics`. Present only if the entry has routes. */
+  /** Each record's topic, as an index into the delivery's `topics`. If absent, all go to the first. */
   readonly routes?: Uint8Array;
   /**
    * The spans account for the file's bytes [from, to), including the last newline and any lines that rules dropped. If

@@ -6,9 +6,10 @@ const SPACE = 0x20;
 const QUOTE = 0x22;
 const EQUALS = 0x3d;
 const BACKSLASH = 0x5c;
+const NO_PAIR = "the line does not start with a key=value pair";
 const TRUE = Buffer.from("true");
 
-/** Parses `key=value key="quoted value" flag`. A key without `=` is true. Escapes apply only inside quotes. */
+/** Parses `key=value key="quoted value" flag`. A later key without `=` is true. Escapes apply only inside quotes. */
 export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
   const shapes = new ShapeTree({ ...naming, pathOf: (key) => [key.toString()] });
   return (line, fields) => {
@@ -21,6 +22,8 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
       while (at < end && bytes[at]! > SPACE && bytes[at] !== EQUALS && bytes[at] !== QUOTE) at += 1;
       if (at === key || (at < end && bytes[at] === QUOTE))
         return `expected a logfmt key at byte ${key - start + 1}`;
+      // Otherwise a sentence with one `=` in it would parse, and a filter could drop it.
+      if (!hasPair && (at === end || bytes[at] !== EQUALS)) return NO_PAIR;
       const index = fields.add(bytes, key, at, 0);
       if (index === -1) return TOO_MANY_FIELDS;
       if (at === end || bytes[at] !== EQUALS) {
@@ -39,7 +42,7 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
         fields.set(index, STRING, value, at);
       }
     }
-    return hasPair ? undefined : "the line has no key=value pair";
+    return hasPair ? undefined : NO_PAIR;
   };
 }
 

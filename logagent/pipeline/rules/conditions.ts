@@ -1,7 +1,7 @@
 import { compilePattern, type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
-import type { Condition, FieldTest } from "../../../conf/collect/conditions.ts";
+import { ATTRIBUTES_PREFIX, type Condition, type FieldTest } from "../../../conf/collect/conditions.ts";
 import { STREAM_NAMES } from "../framing/types.ts";
-import { scalarAt } from "./json-line.ts";
+import { valueAt } from "./json-line.ts";
 import type { LogRecord } from "./log-record.ts";
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
@@ -12,7 +12,11 @@ export type Predicate = (record: LogRecord) => boolean;
 export function compileCondition(condition: Condition, meter: Meter): Predicate {
   const tests = Object.entries(condition).map(([name, test]) => ({ name, passes: compileTest(test, meter) }));
   return (record) => {
-    for (const { name, passes } of tests) if (!passes(fieldText(record, name))) return false;
+    for (const { name, passes } of tests) {
+      const text = fieldText(record, name);
+      // If the line failed to parse, a field is unknown rather than missing.
+      if (!passes(text) || (text === undefined && record.parseError !== undefined)) return false;
+    }
     return true;
   };
 }
@@ -20,7 +24,15 @@ export function compileCondition(condition: Condition, meter: Meter): Predicate 
 /** A static field wins over a parsed one, and that over an attribute of the message. */
 function fieldText({ origin, message, stamp, stream, fields }: LogRecord, name: string): string | undefined {
   if (name === "stream" && stamp.start < stamp.end) return STREAM_NAMES[stream];
-  return scalarAt(origin.fields, name) ?? fields?.textAt(name) ?? scalarAt(message?.attributes, name);
+  if (message !== undefined && name.startsWith(ATTRIBUTES_PREFIX))
+    return textAt(message.attributes, name.slice(ATTRIBUTES_PREFIX.length));
+  return textAt(origin.fields, name) ?? fields?.textAt(name) ?? textAt(message?.attributes, name);
+}
+
+/** A list or an object is tested as JSON, like a parsed one. */
+function textAt(object: unknown, name: string): string | undefined {
+  const value = valueAt(object, name) ?? undefined;
+  return value === undefined || typeof value === "string" ? value : JSON.stringify(value);
 }
 
 /** Values are compared as text, whatever their type in the line. A number in the config is compared by its value. */

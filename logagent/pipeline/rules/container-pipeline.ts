@@ -1,9 +1,9 @@
-import type { Entry } from "../../../conf/collect/entry.ts";
 import {
   type ContainerFormat,
   containerFormat,
   mayMatchContainers,
-} from "../../../conf/collect/inputs/file.ts";
+} from "../../../conf/collect/containers.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import type { RowFormat } from "../container/find-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";
 import type { FramingRules } from "../framing/line-framing.ts";

@@ -90,12 +90,13 @@ export class Explainer {
     const byText = pipeline.textFilterOf(record);
     if (byText !== undefined) return dropped(byText);
     if (include.length + exclude.length > 0) results.push(ok("filter", "kept by its text"));
-    pipeline.redactor.redact(record);
     if (record.message !== undefined)
       record.message = {
         ...record.message,
         attributes: pipeline.redactor.redactStrings(record.message.attributes),
       };
+    // This comes last, because the result is in a buffer that each redaction reuses.
+    pipeline.redactor.redact(record);
     if (redact.length > 0)
       results.push(ok("redact", record.toString() === input ? "nothing matches" : record.toString()));
 

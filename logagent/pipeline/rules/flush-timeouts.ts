@@ -1,5 +1,5 @@
+import { containerFormat } from "../../../conf/collect/containers.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { containerFormat } from "../../../conf/collect/inputs/file.ts";
 import { type Flush, NO_FLUSH } from "../framing/types.ts";
 
 /** Default wait for the rest of a line in a container log. The program may have died or be drawing a progress bar. */

@@ -13,7 +13,7 @@ import { jsonObject, type Member, reshape } from "./schemas/layout.ts";
 import { logagentSchema } from "./schemas/logagent.ts";
 import { otelSchema } from "./schemas/otel.ts";
 import type { Contents, NamedAttributes, Schema } from "./schemas/schema.ts";
-import { type Derived, Template } from "./schemas/template.ts";
+import { type Derived, type Piece, Template } from "./schemas/template.ts";
 import { computed, LINE, OBJECT, PARSE_ERROR, PART, parsedField } from "./schemas/values.ts";
 import { vectorSchema } from "./schemas/vector.ts";
 import { fromRfc3339, type Instant } from "./time/instant.ts";
@@ -30,8 +30,8 @@ const SCHEMAS: Readonly<Record<NonNullable<Entry["schema"]>, Schema>> = {
 
 /** A longer line is not included as both text and object, because the record could exceed the topic's size limit. */
 const DUPLICATE_CHARACTERS_MAX = 64 * 1024;
-/** Limit on the constant text of an entry's cached templates. They take some tens of times as much memory. */
-const CACHED_CHARACTERS_MAX = 128 * 1024;
+/** Limit on the memory of an entry's cached templates. */
+const CACHED_BYTES_MAX = 4 * 1024 * 1024;
 const STEPS_PER_MEMBER = 64;
 
 // A variant is a set of these bits. It holds what a record's template depends on, except for its parsed fields and
@@ -45,6 +45,7 @@ const HAS_LINE = 32;
 const IS_MESSAGE = 64;
 const IS_TRUNCATED = 128;
 const IS_MULTILINE = 256;
+const IS_PARTIAL_MATCH = 512;
 
 const NEWLINE = 0x0a;
 const NO_ATTRIBUTES: NamedAttributes = {};
@@ -62,7 +63,7 @@ export class JsonEncoder {
   readonly #derived: Derived = { object: undefined, attributes: NO_ATTRIBUTES };
   /** By the shape of the parsed fields, or by the encoder itself if there are none, and then by {@link templateKey}. */
   #templates = new WeakMap<Shape | JsonEncoder, Map<TemplateKey, Template>>();
-  #cachedCharacters = 0;
+  #cachedBytes = 0;
   #last:
     | { readonly shape: Shape | undefined; readonly key: TemplateKey; readonly template: Template }
     | undefined;
@@ -100,7 +101,7 @@ export class JsonEncoder {
     const shape = record.fields?.shape;
     const key = variant & IS_MESSAGE ? templateKey(variant, this.#derived.attributes) : variant;
     if (this.#last?.key !== key || this.#last.shape !== shape)
-      this.#last = { shape, key, template: this.#templateFor(shape, variant, key) };
+      this.#last = { shape, key, template: this.#templateFor(record, variant, key) };
     this.#last.template.write(out, record, this.#derived);
     this.#derived.object = undefined;
   }
@@ -116,14 +117,14 @@ export class JsonEncoder {
     if (part !== undefined) variant |= HAS_PART;
     if (parseError !== undefined) variant |= HAS_PARSE_ERROR;
     if (fields === undefined || fields.isPartial || parse?.keepLine === true) variant |= HAS_LINE;
+    if (fields?.isPartial) variant |= IS_PARTIAL_MATCH;
     if (json !== undefined && this.#embeds(json)) {
       this.#derived.object = json;
       variant |= HAS_OBJECT;
     }
     if (this.#schema.hasFlags) {
       if (record.isTruncated) variant |= IS_TRUNCATED;
-      if ("multiline" in this.#entry && this.#entry.multiline && record.toBuffer().includes(NEWLINE))
-        variant |= IS_MULTILINE;
+      if (this.#entry.multiline !== undefined && record.toBuffer().includes(NEWLINE)) variant |= IS_MULTILINE;
     }
     if (message !== undefined) variant |= IS_MESSAGE;
     this.#derived.attributes = message === undefined ? NO_ATTRIBUTES : this.#attributesOf(message.attributes);
@@ -148,31 +149,36 @@ export class JsonEncoder {
     return fits && json.isReadable(JSON_DEPTH_MAX);
   }
 
-  #templateFor(shape: Shape | undefined, variant: number, key: TemplateKey): Template {
+  #templateFor({ fields, origin }: LogRecord, variant: number, key: TemplateKey): Template {
+    const shape = fields?.shape;
     const known = this.#templates.get(shape ?? this)?.get(key);
     if (known !== undefined) return known;
     this.#meter.spend((shape?.index ?? 0) * STEPS_PER_MEMBER + STEPS_PER_MEMBER);
-    const template = this.#build(shape, variant);
-    this.#cachedCharacters += template.size;
-    if (this.#cachedCharacters > CACHED_CHARACTERS_MAX) {
+    const template = new Template(this.#piecesOf(shape, variant), origin);
+    this.#cachedBytes += template.memoryBytes;
+    if (this.#cachedBytes > CACHED_BYTES_MAX) {
       this.#templates = new WeakMap();
-      this.#cachedCharacters = template.size;
+      this.#cachedBytes = template.memoryBytes;
     }
     const byKey = this.#templates.get(shape ?? this) ?? new Map<TemplateKey, Template>();
     this.#templates.set(shape ?? this, byKey.set(key, template));
     return template;
   }
 
-  #build(shape: Shape | undefined, variant: number): Template {
+  #piecesOf(shape: Shape | undefined, variant: number): readonly Piece[] {
     const contents = this.#contents(variant, this.#derived.attributes);
     // Without these, a consumer could not tell that a record is incomplete, or what it failed to parse.
     const required = variant & HAS_PARSE_ERROR ? [PART, PARSE_ERROR, LINE] : [PART];
     const own = this.#schema
       .members(contents)
-      .filter(({ value }) => value !== LINE || variant & HAS_LINE)
+      .filter(({ value }) => value !== LINE || contents.hasLine)
       .map((one) => ({ ...one, isRequired: required.some((value) => value === one.value) }));
-    const members = reshape([...own, ...parsedMembers(shape, this.#entry.parse?.target)], this.#entry);
-    return new Template(this.#schema.serialize?.(members, contents) ?? jsonObject(members));
+    const { parse, keepFields } = this.#entry;
+    // After a partial match, only the line has the rest of the text.
+    const line = variant & IS_PARTIAL_MATCH ? own.filter(({ value }) => value === LINE) : [];
+    const rules = { ...this.#entry, keepFields: keepFields?.concat(line.map(({ path }) => path.join("."))) };
+    const members = reshape([...own, ...parsedMembers(shape, parse?.target)], rules);
+    return this.#schema.serialize?.(members, contents) ?? jsonObject(members);
   }
 
   #contents(variant: number, attributes: NamedAttributes): Contents {
@@ -185,6 +191,7 @@ export class JsonEncoder {
       jsonField: this.#entry.jsonField,
       hasStamp: (variant & HAS_STAMP) !== 0,
       hasTime: (variant & HAS_TIME) !== 0,
+      hasLine: (variant & HAS_LINE) !== 0,
       flags: [
         ...(variant & IS_TRUNCATED ? (["truncated"] as const) : []),
         ...(variant & IS_MULTILINE ? (["multiline"] as const) : []),

@@ -59,7 +59,9 @@ export class RecordPipeline {
     this.#decoder = decodes ? new TextDecoder(encoding, { ignoreBOM: true }) : undefined;
     this.#include = include.map((text) => compilePattern(text));
     this.#exclude = exclude.map((text) => compilePattern(text));
-    this.redactor = new Redactor(redact, budget);
+    this.redactor = new Redactor(redact, budget, {
+      hasEscapes: parse?.preset === "json" || parse?.preset === "logfmt",
+    });
     this.#includeWhen = includeWhen.map((when) => compileCondition(when, budget));
     this.#excludeWhen = excludeWhen.map((when) => compileCondition(when, budget));
     this.#routes = routes.map(({ when }) => compileCondition(when, budget));
@@ -132,7 +134,6 @@ export class RecordPipeline {
   }
 
   #routeOf(record: LogRecord): number {
-    if (record.parseError !== undefined) return 0;
     for (let index = 0; index < this.#routes.length; index++)
       if (this.#routes[index]!(record)) return index + 1;
     return 0;

@@ -1,4 +1,9 @@
-import { compilePattern, type LinearPattern, type Meter } from "../../../base/patterns/linear-pattern.ts";
+import {
+  compilePattern,
+  type LinearPattern,
+  type Meter,
+  rangeOf,
+} from "../../../base/patterns/linear-pattern.ts";
 import { utf8Length } from "../../../base/text/utf8.ts";
 import type { Redaction } from "../../../conf/collect/common-fields.ts";
 import { mapStrings } from "../../../conf/collect/static-fields.ts";
@@ -13,6 +18,9 @@ export const MATCHES_MAX = 1000;
 /** A rule reads one of these and writes the other. They are shared, because the pipeline is synchronous. */
 const [FIRST, SECOND] = [new ByteWriter(), new ByteWriter()];
 
+/** A surrogate pair, another `\u` escape, `\/`, or an escaped backslash. */
+const ESCAPE = /\\(?:u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u[\da-fA-F]{4}|[/\\])/g;
+
 interface Rule {
   readonly pattern: LinearPattern;
   readonly replacement: Buffer;
@@ -22,9 +30,11 @@ interface Rule {
 export class Redactor {
   readonly #rules: readonly Rule[];
   readonly #meter: Meter;
+  readonly #hasEscapes: boolean;
 
-  /** Throws PatternError. */
-  constructor(rules: readonly Redaction[], meter: Meter) {
+  /** `hasEscapes`: a parser will decode JSON's escapes in the text. Throws PatternError. */
+  constructor(rules: readonly Redaction[], meter: Meter, { hasEscapes = false } = {}) {
+    this.#hasEscapes = hasEscapes && rules.length > 0;
     this.#meter = meter;
     this.#rules = rules.map(({ pattern, replacement }) => ({
       pattern: compilePattern(pattern),
@@ -34,14 +44,12 @@ export class Redactor {
 
   /** Applies the rules in order. If one matches, `text` moves to a copy, which the next call overwrites. */
   redact(text: Text): void {
-    for (const rule of this.#rules) {
-      // Testing for a match is faster than locating it.
-      if (!rule.pattern.test(text, this.#meter)) continue;
-      const out = text.bytes === FIRST.bytes ? SECOND : FIRST;
-      out.clear();
-      this.#replaceMatches(text, rule, out);
-      text.moveTo(out.bytes, 0, out.length);
-    }
+    this.#apply(text);
+    const plain = this.#hasEscapes ? withoutOptionalEscapes(text.toBuffer()) : undefined;
+    if (plain === undefined || !this.#rules.some(({ pattern }) => pattern.test(rangeOf(plain), this.#meter)))
+      return;
+    text.moveTo(plain);
+    this.#apply(text);
   }
 
   /** Returns a copy with every string redacted, at any depth. */
@@ -52,6 +60,17 @@ export class Redactor {
       this.redact(text);
       return text.toString();
     });
+  }
+
+  #apply(text: Text): void {
+    for (const rule of this.#rules) {
+      // Testing for a match is faster than locating it.
+      if (!rule.pattern.test(text, this.#meter)) continue;
+      const out = text.bytes === FIRST.bytes ? SECOND : FIRST;
+      out.clear();
+      this.#replaceMatches(text, rule, out);
+      text.moveTo(out.bytes, 0, out.length);
+    }
   }
 
   /** Ignores empty matches. */
@@ -73,4 +92,15 @@ export class Redactor {
     }
     out.copy(text, copiedTo, end);
   }
+}
+
+/** Decodes the escapes that a JSON string doesn't need, such as Go's `\u0026` and PHP's `\/`. Undefined if there are none. */
+function withoutOptionalEscapes(bytes: Buffer): Buffer | undefined {
+  if (!bytes.includes("\\")) return undefined;
+  const escaped = bytes.toString("latin1");
+  const plain = escaped.replace(ESCAPE, (one) => {
+    const character: string = JSON.parse(`"${one}"`);
+    return JSON.stringify(character) === `"${character}"` ? Buffer.from(character).toString("latin1") : one;
+  });
+  return plain === escaped ? undefined : Buffer.from(plain, "latin1");
 }

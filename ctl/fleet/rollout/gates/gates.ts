@@ -4,7 +4,11 @@
  */
 
 import { counted, someOf } from "../../../../base/text/format.ts";
-import type { AgentStatus, ConfigFailure } from "../../../../conf/diagnostics/agent-status.ts";
+import {
+  type AgentStatus,
+  type ConfigFailure,
+  STATUS_WORST_TASKS_MAX,
+} from "../../../../conf/diagnostics/agent-status.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { formatBytes, formatSeconds } from "../../../format/go-text.ts";
 import { taskFindings } from "../../agents/findings.ts";
@@ -242,8 +246,13 @@ function lag({ before, isBeforeKnown, now, trend }: ObservedHost, { lagMs }: Gat
 /** Compares shares, because the counters restart when an entry changes. The share must double, or get halfway to 100%. */
 function parseFailures({ before, isBeforeKnown, now }: ObservedHost): string | undefined {
   const percent = (share: number) => `${Math.round(100 * share)}%`;
+  const baseline = (isBeforeKnown && before.parseFailures) || [];
+  // A status lists only the highest shares, and none if it was too large.
+  if (isBeforeKnown && before.flags.includes("worst-truncated") && before.worst.length === 0)
+    return undefined;
+  const lowestListed = baseline.length === STATUS_WORST_TASKS_MAX ? baseline.at(-1) : undefined;
   for (const { path, failures, records } of now?.parseFailures ?? []) {
-    const old = isBeforeKnown ? before.parseFailures?.find((task) => task.path === path) : undefined;
+    const old = baseline.find((task) => task.path === path) ?? lowestListed;
     const oldShare = old === undefined ? 0 : old.failures / old.records;
     const riseMin = Math.max(PARSE_SHARE_RISE_MIN, Math.min(oldShare, (1 - oldShare) / 2));
     if (failures >= PARSE_FAILURES_MIN && failures / records > oldShare + riseMin)

@@ -3,7 +3,7 @@ import { untilAborted } from "../../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { containerFormat } from "../../../../conf/collect/inputs/file.ts";
+import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
@@ -362,6 +362,7 @@ export class LineReport {
     const { totals } = this.#context;
     totals.linesDropped += droppedRecords;
     totals.parseFailures += parseFailures;
+    totals.recordsEmitted += output.spans.count;
     totals.linesTruncated += truncatedLines;
     totals.bytesTruncated += truncatedBytes;
     totals.linesCut += cuts;

@@ -25,11 +25,14 @@ export function reshape(members: readonly Member[], rules: FieldRules): readonly
   // The most specific name wins.
   const renames = Object.entries(renameFields).sort(([a], [b]) => b.length - a.length);
   const [staying, moved]: [Member[], Member[]] = [[], []];
-  for (const one of withoutCollisions(members)) {
+  for (const [index, one] of withoutCollisions(members).entries()) {
     const isIn = (name: string) => pathBelow(one.path, name) !== undefined;
     const [from, to] = renames.find(([name]) => isIn(name)) ?? [];
-    const isKept = (keepFields?.some(isIn) ?? true) || from !== undefined;
-    if (!one.isRequired && (!isKept || dropFields.some(isIn))) continue;
+    // A name also covers the members that lost it in a collision, unless they are renamed.
+    const covers = (name: string) =>
+      isIn(name) || (from === undefined && pathBelow(members[index]!.path, name) !== undefined);
+    const isKept = (keepFields?.some(covers) ?? true) || from !== undefined;
+    if (!one.isRequired && (!isKept || dropFields.some(covers))) continue;
     const path =
       from === undefined ? [] : [...(to ? to.split(".") : []), ...(pathBelow(one.path, from) ?? [])];
     if (path.length === 0) staying.push(one);

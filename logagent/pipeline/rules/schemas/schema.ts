@@ -16,6 +16,8 @@ export interface Contents {
   readonly hasStamp: boolean;
   /** The record's `time` is set. */
   readonly hasTime: boolean;
+  /** False if the parsed fields replace the line. The encoder then omits the member whose value is `LINE`. */
+  readonly hasLine: boolean;
   /** Empty unless the schema {@link Schema.hasFlags}. */
   readonly flags: readonly ("truncated" | "multiline")[];
   /** The following values are undefined if the record lacks them. */

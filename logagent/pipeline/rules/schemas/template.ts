@@ -2,6 +2,8 @@ import { ByteWriter } from "../../encode/byte-writer.ts";
 import type { JsonLine } from "../json-line.ts";
 import type { LogRecord, RecordOrigin } from "../log-record.ts";
 
+const PIECE_BYTES = 96;
+
 /** What the encoder has worked out for the current record. */
 export interface Derived {
   /** The line as an object, if it is embedded under `jsonField`. */
@@ -18,7 +20,8 @@ export type Piece = string | { readonly ofOrigin: (origin: RecordOrigin) => stri
 
 /** Serializes records that have the same members. The text between two writers is encoded once for each read. */
 export class Template {
-  readonly size: number;
+  /** An estimate. */
+  readonly memoryBytes: number;
   readonly #writers: Writer[] = [];
   /** The pieces before each writer, and after the last one. */
   readonly #gaps: Exclude<Piece, Writer>[][] = [[]];
@@ -27,8 +30,7 @@ export class Template {
   readonly #ends: number[] = [];
   #origin: RecordOrigin | undefined;
 
-  constructor(pieces: readonly Piece[]) {
-    this.size = pieces.reduce((sum, piece) => sum + (typeof piece === "string" ? piece.length : 0), 0);
+  constructor(pieces: readonly Piece[], origin: RecordOrigin) {
     for (const piece of pieces) {
       if (typeof piece !== "function") this.#gaps.at(-1)?.push(piece);
       else {
@@ -36,6 +38,8 @@ export class Template {
         this.#gaps.push([]);
       }
     }
+    this.#bind(origin);
+    this.memoryBytes = pieces.length * PIECE_BYTES + 2 * this.#text.bytes.length;
   }
 
   write(out: ByteWriter, record: LogRecord, derived: Derived): void {

@@ -57,7 +57,7 @@ suite("compilePattern()", () => {
 
   const words = "(error|warning|refused)[a-z ]+".repeat(30);
   for (const [invalid, problem] of [
-    ["(?<!x)", /^invalid named capture at character 901: /],
+    ["(?<!x)", /^unsupported lookbehind at character 901: /],
     ["a**|b**", /^invalid nested repetition operator at character 902: /],
     [")", /^unexpected \) at character 901: /],
   ] as const) {

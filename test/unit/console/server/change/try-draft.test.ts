@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { tryDraft } from "../../../../../console/server/change/try-draft.ts";
 import { lineOf } from "../../../../../console/server/host/sample-lines.ts";
 import { shippedTexts } from "../../../logagent/pipeline/parse/parse-fixture.ts";
+import { entryOf } from "../../../logagent/pipeline/rules/pipeline-fixture.ts";
 
 const target = { kind: "group", name: "web" } as const;
 const tried = (text: string, lines: string, path: string | null = null) =>
@@ -30,12 +31,28 @@ test("tryDraft() reports an invalid entry, and gives up on expensive rules", () 
   );
 });
 
-test("lineOf() unwraps every schema, and leaves a program's own JSON alone", () => {
-  const own = '{"message":"mine","@timestamp":"2026-01-01T00:00:00Z"}';
-  for (const schema of [undefined, "logagent", "ecs", "otel", "filebeat", "fluent-bit", "vector"])
-    assert.deepEqual(shippedTexts({ schema }, own, "text").map(lineOf), [own, "text"], schema);
-  assert.deepEqual(shippedTexts({ parse: { preset: "logfmt" } }, "a=1", "oops").map(lineOf), [
-    undefined,
-    "oops",
-  ]);
+test("tryDraft() says that samples lack the attributes that a condition tests", () => {
+  const text = "- {journal: {name: a}, topic: a, includeWhen: [{unit: a.service}]}";
+  assert.match(tried(text, "x").problem ?? "", /conditions on "unit"/);
+});
+
+test("lineOf() unwraps every schema, and takes no other field for the line", () => {
+  const linesOf = (entry: Record<string, unknown>, ...lines: string[]) =>
+    shippedTexts(entry, ...lines).map((value) => lineOf(value, entryOf(entry)));
+  const own = '{"message":"mine","source_type":"app"}';
+  for (const schema of [undefined, "logagent", "ecs", "otel", "filebeat", "fluent-bit", "vector"]) {
+    assert.deepEqual(linesOf({ schema }, own, "text"), [own, "text"], schema);
+    const fields = "line=42 message=hi log=x";
+    assert.deepEqual(
+      linesOf({ schema, parse: { preset: "logfmt" } }, fields, "oops"),
+      [undefined, "oops"],
+      schema,
+    );
+    assert.deepEqual(
+      linesOf({ schema, parse: { preset: "logfmt", keepLine: true } }, fields),
+      [fields],
+      schema,
+    );
+  }
+  assert.deepEqual(linesOf({ schema: "ecs", jsonField: "app" }, own, "text"), [own, "text"]);
 });

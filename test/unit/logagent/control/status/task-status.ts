@@ -30,6 +30,7 @@ export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {
     bytesTruncated: 0,
     linesDropped: 0,
     parseFailures: 0,
+    recordsEmitted: 0,
     ...fields,
   };
 }

@@ -103,9 +103,9 @@ suite("the logfmt parser", () => {
 
   test("fails on plain text and on an open quote", () => {
     assert.deepEqual(
-      ["just words", 'a="open', "=1", 'say "a=1"'].map((line) => parsed(LOGFMT, line).parseError),
+      ["just words", 'a="open', "=1", 'b=2 "a=1"'].map((line) => parsed(LOGFMT, line).parseError),
       [
-        "the line has no key=value pair",
+        "the line does not start with a key=value pair",
         "the quote at byte 3 is not closed",
         "expected a logfmt key at byte 1",
         "expected a logfmt key at byte 5",

@@ -8,6 +8,14 @@ const access = (middle: string, user = "-") => `10.0.0.1 - ${user} [${AT}] ${mid
 const ACCESS = { client: "10.0.0.1", timestamp: AT };
 const GET = { ...ACCESS, method: "GET", uri: "/", protocol: "HTTP/1.1", status: 200, bytes: 5 };
 const TRACE = "java.lang.Error: x\n\tat a.B.c(B.java:1)";
+const SPRING = {
+  timestamp: "10:00:01",
+  level: "INFO",
+  pid: 1,
+  thread: "exec-1",
+  logger: "c.e.Foo",
+  message: "up",
+};
 
 const CASES: Record<string, Record<string, readonly [line: string, fields: object]>> = {
   nginx: {
@@ -33,6 +41,10 @@ const CASES: Record<string, Record<string, readonly [line: string, fields: objec
     "X-Forwarded-For, and custom fields": [
       access('"GET / HTTP/1.1" 200 5 "-" "-" "10.1.1.1, 10.2.2.2" rt=0.004'),
       { ...GET, forwarded_for: "10.1.1.1, 10.2.2.2", extra: "rt=0.004" },
+    ],
+    "a virtual host": [
+      `a.example:443 ${access('"GET / HTTP/1.1" 200 5')}`,
+      { ...GET, vhost: "a.example:443" },
     ],
     "an IPv6 client": [
       access('"GET / HTTP/1.1" 200 5').replace("10.0.0.1", "2001:db8::1:80"),
@@ -76,6 +88,16 @@ const CASES: Record<string, Record<string, readonly [line: string, fields: objec
         message: "AH00126: bad",
       },
     ],
+    "an error of the OS": [
+      "[Sun Dec 20 10:00:01 2026] [error] (111)Connection refused: [client ::1:5] AH00957: x",
+      {
+        timestamp: "Sun Dec 20 10:00:01 2026",
+        level: "error",
+        os_error: "(111)Connection refused",
+        client: "::1:5",
+        message: "AH00957: x",
+      },
+    ],
     "version 2.2": [
       "[Sun Dec 20 10:00:01 2026] [notice] up",
       { timestamp: "Sun Dec 20 10:00:01 2026", level: "notice", message: "up" },
@@ -116,6 +138,19 @@ const CASES: Record<string, Record<string, readonly [line: string, fields: objec
         message: "failed",
         stack_trace: TRACE,
       },
+    ],
+    "Spring Boot with a trace ID": [
+      "10:00:01  INFO 1 --- [shop] [exec-1] [803b448a0489f84084905d3093480352-3425f23bb2432450] c.e.Foo   : up",
+      { ...SPRING, application: "shop", correlation: "803b448a0489f84084905d3093480352-3425f23bb2432450" },
+    ],
+    "Spring Boot with a blank trace ID": ["10:00:01  INFO 1 --- [  exec-1] [      ] c.e.Foo   : up", SPRING],
+    "Spring Cloud Sleuth": [
+      "10:00:01  INFO [shop,a1,b2] 1 --- [exec-1] c.e.Foo   : up",
+      { ...SPRING, correlation: "shop,a1,b2" },
+    ],
+    Elasticsearch: [
+      "[2026-12-01T10:00:01,123][INFO ][o.e.n.Node     ] [node-1] up",
+      { timestamp: "2026-12-01T10:00:01,123", level: "INFO", logger: "o.e.n.Node", message: "[node-1] up" },
     ],
     Logback: [
       "10:00:01.123 [pool[1]] WARN  c.e.Orders - slow - very",
@@ -179,6 +214,10 @@ for (const [preset, cases] of Object.entries(CASES)) {
     }
   });
 }
+
+test("an access log with another field in front fails to parse, rather than giving wrong fields", () => {
+  assert.ok(parsed({ preset: "nginx" }, `1.2.3.4, ${access('"GET / HTTP/1.1" 200 5')}`).parseError);
+});
 
 suite("grok", () => {
   test("expands references, types and nested names", () => {

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { isOfKind } from "../../../../../conf/collect/entry.ts";
 import { parseCollectConfig } from "../../../../../conf/collect/parse-config.ts";
 import { MessageRules } from "../../../../../logagent/inputs/shared/message-rules.ts";
+import { SyslogParser } from "../../../../../logagent/inputs/syslog/syslog-parser.ts";
 import { ByteWriter } from "../../../../../logagent/pipeline/encode/byte-writer.ts";
+import { Explainer } from "../../../../../logagent/pipeline/rules/explain.ts";
 import { LogRecord } from "../../../../../logagent/pipeline/rules/log-record.ts";
 import { RecordPipeline } from "../../../../../logagent/pipeline/rules/record-pipeline.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
@@ -45,6 +48,16 @@ suite("reshaping", () => {
     );
   });
 
+  test("a dropped field does not return under another name, or in the body of an otel record", () => {
+    for (const [entry, line] of [
+      [{ parse: LOGFMT, dropFields: ["token"] }, "token=secret x=1 token=secret"],
+      [{ parse: JSON_LINES, dropFields: ["a.token"] }, '{"a.token":"secret","a":{"token":"secret"}}'],
+      [{ parse: JSON_LINES, dropFields: ["host"] }, '{"host":"secret"}'],
+      [{ parse: JSON_LINES, dropFields: ["token"], schema: "otel" }, '{"token":"secret"}'],
+    ] as const)
+      assert.doesNotMatch(shippedTexts(entry, line).join(), /secret/);
+  });
+
   test("drops, keeps and renames nested fields of the envelope and the line", () => {
     const line = '{"time":"T","level":"warn","user":{"id":1,"mail":"m"},"a.b":2,"ctx":{"x":3}}';
     const entry = {
@@ -69,7 +82,10 @@ suite("reshaping", () => {
 
   test("a line that fails to parse keeps its text and its mark", () => {
     const entry = { parse: LOGFMT, keepFields: ["a"], dropFields: ["line", "parseError"] };
-    assert.deepEqual(recordOf(entry, "oops"), { line: "oops", parseError: "the line has no key=value pair" });
+    assert.deepEqual(recordOf(entry, "oops"), {
+      line: "oops",
+      parseError: "the line does not start with a key=value pair",
+    });
   });
 
   test("works without parse, and static fields may be lists and objects", () => {
@@ -155,6 +171,127 @@ suite("conditions", () => {
     const { value, key, hasParseError } = messageRecord(entry, "n=1", { unit: "u" });
     assert.deepEqual([value.n, value.attributes, String(key), hasParseError], [1, { unit: "u" }, "1", false]);
   });
+});
+
+suite("conditions", () => {
+  test("`exists` sees lists and objects", () => {
+    const kept = (entry: object) =>
+      messageRecord({ journal: {}, format: "json", ...entry }, "hi", { journal: { A: "1" } }).value?.line;
+    assert.equal(kept({ includeWhen: [{ journal: { exists: true } }] }), "hi");
+    assert.equal(kept({ fields: { tags: ["a"] }, includeWhen: [{ tags: { exists: true } }] }), "hi");
+  });
+
+  test("can name an attribute that a line can't override, and route a line that fails to parse", () => {
+    const routes = [
+      { topic: "a", when: { user: { exists: false }, unit: "x" } },
+      { topic: "b", when: { "attributes.priority": { max: 3 } } },
+    ];
+    const routeOf = (text: string) =>
+      messageRecord({ journal: {}, parse: LOGFMT, routes }, text, { priority: 3, unit: "x" }).route;
+    assert.deepEqual(["a=1", "user=ann priority=high", "disk failed"].map(routeOf), [1, 2, 2]);
+  });
+
+  test("don't drop a sentence that looks a little like logfmt", () => {
+    const entry = { parse: LOGFMT, includeWhen: [{ level: "error" }] };
+    assert.equal(
+      recordOf(entry, "panic: cannot connect to host=db1").line,
+      "panic: cannot connect to host=db1",
+    );
+  });
+
+  test("are rejected if no record can have the field", () => {
+    for (const entry of [
+      { path: "/a.log", includeWhen: [{ stream: "stdout" }] },
+      { path: "/a.log", container: "cri", includeWhen: [{ "stream.x": "stdout" }] },
+      { journal: {}, includeWhen: [{ "unit.name": "a" }] },
+    ])
+      assert.throws(
+        () => parseCollectConfig(Buffer.from(JSON.stringify([{ topic: "t", ...entry }]))),
+        /a field that the records have/,
+      );
+  });
+
+  test("a raw syslog record is parsed without its header, like a JSON one", () => {
+    const bytes = Buffer.from("<14>1 2026-12-01T09:04:05Z db pg 7 - - level=error");
+    for (const format of ["raw", "json"]) {
+      const routes = [{ topic: "errors", when: { level: "error" } }];
+      const [entry] = parseCollectConfig(
+        Buffer.from(
+          JSON.stringify([
+            {
+              syslog: { listen: "udp://127.0.0.1:514" },
+              topic: "t",
+              format,
+              parse: LOGFMT,
+              routes,
+            },
+          ]),
+        ),
+      ).entries;
+      assert.ok(entry !== undefined && isOfKind(entry, "syslog"));
+      const rules = new MessageRules(entry, { ...ORIGIN, fields: {} }, { parser: new SyslogParser(entry) });
+      const arrival = {
+        peer: { address: "127.0.0.1", port: 1 },
+        atMs: Date.parse(ORIGIN.readAt),
+        isContinuation: false,
+      };
+      const { route, hasParseError, records } = rules.apply(
+        { source: "s", offset: 0, bytes, attributes: {}, mark: 0, arrival },
+        ORIGIN.readAt,
+      );
+      assert.deepEqual(
+        [route, hasParseError, bytes.equals(records[0]?.value ?? assert.fail())],
+        [1, false, format === "raw"],
+      );
+    }
+  });
+});
+
+test("keepFields keeps the line of a partial match", () => {
+  const entry = { parse: { pattern: "^(?P<level>\\w+)" }, keepFields: ["level"] };
+  assert.deepEqual(shippedTexts(entry, "INFO rest", "INFO"), [
+    '{"line":"INFO rest","level":"INFO"}',
+    '{"level":"INFO"}',
+  ]);
+});
+
+test("redaction sees through the escapes that a parser decodes", () => {
+  const entry = {
+    parse: { ...JSON_LINES, target: "d" },
+    keepFields: ["d"],
+    redact: [{ pattern: "[a-zé😀]+@[a-z./]+" }],
+  };
+  const lines = [
+    String.raw`{"u":"jos\u00e9\ud83d\ude00\u0040x.com\/a","q":"\u0022\\u0040\u000a"}`,
+    String.raw`{"u":"a\u0026b"}`,
+  ];
+  assert.deepEqual(shippedTexts(entry, ...lines), [
+    String.raw`{"d":{"u":"***","q":"\u0022\\u0040\u000a"}}`,
+    String.raw`{"d":{"u":"a\u0026b"}}`,
+  ]);
+});
+
+test("a name that would silently have no effect is an error or a warning", () => {
+  const configOf = (entry: object) =>
+    parseCollectConfig(Buffer.from(JSON.stringify([{ path: "/a", topic: "t", ...entry }])));
+  assert.throws(() => configOf({ jsonField: "data", dropFields: ["data.password"] }), /outside "jsonField"/);
+  const nginx = { preset: "nginx" };
+  for (const [entry, meant] of [
+    [{ parse: { ...JSON_LINES, target: "d" }, includeWhen: [{ "d.level": "error" }] }, "level"],
+    [{ parse: LOGFMT, renameFields: { lvl: "level" }, includeWhen: [{ level: "error" }] }, "lvl"],
+    [{ parse: nginx, dropFields: ["clinet"] }, "client"],
+    [{ parse: { ...nginx, target: "http" }, dropFields: ["client"] }, "http.client"],
+    [{ parse: nginx, dropFields: ["client", "ip", "_timestamp", "host", "path"] }, undefined],
+  ] as const)
+    assert.equal(/did you mean "(.*)"/.exec(configOf(entry).warnings.join())?.[1], meant);
+});
+
+test("Explainer redacts a message's text and attributes independently", () => {
+  const record = new LogRecord({ ...ORIGIN, fields: {} });
+  record.moveTo(Buffer.from("login with secret1 ok"));
+  record.message = { time: undefined, attributes: { executable: "run --pw secret2" } };
+  const stages = new Explainer(entryOf({ redact: [{ pattern: "secret." }] })).explain(record);
+  assert.equal(stages.at(-1)?.text, "login with *** ok");
 });
 
 suite("the schemas of other shippers", () => {
@@ -279,8 +416,10 @@ suite("the schemas of other shippers", () => {
         /"oops".*parse_?error".*not a JSON object/i,
       );
     const line = '{"n":9007199254740993,"s":"é\\n","l":[1.5,true],"z":null}';
-    const [record] = recordOf({ schema: "otel", parse: { ...JSON_LINES, target: "app" } }, line)
-      .resourceLogs[0].scopeLogs[0].logRecords;
+    const [record] = recordOf(
+      { schema: "otel", parse: { ...JSON_LINES, target: "app", keepLine: true } },
+      line,
+    ).resourceLogs[0].scopeLogs[0].logRecords;
     const values = [
       { key: "n", value: { intValue: "9007199254740993" } },
       { key: "s", value: { stringValue: "é\n" } },

@@ -335,4 +335,15 @@ test("the parse gate fails if an entry's share of parse failures rises", () => {
   assert.deepEqual(gatesOf(statusOf(), status(4, 4)), [], "too few");
   assert.deepEqual(gatesOf(statusOf(), status(50, 10_000)), [], "a small share");
   assert.deepEqual(gatesOf(status(50, 1000), status(8, 100)), [], "about as before");
+  const others = Array.from({ length: 20 }, (_, index) => ({
+    path: `/${index}`,
+    failures: 30,
+    records: 100,
+  }));
+  assert.deepEqual(
+    gatesOf(later({}, { parseFailures: others }), status(20, 100)),
+    [],
+    "the old list was full",
+  );
+  assert.deepEqual(gatesOf(later({}, { flags: ["worst-truncated"] }), status(20, 100)), [], "it was omitted");
 });
