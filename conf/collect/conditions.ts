@@ -7,10 +7,10 @@ const FIELDS_MAX = 32;
 
 const scalarSchema = z.union([z.string(), z.number(), z.boolean()]);
 const operatorsSchema = z.strictObject({
-  pattern: z.string().min(1).optional(),
-  min: z.number().optional(),
-  max: z.number().optional(),
-  exists: z.boolean().optional(),
+  pattern: z.string().min(1).optional().describe("A regular expression (RE2) that the field must match."),
+  min: z.number().optional().describe("The field must be a number, and at least this one."),
+  max: z.number().optional().describe("The field must be a number, and at most this one."),
+  exists: z.boolean().optional().describe("Whether the field must be present and not null."),
 });
 const testSchema = z.union([scalarSchema, z.array(scalarSchema).min(1).max(VALUES_MAX), operatorsSchema], {
   error: `a value, a list of 1 to ${VALUES_MAX} values, or an object with "pattern", "min", "max" or "exists"`,

@@ -37,7 +37,9 @@ suite("logctl completion", () => {
       tab("logctl --endpoints=http://a:1 auth "),
       tab("logctl get --write-out=j"),
     ];
-    const result = await run("bash", ["-c", lines.join("\n")], { env: { NODE: process.execPath, BIN } });
+    const result = await run("bash", ["--norc", "-c", lines.join("\n")], {
+      env: { NODE: process.execPath, BIN },
+    });
     assert.deepEqual(result, { code: 0, stdout: "enable disable status\njson\n", stderr: "" });
   });
 

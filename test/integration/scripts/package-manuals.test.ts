@@ -45,7 +45,7 @@ test("text() escapes roff's special characters", () => {
 async function offers(name: CommandName, ...words: string[]): Promise<string> {
   const script = `${bashCompletion(await describeCommand(name))}
 COMP_WORDS=("$@") COMP_CWORD=$(($# - 1)); _${name}; echo "\${COMPREPLY[*]}"`;
-  const { stdout, stderr } = await run("bash", ["-c", script, "bash", name, ...words]);
+  const { stdout, stderr } = await run("bash", ["--norc", "-c", script, "bash", name, ...words]);
   assert.equal(stderr, "");
   return stdout.trim();
 }
