@@ -3,6 +3,7 @@ import { LOG_LEVELS } from "../../base/log/logger.ts";
 import { BUILT_IN_VARIABLES, formatVariables, interpolate, variablesIn } from "../collect/variables.ts";
 import { GROUPS_MAX, groupNameField } from "../fleet/group-names.ts";
 import { readWord } from "../schema/coerce.ts";
+import { kubernetesSection } from "./kubernetes.ts";
 import { transactionsSection } from "./transactions.ts";
 import { variablesField } from "./variables.ts";
 
@@ -338,6 +339,9 @@ export const agentConfigSchema = z
         `Maximum number of log files to keep open. Further files are polled by path, and take turns being opened when they grow. Defaults to the process's open file limit minus ${DESCRIPTORS_SPARED} (or half the limit, if that is more), up to ${OPEN_FILES_DEFAULT_MAX}.`,
       ),
     syslog: syslogSection.prefault({}).describe("Host settings for syslog entries."),
+    kubernetes: kubernetesSection
+      .prefault({})
+      .describe("Access to the Kubernetes API, for entries with `kubernetes`."),
     liveTail: liveTailSection.prefault({}).describe("Streaming of lines to the web console."),
     http: z
       .string()

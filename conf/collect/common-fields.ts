@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { compileGroups, patternProblem } from "../../base/patterns/linear-pattern.ts";
 import { checkFieldRules, fieldRules } from "./field-rules.ts";
+import { type MetadataFields, metadataKind } from "./metadata-fields.ts";
 import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-fields.ts";
 import { topicField } from "./topic.ts";
 import { variablesIn } from "./variables.ts";
@@ -236,19 +237,18 @@ export const recordFields = {
   ...fieldRules,
 };
 
-type Shape = z.output<z.ZodObject<typeof recordFields>> & {
-  readonly format?: "raw" | "json" | undefined;
-  readonly fields: StaticFields;
-};
+type Shape = z.output<z.ZodObject<typeof recordFields>> &
+  MetadataFields & {
+    readonly format?: "raw" | "json" | undefined;
+    readonly fields: StaticFields;
+  };
 
-/** `schema` and `jsonField` imply `"format": "json"`. So does `parse`, but raw lines can be parsed just to be routed. */
-export function isJson({
-  format,
-  schema,
-  jsonField,
-  parse,
-}: Pick<Shape, "format" | "schema" | "jsonField" | "parse">): boolean {
-  if (format === undefined && parse !== undefined) return true;
+/** `schema` and `jsonField` imply `"format": "json"`. So do `parse` and metadata, but raw lines can use those just to be routed. */
+export function isJson(
+  entry: Pick<Shape, "format" | "schema" | "jsonField" | "parse"> & MetadataFields,
+): boolean {
+  const { format, schema, jsonField, parse } = entry;
+  if (format === undefined && (parse !== undefined || metadataKind(entry) !== undefined)) return true;
   return format === "json" || schema !== undefined || jsonField !== undefined;
 }
 

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { isOneEditAway, nearestHint } from "../schema/suggestions.ts";
 import { ATTRIBUTES_PREFIX, conditionField } from "./conditions.ts";
 import { type ContainerFormat, mayMatchContainers } from "./containers.ts";
+import { METADATA_NAMES, type MetadataFields, metadataKind } from "./metadata-fields.ts";
 import {
   FIELD_NAME_EXPECTED,
   fieldNameField,
@@ -36,7 +37,14 @@ const MESSAGE_ATTRIBUTES = {
   syslog: ["host", "app", "pid", "priority", "facility", "messageId", "peer", "structuredData"],
 };
 
-const OBJECT_ATTRIBUTES = ["journal", "structuredData"];
+/** The fields of an input that have members. */
+const SOURCE_OBJECTS = [
+  "journal",
+  "structuredData",
+  "kubernetes.labels",
+  "kubernetes.annotations",
+  "docker.labels",
+];
 
 const conditionsField = z.array(conditionField).min(1).max(CONDITIONS_MAX).optional();
 const namesField = z.array(fieldNameField).min(1).max(NAMES_MAX).optional();
@@ -86,15 +94,16 @@ export const fieldRules = {
 
 export type FieldRules = z.output<z.ZodObject<typeof fieldRules>>;
 
-type Checked = FieldRules & {
-  readonly fields: StaticFields;
-  readonly path?: string | undefined;
-  readonly container?: ContainerFormat | undefined;
-  readonly timeField?: string | undefined;
-  readonly jsonField?: string | undefined;
-  readonly journal?: unknown;
-  readonly syslog?: unknown;
-};
+type Checked = FieldRules &
+  MetadataFields & {
+    readonly fields: StaticFields;
+    readonly path?: string | undefined;
+    readonly container?: ContainerFormat | undefined;
+    readonly timeField?: string | undefined;
+    readonly jsonField?: string | undefined;
+    readonly journal?: unknown;
+    readonly syslog?: unknown;
+  };
 
 /** Each field that a condition tests, with its place in the entry. */
 export function testedFields({ includeWhen = [], excludeWhen = [], routes = [] }: FieldRules) {
@@ -110,7 +119,11 @@ export function sourceFields(entry: Checked): readonly string[] {
   const source = (["journal", "syslog"] as const).find((kind) => entry[kind] !== undefined);
   if (source !== undefined)
     return MESSAGE_ATTRIBUTES[source].flatMap((name) => [name, ATTRIBUTES_PREFIX + name]);
-  return mayMatchContainers(entry.container, entry.path ?? "") ? ["stream"] : [];
+  const kind = metadataKind(entry);
+  return [
+    ...(mayMatchContainers(entry.container, entry.path ?? "") ? ["stream"] : []),
+    ...(kind === undefined ? [] : METADATA_NAMES[kind].map((name) => `${kind}.${name}`)),
+  ];
 }
 
 /** Rejects references to fields that no record can have. A misspelled name in `includeWhen` would drop every line. */
@@ -127,6 +140,11 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
         path,
         `a field outside "jsonField", which is copied as it is: use "parse": {"preset": "json", "target": "${jsonField}"} instead`,
       );
+  for (const { name, path } of testedFields(entry)) {
+    const annotation = name.replace(/^kubernetes\.annotations\./, "");
+    if (annotation !== name && entry.kubernetes?.annotations.includes(annotation) === false)
+      refuse(path, `"${annotation}" to be listed in "kubernetes.annotations"`);
+  }
   const parsed = parse === undefined ? [] : parsedNames(parse);
   if (parsed === undefined) return;
 
@@ -139,8 +157,7 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
   const others = [...sourceFields(entry), ...Object.keys(entry.fields)];
   const objects = others.filter(
     (name) =>
-      OBJECT_ATTRIBUTES.includes(name.replace(ATTRIBUTES_PREFIX, "")) ||
-      typeof entry.fields[name] === "object",
+      SOURCE_OBJECTS.includes(name.replace(ATTRIBUTES_PREFIX, "")) || typeof entry.fields[name] === "object",
   );
   for (const { name, path } of testedFields(entry)) {
     if ([...parsed, ...others].includes(name) || objects.some((object) => name.startsWith(`${object}.`)))

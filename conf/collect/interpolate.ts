@@ -3,6 +3,7 @@ import { compileGroups } from "../../base/patterns/linear-pattern.ts";
 import { parseFields, shownValue } from "../schema/field-issues.ts";
 import { type Entry, isFileEntry, kindOf, type MessageEntry, type Sources, schemaOf } from "./entry.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
+import { LABEL_VARIABLE_PREFIX, metadataKind } from "./metadata-fields.ts";
 import { POD_FOLDERS, POD_VARIABLES, podPattern, withoutPodPlaceholders } from "./pod-variables.ts";
 import { mapStrings, stringsIn } from "./static-fields.ts";
 import { expectedOfTopic } from "./topic.ts";
@@ -18,7 +19,12 @@ import {
 
 /** Matches a glob's character classes, and escapes so that an escaped `[` is skipped. */
 const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
+/** A `pathPattern` without groups. It marks an entry whose variables differ between files only by their labels. */
+const ANY_PATH = "^";
 const POD_HINT = ` (pod variables are available only in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
+
+const LABEL_HINT =
+  ' (labels are available only in "topic", "key" and "fields", with "kubernetes" or "docker")';
 
 /** The interpolated entry, or the original one if there is a refusal. */
 export interface InterpolatedEntry extends EntryFinding {
@@ -42,12 +48,15 @@ export function interpolateEntry(
   if (!isFileEntry(entry)) return interpolateMessageEntry(entry, ofAgent);
   const names = entry.pathPattern === undefined ? podVariablesIn(entry, ofAgent) : [];
   const pathPattern = names.length === 0 ? undefined : podPattern(interpolate(entry.path, ofAgent), names);
-  if (pathPattern === undefined) return interpolateFields(entry, ofAgent, isLastGood);
-  if (!names.every((name) => variables.has(name))) {
+  const generated =
+    pathPattern ??
+    (entry.pathPattern === undefined && labelVariablesIn(entry).length > 0 ? ANY_PATH : undefined);
+  if (generated === undefined) return interpolateFields(entry, ofAgent, isLastGood);
+  if (pathPattern !== undefined && !names.every((name) => variables.has(name))) {
     const refusal = `the agent is too old to extract ${formatVariables(names)} from pod log paths: upgrade it, or set "pathPattern"`;
     return { entry, refusal };
   }
-  const filled = interpolateFields({ ...entry, pathPattern }, ofAgent, isLastGood);
+  const filled = interpolateFields({ ...entry, pathPattern: generated }, ofAgent, isLastGood);
   return filled.refusal === undefined ? filled : { ...filled, entry };
 }
 
@@ -63,15 +72,25 @@ function interpolateMessageEntry(entry: MessageEntry, variables: Variables): Int
 }
 
 /** An agent variable with the same name takes precedence, for backward compatibility. */
-function podVariablesIn({ topic, key, fields }: Entry, ofAgent: Variables): readonly string[] {
-  const texts = [topic, ...(isText(key) ? [key] : []), ...stringsIn(fields)];
-  const used = texts.flatMap(variablesIn).map((name) => name.toLowerCase());
+function podVariablesIn(entry: Entry, ofAgent: Variables): readonly string[] {
+  const used = fileVariablesIn(entry);
   return POD_VARIABLES.filter((name) => used.includes(name) && !ofAgent.has(name));
+}
+
+function labelVariablesIn(entry: Entry): readonly string[] {
+  if (metadataKind(entry) === undefined) return [];
+  return fileVariablesIn(entry).filter((name) => name.startsWith(LABEL_VARIABLE_PREFIX));
+}
+
+/** The variables in the fields that can differ between files, in lower case. */
+function fileVariablesIn({ topic, key, fields }: Entry): readonly string[] {
+  const texts = [topic, ...(isText(key) ? [key] : []), ...stringsIn(fields)];
+  return texts.flatMap(variablesIn).map((name) => name.toLowerCase());
 }
 
 function interpolateFields(entry: Entry, variables: Variables, isLastGood: boolean): InterpolatedEntry {
   const groups = entry.pathPattern === undefined ? [] : compileGroups(entry.pathPattern).names;
-  const ofFile = new Set(groups.map((name) => name.toLowerCase()));
+  const ofFile = new Set([...groups.map((name) => name.toLowerCase()), ...labelVariablesIn(entry)]);
   const known = new Set([...variables.keys(), ...ofFile]);
   const inPath = pathRefusal(entry, variables);
   const refusal = (isLastGood ? undefined : inPath) ?? textRefusal(entry, known);
@@ -174,7 +193,11 @@ function unknownIn(text: string, known: ReadonlySet<string>): string | undefined
   const unknown = variablesIn(text).filter((name) => !known.has(name.toLowerCase()));
   if (unknown.length === 0) return undefined;
   const what = unknown.length === 1 ? "the unknown variable" : "the unknown variables";
-  const hint = unknown.some((name) => POD_VARIABLES.includes(name.toLowerCase())) ? POD_HINT : "";
+  const hint = unknown.some((name) => POD_VARIABLES.includes(name.toLowerCase()))
+    ? POD_HINT
+    : unknown.some((name) => name.startsWith(LABEL_VARIABLE_PREFIX))
+      ? LABEL_HINT
+      : "";
   return `${what} ${formatVariables(unknown)}, expected one of ${formatVariables(known)}${hint}`;
 }
 

@@ -503,6 +503,36 @@ const FILES = {
     advice: "change the entry's pathPattern or topic, or exclude the file with excludePaths",
     isFixedInConfig: true,
   },
+  "kubernetes-unavailable": {
+    severity: "warning",
+    summary: "The agent cannot watch its node's pods. New pods' lines are shipped without their metadata.",
+    message: ({ reason }: Reason) =>
+      `Cannot watch pods, so new pods' lines are shipped without metadata: ${reason}`,
+    advice:
+      "check that the API server is reachable, and that the agent's service account may list and watch pods",
+  },
+  "pod-not-found": {
+    severity: "warning",
+    summary:
+      "A pod has a log, but the API server doesn't list it on this node. It may have been deleted before the agent started.",
+    message: ({ pod, node }: { pod: string; node: string }) =>
+      `The API server lists no pod ${pod} on node ${node}, so its lines are shipped without metadata`,
+    advice: "if this affects all pods, set kubernetes.nodeName in the agent config",
+  },
+  "invalid-pod-hint": {
+    severity: "warning",
+    summary: "A pod's annotation names an unknown preset, and is ignored.",
+    message: ({ pod, preset }: { pod: string; preset: string }) =>
+      `An annotation of pod ${pod} names the unknown preset ${JSON.stringify(preset)}`,
+    advice: "correct the pod's logagent/multiline or logagent/parser annotation",
+  },
+  "docker-config-unreadable": {
+    severity: "warning",
+    summary: "A Docker container's config file cannot be read, so its lines are shipped without metadata.",
+    message: ({ path }: AtPath) =>
+      `Cannot read ${path}, so the container's lines are shipped without metadata`,
+    advice: "let the agent's user read the file, and cover it with allow in the agent config",
+  },
   "decompression-failed": {
     severity: "error",
     summary: "A compressed rotated file cannot be decompressed into the data directory.",

@@ -189,6 +189,19 @@ syslog:
     # string [LOGAGENT_SYSLOG_TLS_CA]
     # ca:
 
+# Access to the Kubernetes API, for entries with `kubernetes`.
+kubernetes:
+  # URL of the API server. Defaults to the one in `KUBERNETES_SERVICE_HOST` and `KUBERNETES_SERVICE_PORT`. An `http`
+  # URL, as of `kubectl proxy`, gets no token.
+  # string [LOGAGENT_KUBERNETES_API_SERVER]
+  # apiServer:
+  # Directory with the files `token` and `ca.crt`. They are read again for each request.
+  # string [LOGAGENT_KUBERNETES_SERVICE_ACCOUNT_DIR]
+  serviceAccountDir: /var/run/secrets/kubernetes.io/serviceaccount
+  # The node whose pods the agent watches. Defaults to `machineName`.
+  # string [LOGAGENT_KUBERNETES_NODE_NAME]
+  # nodeName:
+
 # Streaming of lines to the web console.
 liveTail:
   # Allow the console's live tail, which streams a task's lines to the console while a user is watching.

@@ -178,8 +178,12 @@ export interface TransactionCounts {
   readonly commitSeconds: number;
 }
 
+/** The `topic` of a file whose lines are all dropped. Its deliveries only move its position, and need no topic. */
+export const NO_TOPIC = "";
+
 /** The distinct topics that a delivery needs, starting with `topic`. */
 export function topicsOf({ topic, topics }: Delivery): readonly string[] {
+  if (topic === NO_TOPIC) return [];
   return topics === undefined || topics.length === 1 ? [topic] : [...new Set(topics)];
 }
 

@@ -7,6 +7,7 @@ export const DATA_FILES = {
   lastGood: "last-good.json",
   lease: "status-lease.json",
   kafkaCluster: "kafka-cluster.json",
+  pods: "pods.json",
   checkpoints: "checkpoints",
   deadLetters: "dead-letters",
   syslogBuffers: "syslog-buffers",

@@ -90,6 +90,7 @@ const AGENT_GUIDES: Readonly<Record<string, string>> = {
   "sink.sasl": "[Connect to Kafka](../guides/connect-to-kafka.md)",
   "sink.transactions": "[Exactly-once delivery](../guides/exactly-once.md)",
   "syslog.tls": "[Syslog](../guides/syslog.md)",
+  kubernetes: "[Pod metadata](../guides/pod-metadata.md)",
   liveTail: "[Console](../guides/console.md)",
   http: "[HTTP endpoints](http-endpoints.md)",
   memory: "[Disk and memory](../troubleshooting/disk-and-memory.md)",
@@ -111,6 +112,8 @@ const ENTRY_GUIDES: Readonly<Record<string, string>> = {
   includeWhen: "[Filter and route by field](../guides/route.md)",
   keepFields: "[Reshape records](../guides/json-records.md#drop-keep-and-rename-fields)",
   routes: "[Filter and route by field](../guides/route.md)",
+  kubernetes: "[Pod metadata](../guides/pod-metadata.md)",
+  docker: "[Pod metadata](../guides/pod-metadata.md#docker)",
   headers: "[Records](records.md)",
 };
 

@@ -69,6 +69,7 @@ export default {
       "stream",
       "registry",
       "task",
+      "metadata",
       "rotation",
       "reader",
       "scan",

@@ -6,6 +6,7 @@ import type { Allowed } from "../allow.ts";
 import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
 import { CONTAINER_FORMATS } from "../containers.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
+import { checkMetadataFields, metadataFields } from "../metadata-fields.ts";
 import { pathWarnings } from "../warnings.ts";
 import type { EntryFinding, InputSchema } from "./input-schema.ts";
 
@@ -183,7 +184,9 @@ export const entrySchema = z
       ),
     rateLimit: commonFields.rateLimit,
     ...recordFields,
+    ...metadataFields,
   })
+  .superRefine(checkMetadataFields)
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 

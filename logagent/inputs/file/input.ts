@@ -1,30 +1,49 @@
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
+import { metadataKind } from "../../../conf/collect/metadata-fields.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import { startLazyTask } from "../../runtime/lazy-task.ts";
 import { type ScheduledTask, Scheduler } from "../../runtime/scheduler.ts";
-import type { InputTask, TaskStatus } from "../../runtime/task.ts";
+import type { InputTask, Sender, TaskDeps, TaskStatus } from "../../runtime/task.ts";
 import type { Input, InputDeps } from "../input.ts";
 import type { Hint, HintTarget } from "./discovery/watcher.ts";
+import type { PodCache } from "./metadata/pod-cache.ts";
 import { progressOf, rotatedOf, tailStatus } from "./status.ts";
 import { TailSource } from "./tail-source.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
 
-/** The exactly-once code is loaded on demand. */
+/** The code for exactly-once delivery and for container metadata is loaded on demand. */
 export function openFileInput(shared: InputDeps): Input<FileEntry> {
   const { exactlyOnce, scheduler, taps } = shared;
+  let pods: Promise<PodCache> | undefined;
+
+  function startTask(entry: FileEntry, deps: TaskDeps, sender: Sender): InputTask {
+    if (!isExactlyOnce(entry)) return startTailTask(entry, deps, scheduler);
+    return startLazyTask(entry, deps, async (options) => {
+      const start = await exactlyOnce.load(deps);
+      await exactlyOnce.recordBeginning(entry, deps, options);
+      return () =>
+        start(entry, sender, (sink) => {
+          const beginning = exactlyOnce.enterBeginning(entry, deps);
+          return startTailTask(entry, { ...deps, beginning, sink: taps.wrap(sink) }, scheduler);
+        });
+    });
+  }
+
   return {
     start(entry, sender) {
       const deps = { ...shared, ...sender };
-      if (!isExactlyOnce(entry)) return startTailTask(entry, deps, scheduler);
-      return startLazyTask(entry, deps, async (options) => {
-        const start = await exactlyOnce.load(deps);
-        await exactlyOnce.recordBeginning(entry, deps, options);
+      if (metadataKind(entry) === undefined) return startTask(entry, deps, sender);
+      return startLazyTask(entry, deps, async () => {
+        const { openMetadataSource, openPodCache } = await import("./metadata/sources.ts");
+        if (entry.kubernetes !== undefined) pods ??= openPodCache(shared, shared.config);
+        const cache = await pods;
         return () =>
-          start(entry, sender, (sink) => {
-            const beginning = exactlyOnce.enterBeginning(entry, deps);
-            return startTailTask(entry, { ...deps, beginning, sink: taps.wrap(sink) }, scheduler);
-          });
+          startTask(
+            entry,
+            { ...deps, openMetadata: (context) => openMetadataSource(context, cache) },
+            sender,
+          );
       });
     },
   };
@@ -107,6 +126,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     const { logger, deps } = this.#context;
     await this.#source.stop();
     await this.#lastTick;
+    await this.#context.metadata?.close?.();
     try {
       if (options.drain) await this.#source.settled(options);
     } catch (error) {

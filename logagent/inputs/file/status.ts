@@ -31,6 +31,7 @@ export function tailStatus(
   const { closedFiles, waitingFiles, ...backlog } = backlogOf(streams);
   const problems = [
     ...context.problems.list(),
+    ...(context.metadata?.problems ?? []),
     ...descriptorProblem(waitingFiles, context),
     // Every file waits while its topic does.
     ...(waiting.length === 0 ? waitProblems(streams) : []),

@@ -21,12 +21,17 @@ export function compileCondition(condition: Condition, meter: Meter): Predicate 
   };
 }
 
-/** A static field wins over a parsed one, and that over an attribute of the message. */
+/** The container's metadata wins over a static field, that over a parsed one, and that over an attribute of the message. */
 function fieldText({ origin, message, stamp, stream, fields }: LogRecord, name: string): string | undefined {
   if (name === "stream" && stamp.start < stamp.end) return STREAM_NAMES[stream];
   if (message !== undefined && name.startsWith(ATTRIBUTES_PREFIX))
     return textAt(message.attributes, name.slice(ATTRIBUTES_PREFIX.length));
-  return textAt(origin.fields, name) ?? fields?.textAt(name) ?? textAt(message?.attributes, name);
+  return (
+    textAt(origin.metadata, name) ??
+    textAt(origin.fields, name) ??
+    fields?.textAt(name) ??
+    textAt(message?.attributes, name)
+  );
 }
 
 /** A list or an object is tested as JSON, like a parsed one. */

@@ -10,6 +10,7 @@ import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans } from "../framing/types.ts";
 import { type Fields, JSON_STRING, STRING } from "../parse/fields.ts";
 import { NO_MATCH } from "../parse/patterns.ts";
+import { withoutMetadataFilters } from "./container-metadata.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
@@ -73,7 +74,10 @@ export class Explainer {
   constructor(entry: Entry, budget: WorkBudget = UNLIMITED) {
     this.#entry = entry;
     this.#budget = budget;
-    this.#pipeline = new RecordPipeline({ ...entry, encoding: UTF_8, invalidUtf8: "keep" }, budget);
+    this.#pipeline = new RecordPipeline(
+      { ...withoutMetadataFilters(entry), encoding: UTF_8, invalidUtf8: "keep" },
+      budget,
+    );
   }
 
   /** The results of the stages that the entry uses, up to the one that drops the record. */

@@ -11,6 +11,7 @@ import { filebeatSchema } from "./schemas/filebeat.ts";
 import { fluentBitSchema } from "./schemas/fluent-bit.ts";
 import { jsonObject, type Member, reshape } from "./schemas/layout.ts";
 import { logagentSchema } from "./schemas/logagent.ts";
+import { MetadataNames } from "./schemas/metadata-names.ts";
 import { otelSchema } from "./schemas/otel.ts";
 import type { Contents, NamedAttributes, Schema } from "./schemas/schema.ts";
 import { type Derived, type Piece, Template } from "./schemas/template.ts";
@@ -50,7 +51,7 @@ const IS_PARTIAL_MATCH = 512;
 const NEWLINE = 0x0a;
 const NO_ATTRIBUTES: NamedAttributes = {};
 
-/** The variant, or for a message its {@link templateKey}. */
+/** The variant, with the names of a message's attributes or of a container's metadata. */
 type TemplateKey = number | string;
 
 /** Serializes records as single-line JSON, with a cached {@link Template} for each combination of members. */
@@ -60,12 +61,18 @@ export class JsonEncoder {
   readonly #meter: Meter;
   readonly #times: RecordTimes | undefined;
   readonly #messageInput: "journal" | "syslog";
+  readonly #metadataNames: MetadataNames;
   readonly #derived: Derived = { object: undefined, attributes: NO_ATTRIBUTES };
   /** By the shape of the parsed fields, or by the encoder itself if there are none, and then by {@link templateKey}. */
   #templates = new WeakMap<Shape | JsonEncoder, Map<TemplateKey, Template>>();
   #cachedBytes = 0;
   #last:
-    | { readonly shape: Shape | undefined; readonly key: TemplateKey; readonly template: Template }
+    | {
+        readonly shape: Shape | undefined;
+        readonly key: TemplateKey;
+        readonly metadata: RecordOrigin["metadata"];
+        readonly template: Template;
+      }
     | undefined;
   #readAt: { readonly origin: RecordOrigin; readonly instant: Instant | undefined } | undefined;
 
@@ -73,6 +80,7 @@ export class JsonEncoder {
     this.#entry = entry;
     this.#schema = SCHEMAS[entry.schema ?? "logagent"];
     this.#meter = meter;
+    this.#metadataNames = new MetadataNames(entry.schema ?? "logagent");
     this.#times = entry.lineTime === false ? undefined : new RecordTimes(entry);
     this.#messageInput = isOfKind(entry, "syslog") ? "syslog" : "journal";
   }
@@ -100,8 +108,11 @@ export class JsonEncoder {
     const variant = this.#variantOf(record);
     const shape = record.fields?.shape;
     const key = variant & IS_MESSAGE ? templateKey(variant, this.#derived.attributes) : variant;
-    if (this.#last?.key !== key || this.#last.shape !== shape)
-      this.#last = { shape, key, template: this.#templateFor(record, variant, key) };
+    const { metadata } = record.origin;
+    if (this.#last?.key !== key || this.#last.shape !== shape || this.#last.metadata !== metadata) {
+      const fullKey = metadata === undefined ? key : `${key} ${this.#metadataNames.keyOf(record.origin)}`;
+      this.#last = { shape, key, metadata, template: this.#templateFor(record, variant, fullKey) };
+    }
     this.#last.template.write(out, record, this.#derived);
     this.#derived.object = undefined;
   }
@@ -154,7 +165,7 @@ export class JsonEncoder {
     const known = this.#templates.get(shape ?? this)?.get(key);
     if (known !== undefined) return known;
     this.#meter.spend((shape?.index ?? 0) * STEPS_PER_MEMBER + STEPS_PER_MEMBER);
-    const template = new Template(this.#piecesOf(shape, variant), origin);
+    const template = new Template(this.#piecesOf(shape, variant, origin), origin);
     this.#cachedBytes += template.memoryBytes;
     if (this.#cachedBytes > CACHED_BYTES_MAX) {
       this.#templates = new WeakMap();
@@ -165,8 +176,8 @@ export class JsonEncoder {
     return template;
   }
 
-  #piecesOf(shape: Shape | undefined, variant: number): readonly Piece[] {
-    const contents = this.#contents(variant, this.#derived.attributes);
+  #piecesOf(shape: Shape | undefined, variant: number, origin: RecordOrigin): readonly Piece[] {
+    const contents = this.#contents(variant, this.#derived.attributes, this.#metadataNames.membersOf(origin));
     // Without these, a consumer could not tell that a record is incomplete, or what it failed to parse.
     const required = variant & HAS_PARSE_ERROR ? [PART, PARSE_ERROR, LINE] : [PART];
     const own = this.#schema
@@ -181,13 +192,14 @@ export class JsonEncoder {
     return this.#schema.serialize?.(members, contents) ?? jsonObject(members);
   }
 
-  #contents(variant: number, attributes: NamedAttributes): Contents {
+  #contents(variant: number, attributes: NamedAttributes, metadata: readonly Member[] = []): Contents {
     const attribute = (name: string) =>
       attributes[name] === undefined ? undefined : computed((_, derived) => derived.attributes[name]);
     return {
       input: variant & IS_MESSAGE ? this.#messageInput : "file",
       entryPath: this.#entry.path,
       staticFields: this.#entry.fields,
+      metadata,
       jsonField: this.#entry.jsonField,
       hasStamp: (variant & HAS_STAMP) !== 0,
       hasTime: (variant & HAS_TIME) !== 0,

@@ -2,6 +2,7 @@ import type { StaticFields } from "../../../conf/collect/static-fields.ts";
 import { Text } from "../encode/byte-writer.ts";
 import { type PartMark, PLAIN } from "../framing/types.ts";
 import type { Fields } from "../parse/fields.ts";
+import type { ContainerMetadata } from "./container-metadata.ts";
 import type { Attributes } from "./schemas/attributes.ts";
 import type { Instant } from "./time/instant.ts";
 import { Timestamp } from "./time/timestamp.ts";
@@ -23,6 +24,7 @@ export interface RecordOrigin {
   readonly modifiedAtMs?: number;
   /** The entry's static fields, with the variables of the file's path expanded. */
   readonly fields: StaticFields;
+  readonly metadata?: ContainerMetadata | undefined;
 }
 
 /** Metadata of a syslog or journal message. */

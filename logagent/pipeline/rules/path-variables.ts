@@ -1,39 +1,63 @@
 import { compileGroups, type GroupPattern } from "../../../base/patterns/linear-pattern.ts";
 import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
+import type { Labels } from "../../../conf/collect/label-selector.ts";
+import {
+  LABEL_VARIABLE_PREFIX,
+  type MetadataFields,
+  metadataKind,
+} from "../../../conf/collect/metadata-fields.ts";
 import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
 import { mapStrings } from "../../../conf/collect/static-fields.ts";
 import { expectedOfTopic } from "../../../conf/collect/topic.ts";
 import { interpolate, type Variables, variablesIn } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
+import { type ContainerMetadata, labelsOf } from "./container-metadata.ts";
 
 /** The settings of an entry that can contain variables from a file's path. */
 export type FileTexts = Pick<Entry, "topic" | "fields">;
 
 type Expansion = { readonly texts: FileTexts } | { readonly problem: string };
-type TemplatedEntry = FileTexts & Partial<Pick<Entry, "pathPattern">>;
+type TemplatedEntry = FileTexts & Partial<Pick<Entry, "pathPattern">> & MetadataFields;
 
+/** The value of a label that the container lacks, or that is not known yet. */
+const MISSING_LABEL = "unknown";
 /** Cached paths per entry. The cache is cleared when it is full. */
 const CACHE_SIZE_MAX = 10_000;
 
 interface PathCache {
   readonly pattern: GroupPattern;
-  readonly found: Map<string, Expansion>;
+  readonly found: Map<string, { readonly labels: Labels | undefined; readonly result: Expansion }>;
 }
 
 const caches = new WeakMap<TemplatedEntry, PathCache>();
 
-/** Expands the variables that `pathPattern` captures from a path, or returns a clause that says why it can't. */
-export function textsOfFile(entry: TemplatedEntry, path: string): Expansion {
+/**
+ * Expands the variables that `pathPattern` captures from a path, and those of the container's labels. Otherwise returns a
+ * clause that says why it can't.
+ */
+export function textsOfFile(entry: TemplatedEntry, path: string, metadata?: ContainerMetadata): Expansion {
   if (entry.pathPattern === undefined) return { texts: entry };
   const { pattern, found } = cacheOf(entry, entry.pathPattern);
-  let result = found.get(path);
-  if (result === undefined) {
-    result = find(entry, pattern, path);
+  const labels = labelsOf(metadata);
+  let cached = found.get(path);
+  if (cached === undefined || cached.labels !== labels) {
+    cached = { labels, result: find(entry, pathVariables(pattern, path), labels) };
     if (found.size >= CACHE_SIZE_MAX) found.clear();
-    found.set(path, result);
+    found.set(path, cached);
   }
-  return result;
+  return cached.result;
+}
+
+/** Expands the variables of a file's path and labels in a text. */
+export function expandForFile(text: string, ofPath: Variables, labels: Labels = {}): string {
+  const ofLabels = variablesIn(text).flatMap((written) => {
+    const name = written.toLowerCase();
+    if (!name.startsWith(LABEL_VARIABLE_PREFIX)) return [];
+    const key = written.slice(LABEL_VARIABLE_PREFIX.length);
+    return [[name, (Object.hasOwn(labels, key) && labels[key]) || MISSING_LABEL] as const];
+  });
+  return interpolate(text, ofLabels.length === 0 ? ofPath : new Map([...ofPath, ...ofLabels]));
 }
 
 /** A file's expanded topic, or the entry's unexpanded one if expansion fails. */
@@ -60,19 +84,24 @@ function cacheOf(entry: TemplatedEntry, text: string): PathCache {
   return one;
 }
 
-function find(entry: TemplatedEntry, pattern: GroupPattern, path: string): Expansion {
-  const variables = pathVariables(pattern, path);
-  if (variables !== undefined) return expand(entry, variables);
+function find(
+  entry: TemplatedEntry,
+  variables: Variables | undefined,
+  labels: Labels | undefined,
+): Expansion {
+  if (variables !== undefined) return expand(entry, variables, labels);
   if (!isPodPattern(entry.pathPattern ?? "")) return { problem: "pathPattern does not match its path" };
   // A stray file among pod logs is shipped if the topic has no variables. Those in its fields stay unexpanded.
-  if (variablesIn(entry.topic).length === 0) return expand(entry, new Map());
+  if (variablesIn(entry.topic).length === 0) return expand(entry, new Map(), labels);
   return { problem: "its topic uses pod metadata, but the path is not a pod log path" };
 }
 
-function expand(entry: TemplatedEntry, variables: Variables): Expansion {
-  const topic = interpolate(entry.topic, variables);
+function expand(entry: TemplatedEntry, variables: Variables, labels: Labels | undefined): Expansion {
+  const fill = (text: string) =>
+    metadataKind(entry) === undefined ? interpolate(text, variables) : expandForFile(text, variables, labels);
+  const topic = fill(entry.topic);
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
     return { problem: `its topic would be ${shownValue(topic)}, expected ${expected}` };
-  return { texts: { topic, fields: mapStrings(entry.fields, (text) => interpolate(text, variables)) } };
+  return { texts: { topic, fields: mapStrings(entry.fields, fill) } };
 }

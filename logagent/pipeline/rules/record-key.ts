@@ -1,18 +1,21 @@
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { interpolate, TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
+import { TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
+import { labelsOf } from "./container-metadata.ts";
 import { quoteNumbers, scalarAt, valueAt } from "./json-line.ts";
 import type { LogRecord, RecordOrigin } from "./log-record.ts";
-import { pathVariables } from "./path-variables.ts";
+import { expandForFile, pathVariables } from "./path-variables.ts";
 
 const FIELD_PREFIX = "field:";
 const NO_VARIABLES: Variables = new Map();
 const OPENING_BRACE = 0x7b;
 
+type KeyOrigin = Pick<RecordOrigin, "path" | "fields" | "metadata">;
+
 /** How records get their Kafka keys: not at all, one key per file, or one per record. */
 export type RecordKeys =
   | { readonly kind: "none" }
-  | { readonly kind: "of all"; readonly keyOf: (origin: Pick<RecordOrigin, "path" | "fields">) => Buffer }
+  | { readonly kind: "of all"; readonly keyOf: (origin: KeyOrigin) => Buffer }
   | {
       readonly kind: "of each";
       readonly name: string;
@@ -45,15 +48,13 @@ function textKey(text: string, pathPattern: string | undefined): RecordKeys {
   const pattern = compileGroups(pathPattern);
   return {
     kind: "of all",
-    keyOf: ({ path }) => Buffer.from(interpolate(text, pathVariables(pattern, path) ?? NO_VARIABLES)),
+    keyOf: ({ path, metadata }) =>
+      Buffer.from(expandForFile(text, pathVariables(pattern, path) ?? NO_VARIABLES, labelsOf(metadata))),
   };
 }
 
 /** The `keys` property for a `LineSpans` if all records of the file share one key. */
-export function keyOfAll(
-  recordKeys: RecordKeys,
-  origin: Pick<RecordOrigin, "path" | "fields">,
-): { readonly keys?: Buffer } {
+export function keyOfAll(recordKeys: RecordKeys, origin: KeyOrigin): { readonly keys?: Buffer } {
   return recordKeys.kind === "of all" ? { keys: recordKeys.keyOf(origin) } : {};
 }
 

@@ -2,6 +2,7 @@ import { systemClock as clock, sleepUnlessAborted } from "../../../../base/async
 import { CodedError } from "../../../../base/errors.ts";
 import { counted } from "../../../../base/text/format.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { metadataKind } from "../../../../conf/collect/metadata-fields.ts";
 import type { PreviewContext, RuleCounts } from "../../input.ts";
 import { POLL_MS } from "../registry/poll-schedule.ts";
 import { TailSource } from "../tail-source.ts";
@@ -11,7 +12,14 @@ import { SourceContext } from "../task/context.ts";
 export async function previewFiles(entry: FileEntry, preview: PreviewContext): Promise<RuleCounts> {
   const { deps, follow, signal, note } = preview;
   deps.owners.add(entry);
-  const context = new SourceContext(entry, deps);
+  // A preview doesn't ask the API server, so it has only the pod metadata that is in the path.
+  const sources = metadataKind(entry) && (await import("../metadata/sources.ts"));
+  if (entry.kubernetes !== undefined)
+    note("a preview has no labels or other metadata from the Kubernetes API");
+  const context = new SourceContext(
+    entry,
+    sources ? { ...deps, openMetadata: sources.openMetadataSource } : deps,
+  );
   const source = new TailSource(context);
   signal.addEventListener("abort", () => void source.stop(), { once: true });
   try {
@@ -21,7 +29,8 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
     } while (follow && !signal.aborted);
     await source.idle();
     await showIncompleteEnds(source, entry, preview);
-    for (const problem of context.problems.list()) note(problem.message);
+    for (const problem of [...context.problems.list(), ...(context.metadata?.problems ?? [])])
+      note(problem.message);
     if (source.openFiles > 0) return context.totals;
     throw new CodedError("ENOFILE", `Cannot preview ${entry.path}: no readable file matches`);
   } finally {

@@ -1,8 +1,7 @@
 import type { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import { topicProblems } from "../../../outputs/output.ts";
-import { textsOfFile, topicOfFile } from "../../../pipeline/rules/path-variables.ts";
+import { NO_TOPIC, topicProblems } from "../../../outputs/output.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/record-key.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Shipment } from "./read-chunk.ts";
@@ -46,7 +45,10 @@ export class TopicBackpressure {
   /** The topics that are in use, or were used recently. */
   get names(): readonly string[] {
     const { entry } = this.#context;
-    const ofFiles = entry.pathPattern === undefined ? [entry.topic] : this.#topics.keys();
+    const ofFiles =
+      entry.pathPattern === undefined
+        ? [entry.topic]
+        : this.#topics.keys().filter((name) => name !== NO_TOPIC);
     return [...new Set([...ofFiles, ...topicsOfEntry(entry).slice(1)])];
   }
 
@@ -75,10 +77,9 @@ export class TopicBackpressure {
 
   began(shipment: Shipment): void {
     this.#shipping += 1;
-    const { entry, deps } = this.#context;
-    const found = textsOfFile(entry, shipment.checkpoint.path);
-    if ("problem" in found) return;
-    const name = found.texts.topic;
+    const { settings, deps } = this.#context;
+    const name = settings.topicOf(shipment.checkpoint);
+    if (name === undefined) return;
     const nowMs = deps.clock.monotonicMs();
     if (!this.#topics.has(name) && !this.#hasRoom(nowMs)) return;
     const topic = this.#topics.get(name) ?? { shipping: new Set(), isStuck: false, usedAtMs: nowMs };
@@ -87,7 +88,7 @@ export class TopicBackpressure {
     this.#topics.set(name, topic);
   }
 
-  /** Call this after `began`. False: the file has no topic (this is reported), or another file is retrying the topic. */
+  /** Call this after `began`. False: the file has no topic (this is reported) or waits for its metadata, or another file is retrying the topic. */
   hasTurn(shipment: Shipment): boolean {
     const topic = this.#topicOf(shipment);
     if (topic?.shipping.has(shipment) !== true) {
@@ -133,19 +134,20 @@ export class TopicBackpressure {
   }
 
   /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys and routes use all partitions. */
-  #canAccept({ checkpoint: { path }, cursor }: Reading): boolean {
-    const { entry, deps } = this.#context;
-    const found = textsOfFile(entry, path);
-    if ("problem" in found || this.#keys.kind === "of each" || entry.routes !== undefined) return false;
+  #canAccept({ checkpoint, cursor }: Reading): boolean {
+    const { entry, settings, deps } = this.#context;
+    const found = settings.of(checkpoint);
+    if (found.kind === "held" || this.#keys.kind === "of each" || entry.routes !== undefined) return false;
     const { topic, fields } = found.texts;
-    const { keys } = keyOfAll(this.#keys, { path, fields });
+    const { keys } = keyOfAll(this.#keys, { path: checkpoint.path, fields, metadata: found.metadata });
     return (
       deps.sink.canAccept?.(topic, cursor.acks, keys) === true && deps.sink.topic(topic).kind === "waiting"
     );
   }
 
   #topicOf(shipment: Shipment): Topic | undefined {
-    return this.#topics.get(topicOfFile(this.#context.entry, shipment.checkpoint.path));
+    const name = this.#context.settings.topicOf(shipment.checkpoint);
+    return name === undefined ? undefined : this.#topics.get(name);
   }
 
   #hasRoom(nowMs: number): boolean {
@@ -157,11 +159,12 @@ export class TopicBackpressure {
   }
 
   #reportNoTopic(shipment: Shipment): void {
-    const found = textsOfFile(this.#context.entry, shipment.checkpoint.path);
+    const found = this.#context.settings.of(shipment.checkpoint);
     const why =
-      "problem" in found
+      found.kind === "held"
         ? found.problem
         : `its topic ${found.texts.topic} would exceed the limit of ${TOPICS_PER_ENTRY_MAX} topics per entry`;
+    if (why === undefined) return;
     this.#context.problems.set(
       shipment.stream.logPath,
       problem("no-topic-for-file", { path: shipment.stream.logPath, reason: why }),

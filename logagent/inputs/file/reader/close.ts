@@ -61,14 +61,14 @@ export function evict(file: OpenFile, streams: Streams): void {
   file.release();
 }
 
-function noteStamp(file: OpenFile, stamp: FileStamp, { entry }: SourceContext): void {
+function noteStamp(file: OpenFile, stamp: FileStamp, { settings }: SourceContext): void {
   const { cursor, grownAtMs, checkpoint, size, stream } = file;
   // Text may replace the trailing zeros of an active file, and no stamp shows that.
   const readTo = stream.isActive || file.hasUnread ? cursor.readTo : (file.paddedTo ?? size);
   if (Number(stamp.size) !== readTo) return;
   const waitMs =
     size > cursor.offset
-      ? nextFlushMs(timeoutsOfFile(entry, checkpoint.path), file.flushed)
+      ? nextFlushMs(timeoutsOfFile(settings.rulesOf(checkpoint), checkpoint.path), file.flushed)
       : Number.POSITIVE_INFINITY;
   stream.lastClose = { stamp, grownAtMs, flushAtMs: grownAtMs + waitMs };
 }

@@ -11,6 +11,8 @@ import {
 import { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import type { WorkBudget } from "../../../pipeline/rules/work-budget.ts";
 import type { Problems } from "../../shared/problems.ts";
+import type { SourceContext } from "../task/context.ts";
+import type { FileSettingsTable } from "../task/file-settings.ts";
 import { readOnce, type Shipment } from "./read-chunk.ts";
 
 /** A wrong encoding is reported for at most this many paths at a time. The latest ones are kept. */
@@ -23,22 +25,26 @@ export class FileEncodings {
   readonly #entry: FileEntry;
   readonly #problems: Problems;
   readonly #budget: WorkBudget;
-  readonly #own: LinePipeline;
-  /** By encoding. */
-  readonly #others = new Map<string, LinePipeline>();
+  readonly #settings: FileSettingsTable;
+  /** By the file's rules, and then by encoding. */
+  readonly #pipelines = new Map<FileEntry, Map<string, LinePipeline>>();
   readonly #reported = new Set<string>();
 
   /** Throws PatternError. */
-  constructor(entry: FileEntry, problems: Problems, budget: WorkBudget) {
+  constructor({ entry, problems, settings }: SourceContext, budget: WorkBudget) {
     this.#budget = budget;
     this.#entry = entry;
     this.#problems = problems;
-    this.#own = new LinePipeline(entry, budget);
+    this.#settings = settings;
+    this.#pipelineWith(entry, entry.encoding);
   }
 
   /** The pipeline for the file's encoding, as far as that is known yet. */
-  pipelineOf({ cursor }: Shipment): LinePipeline {
-    return cursor.encoding?.pipeline ?? this.#own;
+  pipelineOf({ cursor, checkpoint }: Shipment): LinePipeline {
+    return this.#pipelineWith(
+      this.#settings.rulesOf(checkpoint),
+      cursor.encoding?.name ?? this.#entry.encoding,
+    );
   }
 
   /** Reads the first bytes of a file whose cursor is past them. Undefined: they are unreadable. */
@@ -60,18 +66,17 @@ export class FileEncodings {
       return this.pipelineOf(shipment);
     }
     const encoding = encodingOfFile(this.#entry.encoding, head);
-    const pipeline = this.#pipelineIn(encoding);
-    shipment.cursor.encoding = { pipeline, headBytes };
+    shipment.cursor.encoding = { name: encoding, headBytes };
     this.#compare(shipment.stream.logPath, encoding, head.subarray(0, headBytes));
-    return pipeline;
+    return this.pipelineOf(shipment);
   }
 
-  #pipelineIn(encoding: string): LinePipeline {
-    if (encoding === this.#entry.encoding) return this.#own;
+  #pipelineWith(rules: FileEntry, encoding: string): LinePipeline {
+    const byEncoding = getOrCompute(this.#pipelines, rules, () => new Map<string, LinePipeline>());
     return getOrCompute(
-      this.#others,
+      byEncoding,
       encoding,
-      () => new LinePipeline({ ...this.#entry, encoding }, this.#budget),
+      () => new LinePipeline(encoding === rules.encoding ? rules : { ...rules, encoding }, this.#budget),
     );
   }
 

@@ -7,7 +7,6 @@ import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
-import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
@@ -18,6 +17,7 @@ import { hashOf, TAIL_BYTES } from "../fs/hash.ts";
 import { findHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../fs/holes.ts";
 import { withoutZeros } from "../fs/zero-padding.ts";
 import type { SourceContext } from "../task/context.ts";
+import type { FileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
@@ -154,7 +154,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
   const { chunk, pipeline, flush } = work;
   const { scheduler, rateLimit } = shipping;
   const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
-  const { fields } = textsOf(shipment, shipping);
+  const { texts, metadata } = settingsOf(shipment, shipping);
   const origin = {
     ip: shipping.context.deps.ip,
     host: shipping.host,
@@ -162,7 +162,8 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     path: shipment.checkpoint.path,
     readAt: msToRfc3339(readAtMs),
     modifiedAtMs,
-    fields,
+    fields: texts.fields,
+    metadata,
   };
   const { clock } = shipping.context.deps;
   const linesMax = pipeline.linesPerRun(origin.path);
@@ -236,10 +237,13 @@ function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: B
 const NO_RECORDS = { bytes: Buffer.alloc(0), count: 0, starts: new Uint32Array(0), ends: new Uint32Array(0) };
 
 /** The file must have a topic. */
-function textsOf(shipment: Shipment, { context }: Shipping): FileTexts {
-  const found = textsOfFile(context.entry, shipment.checkpoint.path);
-  invariant("texts" in found, "a file without a topic does not ship");
-  return found.texts;
+function settingsOf(
+  { checkpoint }: Shipment,
+  { context }: Shipping,
+): Extract<FileSettings, { kind: "ready" }> {
+  const settings = context.settings.of(checkpoint);
+  invariant(settings.kind === "ready", "a file without a topic does not ship");
+  return settings;
 }
 
 /** Counts the bytes up to `to` as read. Bytes that are read again after a rewind count again. */
@@ -274,8 +278,9 @@ async function deliver(
   { tail, readAtMs }: { readonly tail: BytesHash; readonly readAtMs: number },
 ): Promise<void> {
   const { clock, sink } = shipping.context.deps;
-  const { headers, compression, routes } = shipping.context.entry;
-  const { topic } = textsOf(shipment, shipping);
+  const { texts, rules } = settingsOf(shipment, shipping);
+  const { headers, compression, routes } = rules;
+  const { topic } = texts;
   const { cursor } = shipment;
   const nowMs = clock.monotonicMs();
   // Register it first: acknowledgements may arrive before the delivery resolves.
@@ -327,12 +332,12 @@ export class Shipping {
   /** Throws PatternError. */
   constructor(streams: Streams) {
     const { context } = streams;
-    const { entry, problems } = context;
+    const { entry } = context;
     this.streams = streams;
     this.context = context;
     this.host = context.deps.machineName ?? hostname();
     this.scheduler = new RuleScheduler(context.deps);
-    this.encodings = new FileEncodings(entry, problems, this.scheduler.budget);
+    this.encodings = new FileEncodings(context, this.scheduler.budget);
     this.topicTurns = new TopicBackpressure(context, this.chunkQuota);
     this.rateLimit = entry.rateLimit === undefined ? undefined : new RateLimit(entry.rateLimit);
     this.report = new LineReport(context);

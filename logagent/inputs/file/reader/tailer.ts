@@ -4,7 +4,6 @@ import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
-import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { RULE_WORKER_FAILED } from "../../../runtime/rules/rule-workers.ts";
 import { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_MS } from "../registry/poll-schedule.ts";
@@ -119,6 +118,7 @@ export class Tailer {
       deliveringSinceMs: undefined,
     };
     stream.shipment = shipment;
+    this.#context.settings.refresh(checkpoint, { hasLinesInFlight: !cursor.acks.isSettled });
     this.#shipping.topicTurns.began(shipment);
     const running = this.#shipToEnd(shipment).finally(() => this.#running.delete(running));
     this.#running.add(running);
@@ -189,10 +189,13 @@ export class Tailer {
 
   /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
   #interrupt(file: OpenFile, { abort }: ShipmentState): void {
-    const { entry } = this.#context;
     abortIfLeaving(file.stream);
     if (file.givesWaySinceMs === undefined) return;
-    if (this.#shipping.topicTurns.isWaiting(topicOfFile(entry, file.checkpoint.path)))
+    if (
+      this.#shipping.topicTurns.isWaiting(
+        this.#context.settings.topicOf(file.checkpoint) ?? this.#context.entry.topic,
+      )
+    )
       abort.abort(new Error("another file is waiting to be opened"));
   }
 
@@ -215,7 +218,8 @@ export class Tailer {
   #flush(file: OpenFile, nowMs: number): void {
     const { cursor, grownAtMs, flushed } = file;
     if (file.size === cursor.offset || !mayRead(file, nowMs)) return;
-    const flush = flushDue(timeoutsOfFile(this.#context.entry, file.checkpoint.path), nowMs - grownAtMs);
+    const rules = this.#context.settings.rulesOf(file.checkpoint);
+    const flush = flushDue(timeoutsOfFile(rules, file.checkpoint.path), nowMs - grownAtMs);
     if (flush.partialLine === flushed.partialLine && flush.group === flushed.group) return;
     this.ship(file, flush);
     if (file.stream.shipment !== undefined) cursor.flushed = { grownAtMs, flush };

@@ -1,6 +1,5 @@
 import { invariant } from "../../../../base/invariant.ts";
 import { type Flush, LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
-import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { type BytesHash, type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../fs/times.ts";
 import type { AckTracker } from "./acks.ts";
@@ -281,7 +280,7 @@ export class Cursor {
   /** Bytes up to here may have been sent under the stream's id, possibly by an earlier run. */
   sentTo: number;
   /** The stream's decoder, and the number of first bytes that it was chosen by. */
-  encoding: { readonly pipeline: LinePipeline; readonly headBytes: number } | undefined;
+  encoding: { readonly name: string; readonly headBytes: number } | undefined;
   /** Which parts of the unfinished end were shipped, and when the file had last grown then. */
   flushed: { readonly grownAtMs: number; readonly flush: Flush } | undefined;
   #caughtUpAtMs = 0;

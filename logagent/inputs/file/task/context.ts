@@ -18,6 +18,7 @@ import { holdsBefore } from "../fs/hash.ts";
 import { type AllowList, type OpenedFile, type OpenLimits, type OwnFiles, peek } from "../fs/open.ts";
 import type { NamedFile } from "../fs/times.ts";
 import type { FileRegistry } from "../registry/registry.ts";
+import { FileSettingsTable, type MetadataSource } from "./file-settings.ts";
 
 /** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
 export interface TailDeps {
@@ -47,6 +48,8 @@ export interface TailDeps {
   readonly wideFilesMin?: number;
   /** Unlike the other fields, this is per task. By default a new entry begins with the task's first scan. */
   readonly beginning?: InitialSnapshot | undefined;
+  /** Per task, for an entry with `kubernetes` or `docker`. The task closes the source. */
+  readonly openMetadata?: (context: SourceContext) => MetadataSource;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -67,6 +70,8 @@ export class SourceContext {
   readonly totals: TailTotals = newTotals();
   readonly problems: Problems;
   readonly refusedLines: RefusedLines;
+  readonly metadata: MetadataSource | undefined;
+  readonly settings: FileSettingsTable;
   readonly timing = new ScanSchedule();
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
@@ -78,6 +83,8 @@ export class SourceContext {
     this.problems = new Problems(this.logger);
     const { logger, problems } = this;
     this.refusedLines = new RefusedLines({ entry, clock: deps.clock, logger, problems });
+    this.metadata = deps.openMetadata?.(this);
+    this.settings = new FileSettingsTable(entry, this.metadata);
   }
 
   get openLimits(): OpenLimits {

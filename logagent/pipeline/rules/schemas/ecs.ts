@@ -50,6 +50,7 @@ export const ecsSchema: Schema = {
       ...labels.map((label) => ({ ...label, path: ["labels", ...label.path] })),
       ...others,
       ...(hasStamp ? [member("stream", STREAM)] : []),
+      ...contents.metadata,
       member("logagent.part", part),
       member("logagent.parse_error", parseError),
     ];

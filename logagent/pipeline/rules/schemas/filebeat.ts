@@ -93,6 +93,7 @@ export const filebeatSchema: Schema = {
       member("agent.type", BEAT),
       member("agent.version", VERSION),
       ...staticMembers(staticFields).map((one) => ({ ...one, path: ["fields", ...one.path] })),
+      ...contents.metadata,
       member("logagent.part", part),
       member("logagent.parse_error", parseError),
       ...objectMember(contents),

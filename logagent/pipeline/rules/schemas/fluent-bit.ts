@@ -20,6 +20,7 @@ export const fluentBitSchema: Schema = {
       member("@timestamp", UNIX_SECONDS),
       ...(hasStamp ? [member("time", STAMP), member("stream", STREAM), member("_p", constant("F"))] : []),
       member(LINE_NAMES[input], LINE),
+      ...contents.metadata,
       ...staticMembers(staticFields),
       member("part", part),
       member("parse_error", parseError),

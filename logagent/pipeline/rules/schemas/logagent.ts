@@ -29,6 +29,7 @@ export const logagentSchema: Schema = {
       member(free("host"), HOST),
       member(free("lineTime"), hasTime ? TIME : undefined),
       ...(input === "file" ? [] : [member(attributesName, attributes.get("all"))]),
+      ...contents.metadata,
       member(free("part"), part),
       member(free("parseError"), parseError),
     ];

@@ -41,6 +41,7 @@ export const otelSchema: Schema = {
       "host.name": HOST,
       "logagent.ip": IP,
       ...present(contents, resourceAttributes),
+      ...Object.fromEntries(contents.metadata.map(({ path, value }) => [path.join("."), value])),
       ...Object.fromEntries(statics),
     };
     return [

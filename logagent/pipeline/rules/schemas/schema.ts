@@ -11,6 +11,8 @@ export interface Contents {
   /** The entry's `path`, which may be a glob. */
   readonly entryPath: string;
   readonly staticFields: StaticFields;
+  /** The metadata of the file's container, under this schema's names. */
+  readonly metadata: readonly Member[];
   readonly jsonField: string | undefined;
   /** A container runtime wrote the line. */
   readonly hasStamp: boolean;

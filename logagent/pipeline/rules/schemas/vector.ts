@@ -27,7 +27,7 @@ export const vectorSchema: Schema = {
     return [
       ...(input === "file" ? [member("file", PATH)] : []),
       member("host", attributes.get("host") ?? HOST),
-      ...pod,
+      ...(contents.metadata.length > 0 ? contents.metadata : pod),
       member("message", LINE),
       member("source_type", constant(pod.length > 0 ? "kubernetes_logs" : SOURCE_TYPES[input])),
       ...(hasStamp ? [member("stream", STREAM)] : []),

@@ -1,0 +1,107 @@
+// The one request that the agent makes to Kubernetes. @kubernetes/client-node would load several times the memory budget.
+import { readFile } from "node:fs/promises";
+import { request as httpRequest, type IncomingMessage } from "node:http";
+import { request as httpsRequest } from "node:https";
+import { isIPv6 } from "node:net";
+import { join } from "node:path";
+import { tryParseJson } from "../../../../base/text/json.ts";
+import type { KubernetesConfig } from "../../../../conf/agent/kubernetes.ts";
+import { scalarAt } from "../../../pipeline/rules/json-line.ts";
+
+const RESPONSE_TIMEOUT_MS = 10_000;
+const KEEP_ALIVE_MS = 30_000;
+/** A list of all pods of a node is one line. */
+const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
+
+/** `GET /api/v1/pods`. Yields each JSON document of the response. Throws {@link ApiError} or a system error. */
+export type GetPods = (
+  query: Readonly<Record<string, string>>,
+  signal: AbortSignal,
+  onAccepted?: () => void,
+) => AsyncIterable<unknown>;
+
+export class ApiError extends Error {
+  /** The HTTP status. */
+  readonly status: number;
+  readonly retryAfterMs: number;
+
+  constructor(status: number, message: string | undefined, retryAfterMs = 0) {
+    super(`the API server responded with ${status}${message ? `: ${message}` : ""}`);
+    this.status = status;
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+export function podsClient(config: KubernetesConfig, environment: NodeJS.ProcessEnv): GetPods {
+  return async function* (query, signal, onAccepted) {
+    const url = new URL(
+      `/api/v1/pods?${new URLSearchParams(query)}`,
+      config.apiServer ?? inClusterUrl(environment),
+    );
+    const response = await get(url, { folder: config.serviceAccountDir, signal });
+    try {
+      const { statusCode = 0, headers } = response;
+      const retryAfterMs = 1000 * (Number(headers["retry-after"]) || 0);
+      if (statusCode === 200) onAccepted?.();
+      for await (const line of linesOf(response)) {
+        if (statusCode !== 200)
+          throw new ApiError(statusCode, scalarAt(tryParseJson(line), "message"), retryAfterMs);
+        yield JSON.parse(line);
+      }
+      if (statusCode !== 200) throw new ApiError(statusCode, undefined, retryAfterMs);
+    } finally {
+      response.destroy();
+    }
+  };
+}
+
+function inClusterUrl({
+  KUBERNETES_SERVICE_HOST: host,
+  KUBERNETES_SERVICE_PORT: port = "443",
+}: NodeJS.ProcessEnv): string {
+  if (!host) throw new Error("the agent is not in a pod, and kubernetes.apiServer is not set");
+  return `https://${isIPv6(host) ? `[${host}]` : host}:${port}`;
+}
+
+async function get(
+  url: URL,
+  { folder, signal }: { readonly folder: string; readonly signal: AbortSignal },
+): Promise<IncomingMessage> {
+  const isTls = url.protocol === "https:";
+  // The kubelet replaces the token before it expires.
+  const read = (name: string) => readFile(join(folder, name), "utf8");
+  const credentials = isTls && {
+    headers: { authorization: `Bearer ${(await read("token")).trim()}` },
+    ca: await read("ca.crt"),
+  };
+  return new Promise((resolve, reject) => {
+    const request = (isTls ? httpsRequest : httpRequest)(url, {
+      ...credentials,
+      agent: false,
+      timeout: RESPONSE_TIMEOUT_MS,
+      signal,
+    });
+    request.on("error", reject);
+    request.on("timeout", () =>
+      request.destroy(new Error(`${url.host} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s`)),
+    );
+    request.on("response", (response) => {
+      // A watch can be silent for minutes.
+      response.socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS);
+      resolve(response);
+    });
+    request.end();
+  });
+}
+
+async function* linesOf(response: IncomingMessage): AsyncGenerator<string> {
+  let unfinished = "";
+  for await (const chunk of response.setEncoding("utf8")) {
+    const [first, ...others] = String(chunk).split("\n");
+    const lines = [unfinished + first, ...others];
+    unfinished = lines.pop() ?? "";
+    if (unfinished.length > LINE_CHARACTERS_MAX) throw new Error("the API server's response is too large");
+    yield* lines.filter((line) => line !== "");
+  }
+  if (unfinished !== "") yield unfinished;
+}

@@ -1,0 +1,151 @@
+import type { Clock } from "../../../../base/async/clock.ts";
+import { getOrCompute } from "../../../../base/memoize.ts";
+import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
+import { compileSelector } from "../../../../conf/collect/label-selector.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
+import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
+import type { Pod } from "./pod.ts";
+import type { PodCache } from "./pod-cache.ts";
+import { type PodPath, parsePodPath } from "./pod-path.ts";
+
+/** Pods that are unknown to the API server. The table is cleared when it is full. */
+const UNKNOWN_PODS_MAX = 10_000;
+const HINT_PREFIX = "logagent/";
+const LISTED_PODS_MAX = 3;
+const WARNING_SHOWN_MS = 600_000;
+
+type Options = NonNullable<FileEntry["kubernetes"]>;
+
+/** Applies one entry's `kubernetes` options to the cached pods. Without a cache, it knows only what a path tells. */
+export class PodSource implements MetadataSource {
+  readonly #entry: FileEntry;
+  readonly #options: Options;
+  readonly #cache: PodCache | undefined;
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  readonly #isSelected: (labels: Pod["labels"]) => boolean;
+  readonly #release: (() => Promise<void>) | undefined;
+  readonly #excluded: FileEntry;
+  readonly #unfiltered: FileEntry;
+  /** By the names of the presets. */
+  readonly #hinted = new Map<string, FileEntry>();
+  /** By container name. */
+  readonly #known = new WeakMap<Pod, Map<string, FileMetadata>>();
+  /** When each unknown pod was first looked up, by `logId`. */
+  readonly #unknown = new Map<string, number>();
+  /** The latest pods whose lines were shipped without metadata, or that have an invalid hint. By `logId`. */
+  readonly #warnings = new Map<string, { readonly problem: Problem; readonly atMs: number }>();
+
+  constructor(
+    entry: FileEntry,
+    options: Options,
+    deps: { readonly cache: PodCache | undefined; readonly clock: Pick<Clock, "monotonicMs"> },
+  ) {
+    this.#entry = entry;
+    this.#options = options;
+    this.#cache = deps.cache;
+    this.#clock = deps.clock;
+    this.#isSelected = compileSelector(options.selector ?? "") ?? (() => true);
+    // Dropping each line keeps the checkpoint moving, so a deleted file is no loss.
+    this.#excluded = { ...entry, multiline: undefined, routes: undefined, exclude: ["^"] };
+    this.#unfiltered = withoutMetadataFilters(entry);
+    this.#release = deps.cache?.use();
+  }
+
+  get problems(): readonly Problem[] {
+    const { reason } = this.#cache?.failure ?? {};
+    if (reason !== undefined) return [problem("kubernetes-unavailable", { reason })];
+    const sinceMs = this.#clock.monotonicMs() - WARNING_SHOWN_MS;
+    return [...this.#warnings.values()].flatMap(({ problem, atMs }) => (atMs > sinceMs ? problem : []));
+  }
+
+  lookUp(path: string): FileMetadata | "waiting" {
+    const where = parsePodPath(path);
+    if (where === undefined) return { rules: this.#unfiltered };
+    const { namespace, pod: name, container, logId } = where;
+    const metadata = { kubernetes: { namespace, pod: name, container } };
+    if (this.#options.namespaces?.includes(namespace) === false)
+      return { rules: this.#excluded, isExcluded: true };
+    const pod = this.#cache?.get(logId);
+    if (pod === undefined) return this.#mayWaitFor(where) ? "waiting" : { rules: this.#unfiltered, metadata };
+    if (this.#unknown.delete(logId)) this.#warnings.delete(logId);
+    const byContainer = this.#known.get(pod) ?? new Map<string, FileMetadata>();
+    this.#known.set(pod, byContainer);
+    return getOrCompute(byContainer, container, () => this.#describe(pod, where));
+  }
+
+  async close(): Promise<void> {
+    await this.#release?.();
+  }
+
+  #mayWaitFor({ namespace, pod, logId }: PodPath): boolean {
+    if (this.#cache === undefined) return false;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#unknown.size >= UNKNOWN_PODS_MAX) this.#unknown.clear();
+    const askedAtMs = getOrCompute(this.#unknown, logId, () => nowMs);
+    // During a long outage, new pods don't wait at all.
+    const sinceMs = Math.min(askedAtMs, this.#cache.failure?.sinceMs ?? nowMs);
+    if (nowMs - sinceMs < this.#options.timeoutMs) return true;
+    this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${pod}`, node: this.#cache.nodeName }));
+    return false;
+  }
+
+  #describe(pod: Pod, where: PodPath): FileMetadata {
+    const { namespace, pod: name, container } = where;
+    const { uid, labels, owner, images } = pod;
+    const hint = (option: string) =>
+      this.#options.hints
+        ? (pod.annotations[`${HINT_PREFIX}${option}.${container}`] ?? pod.annotations[HINT_PREFIX + option])
+        : undefined;
+    if (!this.#isSelected(labels) || hint("exclude")?.toLowerCase() === "true")
+      return { rules: this.#excluded, isExcluded: true };
+    const chosen = Object.entries(pod.annotations).filter(([key]) => this.#options.annotations.includes(key));
+    const annotations = chosen.length === 0 ? undefined : Object.fromEntries(chosen);
+    const image = Object.hasOwn(images, container) ? images[container] : undefined;
+    return {
+      rules: this.#withPresets({ multiline: hint("multiline"), parse: hint("parser") }, where),
+      metadata: {
+        kubernetes: {
+          namespace,
+          pod: name,
+          container,
+          uid,
+          node: this.#cache?.nodeName,
+          image,
+          owner,
+          labels,
+          annotations,
+        },
+      },
+    };
+  }
+
+  /** Pods with the same presets share their rules, and so their pipeline. */
+  #withPresets(
+    presets: Readonly<Record<"multiline" | "parse", string | undefined>>,
+    where: PodPath,
+  ): FileEntry {
+    const fields = Object.entries(presets).flatMap(([field, preset]) => {
+      if (preset === undefined) return [];
+      const { data } = entrySchema.safeParse({ path: "/", topic: "t", [field]: { preset } });
+      if (data === undefined)
+        this.#warn(
+          where.logId,
+          problem("invalid-pod-hint", { pod: `${where.namespace}/${where.pod}`, preset }),
+        );
+      return data === undefined ? [] : [[field, field === "parse" ? data.parse : data.multiline] as const];
+    });
+    if (fields.length === 0) return this.#entry;
+    return getOrCompute(this.#hinted, JSON.stringify(fields), () => ({
+      ...this.#entry,
+      ...Object.fromEntries(fields),
+    }));
+  }
+
+  #warn(logId: string, found: Problem): void {
+    this.#warnings.delete(logId);
+    this.#warnings.set(logId, { problem: found, atMs: this.#clock.monotonicMs() });
+    const [oldest = ""] = this.#warnings.keys();
+    if (this.#warnings.size > LISTED_PODS_MAX) this.#warnings.delete(oldest);
+  }
+}

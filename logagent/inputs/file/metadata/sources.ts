@@ -1,0 +1,40 @@
+// The entry point of this folder, which is loaded only for an entry with `kubernetes` or `docker`.
+import { hostname } from "node:os";
+import process from "node:process";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import type { AgentConfig } from "../../../../conf/agent/config.ts";
+import { dataPath } from "../../../state/data-files.ts";
+import type { SourceContext, TailDeps } from "../task/context.ts";
+import type { MetadataSource } from "../task/file-settings.ts";
+import { podsClient } from "./api-client.ts";
+import { DockerSource } from "./docker-source.ts";
+import { PodCache } from "./pod-cache.ts";
+import { PodSource } from "./pod-source.ts";
+
+/** An agent has one cache for all its entries. */
+export function openPodCache(
+  deps: Pick<TailDeps, "checkpoints" | "clock" | "logger">,
+  config: AgentConfig,
+): Promise<PodCache> {
+  const { checkpoints, clock, logger } = deps;
+  const { kubernetes, machineName = hostname(), dataDir } = config;
+  return PodCache.open({
+    getPods: podsClient(kubernetes, process.env),
+    // The kubelet also converts the host name to lower case.
+    nodeName: kubernetes.nodeName ?? machineName.toLowerCase(),
+    disk: nodeDisk,
+    path: dataPath(dataDir, "pods"),
+    random: systemRandom,
+    checkpoints,
+    clock,
+    logger,
+  });
+}
+
+export function openMetadataSource(context: SourceContext, cache?: PodCache): MetadataSource {
+  const { entry, deps } = context;
+  return entry.kubernetes === undefined
+    ? new DockerSource(context)
+    : new PodSource(entry, entry.kubernetes, { cache, clock: deps.clock });
+}

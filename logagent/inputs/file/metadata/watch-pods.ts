@@ -1,0 +1,117 @@
+// Lists and then watches a node's pods, as "Efficient detection of changes" in the Kubernetes API concepts describes.
+import { z } from "zod";
+import { type BackoffLimits, backoffMs } from "../../../../base/async/backoff.ts";
+import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { errorMessage } from "../../../../base/errors.ts";
+import type { Random } from "../../../../base/random.ts";
+import { ApiError, type GetPods } from "./api-client.ts";
+import { type Pod, podOf } from "./pod.ts";
+
+const PAGE_PODS = 100;
+const GONE = 410;
+const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+const RETRY_AFTER_MS_MAX = 300_000;
+/** The server ends a watch after one to two times this. */
+const WATCH_SECONDS_MIN = 300;
+/** The time that a response may take, beyond the watch's duration. */
+const GRACE_MS = 60_000;
+/** Only a watch that lasts this long resets the backoff, so that a broken proxy causes no busy loop. */
+const HEALTHY_WATCH_MS = 60_000;
+
+const pageSchema = z.object({
+  metadata: z.object({ resourceVersion: z.string(), continue: z.string().optional() }),
+  items: z.array(z.unknown()).nullable(),
+});
+const eventSchema = z.object({ type: z.string(), object: z.unknown() });
+const versionSchema = z.object({ metadata: z.object({ resourceVersion: z.string() }) });
+const statusSchema = z.object({ code: z.number(), message: z.string().optional() });
+
+export interface PodListener {
+  /** These are all the pods. */
+  listed(pods: readonly Pod[]): void;
+  changed(pod: Pod, isDeleted: boolean): void;
+  /** Undefined if the API server responds again. */
+  failed(reason: string | undefined): void;
+}
+
+export interface WatchOptions {
+  readonly getPods: GetPods;
+  readonly nodeName: string;
+  readonly listener: PodListener;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly signal: AbortSignal;
+}
+
+/** Resolves when the signal aborts. Errors go to the listener, and are retried. */
+export async function watchPods(options: WatchOptions): Promise<void> {
+  const { listener, clock, random, signal } = options;
+  let version: string | undefined;
+  let mayUseCache = true;
+  for (let failures = 0; !signal.aborted; ) {
+    const startedAtMs = clock.monotonicMs();
+    let waitMs = 0;
+    try {
+      version ??= await list(options, mayUseCache);
+      for await (const reached of watch(options, version)) version = reached;
+    } catch (error) {
+      if (signal.aborted) return;
+      if (error instanceof ApiError && error.status === GONE) {
+        // The version or the continue token has expired. The server's cache could be older than what we have seen.
+        [version, mayUseCache] = [undefined, false];
+      } else listener.failed(errorMessage(error));
+      if (error instanceof ApiError) waitMs = Math.min(error.retryAfterMs, RETRY_AFTER_MS_MAX);
+    }
+    if (clock.monotonicMs() - startedAtMs >= HEALTHY_WATCH_MS) failures = 0;
+    await sleepUnlessAborted(clock, Math.max(waitMs, backoffMs(failures++, RETRY, random)), { signal });
+  }
+}
+
+/** Returns the list's resource version. */
+async function list(
+  { getPods, nodeName, listener, signal }: WatchOptions,
+  mayUseCache: boolean,
+): Promise<string> {
+  const pods: Pod[] = [];
+  // Without the cache, an older API server reads all pods of the cluster from etcd, for each node.
+  let position: Readonly<Record<string, string>> = mayUseCache ? { resourceVersion: "0" } : {};
+  for (;;) {
+    const query = { fieldSelector: `spec.nodeName=${nodeName}`, limit: String(PAGE_PODS), ...position };
+    let response: unknown;
+    for await (const document of getPods(query, withTimeout(signal, GRACE_MS))) response = document;
+    const { metadata, items } = pageSchema.parse(response);
+    pods.push(...(items ?? []).map(podOf));
+    if (!metadata.continue) {
+      listener.listed(pods);
+      return metadata.resourceVersion;
+    }
+    position = { continue: metadata.continue };
+  }
+}
+
+/** Yields the version to resume from after each event. */
+async function* watch(options: WatchOptions, resourceVersion: string): AsyncGenerator<string> {
+  const { getPods, nodeName, listener, random, signal } = options;
+  const seconds = Math.round(WATCH_SECONDS_MIN * (1 + random.next()));
+  const query = {
+    fieldSelector: `spec.nodeName=${nodeName}`,
+    watch: "true",
+    allowWatchBookmarks: "true",
+    resourceVersion,
+    timeoutSeconds: String(seconds),
+  };
+  const onAccepted = () => listener.failed(undefined);
+  for await (const event of getPods(query, withTimeout(signal, seconds * 1000 + GRACE_MS), onAccepted)) {
+    const { type, object } = eventSchema.parse(event);
+    if (type === "ERROR") {
+      const { code, message } = statusSchema.parse(object);
+      throw new ApiError(code, message);
+    }
+    if (type !== "BOOKMARK") listener.changed(podOf(object), type === "DELETED");
+    yield versionSchema.parse(object).metadata.resourceVersion;
+  }
+}
+
+function withTimeout(signal: AbortSignal, ms: number): AbortSignal {
+  return AbortSignal.any([signal, AbortSignal.timeout(ms)]);
+}

@@ -1,0 +1,77 @@
+// What can differ between the files of one entry, because of their paths or the metadata of their containers.
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
+import { NO_TOPIC } from "../../../outputs/output.ts";
+import type { ContainerMetadata } from "../../../pipeline/rules/container-metadata.ts";
+import { type FileTexts, textsOfFile } from "../../../pipeline/rules/path-variables.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+
+export interface FileMetadata {
+  /** The entry, or a variant of it with other rules. Equal variants are the same object. */
+  readonly rules: FileEntry;
+  readonly metadata?: ContainerMetadata;
+  /** The rules drop every line. */
+  readonly isExcluded?: true;
+}
+
+/** Finds the metadata of a task's files. */
+export interface MetadataSource {
+  readonly problems: readonly Problem[];
+  /** Returns `waiting` for a bounded time, while the metadata may be about to arrive. */
+  lookUp(path: string): FileMetadata | "waiting";
+  close?(): Promise<void>;
+}
+
+/** If the file can't be shipped now, `problem` says why. It is absent for a wait that ends by itself. */
+export type FileSettings =
+  | ({ readonly kind: "ready"; readonly texts: FileTexts } & FileMetadata)
+  | { readonly kind: "held"; readonly problem?: string };
+
+/** The settings of each file. They change only in {@link refresh}, so they are constant during a shipment. */
+export class FileSettingsTable {
+  readonly #entry: FileEntry;
+  readonly #source: MetadataSource | undefined;
+  readonly #settings = new WeakMap<Checkpoint, FileSettings>();
+  /** Set if all files have the same settings. */
+  readonly #common: FileSettings | undefined;
+
+  constructor(entry: FileEntry, source: MetadataSource | undefined) {
+    this.#entry = entry;
+    this.#source = source;
+    const isCommon = source === undefined && entry.pathPattern === undefined;
+    this.#common = isCommon ? { kind: "ready", texts: entry, rules: entry } : undefined;
+  }
+
+  of(checkpoint: Checkpoint): FileSettings {
+    return this.#common ?? this.#settings.get(checkpoint) ?? this.#find(checkpoint.path);
+  }
+
+  /** The entry, with the rules that apply to this file. */
+  rulesOf(checkpoint: Checkpoint): FileEntry {
+    const settings = this.of(checkpoint);
+    return settings.kind === "ready" ? settings.rules : this.#entry;
+  }
+
+  topicOf(checkpoint: Checkpoint): string | undefined {
+    const settings = this.of(checkpoint);
+    return settings.kind === "ready" ? settings.texts.topic : undefined;
+  }
+
+  /** Call before a shipment. A file with lines in flight keeps its topic, because a transaction commits them in order. */
+  refresh(checkpoint: Checkpoint, { hasLinesInFlight }: { readonly hasLinesInFlight: boolean }): void {
+    if (this.#source === undefined) return;
+    const before = this.#settings.get(checkpoint);
+    const now = this.#find(checkpoint.path);
+    const isMoving =
+      before?.kind === "ready" && (now.kind !== "ready" || now.texts.topic !== before.texts.topic);
+    if (!isMoving || !hasLinesInFlight) this.#settings.set(checkpoint, now);
+  }
+
+  #find(path: string): FileSettings {
+    const found = this.#source?.lookUp(path) ?? { rules: this.#entry };
+    if (found === "waiting") return { kind: "held" };
+    if (found.isExcluded) return { kind: "ready", texts: { topic: NO_TOPIC, fields: {} }, ...found };
+    const expanded = textsOfFile(this.#entry, path, found.metadata);
+    return "texts" in expanded ? { kind: "ready", ...expanded, ...found } : { kind: "held", ...expanded };
+  }
+}

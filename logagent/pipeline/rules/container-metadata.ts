@@ -1,0 +1,48 @@
+import type { Entry } from "../../../conf/collect/entry.ts";
+import type { Labels } from "../../../conf/collect/label-selector.ts";
+import { metadataKind } from "../../../conf/collect/metadata-fields.ts";
+
+/** The metadata of the container that wrote a file. Conditions and the `logagent` schema use these names. */
+export interface ContainerMetadata {
+  readonly kubernetes?: PodMetadata;
+  readonly docker?: DockerMetadata;
+}
+
+interface PodMetadata {
+  // From the file's path.
+  readonly namespace: string;
+  readonly pod: string;
+  readonly container: string;
+  // From the API server.
+  readonly uid?: string | undefined;
+  readonly node?: string | undefined;
+  readonly image?: string | undefined;
+  /** The workload, such as a Deployment. */
+  readonly owner?: { readonly kind: string; readonly name: string } | undefined;
+  readonly labels?: Labels | undefined;
+  readonly annotations?: Labels | undefined;
+}
+
+interface DockerMetadata {
+  readonly id: string;
+  readonly name: string;
+  readonly image: string;
+  readonly labels: Labels;
+}
+
+export function labelsOf(metadata: ContainerMetadata | undefined): Labels | undefined {
+  return (metadata?.kubernetes ?? metadata?.docker)?.labels;
+}
+
+/** The rules for a file whose metadata is unknown. A filter that tests it could drop lines that it is meant to keep. */
+export function withoutMetadataFilters<Some extends Entry>(entry: Some): Some {
+  const { includeWhen, excludeWhen } = entry;
+  const testsMetadata = (when: object) =>
+    Object.keys(when).some((name) => name.startsWith(`${metadataKind(entry)}.`));
+  if (![...(includeWhen ?? []), ...(excludeWhen ?? [])].some(testsMetadata)) return entry;
+  return {
+    ...entry,
+    includeWhen: includeWhen?.some(testsMetadata) ? undefined : includeWhen,
+    excludeWhen: excludeWhen?.filter((when) => !testsMetadata(when)),
+  };
+}

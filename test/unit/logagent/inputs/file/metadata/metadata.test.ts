@@ -1,0 +1,329 @@
+import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import { rejectWhenAborted } from "../../../../../../base/async/abort.ts";
+import { systemRandom } from "../../../../../../base/random.ts";
+import { isFileEntry } from "../../../../../../conf/collect/entry.ts";
+import { interpolateEntry } from "../../../../../../conf/collect/interpolate.ts";
+import { compileSelector } from "../../../../../../conf/collect/label-selector.ts";
+import { parseCollectConfig } from "../../../../../../conf/collect/parse-config.ts";
+import { POD_PLACEHOLDERS } from "../../../../../../conf/collect/pod-variables.ts";
+import { podOf } from "../../../../../../logagent/inputs/file/metadata/pod.ts";
+import { DELETED_KEPT_MS, PodCache } from "../../../../../../logagent/inputs/file/metadata/pod-cache.ts";
+import { openMetadataSource } from "../../../../../../logagent/inputs/file/metadata/sources.ts";
+import { TailSource } from "../../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../../logagent/inputs/file/task/context.ts";
+import { apiPod, criLines, podLog } from "../../../../../support/fakes/api-pod.ts";
+import { SourceFixture } from "../../../../../support/source-fixture.ts";
+
+const WEB = {
+  labels: { app: "web", "app.kubernetes.io/name": "web", "pod-template-hash": "7d4b9" },
+  annotations: { team: "payments", other: "x" },
+  ownerReferences: [{ kind: "ReplicaSet", name: "web-7d4b9", controller: true }],
+};
+
+const entriesOf = (entry: object) =>
+  parseCollectConfig(Buffer.from(JSON.stringify([{ topic: "t", ...entry }]))).entries;
+
+/** A task for all pod logs. The test plays the watch, by calling the cache. */
+async function startNode(fields: object, options: { autoAck?: boolean } = {}) {
+  const fixture = await SourceFixture.open(options);
+  const openCache = () =>
+    PodCache.open({
+      ...fixture.deps,
+      disk: fixture.disk,
+      path: join(fixture.folder, "pods.json"),
+      nodeName: "node1",
+      random: systemRandom,
+      getPods: async function* (_, signal) {
+        yield await rejectWhenAborted({ signal });
+      },
+    });
+  const path = fixture.path("docker" in fields ? "containers/*/*-json.log" : "var/log/pods/*/*/*.log");
+  const [written = assert.fail()] = entriesOf({ path, container: "auto", ...fields });
+  const { entry, refusal } = interpolateEntry(written, POD_PLACEHOLDERS);
+  assert.ok(isFileEntry(entry) && refusal === undefined, refusal);
+  fixture.owners.add(path);
+  const start = async () => {
+    const cache = await openCache();
+    const context = new SourceContext(entry, {
+      ...fixture.deps,
+      openMetadata: (one) => openMetadataSource(one, cache),
+    });
+    return { cache, context, source: new TailSource(context) };
+  };
+  const stop = async () => {
+    await fixture.stop(running);
+    await running.context.metadata?.close?.();
+  };
+  let running = await start();
+  return {
+    fixture,
+    cache: () => running.cache,
+    add: (name: string, metadata?: object) => running.cache.changed(podOf(apiPod(name, metadata)), false),
+    write: (file: string, text: string) => {
+      mkdirSync(dirname(fixture.path(file)), { recursive: true });
+      appendFileSync(fixture.path(file), text);
+    },
+    run: (ms = 3000) => fixture.run(running, ms),
+    records: () =>
+      fixture.sink.arrived.map(({ topic, value }) => ({ topic, ...JSON.parse(value.toString()) })),
+    problems: () => running.context.metadata?.problems.map(({ code }) => code),
+    totals: () => running.context.totals,
+    restart: async () => {
+      await stop();
+      running = await start();
+    },
+    [Symbol.asyncDispose]: async () => {
+      await stop();
+      await fixture[Symbol.asyncDispose]();
+    },
+  };
+}
+
+suite("pod metadata", () => {
+  test("a pod's first lines wait for it, and later lines have its new labels", async () => {
+    await using node = await startNode({ kubernetes: { annotations: ["team"] } });
+    node.write(podLog("a"), criLines("one"));
+    await node.run();
+    assert.deepEqual([node.records(), node.problems()], [[], []]);
+    node.add("a", WEB);
+    await node.run();
+    assert.deepEqual(node.records()[0].kubernetes, {
+      ...{
+        namespace: "shop",
+        pod: "a",
+        container: "app",
+        uid: "uid-a",
+        node: "node1",
+        image: "example.com:5000/web:1.4",
+      },
+      ...{
+        owner: { kind: "Deployment", name: "web" },
+        labels: WEB.labels,
+        annotations: { team: "payments" },
+      },
+    });
+    node.add("a", { labels: { app: "new" } });
+    node.write(podLog("a"), criLines("two"));
+    await node.run();
+    assert.deepEqual(node.records()[1].kubernetes.labels, { app: "new" });
+  });
+
+  test("a recreated pod and a static pod get their own metadata", async () => {
+    await using node = await startNode({ kubernetes: {} });
+    node.add("db-0", { uid: "old", labels: { v: "1" } });
+    node.add("db-0", { uid: "new", labels: { v: "2" } });
+    node.add("etcd", { labels: { v: "3" }, annotations: { "kubernetes.io/config.mirror": "hash" } });
+    for (const [name, logId] of [
+      ["db-0", "old"],
+      ["db-0", "new"],
+      ["etcd", "hash"],
+    ] as const)
+      node.write(podLog(name, { logId }), criLines(logId));
+    await node.run();
+    const versions = node.records().map(({ line, kubernetes }) => [line, kubernetes.labels.v]);
+    assert.deepEqual(Object.fromEntries(versions), { old: "1", new: "2", hash: "3" });
+  });
+
+  test("without it, lines are shipped after the timeout, unfiltered, even from a deleted file", async () => {
+    await using node = await startNode({
+      kubernetes: { selector: "app=web" },
+      includeWhen: [{ "kubernetes.labels.app": "web" }],
+      topic: "logs-${labels.app}",
+    });
+    node.write(podLog("a"), criLines("one"));
+    await node.run();
+    rmSync(node.fixture.path("var/log/pods/shop_a_uid-a"), { recursive: true });
+    await node.run(12_000);
+    const [{ topic, line, kubernetes }] = node.records();
+    assert.deepEqual(
+      [topic, line, kubernetes],
+      ["logs-unknown", "one", { namespace: "shop", pod: "a", container: "app" }],
+    );
+    assert.deepEqual([node.problems(), node.totals().bytesLost], [["pod-not-found"], 0]);
+  });
+
+  test("during a long outage, a new pod doesn't wait and the status says why", async () => {
+    await using node = await startNode({ kubernetes: {} });
+    node.cache().failed("ECONNREFUSED");
+    await node.run(11_000);
+    node.write(podLog("a"), criLines("one"));
+    await node.run();
+    assert.deepEqual([node.records().length, node.problems()], [1, ["kubernetes-unavailable"]]);
+  });
+
+  test("a deleted pod is kept across a restart, and until it has no checkpoint", async () => {
+    await using node = await startNode({ kubernetes: {} });
+    for (const name of ["a", "b"]) node.add(name, WEB);
+    node.cache().listed([]);
+    await node.restart();
+    node.write(podLog("a"), criLines("last"));
+    await node.run();
+    assert.equal(node.records()[0].kubernetes.labels.app, "web");
+    node.fixture.clock.advance(DELETED_KEPT_MS);
+    node.cache().listed([]);
+    assert.deepEqual([node.cache().get("uid-a")?.uid, node.cache().get("uid-b")], ["uid-a", undefined]);
+  });
+
+  test("a file changes its topic only when none of its lines is in flight", async () => {
+    await using node = await startNode(
+      { kubernetes: {}, topic: "${namespace}-${labels.app}" },
+      { autoAck: false },
+    );
+    for (const app of ["a", "b", "c"]) {
+      node.add("p", { labels: { app } });
+      if (app === "c") node.fixture.sink.ackAll();
+      node.write(podLog("p"), criLines(app));
+      await node.run();
+    }
+    assert.deepEqual(
+      node.records().map(({ topic }) => topic),
+      ["shop-a", "shop-a", "shop-c"],
+    );
+  });
+
+  test("selects pods by namespace, label and annotation, and counts the other lines as dropped", async () => {
+    await using node = await startNode({
+      kubernetes: { namespaces: ["shop"], selector: "app=web", hints: true },
+    });
+    node.add("a", WEB);
+    node.add("b", { labels: { app: "db" } });
+    node.add("c", { ...WEB, annotations: { "logagent/exclude": "true", "logagent/exclude.proxy": "false" } });
+    for (const name of ["a", "b", "c"]) node.write(podLog(name), criLines(name));
+    node.write(podLog("c", { container: "proxy" }), criLines("proxy"));
+    node.write(podLog("d", { namespace: "other" }), criLines("d"));
+    await node.run();
+    assert.deepEqual(
+      node
+        .records()
+        .map(({ line }) => line)
+        .sort(),
+      ["a", "proxy"],
+    );
+    assert.deepEqual([node.totals().linesDropped, node.totals().bytesAcked], [3, node.totals().bytesRead]);
+  });
+
+  for (const hints of [true, false])
+    test(`annotations choose presets only with hints (${hints})`, async () => {
+      await using node = await startNode({ kubernetes: { hints } });
+      node.add("a", { annotations: { "logagent/multiline": "java", "logagent/parser": "java" } });
+      node.add("b", { annotations: { "logagent/parser": "cobol" } });
+      node.write(
+        podLog("a"),
+        criLines("10:00:01 ERROR failed", "java.lang.Error: x", "\tat a.B.c(B.java:1)"),
+      );
+      node.write(podLog("b"), criLines("plain"));
+      await node.run(6000);
+      const traces = node.records().flatMap(({ stack_trace }) => stack_trace ?? []);
+      assert.deepEqual(
+        [node.records().length, traces, node.problems()],
+        hints ? [2, ["java.lang.Error: x\n\tat a.B.c(B.java:1)"], ["invalid-pod-hint"]] : [4, [], []],
+      );
+    });
+
+  const otelResource = (record: {
+    resourceLogs: { resource: { attributes: { key: string; value: { stringValue: string } }[] } }[];
+  }) =>
+    Object.fromEntries(
+      record.resourceLogs[0]!.resource.attributes.map(({ key, value }) => [key, value.stringValue]),
+    );
+  const elastic = {
+    kubernetes: {
+      pod: { name: "a", uid: "uid-a" },
+      deployment: { name: "web" },
+      labels: { "app_kubernetes_io/name": "web" },
+    },
+    container: { image: { name: "example.com:5000/web:1.4" } },
+  };
+  for (const [schema, expected] of Object.entries({
+    ecs: elastic,
+    filebeat: elastic,
+    "fluent-bit": {
+      kubernetes: {
+        pod_name: "a",
+        namespace_name: "shop",
+        pod_id: "uid-a",
+        host: "node1",
+        labels: WEB.labels,
+      },
+    },
+    vector: {
+      source_type: "kubernetes_logs",
+      kubernetes: { pod_name: "a", pod_uid: "uid-a", pod_labels: WEB.labels },
+    },
+    otel: {
+      "k8s.deployment.name": "web",
+      "k8s.pod.label.app": "web",
+      "container.image.name": "example.com:5000/web",
+      "container.image.tag": "1.4",
+    },
+  }))
+    test(`has the names of the schema ${schema}`, async () => {
+      await using node = await startNode({ kubernetes: {}, schema });
+      node.add("a", WEB);
+      node.write(podLog("a"), criLines("one"));
+      await node.run();
+      const [record] = node.records();
+      assert.partialDeepStrictEqual(schema === "otel" ? otelResource(record) : record, expected);
+    });
+});
+
+test("Docker metadata comes from the file beside the log, without the environment", async () => {
+  await using node = await startNode({
+    docker: true,
+    fields: { service: "${labels.com.docker.compose.service}" },
+  });
+  const labels = { "com.docker.compose.service": "web" };
+  const config = {
+    ID: "c1",
+    Name: "/shop-web-1",
+    Config: { Image: "nginx:1", Labels: labels, Env: ["PASSWORD=secret"] },
+  };
+  const row = '{"log":"hi\\n","stream":"stdout","time":"2026-12-01T09:04:05.1Z"}\n';
+  node.write("containers/c1/c1-json.log", row);
+  await node.run();
+  assert.deepEqual([node.records()[0].docker, node.problems()], [undefined, ["docker-config-unreadable"]]);
+  writeFileSync(node.fixture.path("containers/c1/config.v2.json"), JSON.stringify(config));
+  node.write("containers/c1/c1-json.log", row);
+  await node.run();
+  const { docker, service } = node.records()[1];
+  assert.deepEqual(
+    [docker, service, node.problems()],
+    [{ id: "c1", name: "shop-web-1", image: "nginx:1", labels }, "web", []],
+  );
+});
+
+test("compileSelector() follows kubectl's syntax", () => {
+  const labels = { app: "web", "example.com/tier": "", v: "2" };
+  const matching = [
+    "app=web",
+    "app == web, v!=1",
+    "x!=y",
+    "v in (1, 2),app",
+    "x notin (a)",
+    "!x",
+    "example.com/tier=",
+  ];
+  const failing = ["app=db", "app=web,v=1", "x in (a)", "v notin (1,2)", "x", "!app", "constructor"];
+  for (const text of [...matching, ...failing])
+    assert.equal(compileSelector(text)?.(labels), matching.includes(text), text);
+  for (const text of ["", "app=web,", "app: web", "v in 1", "a=b=c"])
+    assert.equal(compileSelector(text), undefined, text);
+});
+
+test("a config that can't get its metadata is rejected", () => {
+  const path = "/var/log/pods/*/*/*.log";
+  assert.throws(() => entriesOf({ path: "/var/log/containers/*.log", kubernetes: {} }), /\/var\/log\/pods/);
+  assert.throws(
+    () => entriesOf({ path, kubernetes: {}, includeWhen: [{ "kubernetes.annotations.a": "b" }] }),
+    /to be listed/,
+  );
+  assert.throws(
+    () => entriesOf({ path, kubernetes: {}, includeWhen: [{ "kubernetes.label.a": "b" }] }),
+    /records have/,
+  );
+  const [entry = assert.fail()] = entriesOf({ path, topic: "${labels.app}" });
+  assert.match(interpolateEntry(entry, POD_PLACEHOLDERS).refusal ?? "", /labels are available only/);
+});

@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { systemRandom } from "../../../../../../base/random.ts";
+import { ApiError, type GetPods } from "../../../../../../logagent/inputs/file/metadata/api-client.ts";
+import { watchPods } from "../../../../../../logagent/inputs/file/metadata/watch-pods.ts";
+import { apiPod } from "../../../../../support/fakes/api-pod.ts";
+
+const page = (names: string[], metadata: object) => ({ metadata, items: names.map((name) => apiPod(name)) });
+const event = (type: string, name: string, resourceVersion: string) => ({
+  type,
+  object: apiPod(name, { resourceVersion }),
+});
+
+/** Each response is a list of documents, and of errors to throw. Returns what happened, in order. */
+async function historyOf(...responses: readonly unknown[][]): Promise<string[]> {
+  const history: string[] = [];
+  const stop = new AbortController();
+  let next = 0;
+  const getPods: GetPods = async function* (
+    { fieldSelector, watch, resourceVersion, continue: token },
+    _,
+    onAccepted,
+  ) {
+    assert.equal(fieldSelector, "spec.nodeName=node1");
+    history.push(`${watch ? "watch" : "list"} ${token ?? resourceVersion ?? "latest"}`);
+    const response = responses[next++];
+    if (response === undefined) stop.abort();
+    if (response !== undefined && !(response[0] instanceof Error)) onAccepted?.();
+    for (const document of response ?? []) {
+      if (document instanceof Error) throw document;
+      yield document;
+    }
+  };
+  let isFailing = false;
+  await watchPods({
+    getPods,
+    nodeName: "node1",
+    signal: stop.signal,
+    random: { ...systemRandom, next: () => 0.5 },
+    clock: {
+      monotonicMs: () => 0,
+      wallMs: () => 0,
+      sleep: async (ms) => void (stop.signal.aborted || history.push(`sleep ${ms}`)),
+    },
+    listener: {
+      listed: (pods) => history.push(`listed ${pods.map(({ uid }) => uid)}`),
+      changed: ({ uid }, isDeleted) => history.push(`${isDeleted ? "deleted" : "changed"} ${uid}`),
+      failed: (reason) => {
+        if (isFailing !== (reason !== undefined))
+          history.push(reason === undefined ? "recovered" : `failed: ${reason}`);
+        isFailing = reason !== undefined;
+      },
+    },
+  });
+  return history;
+}
+
+test("watchPods() reads all pages, and resumes a watch from its last bookmark", async () => {
+  const bookmark = { type: "BOOKMARK", object: { metadata: { resourceVersion: "9" } } };
+  assert.deepEqual(
+    await historyOf(
+      [page(["a"], { resourceVersion: "5", continue: "next" })],
+      [page(["b"], { resourceVersion: "5" })],
+      [event("ADDED", "c", "6"), event("DELETED", "a", "7"), bookmark],
+    ),
+    [
+      "list 0",
+      "list next",
+      "listed uid-a,uid-b",
+      "watch 5",
+      "changed uid-c",
+      "deleted uid-a",
+      "sleep 500",
+      "watch 9",
+    ],
+  );
+});
+
+test("watchPods() lists again after 410 Gone, whether in the stream, as a status or for a page", async () => {
+  const listed = [page([], { resourceVersion: "5" })];
+  const history = await historyOf(
+    listed,
+    [{ type: "ERROR", object: { code: 410, message: "too old resource version" } }],
+    listed,
+    [new ApiError(410, "gone")],
+    [page(["a"], { resourceVersion: "8", continue: "next" })],
+    [new ApiError(410, "the continue token is too old")],
+  );
+  assert.deepEqual(
+    history.filter((line) => !/^sleep|^listed/.test(line)),
+    ["list 0", "watch 5", "list latest", "watch 5", "list latest", "list next", "list latest"],
+  );
+});
+
+test("watchPods() honours Retry-After, backs off, and resumes a broken watch without a new list", async () => {
+  assert.deepEqual(
+    await historyOf(
+      [new ApiError(429, "too many requests", 7000)],
+      [page([], { resourceVersion: "5" })],
+      [event("ADDED", "a", "6"), new Error("ECONNRESET")],
+    ),
+    [
+      ...[
+        "list 0",
+        "failed: the API server responded with 429: too many requests",
+        "sleep 7000",
+        "list 0",
+        "listed ",
+      ],
+      ...["watch 5", "recovered", "changed uid-a", "failed: ECONNRESET", "sleep 1000", "watch 6"],
+    ],
+  );
+});
