@@ -1,5 +1,4 @@
 import { join } from "node:path";
-import type { Entry } from "../../conf/collect/entry.ts";
 import { startLogstore } from "../../test/support/harness.ts";
 import { startKafka } from "../../test/support/kafka/broker.ts";
 import { temporaryFolder } from "../../test/support/process.ts";
@@ -22,7 +21,9 @@ const METRICS = {
 
 interface Contestants<Ours extends string, Peer extends string> {
   /** Our agent, once for each set of entry fields. */
-  readonly ours: Readonly<Record<Ours, Partial<Entry>>>;
+  readonly ours: Readonly<Record<Ours, object>>;
+  /** Further options of its agent config. */
+  readonly agentConfig?: object;
   readonly peers: Readonly<Record<Peer, Shipper>>;
   /** The peers ship the whole file too, so that their `cpuSeconds` can be compared. */
   readonly isWholeFile?: true;
@@ -55,16 +56,16 @@ export async function startContest(context: BenchContext): Promise<Contest> {
   const started = starting.move();
   return {
     logPath: join(folder, "a.log"),
-    run(log, { ours, peers, isWholeFile }) {
+    run(log, { ours, agentConfig, peers, isWholeFile }) {
       const peerSeconds = context.isQuick ? QUICK_PEER_SECONDS : PEER_SECONDS;
       const turn = (shipper: Shipper, secondsMax: number) => () => {
         warm(log);
         return measure(shipper, { kafka, kafkaFolder, log, secondsMax });
       };
       const turns = [
-        ...Object.entries<Partial<Entry>>(ours).map(([name, fields]) => [
+        ...Object.entries<object>(ours).map(([name, fields]) => [
           name,
-          turn(ourAgent(agent, fields), Number.POSITIVE_INFINITY),
+          turn(ourAgent(agent, fields, agentConfig), Number.POSITIVE_INFINITY),
         ]),
         ...Object.entries<Shipper>(peers).map(([name, peer]) => [
           name,

@@ -1,4 +1,4 @@
-import { closeSync, openSync, readSync, writeSync } from "node:fs";
+import { closeSync, globSync, openSync, readSync, writeSync } from "node:fs";
 import { seededRandom } from "../../test/support/simulation/seeded-random.ts";
 
 const LINE_BYTES = 150;
@@ -11,6 +11,7 @@ const BROWSERS = [
 ];
 
 export interface LogFile {
+  /** A glob, if only our agent ships it. */
   readonly path: string;
   readonly lines: number;
 }
@@ -50,7 +51,9 @@ export function writeLog(
 /** Reads the file into the page cache, where a fresh log would be, so that no contestant waits for the disk. */
 export function warm({ path }: LogFile): void {
   const chunk = Buffer.allocUnsafe(1024 * 1024);
-  const fd = openSync(path, "r");
-  while (readSync(fd, chunk) > 0);
-  closeSync(fd);
+  for (const file of globSync(path)) {
+    const fd = openSync(file, "r");
+    while (readSync(fd, chunk) > 0);
+    closeSync(fd);
+  }
 }

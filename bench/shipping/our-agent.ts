@@ -1,6 +1,5 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Entry } from "../../conf/collect/entry.ts";
 import { openClient } from "../../test/support/harness.ts";
 import { startProcess } from "../../test/support/process.ts";
 import type { Shipper } from "./measure.ts";
@@ -8,7 +7,9 @@ import type { Shipper } from "./measure.ts";
 /** Our agent with its defaults, except for these fields of the entry. */
 export function ourAgent(
   parts: { readonly command: readonly [string, ...string[]]; readonly endpoint: string },
-  fields: Partial<Entry>,
+  fields: object,
+  /** Further options of the agent config. */
+  more: object = {},
 ): Shipper {
   const {
     command: [node, ...args],
@@ -32,6 +33,7 @@ export function ourAgent(
       dataDir: join(folder, "data"),
       allow: [`${log.path}*`],
       http: "127.0.0.1:0",
+      ...more,
     };
     writeFileSync(join(folder, "agent.yaml"), JSON.stringify(config));
     return await startProcess(node, [...args, "run", "--config", join(folder, "agent.yaml")]);

@@ -34,7 +34,7 @@ const kubernetesField = z.strictObject({
     .boolean()
     .default(false)
     .describe(
-      "Let a pod exclude itself or choose its presets, with the annotations `logagent/exclude`, `logagent/multiline` and `logagent/parser`.",
+      "Let a pod exclude itself or choose its presets, with annotations such as `logagent/multiline: java`.",
     ),
   timeoutMs: z
     .int()

@@ -1,4 +1,4 @@
-// The one request that the agent makes to Kubernetes. @kubernetes/client-node would load several times the memory budget.
+// The one request that the agent makes to Kubernetes.
 import { readFile } from "node:fs/promises";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
