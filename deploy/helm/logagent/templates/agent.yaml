@@ -1,0 +1,158 @@
+{{- $name := include "logagent.name" . }}
+{{- $labels := include "logagent.labels" (list . "logagent") }}
+{{- $agent := .Values.agent }}
+{{- $secret := include "logagent.agentSecret" . }}
+{{- $uid := ternary 65532 0 (eq $agent.runtime "containerd") }}
+{{- if not $agent.priorityClassName }}
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  name: {{ include "logagent.clusterName" . }}
+  labels: {{- $labels | nindent 4 }}
+value: 1000000
+description: Schedules the log agent on every node ahead of ordinary pods.
+{{- end }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- $labels | nindent 4 }}
+data:
+  agent.yaml: |
+    {{- include "logagent.agentConfig" . | nindent 4 }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: {{ $name }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- $labels | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {{- include "logagent.selector" (list . "logagent") | nindent 6 }}
+  minReadySeconds: 10
+  updateStrategy:
+    type: RollingUpdate
+    # No surge: the running agent locks the node's data directory, so a second one could not start.
+    rollingUpdate: { maxSurge: 0, maxUnavailable: {{ $agent.maxUnavailable }} }
+  template:
+    metadata:
+      labels: {{- $labels | nindent 8 }}
+      annotations:
+        # Agents read their config only at startup, so a change must replace the pods.
+        checksum/config: {{ include "logagent.agentConfig" . | sha256sum | quote }}
+        kubectl.kubernetes.io/default-container: logagent
+        {{- with $agent.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+    spec:
+      {{- include "logagent.podSpec" (list . $agent) | nindent 6 }}
+      {{- with $agent.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
+      priorityClassName: {{ $agent.priorityClassName | default (include "logagent.clusterName" .) }}
+      serviceAccountName: {{ $name }}
+      automountServiceAccountToken: {{ .Values.rbac.create }}
+      terminationGracePeriodSeconds: {{ $agent.terminationGracePeriodSeconds }}
+      securityContext:
+        runAsUser: {{ $uid }}
+        runAsGroup: {{ $uid }}
+        runAsNonRoot: {{ ne $uid 0 }}
+        # containerd's logs are root:root 0640. Capabilities would not help: they have no effect for non-root users here.
+        supplementalGroups: [0]
+        seccompProfile: { type: RuntimeDefault }
+      initContainers:
+        # The kubelet creates hostPath directories owned by root, and fsGroup does not apply to them.
+        - name: own-data
+          {{- include "logagent.image" . | nindent 10 }}
+          command: [chown, -R, "{{ $uid }}:{{ $uid }}", /var/lib/logagent]
+          securityContext:
+            runAsUser: 0
+            runAsNonRoot: false
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL], add: [CHOWN, DAC_OVERRIDE] }
+          resources:
+            requests: { cpu: 10m, memory: 16Mi }
+            limits: { memory: 64Mi }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/logagent }
+      containers:
+        - name: logagent
+          {{- include "logagent.image" . | nindent 10 }}
+          command: [logagent, run]
+          env:
+            # A variable instead of a flag, so that `kubectl exec … logagent doctor` uses this config too.
+            - { name: LOGAGENT_CONFIG, value: /etc/logagent/config/agent.yaml }
+            - name: LOGAGENT_IP
+              valueFrom:
+                fieldRef: { fieldPath: spec.nodeName }
+            # The host name in records, and the node whose pods the agent watches.
+            - name: LOGAGENT_MACHINE_NAME
+              valueFrom:
+                fieldRef: { fieldPath: spec.nodeName }
+            {{- with .Values.kafka.sasl }}
+            {{- if .existingSecret }}
+            - name: LOGAGENT_SINK_SASL_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ quote .existingSecret }}, key: {{ quote .passwordKey }} }
+            {{- end }}
+            {{- end }}
+            {{- with $agent.env }}{{ toYaml . | nindent 12 }}{{ end }}
+          ports:
+            - { name: http, containerPort: 2381 }
+          # /healthz does not check the store or the brokers, because restarting the agent would not fix them.
+          startupProbe:
+            httpGet: { path: /healthz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 5
+            failureThreshold: 150
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            timeoutSeconds: 5
+          resources: {{ toJson $agent.resources }}
+          {{- include "logagent.containerSecurity" . | nindent 10 }}
+          volumeMounts:
+            - { name: config, mountPath: /etc/logagent/config, readOnly: true }
+            - { name: data, mountPath: /var/lib/logagent }
+            # Mounted at the same paths as on the node, because /var/log/containers has symlinks into /var/log/pods.
+            - { name: pods, mountPath: /var/log/pods, readOnly: true }
+            - { name: containers, mountPath: /var/log/containers, readOnly: true }
+            {{- if $secret }}
+            # No subPath, so that updates to the Secret reach the pod.
+            - { name: tls, mountPath: /etc/logagent/tls, readOnly: true }
+            {{- end }}
+            {{- if .Values.kafka.tls.existingSecret }}
+            - { name: kafka, mountPath: /etc/logagent/kafka, readOnly: true }
+            {{- end }}
+            {{- if eq $agent.runtime "docker" }}
+            - { name: docker, mountPath: /var/lib/docker/containers, readOnly: true }
+            {{- end }}
+            {{- with $agent.volumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+      volumes:
+        - name: config
+          configMap: { name: {{ $name }} }
+        - name: data
+          hostPath: { path: {{ quote $agent.dataHostPath }}, type: DirectoryOrCreate }
+        - name: pods
+          hostPath: { path: /var/log/pods, type: Directory }
+        - name: containers
+          hostPath: { path: /var/log/containers, type: DirectoryOrCreate }
+        {{- if $secret }}
+        - name: tls
+          # Mode 0440: readable by root and its group.
+          secret: { secretName: {{ quote $secret }}, defaultMode: 288 }
+        {{- end }}
+        {{- with .Values.kafka.tls.existingSecret }}
+        - name: kafka
+          secret: { secretName: {{ quote . }}, defaultMode: 288 }
+        {{- end }}
+        {{- if eq $agent.runtime "docker" }}
+        - name: docker
+          hostPath: { path: /var/lib/docker/containers, type: DirectoryOrCreate }
+        {{- end }}
+        {{- with $agent.volumes }}{{ toYaml . | nindent 8 }}{{ end }}

@@ -1,0 +1,35 @@
+{{- $labels := include "logagent.labels" (list . "logagent") }}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "logagent.name" . }}
+  namespace: {{ .Release.Namespace }}
+  labels: {{- $labels | nindent 4 }}
+automountServiceAccountToken: false
+{{- if .Values.rbac.create }}
+---
+# Each agent requests only its own node's pods, but RBAC cannot enforce a field selector.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "logagent.clusterName" . }}
+  labels: {{- $labels | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [pods]
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ include "logagent.clusterName" . }}
+  labels: {{- $labels | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ include "logagent.clusterName" . }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "logagent.name" . }}
+    namespace: {{ .Release.Namespace }}
+{{- end }}
