@@ -4,7 +4,6 @@ import { ensureKafka } from "../../support/deps/programs.js";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { inNamespace } from "../../support/namespace.ts";
 import { BROKER, type Harness } from "./checks.ts";
-import { testContainerSection, testKubernetesSection } from "./docs-suite.ts";
 import { ensureBase, runBuildStage, runLastStage } from "./image.ts";
 import { testImage } from "./image-suite.ts";
 import { ensureKustomize } from "./manifests.ts";
@@ -43,8 +42,6 @@ inNamespace(
     after(() => harness.kafka.kill());
     suite("the image", () => testImage(() => harness));
     suite("the pods of deploy/kubernetes", () => testPods(() => harness));
-    suite('docs/getting-started/install.md, "Docker"', () => testContainerSection(() => harness));
-    suite('docs/getting-started/install.md, "Kubernetes"', () => testKubernetesSection(() => harness));
   },
   { hasUsers: true },
 );

@@ -64,6 +64,9 @@ suite("deploy/kubernetes", () => {
     assert.ok(
       readFileSync(path.join(KUBERNETES, "kustomization.yaml"), "utf8").includes(`newTag: ${version}\n`),
     );
+    assert.ok(
+      read("deploy/helm/logagent/Chart.yaml").includes(`version: ${version}\nappVersion: ${version}\n`),
+    );
   });
 
   test("the secrets script says when it creates a CA", async () => {

@@ -39,6 +39,29 @@ const TOOLS = {
   ip: program("ip", "iproute2"),
   script: program("script", "bsdutils"),
   setfacl: program("setfacl", "acl"),
+  podman: program("podman", "podman"),
+  containerd: program("containerd", "containerd"),
+  runc: program("runc", "runc"),
+  debootstrap: program("debootstrap", "debootstrap"),
+  kcat: program("kcat", "kcat"),
+  busybox: {
+    // It runs in an image that has no libc.
+    isPresent: () => existsSync("/bin/busybox") && !succeeds("ldd", "/bin/busybox"),
+    fix: "sudo apt-get install busybox-static",
+  },
+  "CNI plugins": {
+    isPresent: () => existsSync("/usr/lib/cni/bridge"),
+    fix: "sudo apt-get install containernetworking-plugins iptables",
+  },
+  Kubernetes: {
+    isPresent: () =>
+      ["kube-apiserver", "kubelet", "kubectl", "coredns", "helm"].every((name) => onPath(name)),
+    fix: "micromamba create -y -p /opt/kubernetes -c conda-forge kubernetes-server kubernetes-node kubernetes-client kubernetes-helm coredns; PATH=$PATH:/opt/kubernetes/bin",
+  },
+  "cgroup v1": {
+    isPresent: () => existsSync("/sys/fs/cgroup/memory/tasks"),
+    fix: "boot with the kernel parameter systemd.unified_cgroup_hierarchy=0",
+  },
   cargo: { isPresent: () => onPath("cargo"), fix: "rustup default stable (https://rustup.rs)" },
   go: {
     // From 1.21 on, Go downloads the toolchain that a module needs. Debian 12 has 1.19.
