@@ -55,7 +55,7 @@ export const benchmark: Benchmark = async (context) => {
         path: { ...common, fields: ofPath },
         same: { ...common, fields: { kubernetes: { ...ofPath, ...rest } } },
       },
-      agentConfig: { kubernetes: { ...api.config, nodeName: NODE } },
+      agentConfig: { allow: [`${folder}/**`], kubernetes: { ...api.config, nodeName: NODE } },
       peers: {},
     },
   );
