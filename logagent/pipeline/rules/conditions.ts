@@ -1,6 +1,8 @@
 import { compilePattern, type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import { ATTRIBUTES_PREFIX, type Condition, type FieldTest } from "../../../conf/collect/conditions.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { STREAM_NAMES } from "../framing/types.ts";
+import { isMetadataName } from "./container-metadata.ts";
 import { valueAt } from "./json-line.ts";
 import type { LogRecord } from "./log-record.ts";
 
@@ -9,29 +11,31 @@ const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 export type Predicate = (record: LogRecord) => boolean;
 
 /** Throws PatternError. */
-export function compileCondition(condition: Condition, meter: Meter): Predicate {
-  const tests = Object.entries(condition).map(([name, test]) => ({ name, passes: compileTest(test, meter) }));
+export function compileCondition(condition: Condition, entry: Entry, meter: Meter): Predicate {
+  const tests = Object.entries(condition).map(([name, test]) => ({
+    name,
+    isMetadata: isMetadataName(entry, name),
+    passes: compileTest(test, meter),
+  }));
   return (record) => {
-    for (const { name, passes } of tests) {
-      const text = fieldText(record, name);
+    for (const { name, isMetadata, passes } of tests) {
+      const { metadata, fields } = record.origin;
+      // A line must not be able to supply its own labels.
+      const text = isMetadata ? (textAt(metadata, name) ?? textAt(fields, name)) : fieldText(record, name);
       // If the line failed to parse, a field is unknown rather than missing.
-      if (!passes(text) || (text === undefined && record.parseError !== undefined)) return false;
+      if (!passes(text) || (text === undefined && !isMetadata && record.parseError !== undefined))
+        return false;
     }
     return true;
   };
 }
 
-/** The container's metadata wins over a static field, that over a parsed one, and that over an attribute of the message. */
+/** A static field wins over a parsed one, and that over an attribute of the message. */
 function fieldText({ origin, message, stamp, stream, fields }: LogRecord, name: string): string | undefined {
   if (name === "stream" && stamp.start < stamp.end) return STREAM_NAMES[stream];
   if (message !== undefined && name.startsWith(ATTRIBUTES_PREFIX))
     return textAt(message.attributes, name.slice(ATTRIBUTES_PREFIX.length));
-  return (
-    textAt(origin.metadata, name) ??
-    textAt(origin.fields, name) ??
-    fields?.textAt(name) ??
-    textAt(message?.attributes, name)
-  );
+  return textAt(origin.fields, name) ?? fields?.textAt(name) ?? textAt(message?.attributes, name);
 }
 
 /** A list or an object is tested as JSON, like a parsed one. */

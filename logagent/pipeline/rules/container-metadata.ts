@@ -35,14 +35,22 @@ export function labelsOf(metadata: ContainerMetadata | undefined): Labels | unde
 }
 
 /** The rules for a file whose metadata is unknown. A filter that tests it could drop lines that it is meant to keep. */
-export function withoutMetadataFilters<Some extends Entry>(entry: Some): Some {
+export function withoutMetadataFilters<Some extends Entry>(
+  entry: Some,
+  knownNames: readonly string[] = [],
+): Some {
   const { includeWhen, excludeWhen } = entry;
   const testsMetadata = (when: object) =>
-    Object.keys(when).some((name) => name.startsWith(`${metadataKind(entry)}.`));
+    Object.keys(when).some((name) => isMetadataName(entry, name) && !knownNames.includes(name));
   if (![...(includeWhen ?? []), ...(excludeWhen ?? [])].some(testsMetadata)) return entry;
   return {
     ...entry,
     includeWhen: includeWhen?.some(testsMetadata) ? undefined : includeWhen,
     excludeWhen: excludeWhen?.filter((when) => !testsMetadata(when)),
   };
+}
+
+export function isMetadataName(entry: Entry, name: string): boolean {
+  const kind = metadataKind(entry);
+  return kind !== undefined && name.startsWith(`${kind}.`);
 }

@@ -188,7 +188,14 @@ export class JsonEncoder {
     // After a partial match, only the line has the rest of the text.
     const line = variant & IS_PARTIAL_MATCH ? own.filter(({ value }) => value === LINE) : [];
     const rules = { ...this.#entry, keepFields: keepFields?.concat(line.map(({ path }) => path.join("."))) };
-    const members = reshape([...own, ...parsedMembers(shape, parse?.target)], rules);
+    // A line's objects are not merged with the metadata, so that it can't add labels.
+    const reserved = new Set(contents.metadata.map(({ path }) => path[0]));
+    const parsed = parsedMembers(shape, parse?.target).map((one) =>
+      parse?.target === undefined && reserved.has(one.path[0])
+        ? { ...one, path: one.path.with(0, `_${one.path[0]}`) }
+        : one,
+    );
+    const members = reshape([...own, ...parsed], rules);
     return this.#schema.serialize?.(members, contents) ?? jsonObject(members);
   }
 

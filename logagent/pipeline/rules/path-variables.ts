@@ -2,11 +2,7 @@ import { compileGroups, type GroupPattern } from "../../../base/patterns/linear-
 import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import type { Labels } from "../../../conf/collect/label-selector.ts";
-import {
-  LABEL_VARIABLE_PREFIX,
-  type MetadataFields,
-  metadataKind,
-} from "../../../conf/collect/metadata-fields.ts";
+import { type MetadataFields, metadataKind } from "../../../conf/collect/metadata-fields.ts";
 import { isPodPattern } from "../../../conf/collect/pod-variables.ts";
 import { mapStrings } from "../../../conf/collect/static-fields.ts";
 import { expectedOfTopic } from "../../../conf/collect/topic.ts";
@@ -22,6 +18,8 @@ type TemplatedEntry = FileTexts & Partial<Pick<Entry, "pathPattern">> & Metadata
 
 /** The value of a label that the container lacks, or that is not known yet. */
 const MISSING_LABEL = "unknown";
+/** `${labels.NAME}`, or the escape `$${`. */
+const LABEL_MARK = /\$\$\{|\$\{labels\.([^{},]*)\}/gi;
 /** Cached paths per entry. The cache is cleared when it is full. */
 const CACHE_SIZE_MAX = 10_000;
 
@@ -49,15 +47,14 @@ export function textsOfFile(entry: TemplatedEntry, path: string, metadata?: Cont
   return cached.result;
 }
 
-/** Expands the variables of a file's path and labels in a text. */
+/** Expands the variables of a file's path and labels in a text. Unlike other variables, label names are case-sensitive. */
 export function expandForFile(text: string, ofPath: Variables, labels: Labels = {}): string {
-  const ofLabels = variablesIn(text).flatMap((written) => {
-    const name = written.toLowerCase();
-    if (!name.startsWith(LABEL_VARIABLE_PREFIX)) return [];
-    const key = written.slice(LABEL_VARIABLE_PREFIX.length);
-    return [[name, (Object.hasOwn(labels, key) && labels[key]) || MISSING_LABEL] as const];
+  const withLabels = text.replace(LABEL_MARK, (written: string, key: string | undefined) => {
+    if (key === undefined) return written;
+    const value = (Object.hasOwn(labels, key) && labels[key]) || MISSING_LABEL;
+    return value.replaceAll("${", () => "$${");
   });
-  return interpolate(text, ofLabels.length === 0 ? ofPath : new Map([...ofPath, ...ofLabels]));
+  return interpolate(withLabels, ofPath);
 }
 
 /** A file's expanded topic, or the entry's unexpanded one if expansion fails. */
@@ -97,11 +94,15 @@ function find(
 }
 
 function expand(entry: TemplatedEntry, variables: Variables, labels: Labels | undefined): Expansion {
-  const fill = (text: string) =>
-    metadataKind(entry) === undefined ? interpolate(text, variables) : expandForFile(text, variables, labels);
-  const topic = fill(entry.topic);
+  const fill = (text: string, values = labels) =>
+    metadataKind(entry) === undefined ? interpolate(text, variables) : expandForFile(text, variables, values);
+  // A Docker label can contain any character.
+  const topic = fill(
+    entry.topic,
+    mapStrings(labels, (value) => value.replace(/[^\w.-]/g, "_")),
+  );
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
     return { problem: `its topic would be ${shownValue(topic)}, expected ${expected}` };
-  return { texts: { topic, fields: mapStrings(entry.fields, fill) } };
+  return { texts: { topic, fields: mapStrings(entry.fields, (text) => fill(text)) } };
 }

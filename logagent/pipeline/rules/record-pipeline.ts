@@ -7,6 +7,7 @@ import type { ByteWriter, Text } from "../encode/byte-writer.ts";
 import { Fields, type Parser } from "../parse/fields.ts";
 import { compileParser } from "../parse/parser.ts";
 import { compileCondition, type Predicate } from "./conditions.ts";
+import { isMetadataName } from "./container-metadata.ts";
 import { JsonEncoder } from "./json-encoder.ts";
 import type { LogRecord } from "./log-record.ts";
 import { type RecordKeys, recordKeys } from "./record-key.ts";
@@ -46,6 +47,11 @@ export class RecordPipeline {
   readonly #parser: Parser | undefined;
   readonly #includeWhen: readonly Predicate[];
   readonly #excludeWhen: readonly Predicate[];
+  /** The filters that test only the container's metadata, and so also apply to a line that failed to parse. */
+  readonly #ofUnparsed: {
+    readonly includeWhen: readonly Predicate[];
+    readonly excludeWhen: readonly Predicate[];
+  };
   readonly #routes: readonly Predicate[];
   readonly #encoder: JsonEncoder | undefined;
 
@@ -62,9 +68,14 @@ export class RecordPipeline {
     this.redactor = new Redactor(redact, budget, {
       hasEscapes: parse?.preset === "json" || parse?.preset === "logfmt",
     });
-    this.#includeWhen = includeWhen.map((when) => compileCondition(when, budget));
-    this.#excludeWhen = excludeWhen.map((when) => compileCondition(when, budget));
-    this.#routes = routes.map(({ when }) => compileCondition(when, budget));
+    this.#includeWhen = includeWhen.map((when) => compileCondition(when, entry, budget));
+    this.#excludeWhen = excludeWhen.map((when) => compileCondition(when, entry, budget));
+    const isOfMetadata = (when: object) => Object.keys(when).every((name) => isMetadataName(entry, name));
+    this.#ofUnparsed = {
+      includeWhen: includeWhen.every(isOfMetadata) ? this.#includeWhen : [],
+      excludeWhen: this.#excludeWhen.filter((_, index) => isOfMetadata(excludeWhen[index]!)),
+    };
+    this.#routes = routes.map(({ when }) => compileCondition(when, entry, budget));
     this.keys = recordKeys(entry);
     this.#encoder = isJson(entry) ? new JsonEncoder(entry, budget) : undefined;
     const tested = testedFields(entry).map(({ name }) => name);
@@ -116,12 +127,14 @@ export class RecordPipeline {
     return this.#include.length === 0 ? undefined : "include";
   }
 
-  /** The option that drops this record, if any. A line that failed to parse is kept, because its fields are unknown. */
+  /** The option that drops this record, if any. */
   fieldFilterOf(record: LogRecord): "excludeWhen" | "includeWhen" | undefined {
-    if (record.parseError !== undefined) return undefined;
-    for (const matches of this.#excludeWhen) if (matches(record)) return "excludeWhen";
-    for (const matches of this.#includeWhen) if (matches(record)) return undefined;
-    return this.#includeWhen.length === 0 ? undefined : "includeWhen";
+    const isParsed = record.parseError === undefined;
+    const includeWhen = isParsed ? this.#includeWhen : this.#ofUnparsed.includeWhen;
+    for (const matches of isParsed ? this.#excludeWhen : this.#ofUnparsed.excludeWhen)
+      if (matches(record)) return "excludeWhen";
+    for (const matches of includeWhen) if (matches(record)) return undefined;
+    return includeWhen.length === 0 ? undefined : "includeWhen";
   }
 
   #parse(record: LogRecord): void {

@@ -17,7 +17,6 @@ const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
 export type GetPods = (
   query: Readonly<Record<string, string>>,
   signal: AbortSignal,
-  onAccepted?: () => void,
 ) => AsyncIterable<unknown>;
 
 export class ApiError extends Error {
@@ -33,7 +32,7 @@ export class ApiError extends Error {
 }
 
 export function podsClient(config: KubernetesConfig, environment: NodeJS.ProcessEnv): GetPods {
-  return async function* (query, signal, onAccepted) {
+  return async function* (query, signal) {
     const url = new URL(
       `/api/v1/pods?${new URLSearchParams(query)}`,
       config.apiServer ?? inClusterUrl(environment),
@@ -42,7 +41,6 @@ export function podsClient(config: KubernetesConfig, environment: NodeJS.Process
     try {
       const { statusCode = 0, headers } = response;
       const retryAfterMs = 1000 * (Number(headers["retry-after"]) || 0);
-      if (statusCode === 200) onAccepted?.();
       for await (const line of linesOf(response)) {
         if (statusCode !== 200)
           throw new ApiError(statusCode, scalarAt(tryParseJson(line), "message"), retryAfterMs);

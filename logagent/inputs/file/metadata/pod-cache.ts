@@ -96,12 +96,15 @@ export class PodCache implements PodListener {
     if (isDeleted) this.#prune();
   }
 
-  failed(reason: string | undefined): void {
+  failed(reason: string): void {
     const { clock, logger } = this.#options;
-    if (reason !== undefined && this.failure === undefined) logger.warn({ reason }, "cannot watch pods");
-    if (reason === undefined && this.failure !== undefined) logger.info("watching pods again");
-    this.failure =
-      reason === undefined ? undefined : { reason, sinceMs: this.failure?.sinceMs ?? clock.monotonicMs() };
+    if (this.failure === undefined) logger.warn({ reason }, "cannot watch pods");
+    this.failure = { reason, sinceMs: this.failure?.sinceMs ?? clock.monotonicMs() };
+  }
+
+  responded(): void {
+    if (this.failure !== undefined) this.#options.logger.info("watching pods again");
+    this.failure = undefined;
   }
 
   #set(pod: Pod, isDeleted: boolean): void {

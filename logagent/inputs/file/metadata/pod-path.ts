@@ -1,16 +1,16 @@
 /** NAMESPACE_POD_UID/CONTAINER/0.log. Kubernetes names never contain `_`. */
-const POD_PATH = /\/var\/log\/pods\/([^_/]+)_([^_/]+)_([^/]+)\/([^/]+)\/[^/]+$/;
+const POD_PATH = /\/var\/log\/pods\/(([^_/]+)_([^_/]+)_[^/]+)\/([^/]+)\/[^/]+$/;
 
 export interface PodPath {
   readonly namespace: string;
   readonly pod: string;
-  /** The pod's UID, or the hash of a static pod's manifest. */
+  /** The name of the pod's directory. */
   readonly logId: string;
   readonly container: string;
 }
 
 /** Undefined unless it is the path of a log of the kubelet. */
 export function parsePodPath(path: string): PodPath | undefined {
-  const [whole, namespace = "", pod = "", logId = "", container = ""] = POD_PATH.exec(path) ?? [];
+  const [whole, logId = "", namespace = "", pod = "", container = ""] = POD_PATH.exec(path) ?? [];
   return whole === undefined ? undefined : { namespace, pod, logId, container };
 }

@@ -11,6 +11,7 @@ import { type PodPath, parsePodPath } from "./pod-path.ts";
 
 /** Pods that are unknown to the API server. The table is cleared when it is full. */
 const UNKNOWN_PODS_MAX = 10_000;
+const NAMES_IN_PATH = ["kubernetes.namespace", "kubernetes.pod", "kubernetes.container"];
 const HINT_PREFIX = "logagent/";
 const LISTED_PODS_MAX = 3;
 const WARNING_SHOWN_MS = 600_000;
@@ -48,7 +49,7 @@ export class PodSource implements MetadataSource {
     this.#isSelected = compileSelector(options.selector ?? "") ?? (() => true);
     // Dropping each line keeps the checkpoint moving, so a deleted file is no loss.
     this.#excluded = { ...entry, multiline: undefined, routes: undefined, exclude: ["^"] };
-    this.#unfiltered = withoutMetadataFilters(entry);
+    this.#unfiltered = withoutMetadataFilters(entry, NAMES_IN_PATH);
     this.#release = deps.cache?.use();
   }
 
@@ -59,7 +60,7 @@ export class PodSource implements MetadataSource {
     return [...this.#warnings.values()].flatMap(({ problem, atMs }) => (atMs > sinceMs ? problem : []));
   }
 
-  lookUp(path: string): FileMetadata | "waiting" {
+  lookUp(path: string, mayWait: boolean): FileMetadata | "waiting" {
     const where = parsePodPath(path);
     if (where === undefined) return { rules: this.#unfiltered };
     const { namespace, pod: name, container, logId } = where;
@@ -67,7 +68,8 @@ export class PodSource implements MetadataSource {
     if (this.#options.namespaces?.includes(namespace) === false)
       return { rules: this.#excluded, isExcluded: true };
     const pod = this.#cache?.get(logId);
-    if (pod === undefined) return this.#mayWaitFor(where) ? "waiting" : { rules: this.#unfiltered, metadata };
+    if (pod === undefined)
+      return this.#waitsFor(where, mayWait) ? "waiting" : { rules: this.#unfiltered, metadata };
     if (this.#unknown.delete(logId)) this.#warnings.delete(logId);
     const byContainer = this.#known.get(pod) ?? new Map<string, FileMetadata>();
     this.#known.set(pod, byContainer);
@@ -78,14 +80,14 @@ export class PodSource implements MetadataSource {
     await this.#release?.();
   }
 
-  #mayWaitFor({ namespace, pod, logId }: PodPath): boolean {
+  #waitsFor({ namespace, pod, logId }: PodPath, mayWait: boolean): boolean {
     if (this.#cache === undefined) return false;
     const nowMs = this.#clock.monotonicMs();
     if (this.#unknown.size >= UNKNOWN_PODS_MAX) this.#unknown.clear();
     const askedAtMs = getOrCompute(this.#unknown, logId, () => nowMs);
     // During a long outage, new pods don't wait at all.
     const sinceMs = Math.min(askedAtMs, this.#cache.failure?.sinceMs ?? nowMs);
-    if (nowMs - sinceMs < this.#options.timeoutMs) return true;
+    if (mayWait && nowMs - sinceMs < this.#options.timeoutMs) return true;
     this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${pod}`, node: this.#cache.nodeName }));
     return false;
   }
@@ -125,9 +127,15 @@ export class PodSource implements MetadataSource {
     presets: Readonly<Record<"multiline" | "parse", string | undefined>>,
     where: PodPath,
   ): FileEntry {
+    const { parse, jsonField } = this.#entry;
+    const placement = { target: parse?.target, keepLine: parse?.keepLine };
     const fields = Object.entries(presets).flatMap(([field, preset]) => {
-      if (preset === undefined) return [];
-      const { data } = entrySchema.safeParse({ path: "/", topic: "t", [field]: { preset } });
+      if (preset === undefined || (field === "parse" && jsonField !== undefined)) return [];
+      const { data } = entrySchema.safeParse({
+        path: "/",
+        topic: "t",
+        [field]: { preset, ...(field === "parse" && placement) },
+      });
       if (data === undefined)
         this.#warn(
           where.logId,

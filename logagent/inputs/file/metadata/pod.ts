@@ -8,7 +8,7 @@ const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 const strings = z.record(z.string(), z.string());
 
 export const podSchema = z.object({
-  /** What follows the pod's name in its log directory: the UID, or the hash of a static pod's manifest. */
+  /** The name of its log directory: NAMESPACE_NAME_UID. A static pod has the hash of its manifest in place of the UID. */
   logId: z.string(),
   uid: z.string(),
   labels: strings,
@@ -24,6 +24,8 @@ const containers = z.array(z.object({ name: z.string(), image: z.string().defaul
 
 const apiPodSchema = z.object({
   metadata: z.object({
+    namespace: z.string(),
+    name: z.string(),
     uid: z.string(),
     labels: strings.default({}),
     annotations: strings.default({}),
@@ -43,7 +45,7 @@ export function podOf(value: unknown): Pod {
   const controller = ownerReferences.find((one) => one.controller && one.kind !== "Node");
   const all = [...spec.containers, ...spec.initContainers, ...spec.ephemeralContainers];
   return {
-    logId: annotations["kubernetes.io/config.mirror"] ?? uid,
+    logId: [metadata.namespace, metadata.name, annotations["kubernetes.io/config.mirror"] ?? uid].join("_"),
     uid,
     labels,
     annotations: Object.fromEntries(Object.entries(annotations).filter(isKept)),

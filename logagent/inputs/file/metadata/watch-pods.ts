@@ -8,7 +8,10 @@ import { ApiError, type GetPods } from "./api-client.ts";
 import { type Pod, podOf } from "./pod.ts";
 
 const PAGE_PODS = 100;
+/** The resource version or the continue token has expired. */
 const GONE = 410;
+/** "Too large resource version", as after a restore of etcd. */
+const VERSION_TOO_LARGE = 504;
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
 const RETRY_AFTER_MS_MAX = 300_000;
 /** The server ends a watch after one to two times this. */
@@ -30,8 +33,9 @@ export interface PodListener {
   /** These are all the pods. */
   listed(pods: readonly Pod[]): void;
   changed(pod: Pod, isDeleted: boolean): void;
-  /** Undefined if the API server responds again. */
-  failed(reason: string | undefined): void;
+  failed(reason: string): void;
+  /** The API server has sent a list or an event. */
+  responded(): void;
 }
 
 export interface WatchOptions {
@@ -53,13 +57,16 @@ export async function watchPods(options: WatchOptions): Promise<void> {
     let waitMs = 0;
     try {
       version ??= await list(options, mayUseCache);
-      for await (const reached of watch(options, version)) version = reached;
+      const from: string = version;
+      for await (const reached of watch(options, from)) version = reached;
+      if (clock.monotonicMs() - startedAtMs >= HEALTHY_WATCH_MS) listener.responded();
+      else if (version === from) listener.failed("the watch ended early, without an event");
     } catch (error) {
       if (signal.aborted) return;
-      if (error instanceof ApiError && error.status === GONE) {
-        // The version or the continue token has expired. The server's cache could be older than what we have seen.
-        [version, mayUseCache] = [undefined, false];
-      } else listener.failed(errorMessage(error));
+      const status = error instanceof ApiError ? error.status : undefined;
+      // The server's cache could be older than what we have seen.
+      if (status === GONE || status === VERSION_TOO_LARGE) [version, mayUseCache] = [undefined, false];
+      if (status !== GONE) listener.failed(errorMessage(error));
       if (error instanceof ApiError) waitMs = Math.min(error.retryAfterMs, RETRY_AFTER_MS_MAX);
     }
     if (clock.monotonicMs() - startedAtMs >= HEALTHY_WATCH_MS) failures = 0;
@@ -83,6 +90,7 @@ async function list(
     pods.push(...(items ?? []).map(podOf));
     if (!metadata.continue) {
       listener.listed(pods);
+      listener.responded();
       return metadata.resourceVersion;
     }
     position = { continue: metadata.continue };
@@ -100,13 +108,13 @@ async function* watch(options: WatchOptions, resourceVersion: string): AsyncGene
     resourceVersion,
     timeoutSeconds: String(seconds),
   };
-  const onAccepted = () => listener.failed(undefined);
-  for await (const event of getPods(query, withTimeout(signal, seconds * 1000 + GRACE_MS), onAccepted)) {
+  for await (const event of getPods(query, withTimeout(signal, seconds * 1000 + GRACE_MS))) {
     const { type, object } = eventSchema.parse(event);
     if (type === "ERROR") {
       const { code, message } = statusSchema.parse(object);
       throw new ApiError(code, message);
     }
+    listener.responded();
     if (type !== "BOOKMARK") listener.changed(podOf(object), type === "DELETED");
     yield versionSchema.parse(object).metadata.resourceVersion;
   }

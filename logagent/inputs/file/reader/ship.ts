@@ -154,7 +154,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
   const { chunk, pipeline, flush } = work;
   const { scheduler, rateLimit } = shipping;
   const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
-  const { texts, metadata } = settingsOf(shipment, shipping);
+  const { texts, metadata, isExcluded } = settingsOf(shipment, shipping);
   const origin = {
     ip: shipping.context.deps.ip,
     host: shipping.host,
@@ -207,7 +207,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       countRead(shipment, to, shipping);
     }
     await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
-    rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
+    if (!isExcluded) rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
     shipping.report.ruled(shipment, from, output);
   } while (rateLimit === undefined && shipment.cursor.offset < base + end);
 }

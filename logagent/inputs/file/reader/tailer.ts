@@ -118,7 +118,10 @@ export class Tailer {
       deliveringSinceMs: undefined,
     };
     stream.shipment = shipment;
-    this.#context.settings.refresh(checkpoint, { hasLinesInFlight: !cursor.acks.isSettled });
+    const { settings, deps } = this.#context;
+    // A file's lines are safe only while it is open or has a path, so they don't wait for metadata otherwise.
+    const mayWait = !file.isDeleted && deps.registry.descriptors.hasRoomFor(1);
+    settings.refresh(checkpoint, { hasLinesInFlight: !cursor.acks.isSettled, mayWait });
     this.#shipping.topicTurns.began(shipment);
     const running = this.#shipToEnd(shipment).finally(() => this.#running.delete(running));
     this.#running.add(running);
@@ -190,6 +193,8 @@ export class Tailer {
   /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
   #interrupt(file: OpenFile, { abort }: ShipmentState): void {
     abortIfLeaving(file.stream);
+    if (this.#context.settings.isStale(file.checkpoint))
+      abort.abort(new Error("the file's metadata has changed"));
     if (file.givesWaySinceMs === undefined) return;
     if (
       this.#shipping.topicTurns.isWaiting(

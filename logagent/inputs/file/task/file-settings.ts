@@ -1,4 +1,5 @@
 // What can differ between the files of one entry, because of their paths or the metadata of their containers.
+import { isDeepStrictEqual } from "node:util";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
@@ -17,8 +18,8 @@ export interface FileMetadata {
 /** Finds the metadata of a task's files. */
 export interface MetadataSource {
   readonly problems: readonly Problem[];
-  /** Returns `waiting` for a bounded time, while the metadata may be about to arrive. */
-  lookUp(path: string): FileMetadata | "waiting";
+  /** With `mayWait`, returns `waiting` for a bounded time, while the metadata may be about to arrive. */
+  lookUp(path: string, mayWait: boolean): FileMetadata | "waiting";
   close?(): Promise<void>;
 }
 
@@ -32,6 +33,8 @@ export class FileSettingsTable {
   readonly #entry: FileEntry;
   readonly #source: MetadataSource | undefined;
   readonly #settings = new WeakMap<Checkpoint, FileSettings>();
+  /** The topic of each file's last shipment. */
+  readonly #topics = new WeakMap<Checkpoint, string>();
   /** Set if all files have the same settings. */
   readonly #common: FileSettings | undefined;
 
@@ -57,18 +60,33 @@ export class FileSettingsTable {
     return settings.kind === "ready" ? settings.texts.topic : undefined;
   }
 
-  /** Call before a shipment. A file with lines in flight keeps its topic, because a transaction commits them in order. */
-  refresh(checkpoint: Checkpoint, { hasLinesInFlight }: { readonly hasLinesInFlight: boolean }): void {
+  /** Call before a shipment. A file changes its topic only with no lines in flight, because transactions commit them in order. */
+  refresh(
+    checkpoint: Checkpoint,
+    { hasLinesInFlight, mayWait }: { readonly hasLinesInFlight: boolean; readonly mayWait: boolean },
+  ): void {
     if (this.#source === undefined) return;
-    const before = this.#settings.get(checkpoint);
-    const now = this.#find(checkpoint.path);
-    const isMoving =
-      before?.kind === "ready" && (now.kind !== "ready" || now.texts.topic !== before.texts.topic);
-    if (!isMoving || !hasLinesInFlight) this.#settings.set(checkpoint, now);
+    const found = this.#find(checkpoint.path, mayWait);
+    const topic = found.kind === "ready" ? found.texts.topic : undefined;
+    const mustDrain = hasLinesInFlight && topic !== (this.#topics.get(checkpoint) ?? topic);
+    this.#settings.set(checkpoint, mustDrain ? { kind: "held" } : found);
+    if (topic !== undefined && !mustDrain) this.#topics.set(checkpoint, topic);
   }
 
-  #find(path: string): FileSettings {
-    const found = this.#source?.lookUp(path) ?? { rules: this.#entry };
+  /** Whether the file's metadata has changed since {@link refresh}, so that a running shipment should end. */
+  isStale(checkpoint: Checkpoint): boolean {
+    const settings = this.#settings.get(checkpoint);
+    if (settings?.kind !== "ready") return false;
+    const found = this.#find(checkpoint.path, false);
+    return (
+      found.kind !== "ready" ||
+      found.rules !== settings.rules ||
+      !isDeepStrictEqual(found.metadata, settings.metadata)
+    );
+  }
+
+  #find(path: string, mayWait = true): FileSettings {
+    const found = this.#source?.lookUp(path, mayWait) ?? { rules: this.#entry };
     if (found === "waiting") return { kind: "held" };
     if (found.isExcluded) return { kind: "ready", texts: { topic: NO_TOPIC, fields: {} }, ...found };
     const expanded = textsOfFile(this.#entry, path, found.metadata);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { rejectWhenAborted } from "../../../../../../base/async/abort.ts";
 import { systemRandom } from "../../../../../../base/random.ts";
 import { isFileEntry } from "../../../../../../conf/collect/entry.ts";
@@ -27,7 +28,7 @@ const entriesOf = (entry: object) =>
   parseCollectConfig(Buffer.from(JSON.stringify([{ topic: "t", ...entry }]))).entries;
 
 /** A task for all pod logs. The test plays the watch, by calling the cache. */
-async function startNode(fields: object, options: { autoAck?: boolean } = {}) {
+async function startNode(fields: object, options: { autoAck?: boolean; openFilesMax?: number } = {}) {
   const fixture = await SourceFixture.open(options);
   const openCache = () =>
     PodCache.open({
@@ -67,6 +68,14 @@ async function startNode(fields: object, options: { autoAck?: boolean } = {}) {
       appendFileSync(fixture.path(file), text);
     },
     run: (ms = 3000) => fixture.run(running, ms),
+    /** Like `run`, but doesn't wait for shipments to end. */
+    poll: async (ms: number) => {
+      for (let passed = 0; passed < ms; passed += 250) {
+        fixture.clock.advance(250);
+        await running.source.poll();
+        await Promise.race([running.source.idle(), sleep(50)]);
+      }
+    },
     records: () =>
       fixture.sink.arrived.map(({ topic, value }) => ({ topic, ...JSON.parse(value.toString()) })),
     problems: () => running.context.metadata?.problems.map(({ code }) => code),
@@ -164,7 +173,10 @@ suite("pod metadata", () => {
     assert.equal(node.records()[0].kubernetes.labels.app, "web");
     node.fixture.clock.advance(DELETED_KEPT_MS);
     node.cache().listed([]);
-    assert.deepEqual([node.cache().get("uid-a")?.uid, node.cache().get("uid-b")], ["uid-a", undefined]);
+    assert.deepEqual(
+      [node.cache().get("shop_a_uid-a")?.uid, node.cache().get("shop_b_uid-b")],
+      ["uid-a", undefined],
+    );
   });
 
   test("a file changes its topic only when none of its lines is in flight", async () => {
@@ -180,8 +192,70 @@ suite("pod metadata", () => {
     }
     assert.deepEqual(
       node.records().map(({ topic }) => topic),
-      ["shop-a", "shop-a", "shop-c"],
+      ["shop-a", "shop-c", "shop-c"],
     );
+  });
+
+  test("lines that wait for a missing topic move on when the metadata names another", async () => {
+    await using node = await startNode({ kubernetes: { timeoutMs: 0 }, topic: "${labels.app}" });
+    node.fixture.sink.closeTopic("unknown");
+    node.write(podLog("a"), criLines("one"));
+    await node.poll(3000);
+    node.add("a", WEB);
+    await node.poll(3000);
+    assert.deepEqual(
+      node.records().map(({ topic, line }) => [topic, line]),
+      [["web", "one"]],
+    );
+  });
+
+  test("lines don't wait for it at the limit of open files", async () => {
+    await using node = await startNode({ kubernetes: {} }, { openFilesMax: 2 });
+    for (const name of "abcd") node.write(podLog(name), criLines(name));
+    await node.run(7000);
+    assert.deepEqual(
+      node
+        .records()
+        .map(({ line }) => line)
+        .sort(),
+      [..."abcd"],
+    );
+  });
+
+  test("a line can't escape a filter on metadata, or forge a label", async () => {
+    const excludeWhen = [{ "kubernetes.labels.audit": { exists: false } }];
+    await using node = await startNode({ kubernetes: {}, parse: { preset: "json" }, excludeWhen });
+    node.add("a", WEB);
+    node.add("b", { labels: { audit: "true" } });
+    for (const name of "ab")
+      node.write(podLog(name), criLines('{"kubernetes":{"labels":{"audit":"x","b":"y"}}}', "text"));
+    await node.run();
+    assert.deepEqual(
+      node.records().map(({ kubernetes }) => [kubernetes.pod, kubernetes.labels]),
+      Array(2).fill(["b", { audit: "true" }]),
+    );
+  });
+
+  test("a filter on the namespace applies without it", async () => {
+    await using node = await startNode({
+      kubernetes: { timeoutMs: 0 },
+      excludeWhen: [{ "kubernetes.namespace": "shop" }],
+    });
+    node.write(podLog("a"), criLines("one"));
+    await node.run();
+    assert.deepEqual([node.records(), node.totals().linesDropped], [[], 1]);
+  });
+
+  test("label variables are case-sensitive, and safe in a topic", async () => {
+    await using node = await startNode({
+      kubernetes: {},
+      topic: "${labels.App}.${labels.app}",
+      fields: { f: "${labels.App}" },
+    });
+    node.add("a", { labels: { App: "A ${pod}", app: "b" } });
+    node.write(podLog("a"), criLines("one"));
+    await node.run();
+    assert.partialDeepStrictEqual(node.records(), [{ topic: "A___pod_.b", f: "A ${pod}" }]);
   });
 
   test("selects pods by namespace, label and annotation, and counts the other lines as dropped", async () => {

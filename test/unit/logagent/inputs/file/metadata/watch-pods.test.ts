@@ -16,16 +16,11 @@ async function historyOf(...responses: readonly unknown[][]): Promise<string[]> 
   const history: string[] = [];
   const stop = new AbortController();
   let next = 0;
-  const getPods: GetPods = async function* (
-    { fieldSelector, watch, resourceVersion, continue: token },
-    _,
-    onAccepted,
-  ) {
+  const getPods: GetPods = async function* ({ fieldSelector, watch, resourceVersion, continue: token }) {
     assert.equal(fieldSelector, "spec.nodeName=node1");
     history.push(`${watch ? "watch" : "list"} ${token ?? resourceVersion ?? "latest"}`);
     const response = responses[next++];
     if (response === undefined) stop.abort();
-    if (response !== undefined && !(response[0] instanceof Error)) onAccepted?.();
     for (const document of response ?? []) {
       if (document instanceof Error) throw document;
       yield document;
@@ -46,9 +41,12 @@ async function historyOf(...responses: readonly unknown[][]): Promise<string[]> 
       listed: (pods) => history.push(`listed ${pods.map(({ uid }) => uid)}`),
       changed: ({ uid }, isDeleted) => history.push(`${isDeleted ? "deleted" : "changed"} ${uid}`),
       failed: (reason) => {
-        if (isFailing !== (reason !== undefined))
-          history.push(reason === undefined ? "recovered" : `failed: ${reason}`);
-        isFailing = reason !== undefined;
+        if (!stop.signal.aborted) history.push(`failed: ${reason}`);
+        isFailing = true;
+      },
+      responded: () => {
+        if (isFailing) history.push("recovered");
+        isFailing = false;
       },
     },
   });
@@ -107,7 +105,30 @@ test("watchPods() honours Retry-After, backs off, and resumes a broken watch wit
         "list 0",
         "listed ",
       ],
-      ...["watch 5", "recovered", "changed uid-a", "failed: ECONNRESET", "sleep 1000", "watch 6"],
+      ...["recovered", "watch 5", "changed uid-a", "failed: ECONNRESET", "sleep 1000", "watch 6"],
+    ],
+  );
+});
+
+test("watchPods() lists again if its version is ahead of the server, and reports a watch that ends at once", async () => {
+  const listed = [page([], { resourceVersion: "5" })];
+  const history = await historyOf(
+    listed,
+    [{ type: "ERROR", object: { code: 504, message: "too large" } }],
+    listed,
+    [],
+  );
+  assert.deepEqual(
+    history.filter((line) => !/^sleep|^listed/.test(line)),
+    [
+      ...[
+        "list 0",
+        "watch 5",
+        "failed: the API server responded with 504: too large",
+        "list latest",
+        "recovered",
+      ],
+      ...["watch 5", "failed: the watch ended early, without an event", "watch 5"],
     ],
   );
 });
