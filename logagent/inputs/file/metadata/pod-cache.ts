@@ -36,6 +36,8 @@ export class PodCache implements PodListener {
   /** By `logId`. */
   readonly #pods = new Map<string, Cached>();
   readonly #saves = new PQueue({ concurrency: 1 });
+  /** Whether the running watch has listed the pods. */
+  #hasListed = false;
   #watch: { users: number; readonly stop: AbortController; readonly done: Promise<void> } | undefined;
 
   private constructor(options: PodCacheOptions) {
@@ -62,6 +64,12 @@ export class PodCache implements PodListener {
     return this.#pods.get(logId)?.pod;
   }
 
+  /** False for an unknown pod, and for a saved one whose labels may have changed while no watch ran. */
+  isCurrent(logId: string): boolean {
+    const cached = this.#pods.get(logId);
+    return cached !== undefined && (this.#hasListed || cached.deletedAtMs !== undefined);
+  }
+
   /** Watches the API server for as long as there is a user. Call the result once, to stop being one. */
   use(): () => Promise<void> {
     if (this.#watch === undefined) {
@@ -78,6 +86,7 @@ export class PodCache implements PodListener {
       watch.users -= 1;
       if (watch.users > 0) return;
       this.#watch = undefined;
+      this.#hasListed = false;
       watch.stop.abort();
       await watch.done;
       await this.#saves.onIdle();
@@ -85,6 +94,7 @@ export class PodCache implements PodListener {
   }
 
   listed(pods: readonly Pod[]): void {
+    this.#hasListed = true;
     const present = new Set(pods.map(({ logId }) => logId));
     for (const [logId, { pod }] of this.#pods) if (!present.has(logId)) this.#set(pod, true);
     for (const pod of pods) this.#set(pod, false);

@@ -9,7 +9,7 @@ import type { Pod } from "./pod.ts";
 import type { PodCache } from "./pod-cache.ts";
 import { type PodPath, parsePodPath } from "./pod-path.ts";
 
-/** Pods that are unknown to the API server. The table is cleared when it is full. */
+/** Pods without current metadata. The table is cleared when it is full. */
 const UNKNOWN_PODS_MAX = 10_000;
 const NAMES_IN_PATH = ["kubernetes.namespace", "kubernetes.pod", "kubernetes.container"];
 const HINT_PREFIX = "logagent/";
@@ -26,14 +26,13 @@ export class PodSource implements MetadataSource {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #isSelected: (labels: Pod["labels"]) => boolean;
   readonly #release: (() => Promise<void>) | undefined;
-  readonly #excluded: FileEntry;
   readonly #unfiltered: FileEntry;
   /** By the names of the presets. */
   readonly #hinted = new Map<string, FileEntry>();
   /** By container name. */
-  readonly #known = new WeakMap<Pod, Map<string, FileMetadata>>();
-  /** When each unknown pod was first looked up, by `logId`. */
-  readonly #unknown = new Map<string, number>();
+  readonly #known = new WeakMap<Pod, Map<string, FileMetadata | "excluded">>();
+  /** When each pod without current metadata was first looked up, by `logId`. */
+  readonly #askedAtMs = new Map<string, number>();
   /** The latest pods whose lines were shipped without metadata, or that have an invalid hint. By `logId`. */
   readonly #warnings = new Map<string, { readonly problem: Problem; readonly atMs: number }>();
 
@@ -47,8 +46,6 @@ export class PodSource implements MetadataSource {
     this.#cache = deps.cache;
     this.#clock = deps.clock;
     this.#isSelected = compileSelector(options.selector ?? "") ?? (() => true);
-    // Dropping each line keeps the checkpoint moving, so a deleted file is no loss.
-    this.#excluded = { ...entry, multiline: undefined, routes: undefined, exclude: ["^"] };
     this.#unfiltered = withoutMetadataFilters(entry, NAMES_IN_PATH);
     this.#release = deps.cache?.use();
   }
@@ -60,18 +57,21 @@ export class PodSource implements MetadataSource {
     return [...this.#warnings.values()].flatMap(({ problem, atMs }) => (atMs > sinceMs ? problem : []));
   }
 
-  lookUp(path: string, mayWait: boolean): FileMetadata | "waiting" {
+  lookUp(path: string, mayWait: boolean): FileMetadata | "waiting" | "excluded" {
     const where = parsePodPath(path);
     if (where === undefined) return { rules: this.#unfiltered };
     const { namespace, pod: name, container, logId } = where;
-    const metadata = { kubernetes: { namespace, pod: name, container } };
-    if (this.#options.namespaces?.includes(namespace) === false)
-      return { rules: this.#excluded, isExcluded: true };
-    const pod = this.#cache?.get(logId);
-    if (pod === undefined)
-      return this.#waitsFor(where, mayWait) ? "waiting" : { rules: this.#unfiltered, metadata };
-    if (this.#unknown.delete(logId)) this.#warnings.delete(logId);
-    const byContainer = this.#known.get(pod) ?? new Map<string, FileMetadata>();
+    if (this.#options.namespaces?.includes(namespace) === false) return "excluded";
+    const cache = this.#cache;
+    const pod = cache?.get(logId);
+    if (cache?.isCurrent(logId) === false && this.#isWithinTimeout(logId) && mayWait) return "waiting";
+    if (pod === undefined) {
+      if (cache !== undefined)
+        this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${name}`, node: cache.nodeName }));
+      return { rules: this.#unfiltered, metadata: { kubernetes: { namespace, pod: name, container } } };
+    }
+    if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
+    const byContainer = this.#known.get(pod) ?? new Map<string, FileMetadata | "excluded">();
     this.#known.set(pod, byContainer);
     return getOrCompute(byContainer, container, () => this.#describe(pod, where));
   }
@@ -80,27 +80,23 @@ export class PodSource implements MetadataSource {
     await this.#release?.();
   }
 
-  #waitsFor({ namespace, pod, logId }: PodPath, mayWait: boolean): boolean {
-    if (this.#cache === undefined) return false;
+  #isWithinTimeout(logId: string): boolean {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#unknown.size >= UNKNOWN_PODS_MAX) this.#unknown.clear();
-    const askedAtMs = getOrCompute(this.#unknown, logId, () => nowMs);
+    if (this.#askedAtMs.size >= UNKNOWN_PODS_MAX && !this.#askedAtMs.has(logId)) this.#askedAtMs.clear();
+    const askedAtMs = getOrCompute(this.#askedAtMs, logId, () => nowMs);
     // During a long outage, new pods don't wait at all.
-    const sinceMs = Math.min(askedAtMs, this.#cache.failure?.sinceMs ?? nowMs);
-    if (mayWait && nowMs - sinceMs < this.#options.timeoutMs) return true;
-    this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${pod}`, node: this.#cache.nodeName }));
-    return false;
+    const sinceMs = Math.min(askedAtMs, this.#cache?.failure?.sinceMs ?? nowMs);
+    return nowMs - sinceMs < this.#options.timeoutMs;
   }
 
-  #describe(pod: Pod, where: PodPath): FileMetadata {
+  #describe(pod: Pod, where: PodPath): FileMetadata | "excluded" {
     const { namespace, pod: name, container } = where;
     const { uid, labels, owner, images } = pod;
     const hint = (option: string) =>
       this.#options.hints
         ? (pod.annotations[`${HINT_PREFIX}${option}.${container}`] ?? pod.annotations[HINT_PREFIX + option])
         : undefined;
-    if (!this.#isSelected(labels) || hint("exclude")?.toLowerCase() === "true")
-      return { rules: this.#excluded, isExcluded: true };
+    if (!this.#isSelected(labels) || hint("exclude")?.toLowerCase() === "true") return "excluded";
     const chosen = Object.entries(pod.annotations).filter(([key]) => this.#options.annotations.includes(key));
     const annotations = chosen.length === 0 ? undefined : Object.fromEntries(chosen);
     const image = Object.hasOwn(images, container) ? images[container] : undefined;

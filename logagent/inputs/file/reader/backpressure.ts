@@ -137,7 +137,7 @@ export class TopicBackpressure {
   #canAccept({ checkpoint, cursor }: Reading): boolean {
     const { entry, settings, deps } = this.#context;
     const found = settings.of(checkpoint);
-    if (found.kind === "held" || this.#keys.kind === "of each" || entry.routes !== undefined) return false;
+    if (found.kind !== "ready" || this.#keys.kind === "of each" || entry.routes !== undefined) return false;
     const { topic, fields } = found.texts;
     const { keys } = keyOfAll(this.#keys, { path: checkpoint.path, fields, metadata: found.metadata });
     return (
@@ -160,11 +160,11 @@ export class TopicBackpressure {
 
   #reportNoTopic(shipment: Shipment): void {
     const found = this.#context.settings.of(shipment.checkpoint);
+    if (found.kind === "waiting") return;
     const why =
-      found.kind === "held"
+      found.kind === "invalid"
         ? found.problem
         : `its topic ${found.texts.topic} would exceed the limit of ${TOPICS_PER_ENTRY_MAX} topics per entry`;
-    if (why === undefined) return;
     this.#context.problems.set(
       shipment.stream.logPath,
       problem("no-topic-for-file", { path: shipment.stream.logPath, reason: why }),

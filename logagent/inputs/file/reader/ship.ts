@@ -5,6 +5,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
+import { NO_TOPIC } from "../../../outputs/output.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
@@ -154,7 +155,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
   const { chunk, pipeline, flush } = work;
   const { scheduler, rateLimit } = shipping;
   const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
-  const { texts, metadata, isExcluded } = settingsOf(shipment, shipping);
+  const { texts, metadata } = settingsOf(shipment, shipping);
   const origin = {
     ip: shipping.context.deps.ip,
     host: shipping.host,
@@ -207,7 +208,8 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       countRead(shipment, to, shipping);
     }
     await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
-    if (!isExcluded) rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
+    if (texts.topic !== NO_TOPIC)
+      rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
     shipping.report.ruled(shipment, from, output);
   } while (rateLimit === undefined && shipment.cursor.offset < base + end);
 }

@@ -11,22 +11,26 @@ export interface FileMetadata {
   /** The entry, or a variant of it with other rules. Equal variants are the same object. */
   readonly rules: FileEntry;
   readonly metadata?: ContainerMetadata;
-  /** The rules drop every line. */
-  readonly isExcluded?: true;
 }
 
 /** Finds the metadata of a task's files. */
 export interface MetadataSource {
   readonly problems: readonly Problem[];
-  /** With `mayWait`, returns `waiting` for a bounded time, while the metadata may be about to arrive. */
-  lookUp(path: string, mayWait: boolean): FileMetadata | "waiting";
+  /**
+   * With `mayWait`, returns `waiting` for a bounded time, while the metadata may be about to arrive. `excluded`: the entry
+   * doesn't select this container.
+   */
+  lookUp(path: string, mayWait: boolean): FileMetadata | "waiting" | "excluded";
   close?(): Promise<void>;
 }
 
-/** If the file can't be shipped now, `problem` says why. It is absent for a wait that ends by itself. */
 export type FileSettings =
   | ({ readonly kind: "ready"; readonly texts: FileTexts } & FileMetadata)
-  | { readonly kind: "held"; readonly problem?: string };
+  /** For its metadata, or for its lines in flight. The wait ends by itself. */
+  | { readonly kind: "waiting" }
+  | { readonly kind: "invalid"; readonly problem: string };
+
+const WAITING: FileSettings = { kind: "waiting" };
 
 /** The settings of each file. They change only in {@link refresh}, so they are constant during a shipment. */
 export class FileSettingsTable {
@@ -37,12 +41,19 @@ export class FileSettingsTable {
   readonly #topics = new WeakMap<Checkpoint, string>();
   /** Set if all files have the same settings. */
   readonly #common: FileSettings | undefined;
+  /** An excluded file's lines are read and dropped. That keeps its checkpoint moving, so its deletion is no loss. */
+  readonly #excluded: FileSettings;
 
   constructor(entry: FileEntry, source: MetadataSource | undefined) {
     this.#entry = entry;
     this.#source = source;
     const isCommon = source === undefined && entry.pathPattern === undefined;
     this.#common = isCommon ? { kind: "ready", texts: entry, rules: entry } : undefined;
+    this.#excluded = {
+      kind: "ready",
+      texts: { topic: NO_TOPIC, fields: {} },
+      rules: { ...entry, multiline: undefined, routes: undefined, exclude: ["^"] },
+    };
   }
 
   of(checkpoint: Checkpoint): FileSettings {
@@ -69,7 +80,7 @@ export class FileSettingsTable {
     const found = this.#find(checkpoint.path, mayWait);
     const topic = found.kind === "ready" ? found.texts.topic : undefined;
     const mustDrain = hasLinesInFlight && topic !== (this.#topics.get(checkpoint) ?? topic);
-    this.#settings.set(checkpoint, mustDrain ? { kind: "held" } : found);
+    this.#settings.set(checkpoint, mustDrain ? WAITING : found);
     if (topic !== undefined && !mustDrain) this.#topics.set(checkpoint, topic);
   }
 
@@ -87,9 +98,9 @@ export class FileSettingsTable {
 
   #find(path: string, mayWait = true): FileSettings {
     const found = this.#source?.lookUp(path, mayWait) ?? { rules: this.#entry };
-    if (found === "waiting") return { kind: "held" };
-    if (found.isExcluded) return { kind: "ready", texts: { topic: NO_TOPIC, fields: {} }, ...found };
+    if (found === "waiting") return WAITING;
+    if (found === "excluded") return this.#excluded;
     const expanded = textsOfFile(this.#entry, path, found.metadata);
-    return "texts" in expanded ? { kind: "ready", ...expanded, ...found } : { kind: "held", ...expanded };
+    return "texts" in expanded ? { kind: "ready", ...expanded, ...found } : { kind: "invalid", ...expanded };
   }
 }

@@ -59,6 +59,7 @@ async function startNode(fields: object, options: { autoAck?: boolean; openFiles
     await running.context.metadata?.close?.();
   };
   let running = await start();
+  running.cache.listed([]);
   return {
     fixture,
     cache: () => running.cache,
@@ -176,6 +177,26 @@ suite("pod metadata", () => {
     assert.deepEqual(
       [node.cache().get("shop_a_uid-a")?.uid, node.cache().get("shop_b_uid-b")],
       ["uid-a", undefined],
+    );
+  });
+
+  test("after a restart, saved labels apply only if the API server doesn't respond in time", async () => {
+    await using node = await startNode({ kubernetes: { selector: "app=web" } });
+    node.add("a", { labels: { app: "db" } });
+    await node.restart();
+    node.write(podLog("a"), criLines("relabelled meanwhile"));
+    await node.run();
+    node.cache().listed([podOf(apiPod("a", WEB))]);
+    await node.run();
+    await node.restart();
+    node.write(podLog("a"), criLines("no response"));
+    await node.run(12_000);
+    assert.deepEqual(
+      node.records().map(({ line, kubernetes }) => [line, kubernetes.labels.app]),
+      [
+        ["relabelled meanwhile", "web"],
+        ["no response", "web"],
+      ],
     );
   });
 
