@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shell } from "./node.ts";
 
-const render = (flags: string) =>
+const render = (flags: string, release = "logs") =>
   shell(
-    `helm template logs deploy/helm/logagent --set image.repository=logagent,kafka.brokers={kafka:9092} ${flags}`,
+    `helm template ${release} deploy/helm/logagent --set image.repository=logagent,kafka.brokers={kafka:9092} ${flags}`,
   );
 
 async function validated(flags: string): Promise<string> {
@@ -41,6 +41,21 @@ export function testValues(): void {
     assert.equal((await render("--set podMonitor.enabled=true")).match(/^kind: PodMonitor$/gm)?.length, 2);
   });
 
+  test("with ipv6, nothing listens on IPv4 only", async () => {
+    const yaml = await validated("--set ipv6=true");
+    assert.doesNotMatch(yaml, /0\.0\.0\.0/);
+    assert.match(yaml, /\[::\]:2381/);
+  });
+
+  test("a numeric namespace stays a string", async () => {
+    assert.doesNotMatch(await render("--namespace 123 --set podMonitor.enabled=true"), /namespace: 123/);
+  });
+
+  test("rejects release names that would give invalid resource names", async () => {
+    await assert.rejects(render("", "logs.eu"), /contains a dot/);
+    await assert.rejects(render("", "x".repeat(38)), /longer than 46/);
+  });
+
   test("rejects values that cannot work", async () => {
     for (const [value, error] of [
       ["kafka.brokers=null", /missing property 'brokers'|brokers is required/],
@@ -48,6 +63,7 @@ export function testValues(): void {
       ["store.replicas=2", /must be one of/],
       ["store.tls.existingSecret=a", /Set both/],
       ["kafka.sasl.mechanism=plain", /requires kafka.sasl.existingSecret/],
+      ["agent.config.groups={web}", /Add it to agent.config.groups/],
       ["rbac.create=false", /requires rbac.create/],
     ] as const)
       await assert.rejects(render(`--set ${value}`), error);

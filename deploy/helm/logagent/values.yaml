@@ -9,6 +9,9 @@ image:
   # Names of Secrets with registry credentials.
   pullSecrets: []
 
+# Listen on IPv6 as well as IPv4. Required if the pods' primary address is IPv6, or their probes fail.
+ipv6: false
+
 kafka:
   # Bootstrap brokers, as host:port.
   brokers: []
@@ -45,7 +48,8 @@ rbac:
 agent:
   # containerd, cri-o or docker. With the last two, only root can read the logs, so the agent runs as root.
   runtime: containerd
-  # Merged over the generated agent config. See docs/reference/agent-config.md.
+  # Merged over the generated agent config. See docs/reference/agent-config.md. Lists are replaced, so `allow` must
+  # include /var/log/pods/**. The probes and mounts depend on `http` and `dataDir`, so leave those unset.
   config: {}
   # Additional environment variables, volumes and mounts, as in a pod spec.
   env: []
@@ -81,6 +85,7 @@ store:
     existingSecret: ""
   # Additional logstore flags.
   args: []
+  # Kubernetes rejects changes to these after the install. To grow a volume, edit its PersistentVolumeClaim.
   storage:
     # Space for the 2 GiB quota, a second copy during defrag or a snapshot, and the WAL.
     size: 8Gi
@@ -89,6 +94,7 @@ store:
   resources:
     requests: { cpu: 100m, memory: 256Mi }
     limits: { memory: 1Gi }
+  # The collect config's Job uses this selector and these tolerations too, even with an external etcd.
   nodeSelector:
     kubernetes.io/os: linux
   tolerations: []

@@ -6,6 +6,10 @@
 {{- if gt (len $name) 46 -}}
 {{- fail (printf "Cannot use the name %s: it is longer than 46 characters. Choose a shorter release name." $name) -}}
 {{- end -}}
+{{- /* Helm allows dots in a release's name, but a Service's name cannot have them. */ -}}
+{{- if contains "." $name -}}
+{{- fail (printf "Cannot use the name %s: it contains a dot. Choose another release name." $name) -}}
+{{- end -}}
 {{- $name -}}
 {{- end }}
 
@@ -48,6 +52,10 @@ imagePullSecrets:
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
+{{- end }}
+
+{{- define "logagent.listenHost" -}}
+{{ if .Values.ipv6 }}[::]{{ else }}0.0.0.0{{ end }}
 {{- end }}
 
 {{- define "logagent.containerSecurity" -}}
@@ -116,6 +124,7 @@ securityContext:
   {{- /* Only the logs: the directory also holds each container's environment variables. */ -}}
   {{- $allow = append $allow "/var/lib/docker/containers/*/*-json.log*" -}}
 {{- end -}}
-{{- $config := dict "sink" $sink "store" $store "allow" $allow "groups" (list "kubernetes") "dataDir" "/var/lib/logagent" "http" "0.0.0.0:2381" -}}
+{{- $http := printf "%s:2381" (include "logagent.listenHost" .) -}}
+{{- $config := dict "sink" $sink "store" $store "allow" $allow "groups" (list "kubernetes") "dataDir" "/var/lib/logagent" "http" $http -}}
 {{- toYaml (mergeOverwrite $config (deepCopy .Values.agent.config)) -}}
 {{- end }}

@@ -32,7 +32,7 @@ apiVersion: v1
 kind: Secret
 metadata:
   name: {{ $name }}-{{ $suffix }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels: {{- include "logagent.labels" (list $ "logagent") | nindent 4 }}
 type: kubernetes.io/tls
 data: {{- toYaml $data | nindent 2 }}

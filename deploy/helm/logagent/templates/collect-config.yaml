@@ -2,6 +2,9 @@
 {{- $name := printf "%s-collect-config" (include "logagent.name" .) }}
 {{- $labels := include "logagent.labels" (list . "logctl") }}
 {{- $secret := include "logagent.agentSecret" . }}
+{{- if not (has "kubernetes" (include "logagent.agentConfig" . | fromYaml).groups) }}
+  {{- fail "collectConfig applies only to the group `kubernetes`. Add it to agent.config.groups, or set collectConfig.enabled=false." }}
+{{- end }}
 {{- range .Values.collectConfig.entries }}
   {{- if and (hasKey . "kubernetes") (not $.Values.rbac.create) }}
     {{- fail "Pod metadata requires rbac.create=true. Enable it, or set collectConfig.entries without `kubernetes`." }}
@@ -11,7 +14,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
 data:
   entries.json: |
@@ -21,7 +24,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
   annotations:
     helm.sh/hook: post-install,post-upgrade,post-rollback

@@ -10,7 +10,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ .name }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ quote $.Release.Namespace }}
   labels:
     {{- include "logagent.labels" (list $ .app) | nindent 4 }}
     {{- with $.Values.podMonitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}

@@ -3,6 +3,7 @@
 {{- $labels := include "logagent.labels" (list . "logstore") }}
 {{- $selector := include "logagent.selector" (list . "logstore") }}
 {{- $store := .Values.store }}
+{{- $listenHost := include "logagent.listenHost" . }}
 {{- $peers := list }}
 {{- range splitList "," (include "logagent.storeHosts" .) }}
   {{- $peers = append $peers (printf "%s=https://%s:2380" (first (splitList "." .)) .) }}
@@ -18,7 +19,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
 spec:
   clusterIP: None
@@ -35,7 +36,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
 spec:
   maxUnavailable: 1
@@ -47,7 +48,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ quote .Release.Namespace }}
   labels: {{- $labels | nindent 4 }}
 spec:
   serviceName: {{ $name }}
@@ -100,12 +101,12 @@ spec:
             - --name=$(POD_NAME)
             # A subdirectory, because the volume's top directory is owned by root and may contain lost+found.
             - --data-dir=/var/lib/logstore/data
-            - --listen-client-urls=https://0.0.0.0:2379
+            - --listen-client-urls=https://{{ $listenHost }}:2379
             - --advertise-client-urls=https://$(POD_NAME).{{ $name }}:2379
-            - --listen-peer-urls=https://0.0.0.0:2380
+            - --listen-peer-urls=https://{{ $listenHost }}:2380
             - --initial-advertise-peer-urls=https://$(POD_NAME).{{ $name }}:2380
             # The kubelet has no client certificate for its probes.
-            - --listen-metrics-urls=http://0.0.0.0:2382
+            - --listen-metrics-urls=http://{{ $listenHost }}:2382
             - --auto-compaction-mode=periodic
             - --auto-compaction-retention=1h
             - --client-cert-auth
