@@ -8,6 +8,8 @@ import { tryParseJson } from "../../../../base/text/json.ts";
 import type { KubernetesConfig } from "../../../../conf/agent/kubernetes.ts";
 import { scalarAt } from "../../../pipeline/rules/json-line.ts";
 
+/** Short enough for a retry while a new pod's lines still wait for their metadata. */
+const CONNECT_TIMEOUT_MS = 3_000;
 const RESPONSE_TIMEOUT_MS = 10_000;
 const KEEP_ALIVE_MS = 30_000;
 /** A list of all pods of a node is one line. */
@@ -76,13 +78,13 @@ async function get(
     const request = (isTls ? httpsRequest : httpRequest)(url, {
       ...credentials,
       agent: false,
-      timeout: RESPONSE_TIMEOUT_MS,
+      timeout: CONNECT_TIMEOUT_MS,
       signal,
     });
     request.on("error", reject);
-    request.on("timeout", () =>
-      request.destroy(new Error(`${url.host} did not respond within ${RESPONSE_TIMEOUT_MS / 1000} s`)),
-    );
+    // Unlike the option, this timeout starts once the socket is connected.
+    request.setTimeout(RESPONSE_TIMEOUT_MS);
+    request.on("timeout", () => request.destroy(new Error(`the request to ${url.host} timed out`)));
     request.on("response", (response) => {
       // A watch can be silent for minutes.
       response.socket.setTimeout(0).setKeepAlive(true, KEEP_ALIVE_MS);

@@ -29,6 +29,16 @@ const eventSchema = z.object({ type: z.string(), object: z.unknown() });
 const versionSchema = z.object({ metadata: z.object({ resourceVersion: z.string() }) });
 const statusSchema = z.object({ code: z.number(), message: z.string().optional() });
 
+type Query = Parameters<GetPods>[0];
+
+// The API server serves the first two from its cache. For the last, an older one reads all pods of the cluster from etcd.
+const ANY_VERSION: Query = { resourceVersion: "0" };
+const notOlderThan = (resourceVersion: string): Query => ({
+  resourceVersion,
+  resourceVersionMatch: "NotOlderThan",
+});
+const LATEST_VERSION: Query = {};
+
 export interface PodListener {
   /** These are all the pods. */
   listed(pods: readonly Pod[]): void;
@@ -51,12 +61,12 @@ export interface WatchOptions {
 export async function watchPods(options: WatchOptions): Promise<void> {
   const { listener, clock, random, signal } = options;
   let version: string | undefined;
-  let mayUseCache = true;
+  let listFrom: Query = ANY_VERSION;
   for (let failures = 0; !signal.aborted; ) {
     const startedAtMs = clock.monotonicMs();
     let waitMs = 0;
     try {
-      version ??= await list(options, mayUseCache);
+      version ??= await list(options, listFrom);
       const from: string = version;
       for await (const reached of watch(options, from)) version = reached;
       if (clock.monotonicMs() - startedAtMs >= HEALTHY_WATCH_MS) listener.responded();
@@ -64,8 +74,10 @@ export async function watchPods(options: WatchOptions): Promise<void> {
     } catch (error) {
       if (signal.aborted) return;
       const status = error instanceof ApiError ? error.status : undefined;
-      // The server's cache could be older than what we have seen.
-      if (status === GONE || status === VERSION_TOO_LARGE) [version, mayUseCache] = [undefined, false];
+      if (status === GONE || status === VERSION_TOO_LARGE) {
+        listFrom = status === GONE && version !== undefined ? notOlderThan(version) : LATEST_VERSION;
+        version = undefined;
+      }
       if (status !== GONE) listener.failed(errorMessage(error));
       if (error instanceof ApiError) waitMs = Math.min(error.retryAfterMs, RETRY_AFTER_MS_MAX);
     }
@@ -75,13 +87,9 @@ export async function watchPods(options: WatchOptions): Promise<void> {
 }
 
 /** Returns the list's resource version. */
-async function list(
-  { getPods, nodeName, listener, signal }: WatchOptions,
-  mayUseCache: boolean,
-): Promise<string> {
+async function list({ getPods, nodeName, listener, signal }: WatchOptions, from: Query): Promise<string> {
   const pods: Pod[] = [];
-  // Without the cache, an older API server reads all pods of the cluster from etcd, for each node.
-  let position: Readonly<Record<string, string>> = mayUseCache ? { resourceVersion: "0" } : {};
+  let position = from;
   for (;;) {
     const query = { fieldSelector: `spec.nodeName=${nodeName}`, limit: String(PAGE_PODS), ...position };
     let response: unknown;

@@ -86,7 +86,7 @@ test("watchPods() lists again after 410 Gone, whether in the stream, as a status
   );
   assert.deepEqual(
     history.filter((line) => !/^sleep|^listed/.test(line)),
-    ["list 0", "watch 5", "list latest", "watch 5", "list latest", "list next", "list latest"],
+    ["list 0", "watch 5", "list 5", "watch 5", "list 5", "list next", "list latest"],
   );
 });
 
