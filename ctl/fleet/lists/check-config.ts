@@ -1,5 +1,9 @@
-import { decidingTexts, messageSourceOf, unsupportedValue } from "../../../conf/collect/entry.ts";
-import { fieldRules } from "../../../conf/collect/field-rules.ts";
+import {
+  decidingTexts,
+  entrySchema,
+  messageSourceOf,
+  unsupportedValue,
+} from "../../../conf/collect/entry.ts";
 import { listChecks } from "../../../conf/collect/list-checks.ts";
 import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
@@ -42,7 +46,7 @@ export function checkKnownFields(
     if (unknown === undefined) continue;
     throw new CommandFailed(
       `entry ${index + 1} has the field "${unknown}", which agent ${agent.ip} (version ${agent.version}) does not support` +
-        (unknown === messageSourceOf(entry) || unknown in fieldRules
+        (unknown === messageSourceOf(entry) || Object.hasOwn(entrySchema.shape, unknown)
           ? ": upgrade the agent first"
           : nearestHint(unknown, agent.knownFields)),
     );

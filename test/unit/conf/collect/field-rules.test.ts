@@ -49,7 +49,7 @@ for (const [fields, expected] of [
 
 test("an agent without parse is sent neither the new fields nor new values of old ones", () => {
   const agent = { ip: "a", version: "0.2.0", knownFields: ["path", "topic", "schema", "fields"] };
-  for (const fields of [NGINX, { schema: "vector" }, { fields: { tags: ["a"] } }]) {
+  for (const fields of [NGINX, { docker: true }, { schema: "vector" }, { fields: { tags: ["a"] } }]) {
     assert.throws(() => checkKnownFields(listOf(fields), agent), /does not support: upgrade the agent first/);
     checkKnownFields(listOf(fields), { ...agent, knownFields: LIST_FIELDS });
   }
