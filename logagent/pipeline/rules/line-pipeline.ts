@@ -14,6 +14,7 @@ import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
 /** A run is one call of `run()`. Framing can't be interrupted, so its lines are limited unless it only finds newlines. */
 const LINES_PER_RUN = 4096;
+const LINES_PER_RUN_MIN = 256;
 
 /** A pipeline run that can be sent to a worker thread. */
 export interface LineJob {
@@ -87,7 +88,10 @@ export class LinePipeline {
   /** The recommended maximum of lines per run for this file. */
   linesPerRun(path: string): number {
     const isContainer = (this.#containers?.formatOf(path) ?? "none") !== "none";
-    return this.isCostly || isContainer ? LINES_PER_RUN : Number.POSITIVE_INFINITY;
+    if (!this.isCostly && !isContainer) return Number.POSITIVE_INFINITY;
+    // Lines that don't fit into a run's output are framed again by the next run.
+    const fitting = this.#framing.multiline === undefined ? this.#rules?.recordsPerRun : undefined;
+    return Math.min(LINES_PER_RUN, Math.max(LINES_PER_RUN_MIN, fitting ?? LINES_PER_RUN));
   }
 
   /** A serializable equivalent of `run(input)`. */

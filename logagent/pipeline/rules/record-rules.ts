@@ -50,6 +50,8 @@ export class RecordRules {
   readonly #copies: boolean;
   readonly #budget: WorkBudget;
   readonly #cost: ReturnType<typeof recordCost>;
+  /** How many records fit into one run's output, estimated from the previous run. */
+  recordsPerRun = Number.POSITIVE_INFINITY;
 
   constructor(entry: Entry, pipeline: RecordPipeline, budget: WorkBudget) {
     this.#pipeline = pipeline;
@@ -104,6 +106,7 @@ export class RecordRules {
       keys?.push(record.key);
       kept += 1;
     }
+    if (out !== undefined && taken > 0) this.recordsPerRun = Math.floor((OUTPUT_BYTES * taken) / out.length);
     const values = {
       bytes: out?.written ?? bytes,
       count: kept,

@@ -167,7 +167,6 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     metadata,
   };
   const { clock } = shipping.context.deps;
-  const linesMax = pipeline.linesPerRun(origin.path);
   const tailAt = (to: number) => hashOf(chunk.bytes.subarray(Math.max(0, to - base - TAIL_BYTES), to - base));
   let hole = hasHole ? nextHole(work, shipment.cursor.offset) : undefined;
   do {
@@ -182,7 +181,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       hole = nextHole(work, to);
       continue;
     }
-    const { starts, ends } = roomFor(chunk, { pipeline, linesMax }, shipping);
+    const { starts, ends } = roomFor(chunk, { pipeline, linesMax: pipeline.linesPerRun(origin.path) }, shipping);
     const input = {
       bytes: hole === undefined ? chunk.bytes : chunk.bytes.subarray(0, hole.from),
       base,
