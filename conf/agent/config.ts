@@ -3,16 +3,10 @@ import { LOG_LEVELS } from "../../base/log/logger.ts";
 import { BUILT_IN_VARIABLES, formatVariables, interpolate, variablesIn } from "../collect/variables.ts";
 import { GROUPS_MAX, groupNameField } from "../fleet/group-names.ts";
 import { readWord } from "../schema/coerce.ts";
+import { isHostPort, ownPath, tlsFiles } from "./fields.ts";
 import { kubernetesSection } from "./kubernetes.ts";
-import { transactionsSection } from "./transactions.ts";
+import { sinkSchema } from "./sink.ts";
 import { variablesField } from "./variables.ts";
-
-/** A file, folder or glob in the agent's config. */
-const ownPath = z
-  .string()
-  .min(1, "a path")
-  .refine((value) => !/^~(\/|$)/.test(value), "a path without ~, which is not expanded")
-  .refine((value) => !value.includes("\0"), "a path without NUL characters");
 
 /** The certificates for `tls://` syslog entries. They are configured locally, never in the store. */
 const syslogSection = z.strictObject({
@@ -58,9 +52,6 @@ const liveTailSection = z.strictObject({
     ),
 });
 
-/** `host:port`, with an IPv6 address in brackets. */
-const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:/[\]]+):(\d{1,5})$/;
-const hostPort = z.string().refine(isHostPort, "host:port, with a port of 0 to 65535");
 const keyTemplate = z
   .string()
   .max(512)
@@ -68,14 +59,6 @@ const keyTemplate = z
     (key) => key.split("%s").length === 2,
     "a key that contains %s exactly once, as the placeholder for the agent ID",
   );
-
-const tlsFiles = {
-  ca: ownPath
-    .optional()
-    .describe("CA bundle (PEM file) for verifying the server certificate. Defaults to the system's CAs."),
-  cert: ownPath.optional().describe("Client certificate (PEM file) for mutual TLS."),
-  key: ownPath.optional().describe("Private key (PEM file) of `cert`."),
-};
 
 /** The connection to the store, and the agent's keys in it. */
 const storeSchema = z.strictObject({
@@ -119,153 +102,8 @@ const storeSchema = z.strictObject({
     .describe("Password of `username`. Use the environment variable to keep it out of the file."),
 });
 
-const tlsSchema = z.strictObject({
-  enabled: z.boolean().default(false).describe("Connect to the brokers over TLS."),
-  ...tlsFiles,
-});
-
-const saslSchema = z
-  .strictObject({
-    mechanism: z
-      .enum(["none", "plain", "scram-sha-256", "scram-sha-512", "oauthbearer"])
-      .default("none")
-      .describe(
-        "SASL mechanism. `plain` and the SCRAM mechanisms need `username` and `password`. `oauthbearer` needs either `tokenFile` or `tokenUrl`.",
-      ),
-
-    tokenFile: ownPath
-      .optional()
-      .describe("File that contains the token for `oauthbearer`. It is read again for each authentication."),
-    tokenUrl: z
-      .string()
-      .refine(
-        (url) => /^https?:\/\//i.test(url) && URL.canParse(url),
-        "a URL that starts with https:// or http://",
-      )
-      .optional()
-      .describe(
-        "OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and `password`.",
-      ),
-    scope: z.string().optional().describe("OAuth scope to request from `tokenUrl`."),
-    extensions: z
-      .array(
-        z
-          .string()
-          .regex(
-            /^(?!auth=)[A-Za-z]+=[ -~]+$/,
-            'name=value, where the name has only letters and is not "auth"',
-          ),
-      )
-      .max(32)
-      .optional()
-      .describe(
-        "SASL extensions for `oauthbearer`, each as `name=value`. Some managed Kafka services require them.",
-      ),
-    username: z.string().default("").describe("SASL user name. With `tokenUrl`, the OAuth client ID."),
-    password: z
-      .string()
-      .default("")
-      .describe(
-        "SASL password. With `tokenUrl`, the OAuth client secret. Use the environment variable to keep it out of the file.",
-      ),
-  })
-  .refine(
-    ({ mechanism, tokenFile, tokenUrl }) =>
-      mechanism !== "oauthbearer" || (tokenFile === undefined) !== (tokenUrl === undefined),
-    {
-      path: ["mechanism"],
-      error: "exactly one of tokenFile and tokenUrl to be set with it",
-    },
-  )
-  .refine(
-    ({ mechanism, tokenFile, tokenUrl }) =>
-      mechanism === "oauthbearer" || (tokenFile ?? tokenUrl) === undefined,
-    { path: ["mechanism"], error: "oauthbearer, because tokenFile or tokenUrl is set" },
-  )
-  .refine(
-    ({ mechanism, username, tokenUrl }) =>
-      mechanism === "none" || (mechanism === "oauthbearer" && tokenUrl === undefined) || username !== "",
-    {
-      path: ["username"],
-      error: "a user name, or mechanism: none",
-    },
-  );
-
-/** Broker quotas may be tied to this value, so it must not change. */
-const CLIENT_ID_DEFAULT = "logagent";
 /** Applies after interpolating the configured variables. Kafka's limit of 32,767 bytes leaves room for built-ins. */
 const CLIENT_ID_LENGTH_MAX = 1024;
-
-const sinkSchema = z
-  .strictObject({
-    type: z
-      .enum(["kafka", "kafkajs", "file", "stdout"])
-      .default("kafka")
-      .describe(
-        "Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes to the directory `path`, and `stdout` to standard output.",
-      ),
-    brokers: z
-      .array(hostPort)
-      .min(1)
-      .max(256)
-      .default(["127.0.0.1:9092"])
-      .describe("Bootstrap brokers, as `host:port`. The agent discovers the rest of the cluster from them."),
-    clientId: z
-      .string()
-      .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
-      .default(CLIENT_ID_DEFAULT)
-      .describe(
-        "Kafka `client.id`. It may contain `${ip}`, `${hostname}` and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own.",
-      ),
-    clusterId: z
-      .string()
-      .overwrite((text) => readWord(text, ["auto", "any"]))
-      .regex(/^(?!(?:none|off|no|false|true)$)\S{1,255}$/i, "auto, any, or a Kafka cluster ID")
-      .default("auto")
-      .describe(
-        "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check.",
-      ),
-    compression: z
-      .enum(["none", "zstd", "gzip"])
-      .default("gzip")
-      .describe(
-        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd` uses less CPU, but some consumers need an extra package for it.",
-      ),
-    createTopics: z
-      .boolean()
-      .default(false)
-      .describe(
-        "Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.",
-      ),
-    idempotent: z
-      .boolean()
-      .default(true)
-      .describe(
-        "Use an idempotent producer (type `kafka` only). Brokers then discard duplicate batches, and several batches per partition can be in flight.",
-      ),
-    maxDeadLetterBytes: z
-      .int()
-      .min(0)
-      .max(1024 ** 4)
-      .default(64 * 1024 * 1024)
-      .describe(
-        "Maximum size, in bytes, of each topic's dead letter file in `<dataDir>/dead-letters`, which holds the lines that Kafka rejected permanently. When the file is full, delivery to that topic pauses.",
-      ),
-    path: ownPath
-      .default("/var/lib/logagent/out")
-      .describe("Output directory for type `file`. Each topic's lines are appended to `<topic>.log`."),
-    tls: tlsSchema.prefault({}).describe("TLS for the connections to the brokers."),
-    sasl: saslSchema
-      .prefault({})
-      .describe("SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS."),
-    transactions: transactionsSection
-      .prefault({})
-      .describe("Kafka transactions. These options apply only to entries with `delivery: exactly-once`."),
-  })
-  .refine(({ type, clusterId }) => type !== "kafkajs" || clusterId === "auto" || clusterId === "any", {
-    path: ["clusterId"],
-    error: "auto or any, because type kafkajs cannot check the cluster ID",
-  });
 
 /** The default of `memory.maxInFlightBytes`. */
 export const MAX_IN_FLIGHT_BYTES_DEFAULT = 64 * 1024 * 1024;
@@ -421,11 +259,6 @@ function checkClientId(
     refuse(`only variables that are defined on this agent: ${formatVariables(known)}`);
   else if (interpolate(clientId, own).length > CLIENT_ID_LENGTH_MAX)
     refuse(`at most ${CLIENT_ID_LENGTH_MAX} characters after variable expansion`);
-}
-
-function isHostPort(value: string): boolean {
-  const match = HOST_PORT.exec(value);
-  return match !== null && Number(match[2]) <= 65_535;
 }
 
 function isEndpoint(value: string): boolean {

@@ -1,0 +1,84 @@
+import { z } from "zod";
+import { readWord } from "../schema/coerce.ts";
+import { hostPort, ownPath, tlsFiles } from "./fields.ts";
+import { saslSchema } from "./sasl.ts";
+import { transactionsSection } from "./transactions.ts";
+
+const tlsSchema = z.strictObject({
+  enabled: z.boolean().default(false).describe("Connect to the brokers over TLS."),
+  ...tlsFiles,
+});
+
+/** Broker quotas may be tied to this value, so it must not change. */
+const CLIENT_ID_DEFAULT = "logagent";
+
+export const sinkSchema = z
+  .strictObject({
+    type: z
+      .enum(["kafka", "kafkajs", "file", "stdout"])
+      .default("kafka")
+      .describe(
+        "Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes to the directory `path`, and `stdout` to standard output.",
+      ),
+    brokers: z
+      .array(hostPort)
+      .min(1)
+      .max(256)
+      .default(["127.0.0.1:9092"])
+      .describe("Bootstrap brokers, as `host:port`. The agent discovers the rest of the cluster from them."),
+    clientId: z
+      .string()
+      .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
+      .default(CLIENT_ID_DEFAULT)
+      .describe(
+        "Kafka `client.id`. It may contain `${ip}`, `${hostname}` and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own.",
+      ),
+    clusterId: z
+      .string()
+      .overwrite((text) => readWord(text, ["auto", "any"]))
+      .regex(/^(?!(?:none|off|no|false|true)$)\S{1,255}$/i, "auto, any, or a Kafka cluster ID")
+      .default("auto")
+      .describe(
+        "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check.",
+      ),
+    compression: z
+      .enum(["none", "zstd", "gzip"])
+      .default("gzip")
+      .describe(
+        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd` uses less CPU, but some consumers need an extra package for it.",
+      ),
+    createTopics: z
+      .boolean()
+      .default(false)
+      .describe(
+        "Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.",
+      ),
+    idempotent: z
+      .boolean()
+      .default(true)
+      .describe(
+        "Use an idempotent producer (type `kafka` only). Brokers then discard duplicate batches, and several batches per partition can be in flight.",
+      ),
+    maxDeadLetterBytes: z
+      .int()
+      .min(0)
+      .max(1024 ** 4)
+      .default(64 * 1024 * 1024)
+      .describe(
+        "Maximum size, in bytes, of each topic's dead letter file in `<dataDir>/dead-letters`, which holds the lines that Kafka rejected permanently. When the file is full, delivery to that topic pauses.",
+      ),
+    path: ownPath
+      .default("/var/lib/logagent/out")
+      .describe("Output directory for type `file`. Each topic's lines are appended to `<topic>.log`."),
+    tls: tlsSchema.prefault({}).describe("TLS for the connections to the brokers."),
+    sasl: saslSchema
+      .prefault({})
+      .describe("SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS."),
+    transactions: transactionsSection
+      .prefault({})
+      .describe("Kafka transactions. These options apply only to entries with `delivery: exactly-once`."),
+  })
+  .refine(({ type, clusterId }) => type !== "kafkajs" || clusterId === "auto" || clusterId === "any", {
+    path: ["clusterId"],
+    error: "auto or any, because type kafkajs cannot check the cluster ID",
+  });
