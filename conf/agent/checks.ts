@@ -3,14 +3,10 @@ import { isIP } from "node:net";
 import { redactName, redactValue } from "../../base/text/redact.ts";
 import { type FieldIssue, fieldName, isSecretField, shownValue } from "../schema/field-issues.ts";
 import type { AgentConfig } from "./config.ts";
+import { usesPassword } from "./sasl.ts";
 
 /** YAML joins an over-indented line, or a flow entry after a missing comma, to the value before it. */
 const SWALLOWED_PASSWORD = /\spassword\s*[:=]/i;
-/** For each address list, the section whose username and password replace `user:password@`. */
-const LOGIN_SECTIONS: ReadonlyMap<string, string> = new Map([
-  ["store.endpoints", "store"],
-  ["sink.brokers", "sink.sasl"],
-]);
 
 /**
  * Finds credentials in non-secret options. The schema accepts some of these values, which would then leak into logs,
@@ -32,9 +28,43 @@ export function misplacedCredentials(
     return issue(
       'contains a "password" field as part of its value: check the indentation, the commas and the space after the colon',
     );
-  const section = LOGIN_SECTIONS.get(path.slice(0, 2).join("."));
+  const section = loginSection(path);
   if (section === undefined || !value.includes("@") || /^unixs?:/.test(value)) return [];
   return issue(`has credentials in an address: set ${section}.username and ${section}.password instead`);
+}
+
+/** For an address list, the section whose username and password replace `user:password@`. */
+function loginSection([first, second, third]: readonly PropertyKey[]): string | undefined {
+  if (first === "store" && second === "endpoints") return "store";
+  if (first === "sink" && second === "brokers") return "sink.sasl";
+  return first === "sinks" && third === "brokers" ? `sinks.${String(second)}.sasl` : undefined;
+}
+
+/** Finds login options that cannot work with the options around them. */
+export function loginIssues(config: Pick<AgentConfig, "store" | "sink" | "sinks">): readonly FieldIssue[] {
+  const issues: FieldIssue[] = [];
+  const add = (path: readonly string[], problem: string) =>
+    issues.push({ path, sentence: `field "${fieldName(path)}" ${problem}` });
+  const { username, password, passwordFile } = config.store;
+  if (passwordFile !== undefined && password !== "")
+    add(["store", "passwordFile"], 'cannot be used with "store.password"');
+  if (passwordFile !== undefined && username === "") add(["store", "passwordFile"], 'needs "store.username"');
+  for (const [path, { type, tls, sasl }] of kafkaSinks(config)) {
+    const mechanism = [...path, "sasl", "mechanism"];
+    if (sasl.mechanism === "gssapi" && type === "kafkajs")
+      add(mechanism, "is gssapi, which type kafkajs does not support: use type kafka");
+    if (sasl.mechanism === "aws-msk-iam" && !tls.enabled)
+      add(mechanism, `is aws-msk-iam, which requires TLS: set ${path.join(".")}.tls.enabled`);
+  }
+  return issues;
+}
+
+/** The sinks that connect to Kafka, each with its path in the config. */
+function kafkaSinks({ sink, sinks }: Pick<AgentConfig, "sink" | "sinks">) {
+  const named = Object.entries(sinks).map(([name, one]) => [["sinks", name], one] as const);
+  return [[["sink"], sink] as const, ...named].filter(
+    ([, { type }]) => type === "kafka" || type === "kafkajs",
+  );
 }
 
 /**
@@ -58,13 +88,14 @@ export function controlCharacters(value: unknown, path: readonly PropertyKey[] =
  * Warns about a SASL login without a password. It is not an error, because the service may set the environment variable
  * while the shell that runs `logagent check` or `logagent audit` doesn't.
  */
-export function missingPassword({ sink: { type, sasl } }: Pick<AgentConfig, "sink">): readonly string[] {
-  const isKafka = type === "kafka" || type === "kafkajs";
-  if (!isKafka || sasl.mechanism === "none" || sasl.mechanism === "oauthbearer" || sasl.password !== "")
-    return [];
-  return [
-    `Option sink.sasl.password is empty, but mechanism ${sasl.mechanism} needs a password: set the option, or LOGAGENT_SINK_SASL_PASSWORD in the agent's environment`,
-  ];
+export function missingPassword(config: Pick<AgentConfig, "sink" | "sinks">): readonly string[] {
+  return kafkaSinks(config).flatMap(([path, { sasl }]) => {
+    const hasPassword = sasl.password !== "" || sasl.passwordFile !== undefined;
+    if (hasPassword || !usesPassword(sasl) || sasl.mechanism === "oauthbearer") return [];
+    const other =
+      path[0] === "sink" ? "LOGAGENT_SINK_SASL_PASSWORD in the agent's environment" : "passwordFile";
+    return `Option ${path.join(".")}.sasl.password is empty, but mechanism ${sasl.mechanism} needs a password: set the option, or ${other}`;
+  });
 }
 
 /** Names and addresses that refer to the local host. */

@@ -2,24 +2,32 @@ import path from "node:path";
 import { needlessVariable } from "../collect/warnings.ts";
 import type { AgentConfig } from "./config.ts";
 
+const TLS_FILES = ["ca", "cert", "key"] as const;
+
 /** Resolves relative paths against the config file's folder, so that they don't depend on the working directory. */
 export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfig {
   const folder = path.dirname(path.resolve(file));
   const absolute = (value: string) => (path.isAbsolute(value) ? value : path.join(folder, value));
-  const { store, sink } = config;
+  /** Resolves those of the named options that are set. */
+  const resolved = <Section extends object>(section: Section, ...names: (keyof Section)[]): Section => {
+    const given = names.flatMap((name) => {
+      const value = section[name];
+      return typeof value === "string" ? [[name, absolute(value)] as const] : [];
+    });
+    return { ...section, ...Object.fromEntries(given) };
+  };
+  const resolvedSink = (sink: AgentConfig["sink"]) => ({
+    ...resolved(sink, "path"),
+    tls: resolved(sink.tls, ...TLS_FILES),
+    sasl: resolved(sink.sasl, "tokenFile", "passwordFile", "keytab"),
+  });
+  const { store, sink, sinks, syslog } = config;
   return {
-    ...config,
-    syslog: { tls: withAbsoluteFiles(config.syslog.tls, absolute) },
-    store: { ...store, tls: withAbsoluteFiles(store.tls, absolute) },
-    sink: {
-      ...sink,
-      path: absolute(sink.path),
-      tls: withAbsoluteFiles(sink.tls, absolute),
-      sasl: {
-        ...sink.sasl,
-        ...(sink.sasl.tokenFile !== undefined && { tokenFile: absolute(sink.sasl.tokenFile) }),
-      },
-    },
+    ...resolved(config, "collectFile"),
+    syslog: { tls: resolved(syslog.tls, ...TLS_FILES) },
+    store: { ...resolved(store, "passwordFile"), tls: resolved(store.tls, ...TLS_FILES) },
+    sink: resolvedSink(sink),
+    sinks: Object.fromEntries(Object.entries(sinks).map(([name, one]) => [name, resolvedSink(one)])),
     dataDir: absolute(config.dataDir),
     allow: config.allow.map((pattern) =>
       path.isAbsolute(pattern) ? pattern : path.join(literal(folder), pattern),
@@ -39,15 +47,4 @@ export function ownPathWarnings({ dataDir, sink }: AgentConfig): readonly string
 /** Escapes glob characters in a folder name such as `App [1]`. */
 function literal(folder: string): string {
   return folder.replace(/[\\*?[{]/g, "\\$&");
-}
-
-function withAbsoluteFiles<Tls extends AgentConfig["store"]["tls"]>(
-  tls: Tls,
-  absolute: (value: string) => string,
-): Tls {
-  const files = Object.entries({ ca: tls.ca, cert: tls.cert, key: tls.key });
-  const given = files.flatMap(([name, file]) =>
-    file === undefined ? [] : [[name, absolute(file)] as const],
-  );
-  return { ...tls, ...Object.fromEntries(given) };
 }

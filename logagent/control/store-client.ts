@@ -1,8 +1,9 @@
-import { CodedError, errorMessage } from "../../base/errors.ts";
+import { CodedError, errorMessage, fileProblem } from "../../base/errors.ts";
 import { readTlsFiles, type TlsFileProblem, withGrpcDefaultCa } from "../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import { StoreClient } from "../../store/client/client.ts";
 import type { ConnectionState } from "../../store/client/types.ts";
+import { readPasswordFile } from "../outputs/kafka/connection/secrets.ts";
 
 /** Lease renewals already detect a dead connection. Frequent pings would double the load on the store. */
 const PING_MS = 600_000;
@@ -18,10 +19,31 @@ export function openStoreClient(
   return StoreClient.create({
     endpoints: store.endpoints,
     tls: () => readTlsFiles(withGrpcDefaultCa(store.tls), unusable),
-    ...(store.username !== "" && { credentials: { user: store.username, password: store.password } }),
+    ...(store.username !== "" && { credentials: storeCredentials(store) }),
     limits: { keepAliveTimeMs: PING_MS },
     onConnectionState,
   });
+}
+
+/** The client reads `password` for each authentication. It throws CodedError "EBADCONFIG" for an unusable file. */
+export function storeCredentials({ username, password, passwordFile }: AgentConfig["store"]): {
+  readonly user: string;
+  readonly password: string;
+} {
+  return {
+    user: username,
+    get password() {
+      try {
+        return passwordFile === undefined ? password : readPasswordFile(passwordFile);
+      } catch (cause) {
+        throw new CodedError(
+          "EBADCONFIG",
+          `Cannot read store.passwordFile ${passwordFile}: ${fileProblem(cause)}`,
+          { cause },
+        );
+      }
+    },
+  };
 }
 
 function unusable({ name, path, cause }: TlsFileProblem): CodedError {

@@ -7,6 +7,7 @@ import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { compress, decompress } from "../../pipeline/encode/compress.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
+import { saslPassword } from "../kafka/connection/secrets.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
 import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/producer-settings.ts";
 import type { SinkDeps } from "../options.ts";
@@ -65,13 +66,22 @@ export async function loadKafkajs(
   });
 }
 
-function saslConfig(
-  { mechanism, username, password, extensions = [] }: KafkaOptions["sasl"],
-  token: () => Promise<string>,
-): SASLOptions {
-  if (mechanism !== "oauthbearer") return { mechanism, username, password } as SASLOptions;
+function saslConfig(sasl: KafkaOptions["sasl"], token: () => Promise<string>): SASLOptions {
+  const { mechanism, username, extensions = [] } = sasl;
+  if (mechanism !== "oauthbearer" && mechanism !== "aws-msk-iam")
+    return {
+      mechanism,
+      username,
+      // kafkajs reads this for each authentication.
+      get password() {
+        return saslPassword(sasl);
+      },
+    } as SASLOptions;
   const byName = Object.fromEntries(extensions.map((text) => text.split(/=(.*)/)));
-  return { mechanism, oauthBearerProvider: async () => ({ value: await token(), extensions: byName }) };
+  return {
+    mechanism: "oauthbearer",
+    oauthBearerProvider: async () => ({ value: await token(), extensions: byName }),
+  };
 }
 
 /** The subset of `net.Socket` that kafkajs uses. kafkajs needs a socket synchronously, but our dial is asynchronous. */

@@ -40,7 +40,7 @@ export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): 
   const { tls, sasl } = context.sink;
   const how = [
     tls.enabled && "TLS",
-    sasl.mechanism !== "none" && `${sasl.mechanism} ${sasl.username}`.trim(),
+    sasl.mechanism !== "none" && `${sasl.mechanism} ${sasl.principal ?? sasl.username}`.trim(),
   ].filter(Boolean);
   return brokers.map((broker) => {
     const { address, nodeId, isConfigured, result } = broker;
@@ -61,13 +61,25 @@ export function checkBrokers({ brokers, pin }: ClusterFacts, context: Context): 
   });
 }
 
-function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { target }: Context): Fix {
+function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { sink, target }: Context): Fix {
   const { code, option } = failure;
   if (option === "sink.sasl.mechanism")
     return editConfig(
       target,
       "Set sink.sasl.mechanism to a mechanism that the broker supports on this port.",
     );
+  if (code === "ETOKEN" || code === "SASL_AUTHENTICATION_FAILED") {
+    if (sink.sasl.mechanism === "aws-msk-iam")
+      return editConfig(
+        target,
+        "Check the agent's AWS credentials, the region, and that its IAM policy allows kafka-cluster:Connect.",
+      );
+    if (sink.sasl.mechanism === "gssapi")
+      return editConfig(
+        target,
+        "Check the Kerberos options under sink.sasl, krb5.conf and the clock. KRB5_TRACE=/dev/stderr shows the requests to the KDC.",
+      );
+  }
   if (code === "ETOKEN")
     return editOption(target, {
       variable: "LOGAGENT_SINK_SASL_PASSWORD",

@@ -11,6 +11,7 @@ import { command } from "../../../diagnostics/checks/format.ts";
 import type { Target } from "../../../diagnostics/checks/target.ts";
 import { isDenial, obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
+import { checkKeytab, readPasswordFile } from "../../../outputs/kafka/connection/secrets.ts";
 import type { ConfigFacts, FileProblem } from "../checks/config.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 import { certificateFacts } from "./certificates.ts";
@@ -81,19 +82,36 @@ async function readNamedFiles(config: AgentConfig, options: Abortable) {
       problems.push(await problemOf(unread, error, options));
     }
   }
-  const tokenFile = isKafka(config) ? config.sink.sasl.tokenFile : undefined;
-  try {
-    // The first read surfaces I/O errors, and the second validates the token.
-    if (tokenFile !== undefined) await readFile(tokenFile).then(() => readTokenFile(tokenFile));
-  } catch (error) {
-    unusable.add("sink");
-    const named = new Error(`sink.sasl.tokenFile is ${tokenFile}: ${fileProblem(error)}`, { cause: error });
-    problems.push(await problemOf(tokenFile ?? "", named, options));
+  const secrets = secretFiles(config);
+  for (const { section, option, path, validate } of secrets) {
+    try {
+      // The first read surfaces I/O errors, and the second validates the content.
+      await readFile(path);
+      await validate(path);
+    } catch (error) {
+      unusable.add(section);
+      const named = new Error(`${section}.${option} is ${path}: ${fileProblem(error)}`, { cause: error });
+      problems.push(await problemOf(path, named, options));
+    }
   }
-  const namedFiles = [...sections.flatMap(([, { ca, cert, key }]) => [ca, cert, key]), tokenFile].flatMap(
-    (path) => path ?? [],
-  );
+  const namedFiles = [
+    ...sections.flatMap(([, { ca, cert, key }]) => [ca, cert, key]).flatMap((path) => path ?? []),
+    ...secrets.map(({ path }) => path),
+  ];
   return { problems, unusable, certificates, subjects, namedFiles };
+}
+
+function secretFiles(config: AgentConfig) {
+  const sasl = isKafka(config) ? config.sink.sasl : undefined;
+  const files = [
+    ["store", "passwordFile", config.store.passwordFile, readPasswordFile],
+    ["sink", "sasl.passwordFile", sasl?.passwordFile, readPasswordFile],
+    ["sink", "sasl.tokenFile", sasl?.tokenFile, readTokenFile],
+    ["sink", "sasl.keytab", sasl?.keytab, checkKeytab],
+  ] as const;
+  return files.flatMap(([section, option, path, validate]) =>
+    path === undefined ? [] : { section, option, path, validate },
+  );
 }
 
 export function isKafka({ sink }: AgentConfig): boolean {

@@ -11,6 +11,7 @@ import { parseEndpoint } from "../../../../store/client/endpoint.ts";
 import { socketErrorCode } from "../../../../store/client/failure.ts";
 import { dialEndpoint, httpGet } from "../../../../store/client/http-get.ts";
 import type { FollowedHost } from "../../../control/config/host-follower.ts";
+import { storeCredentials } from "../../../control/store-client.ts";
 import type { ErrorInfo } from "../../../diagnostics/checks/finding.ts";
 import { errorInfo } from "../../../diagnostics/facts/obstacles.ts";
 import type { EndpointFacts, EndpointState, KeyPermission, LoginFacts } from "../checks/store.ts";
@@ -31,7 +32,7 @@ export function clientOf(store: StoreConfig, { timeoutMs }: RequestTimeout): Sto
   return StoreClient.create({
     endpoints: store.endpoints,
     tls: () => tlsFilesOf(store),
-    ...(store.username !== "" && { credentials: { user: store.username, password: store.password } }),
+    ...(store.username !== "" && { credentials: storeCredentials(store) }),
     limits: { dialTimeoutMs: timeoutMs, tryTimeoutMs: timeoutMs, callTimeoutMs: timeoutMs, retriesMax: 1 },
   });
 }

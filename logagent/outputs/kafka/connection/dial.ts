@@ -66,7 +66,9 @@ export class Dialer {
       };
       const beganAtMs = clock.monotonicMs();
       const sessionMs =
-        this.#mechanism === undefined ? 0 : await logIn(connection, this.#mechanism, { signal });
+        this.#mechanism === undefined
+          ? 0
+          : await logIn(connection, this.#mechanism, { host: address.host, signal });
       if (sessionMs > 0) connection.renewAtMs = beganAtMs + sessionMs * SESSION_SHARE;
       return { connection, clusterId: (await connection.request(METADATA, [])).clusterId };
     } catch (error) {

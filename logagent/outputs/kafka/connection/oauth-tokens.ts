@@ -12,6 +12,7 @@ import { tryParseJson } from "../../../../base/text/json.ts";
 import { DeliveryError } from "../../batching/destination.ts";
 import { rootCause, tlsFileError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
+import { saslPassword } from "./secrets.ts";
 
 const FETCH_TIMEOUT_MS = 10_000;
 /** Applies to a token file and to a token endpoint's response. */
@@ -31,7 +32,7 @@ interface Options {
   readonly signal: AbortSignal;
 }
 
-/** Gets bearer tokens from a file or a token endpoint. Tokens never appear in error messages. */
+/** Gets bearer tokens from a file, a token endpoint or the MSK signer. Tokens never appear in error messages. */
 export class OauthTokens {
   readonly #options: KafkaOptions;
   readonly #clock: Clock;
@@ -45,7 +46,8 @@ export class OauthTokens {
 
   /** Refreshes at half the lifetime, but uses a token until it expires if the endpoint fails. Rejects with DeliveryError. */
   async get(options: Options): Promise<string> {
-    const { tokenFile, tokenUrl = "" } = this.#options.sasl;
+    const { mechanism, tokenFile, tokenUrl = "" } = this.#options.sasl;
+    if (mechanism === "aws-msk-iam") return await this.#sign(options);
     if (tokenFile !== undefined) return await readTokenFile(tokenFile);
     const fresh = this.#lastWithin(0.5);
     if (fresh !== undefined) return fresh;
@@ -66,6 +68,15 @@ export class OauthTokens {
     this.#last = undefined;
   }
 
+  async #sign(options: Options): Promise<string> {
+    const { mskToken } = await import("./msk-iam.ts");
+    try {
+      return await mskToken(this.#options, options);
+    } catch (error) {
+      throw tokenError("AWS IAM", error);
+    }
+  }
+
   #lastWithin(shareOfLifetime: number): string | undefined {
     const { token, atMs = 0, lifetimeMs = 0 } = this.#last ?? {};
     return this.#clock.monotonicMs() - atMs < lifetimeMs * shareOfLifetime ? token : undefined;
@@ -73,6 +84,7 @@ export class OauthTokens {
 
   async #fetch(url: URL, { signal }: Options): Promise<string> {
     const atMs = this.#clock.monotonicMs();
+    const secret = saslPassword(this.#options.sasl);
     const tls =
       url.protocol === "https:"
         ? { secureContext: clientContext(await readTlsFiles({}, tlsFileError)) }
@@ -80,10 +92,14 @@ export class OauthTokens {
     const socket = await dial(serverOf(url), { tls, timeoutMs: FETCH_TIMEOUT_MS, signal });
     const timeout = AbortSignal.timeout(FETCH_TIMEOUT_MS);
     try {
-      const response = await requestToken(url, this.#options, {
-        socket,
-        signal: AbortSignal.any([signal, timeout]),
-      });
+      const response = await requestToken(
+        url,
+        { ...this.#options.sasl, password: secret },
+        {
+          socket,
+          signal: AbortSignal.any([signal, timeout]),
+        },
+      );
       const body = tryParseJson(await textOf(response));
       const grant = grantSchema.safeParse(body).data;
       if (grant === undefined)
@@ -115,12 +131,13 @@ export async function readTokenFile(path: string): Promise<string> {
 /** The client credentials grant (RFC 6749 §4.4). Redirects are not followed, because they could leak the secret. */
 async function requestToken(
   url: URL,
-  { sasl }: KafkaOptions,
+  sasl: KafkaOptions["sasl"],
   { socket, signal }: Options & { readonly socket: Socket },
 ): Promise<IncomingMessage> {
   const form = new URLSearchParams({
     grant_type: "client_credentials",
     ...(sasl.scope !== undefined && { scope: sasl.scope }),
+    ...(sasl.audience !== undefined && { audience: sasl.audience }),
   });
   const options = {
     method: "POST",

@@ -4,41 +4,79 @@ import { DeliveryError } from "../../batching/destination.ts";
 import { CODES, outcomeOf } from "../error-codes.ts";
 import { loginError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
+import type { Api } from "../protocol/api.ts";
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from "../protocol/session.ts";
 import type { KafkaConnection } from "./connection.ts";
-import { OauthTokens } from "./oauth-tokens.ts";
+import { OauthTokens, readTokenFile } from "./oauth-tokens.ts";
 import { scram } from "./scram.ts";
+import { checkKeytab, saslPassword } from "./secrets.ts";
 
 /** Sends one SASL message and resolves with the broker's response. */
-type Exchange = (text: string) => Promise<string>;
+type Exchange = (message: Buffer) => Promise<Buffer>;
+
+interface LoginOptions {
+  /** The broker's host name. */
+  readonly host: string;
+  readonly signal: AbortSignal;
+}
 
 export interface Mechanism {
   readonly name: string;
-  run(exchange: Exchange, options: { readonly signal: AbortSignal }): Promise<unknown>;
+  run(exchange: Exchange, options: LoginOptions): Promise<unknown>;
 }
 
 /** Separates the fields of an OAUTHBEARER message (RFC 7628). */
 const SEPARATOR = "\x01";
 
+/** SaslAuthenticate with a binary payload, which GSSAPI needs. */
+const AUTHENTICATE: Api<
+  Buffer,
+  { errorCode: number; errorMessage: string; message: Buffer; sessionMs: number }
+> = {
+  ...SASL_AUTHENTICATE,
+  write: (writer, message) => writer.bytes(message),
+  read: (reader, version) => ({
+    errorCode: reader.int16(),
+    errorMessage: reader.string(),
+    message: reader.bytes(),
+    sessionMs: version >= 1 ? Number(reader.int64()) : 0,
+  }),
+};
+
+/** Reads the token file, password file or keytab of a sink. Rejects with DeliveryError if it is unusable. */
+export async function checkSecretFiles({ sasl }: Pick<KafkaOptions, "sasl">): Promise<void> {
+  saslPassword(sasl);
+  if (sasl.tokenFile !== undefined) await readTokenFile(sasl.tokenFile);
+  if (sasl.keytab !== undefined) await checkKeytab(sasl.keytab);
+}
+
 /** Returns undefined if SASL is off. */
 export function mechanismOf(options: KafkaOptions, clock: Clock): Mechanism | undefined {
-  const { mechanism, username, password, extensions = [] } = options.sasl;
+  const { sasl } = options;
+  const { mechanism, username, extensions = [] } = sasl;
   const name = mechanism.toUpperCase();
   switch (mechanism) {
     case "none":
       return undefined;
     case "plain":
-      return { name, run: (exchange) => exchange(`\0${username}\0${password}`) };
+      return { name, run: (exchange) => exchange(Buffer.from(`\0${username}\0${saslPassword(sasl)}`)) };
     case "scram-sha-256":
     case "scram-sha-512": {
       const digest = mechanism === "scram-sha-256" ? "sha256" : "sha512";
       return {
         name,
-        run: (exchange) => scram(exchange, { digest, username, password, nonce: randomUUID() }),
+        run: (exchange) =>
+          scram(asText(exchange), { digest, username, password: saslPassword(sasl), nonce: randomUUID() }),
       };
     }
     case "oauthbearer":
-      return { name, run: bearer(new OauthTokens(options, clock), extensions) };
+    case "aws-msk-iam":
+      return { name: "OAUTHBEARER", run: bearer(new OauthTokens(options, clock), extensions) };
+    case "gssapi":
+      return {
+        name,
+        run: async (exchange, login) => (await import("./kerberos.ts")).kerberos(exchange, sasl, login),
+      };
     default:
       return mechanism satisfies never;
   }
@@ -48,7 +86,7 @@ export function mechanismOf(options: KafkaOptions, clock: Clock): Mechanism | un
 export async function logIn(
   connection: KafkaConnection,
   mechanism: Mechanism,
-  options: { readonly signal: AbortSignal },
+  options: LoginOptions,
 ): Promise<number> {
   const { errorCode, mechanisms } = await connection.request(SASL_HANDSHAKE, mechanism.name);
   if (errorCode !== CODES.NONE)
@@ -57,21 +95,25 @@ export async function logIn(
       "sink.sasl.mechanism",
     );
   let sessionMs = 0;
-  await mechanism.run(async (text) => {
-    const response = await connection.request(SASL_AUTHENTICATE, text);
+  await mechanism.run(async (message) => {
+    const response = await connection.request(AUTHENTICATE, message);
     if (response.errorCode !== CODES.NONE)
       throw loginError(response.errorMessage || outcomeOf(response.errorCode).name);
     sessionMs = response.sessionMs;
-    return response.text;
+    return response.message;
   }, options);
   return sessionMs;
+}
+
+function asText(exchange: Exchange): (text: string) => Promise<string> {
+  return async (text) => (await exchange(Buffer.from(text))).toString();
 }
 
 function bearer(tokens: OauthTokens, extensions: readonly string[]): Mechanism["run"] {
   return async (exchange, options) => {
     const token = await tokens.get(options);
     try {
-      const refusal = await exchange(
+      const refusal = await asText(exchange)(
         ["n,,", `auth=Bearer ${token}`, ...extensions, SEPARATOR].join(SEPARATOR),
       );
       if (refusal !== "") throw loginError(`the token was rejected: ${refusal}`);
