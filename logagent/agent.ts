@@ -86,9 +86,7 @@ export async function runAgent(
   const { warning } = folder;
   if (warning !== undefined) log.warn({ warning }, "config warning");
   await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
-  const store = resources.use(
-    openStoreClient(config.store, (state) => member.session?.connectionChanged(state)),
-  );
+  const store = resources.use(openStoreClient(config.store, (state) => member.connectionChanged(state)));
   const own = WrittenFiles.open(config, { isAgent: true });
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
   const checkpoints = resources.use(
@@ -222,7 +220,7 @@ function viewOf(
     lossesWithoutTask: () => checkpoints.lossesWithoutTask,
     inFlight: () => sink,
     memory: () => memory?.state,
-    hasIdentityConflict: () => member.session?.status.hasConflict === true,
+    hasIdentityConflict: () => member.session?.hasConflict === true,
     conditions,
   };
 }

@@ -5,7 +5,7 @@ import { GROUPS_MAX, groupNameField } from "../fleet/group-names.ts";
 import { readWord } from "../schema/coerce.ts";
 import { isHostPort, ownPath, tlsFiles } from "./fields.ts";
 import { kubernetesSection } from "./kubernetes.ts";
-import { sinkSchema } from "./sink.ts";
+import { sinkSchema, sinksField } from "./sink.ts";
 import { variablesField } from "./variables.ts";
 
 /** The certificates for `tls://` syslog entries. They are configured locally, never in the store. */
@@ -100,6 +100,9 @@ const storeSchema = z.strictObject({
     .string()
     .default("")
     .describe("Password of `username`. Use the environment variable to keep it out of the file."),
+  passwordFile: ownPath
+    .optional()
+    .describe("File that contains the password of `username`. It is read again for each authentication."),
 });
 
 /** Applies after interpolating the configured variables. Kafka's limit of 32,767 bytes leaves room for built-ins. */
@@ -143,7 +146,25 @@ export const agentConfigSchema = z
     store: storeSchema
       .prefault({})
       .describe("The connection to the store (`logstore` or etcd), which holds the collect config."),
-    sink: sinkSchema.prefault({}).describe("The output that receives the lines. An agent has exactly one."),
+    collect: z
+      .array(z.unknown())
+      .optional()
+      .describe(
+        "The entries of the collect config, for an agent that runs without a store. A change needs a restart.",
+      ),
+    collectFile: ownPath
+      .optional()
+      .describe(
+        "JSON file with the collect config, for an agent that runs without a store. It is reloaded when it changes.",
+      ),
+    sink: sinkSchema
+      .prefault({})
+      .describe("The output that receives the lines, unless an entry names others in `sinks`."),
+    sinks: sinksField
+      .default({})
+      .describe(
+        "Further Kafka clusters, by name, for the `sinks` of an entry. Each has the same options as `sink`. At most 8.",
+      ),
     dataDir: ownPath
       .default("/var/lib/logagent")
       .describe(
@@ -239,22 +260,39 @@ export const agentConfigSchema = z
       .prefault({})
       .describe("Graceful shutdown."),
   })
-  .superRefine(checkClientId);
+  .refine(({ collect, collectFile }) => collect === undefined || collectFile === undefined, {
+    path: ["collectFile"],
+    error: "either collect or collectFile, not both",
+  })
+  .superRefine((config, context) => {
+    checkClientId(config.sink.clientId, { ...config, path: ["sink"], context });
+    for (const [name, { clientId }] of Object.entries(config.sinks))
+      checkClientId(clientId, { ...config, path: ["sinks", name], context });
+  });
 
 export type AgentConfig = z.output<typeof agentConfigSchema>;
 
+/** Whether the collect config is local, so that the agent uses no store. */
+export function isStandalone(config: Partial<Pick<AgentConfig, "collect" | "collectFile">>): boolean {
+  return (config.collect ?? config.collectFile) !== undefined;
+}
+
 function checkClientId(
-  config: {
-    readonly sink: { readonly clientId: string };
+  clientId: string,
+  {
+    variables,
+    path,
+    context,
+  }: {
     readonly variables: Readonly<Record<string, string>>;
+    readonly path: readonly string[];
+    readonly context: z.RefinementCtx;
   },
-  context: z.RefinementCtx,
 ): void {
-  const { clientId } = config.sink;
-  const own = new Map(Object.entries(config.variables).map(([name, value]) => [name.toLowerCase(), value]));
+  const own = new Map(Object.entries(variables).map(([name, value]) => [name.toLowerCase(), value]));
   const known = [...BUILT_IN_VARIABLES, ...own.keys()];
   const refuse = (message: string) =>
-    context.addIssue({ code: "custom", path: ["sink", "clientId"], message });
+    context.addIssue({ code: "custom", path: [...path, "clientId"], message });
   if (variablesIn(clientId).some((name) => !known.includes(name.toLowerCase())))
     refuse(`only variables that are defined on this agent: ${formatVariables(known)}`);
   else if (interpolate(clientId, own).length > CLIENT_ID_LENGTH_MAX)

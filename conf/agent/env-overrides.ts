@@ -23,6 +23,11 @@ export function variableName(path: readonly string[]): string {
   );
 }
 
+/** These options hold objects, which a variable can't express. */
+export function hasVariable([name]: readonly string[]): boolean {
+  return name !== "collect" && name !== "sinks";
+}
+
 /**
  * Reads the `LOGAGENT_*` overrides, leaving validation to the schema. Lists are comma-separated. `unknown` has the
  * variables that match no option, which is only a warning because container platforms inject some. `quoted` has the
@@ -33,7 +38,11 @@ export function readOverrides(env: Readonly<Record<string, string | undefined>>)
   readonly unknown: readonly string[];
   readonly quoted: readonly string[];
 } {
-  const fields = new Map(leafFields(agentConfigSchema).map((field) => [variableName(field.path), field]));
+  const fields = new Map(
+    leafFields(agentConfigSchema)
+      .filter(({ path }) => hasVariable(path))
+      .map((field) => [variableName(field.path), field]),
+  );
   const overrides: Override[] = [];
   const unknown: string[] = [];
   const quoted: string[] = [];

@@ -9,7 +9,7 @@ import { fieldNamesAt, leafFields } from "../schema/schema-fields.ts";
 import { missingSpaceHint } from "../schema/syntax-hints.ts";
 import { readYaml, type YamlText } from "../schema/yaml.ts";
 import { controlCharacters, misplacedCredentials, missingPassword, sharedIdentity } from "./checks.ts";
-import { type AgentConfig, agentConfigSchema } from "./config.ts";
+import { type AgentConfig, agentConfigSchema, isStandalone } from "./config.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
 import { ownPathWarnings, withAbsolutePaths } from "./paths.ts";
 import { mergedVariables } from "./variables.ts";
@@ -63,7 +63,12 @@ export function parseAgentConfig(
   if (misplaced.length > 0) throw badFields(misplaced);
   if (parsed.kind === "invalid") throw badFields(parsed.issues);
   const config = withAbsolutePaths(parsed.value, file.path);
-  const issues = [...controlCharacters(written), ...groupsUnsupportedByKey(config), ...check(config)];
+  const issues = [
+    ...controlCharacters(written),
+    ...groupsUnsupportedByKey(config),
+    ...needlessStore(config, input),
+    ...check(config),
+  ];
   if (issues.length > 0) throw badFields(issues);
   const reserved = reservedIdentity(config.ip);
   const variableWarnings = [
@@ -94,6 +99,15 @@ function groupsUnsupportedByKey({ groups, store }: AgentConfig): readonly FieldI
   return [{ path: ["groups"], sentence }];
 }
 
+/** Otherwise an operator could believe that changes in the store reach this agent. */
+function needlessStore(config: AgentConfig, input: Record<string, unknown>): readonly FieldIssue[] {
+  const [option] = isObject(input.store) ? Object.keys(input.store) : [];
+  if (!isStandalone(config) || option === undefined) return [];
+  const local = config.collect === undefined ? "collectFile" : "collect";
+  const sentence = `field "store.${option}" cannot be used with "${local}": the collect config comes from one or the other`;
+  return [{ path: ["store", option], sentence }];
+}
+
 async function readText(path: string): Promise<string> {
   let bytes: Uint8Array;
   try {
@@ -113,7 +127,7 @@ async function readText(path: string): Promise<string> {
 
 function toObject(path: string, { value, placeOf: place }: YamlText): Record<string, unknown> {
   const object = value ?? {};
-  if (typeof object === "object" && !Array.isArray(object)) return object as Record<string, unknown>;
+  if (isObject(object)) return object;
   const hint = typeof value === "string" ? missingSpaceHint(value) : undefined;
   if (hint !== undefined) throw badFile(path, [`${place([])}: ${hint}`]);
   // Don't echo the value: this may be the wrong file, such as a password file.
@@ -128,15 +142,25 @@ function coerceOptions(
 ): Record<string, unknown> {
   const options = Object.entries(object).map(([name, value]): [string, unknown] => {
     const at = [...path, name];
+    if (at.join(".") === "sinks") return [name, coerceSinks(value)];
     if (fieldNamesAt(agentConfigSchema, at).length === 0) {
       const field = OPTIONS.get(at.join("."));
       return [name, field === undefined ? value : coerceValue(field, value)];
     }
     if (value === null) return [name, {}];
-    const isObject = typeof value === "object" && !Array.isArray(value);
-    return [name, isObject ? coerceOptions(value as Record<string, unknown>, at) : value];
+    return [name, isObject(value) ? coerceOptions(value, at) : value];
   });
   return Object.fromEntries(options);
+}
+
+function coerceSinks(sinks: unknown): unknown {
+  if (!isObject(sinks)) return sinks ?? {};
+  const coerced = (sink: unknown) => (isObject(sink) ? coerceOptions(sink, ["sink"]) : sink);
+  return Object.fromEntries(Object.entries(sinks).map(([name, sink]) => [name, coerced(sink)]));
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function withOverrides(
@@ -147,8 +171,7 @@ function withOverrides(
 }
 
 function withValueAt(object: unknown, path: readonly string[], value: unknown): Record<string, unknown> {
-  const isObject = typeof object === "object" && object !== null && !Array.isArray(object);
-  const fields = (isObject ? object : {}) as Record<string, unknown>;
+  const fields = isObject(object) ? object : {};
   const [name = "", ...rest] = path;
   return { ...fields, [name]: rest.length === 0 ? value : withValueAt(fields[name], rest, value) };
 }

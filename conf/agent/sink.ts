@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { DEFAULT_SINK, sinkNameField } from "../collect/sink-names.ts";
 import { readWord } from "../schema/coerce.ts";
 import { hostPort, ownPath, tlsFiles } from "./fields.ts";
 import { saslSchema } from "./sasl.ts";
@@ -82,3 +83,15 @@ export const sinkSchema = z
     path: ["clusterId"],
     error: "auto or any, because type kafkajs cannot check the cluster ID",
   });
+
+const SINKS_MAX = 8;
+
+export const sinksField = z
+  .record(
+    sinkNameField.refine(
+      (name) => name !== DEFAULT_SINK,
+      `a name other than ${DEFAULT_SINK}, which means "sink"`,
+    ),
+    sinkSchema.refine(({ type }) => type === "kafka", { path: ["type"], error: "kafka" }),
+  )
+  .refine((sinks) => Object.keys(sinks).length <= SINKS_MAX, `at most ${SINKS_MAX} sinks`);

@@ -2,6 +2,7 @@ import { z } from "zod";
 import { compileGroups, patternProblem } from "../../base/patterns/linear-pattern.ts";
 import { checkFieldRules, fieldRules } from "./field-rules.ts";
 import { type MetadataFields, metadataKind } from "./metadata-fields.ts";
+import { DEFAULT_SINK, sinkNameField } from "./sink-names.ts";
 import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-fields.ts";
 import { topicField } from "./topic.ts";
 import { variablesIn } from "./variables.ts";
@@ -235,6 +236,16 @@ export const recordFields = {
       "Compression codec for this entry's record batches. Defaults to `sink.compression` in the agent config.",
     ),
   ...fieldRules,
+  sinks: z
+    .array(sinkNameField)
+    .min(1)
+    .refine((names) => new Set(names).size === names.length, "each name once")
+    .optional()
+    .meta({
+      description:
+        "The outputs that each receive all of the entry's records: names from `sinks` in the agent config, or `default` for its `sink`. A syslog entry can have only one.",
+      default: [DEFAULT_SINK],
+    }),
 };
 
 type Shape = z.output<z.ZodObject<typeof recordFields>> &

@@ -8,6 +8,7 @@ import { deliveryRefusal } from "./inputs/file.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
 import { interpolateEntry } from "./interpolate.ts";
 import type { EntryCheck } from "./parse-config.ts";
+import { DEFAULT_SINK, sinksOfEntry } from "./sink-names.ts";
 import { topicsOfEntry } from "./topic.ts";
 import type { Variables } from "./variables.ts";
 
@@ -20,6 +21,8 @@ export interface ListRules {
   readonly sink?: string | undefined;
   /** `sink.transactions.positionsTopic`. */
   readonly positionsTopic?: string | undefined;
+  /** The further sinks, by name. Their type is `kafka`. */
+  readonly sinks?: Readonly<Record<string, Pick<ListRules, "positionsTopic">>> | undefined;
 }
 
 /**
@@ -27,9 +30,10 @@ export interface ListRules {
  * detect duplicates, so use them for one list only. For `isLastGood`, see {@link interpolateEntry}.
  */
 export function listChecks(
-  { allow, variables, sink = "kafka", positionsTopic }: ListRules,
+  rules: ListRules,
   options: { readonly isLastGood?: boolean } = {},
 ): readonly EntryCheck[] {
+  const { allow, variables } = rules;
   const allowed = compileAllowed(allow);
   const [conflicts, unique] = [listConflicts(), uniquePaths()];
   const check: EntryCheck = (entry) => {
@@ -40,17 +44,7 @@ export function listChecks(
       excludedPatterns(filled),
       { refusal: conflicts.claim(filled, shownValue(filled.path)) },
       unique(filled),
-      { refusal: deliveryRefusal(filled, sink) },
-      ...topicsOfEntry(filled).map((topic, index) => ({
-        refusal:
-          sink === "kafka"
-            ? positionsTopicRefusal(
-                topic,
-                positionsTopic,
-                index === 0 ? "topic" : `routes[${index - 1}].topic`,
-              )
-            : undefined,
-      })),
+      ...sinksOfEntry(filled).map((name) => ({ refusal: sinkRefusal(filled, name, rules) })),
     ];
     const { refusal: refused, isOutsideAllow } =
       findings.find((finding) => finding.refusal !== undefined) ?? {};
@@ -65,6 +59,25 @@ export function listChecks(
     };
   };
   return [check];
+}
+
+function sinkRefusal(
+  entry: Entry,
+  name: string,
+  { sinks = {}, ...ofDefault }: ListRules,
+): string | undefined {
+  if (name !== DEFAULT_SINK && !Object.hasOwn(sinks, name)) {
+    const known = [DEFAULT_SINK, ...Object.keys(sinks)].join(", ");
+    return `field "sinks" has "${name}", which is not in the agent config, expected one of ${known}`;
+  }
+  const { sink = "kafka", positionsTopic } =
+    name === DEFAULT_SINK ? ofDefault : { ...sinks[name], sink: "kafka" };
+  if (sink !== "kafka") return deliveryRefusal(entry, sink);
+  return topicsOfEntry(entry)
+    .map((topic, index) =>
+      positionsTopicRefusal(topic, positionsTopic, index === 0 ? "topic" : `routes[${index - 1}].topic`),
+    )
+    .find((refusal) => refusal !== undefined);
 }
 
 /** Different paths can become equal after interpolation. */

@@ -94,6 +94,8 @@ const statusAcceptsSchema = z.object({
   sink: z.string().optional(),
   /** `sink.transactions.positionsTopic`, if set. */
   positionsTopic: z.string().optional(),
+  /** The further sinks, if there are any. */
+  sinks: z.record(z.string(), z.object({ positionsTopic: z.string().optional() })).optional(),
 });
 
 /**

@@ -51,8 +51,19 @@ store:
   # Password of `username`. Use the environment variable to keep it out of the file.
   # string [LOGAGENT_STORE_PASSWORD]
   password: ""
+  # File that contains the password of `username`. It is read again for each authentication.
+  # string [LOGAGENT_STORE_PASSWORD_FILE]
+  # passwordFile:
 
-# The output that receives the lines. An agent has exactly one.
+# The entries of the collect config, for an agent that runs without a store. A change needs a restart.
+# list of strings
+# collect:
+
+# JSON file with the collect config, for an agent that runs without a store. It is reloaded when it changes.
+# string [LOGAGENT_COLLECT_FILE]
+# collectFile:
+
+# The output that receives the lines, unless an entry names others in `sinks`.
 sink:
   # Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes
   # to the directory `path`, and `stdout` to standard output.
@@ -104,8 +115,9 @@ sink:
   # SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS.
   sasl:
     # SASL mechanism. `plain` and the SCRAM mechanisms need `username` and `password`. `oauthbearer` needs either
-    # `tokenFile` or `tokenUrl`.
-    # none, plain, scram-sha-256, scram-sha-512 or oauthbearer [LOGAGENT_SINK_SASL_MECHANISM]
+    # `tokenFile` or `tokenUrl`. `aws-msk-iam` uses the AWS credential chain. `gssapi` (Kerberos) needs `keytab` and
+    # `principal`.
+    # none, plain, scram-sha-256, scram-sha-512, oauthbearer, aws-msk-iam or gssapi [LOGAGENT_SINK_SASL_MECHANISM]
     mechanism: none
     # File that contains the token for `oauthbearer`. It is read again for each authentication.
     # string [LOGAGENT_SINK_SASL_TOKEN_FILE]
@@ -117,6 +129,9 @@ sink:
     # OAuth scope to request from `tokenUrl`.
     # string [LOGAGENT_SINK_SASL_SCOPE]
     # scope:
+    # OAuth audience to request from `tokenUrl`.
+    # string [LOGAGENT_SINK_SASL_AUDIENCE]
+    # audience:
     # SASL extensions for `oauthbearer`, each as `name=value`. Some managed Kafka services require them.
     # list of up to 32 strings [LOGAGENT_SINK_SASL_EXTENSIONS]
     # extensions:
@@ -126,6 +141,24 @@ sink:
     # SASL password. With `tokenUrl`, the OAuth client secret. Use the environment variable to keep it out of the file.
     # string [LOGAGENT_SINK_SASL_PASSWORD]
     password: ""
+    # File that contains `password`. It is read again for each authentication.
+    # string [LOGAGENT_SINK_SASL_PASSWORD_FILE]
+    # passwordFile:
+    # AWS region for `aws-msk-iam`. Defaults to the region in the brokers' host names, then to `AWS_REGION`.
+    # string [LOGAGENT_SINK_SASL_REGION]
+    # region:
+    # IAM role to assume for `aws-msk-iam`.
+    # string [LOGAGENT_SINK_SASL_ROLE_ARN]
+    # roleArn:
+    # Keytab file with the key of `principal`, for `gssapi`.
+    # string [LOGAGENT_SINK_SASL_KEYTAB]
+    # keytab:
+    # Kerberos principal of the agent, such as `logagent@EXAMPLE.COM`, for `gssapi`.
+    # string [LOGAGENT_SINK_SASL_PRINCIPAL]
+    # principal:
+    # First component of the brokers' Kerberos principals, for `gssapi`. Defaults to `kafka`.
+    # string [LOGAGENT_SINK_SASL_SERVICE_NAME]
+    # serviceName:
   # Kafka transactions. These options apply only to entries with `delivery: exactly-once`.
   transactions:
     # How long to collect lines before starting a transaction, in milliseconds. A higher value means fewer transactions
@@ -147,6 +180,10 @@ sink:
     # `logagent-positions-<agent-id>`.
     # string [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
     # positionsTopic:
+
+# Further Kafka clusters, by name, for the `sinks` of an entry. Each has the same options as `sink`. At most 8.
+# map
+sinks: {}
 
 # Data directory for checkpoints, the last good config, dead letters and syslog buffers. Each agent needs its own.
 # string [LOGAGENT_DATA_DIR]

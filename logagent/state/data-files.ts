@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { SINKS_FOLDER } from "../../conf/agent/sinks.ts";
 
 /** Everything the agent writes to its data folder. See docs/internals/file-formats.md. */
 export const DATA_FILES = {
@@ -11,6 +12,7 @@ export const DATA_FILES = {
   checkpoints: "checkpoints",
   deadLetters: "dead-letters",
   syslogBuffers: "syslog-buffers",
+  sinks: SINKS_FOLDER,
 } as const;
 
 export function dataPath(dataDir: string, file: keyof typeof DATA_FILES): string {

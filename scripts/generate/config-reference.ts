@@ -1,5 +1,5 @@
 /** The reference pages of the agent config, the collect config and the fleet file. */
-import { variableName } from "../../conf/agent/env-overrides.ts";
+import { hasVariable, variableName } from "../../conf/agent/env-overrides.ts";
 import { KINDS, MESSAGE_SOURCES } from "../../conf/collect/inputs/kinds.ts";
 import { ENTRIES_MAX } from "../../conf/collect/parse-config.ts";
 import { unitOfField } from "../../conf/schema/coerce.ts";
@@ -123,7 +123,9 @@ export function agentConfigReference(): string {
     const rows = fields
       .filter(([, option]) => option.properties === undefined)
       .map(([name, option]) => [
-        `${code([...path, name].join("."))}<br>${code(variableName([...path, name]))}`,
+        [[...path, name].join("."), ...(hasVariable([...path, name]) ? [variableName([...path, name])] : [])]
+          .map((text) => code(text))
+          .join("<br>"),
         typeText(name, option),
         defaultText(name, option),
         withGuide(option, AGENT_GUIDES[[...path, name].join(".")]),

@@ -1,4 +1,4 @@
-import { variableName } from "../../conf/agent/env-overrides.ts";
+import { hasVariable, variableName } from "../../conf/agent/env-overrides.ts";
 import { agentOptions, inlineYaml, type Option, typeText } from "./config-options.ts";
 
 const HEAD = [
@@ -22,7 +22,7 @@ function sectionLines(section: Option, parents: readonly string[]): string[] {
     if (option.properties !== undefined) return [...lead, `${indent}${name}:`, ...sectionLines(option, path)];
     return [
       ...lead,
-      `${indent}# ${typeText(name, option).replaceAll("`", "")} [${variableName(path)}]`,
+      `${indent}# ${typeText(name, option).replaceAll("`", "")}${hasVariable(path) ? ` [${variableName(path)}]` : ""}`,
       option.default === undefined
         ? `${indent}# ${name}:`
         : `${indent}${name}: ${inlineYaml(option.default)}`,

@@ -59,6 +59,10 @@ export const syslogEntrySchema = z
       "Receives syslog messages (RFC 5424 and RFC 3164) on a network port instead of reading files.",
     ),
   })
+  .refine(({ sinks = [] }) => sinks.length <= 1, {
+    path: ["sinks"],
+    error: "one sink, because a port has one buffer: use a second port for a second sink",
+  })
   .superRefine(checkRecordFields)
   .overwrite(withFormat);
 

@@ -1,8 +1,9 @@
 /** Runs an entry of a draft on sample lines, with the agent's own pipeline. */
+
+import { coerceEntry } from "../../../conf/collect/coerce-entry.ts";
 import { type Entry, isFileEntry, pathOf } from "../../../conf/collect/entry.ts";
 import { sourceFields, testedFields } from "../../../conf/collect/field-rules.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
-import { coerceEntry } from "../../../ctl/fleet/lists/entries.ts";
 import { FINAL_FLUSH } from "../../../logagent/pipeline/framing/types.ts";
 import { Explainer, recordIn, withoutRecordRules } from "../../../logagent/pipeline/rules/explain.ts";
 import { LinePipeline } from "../../../logagent/pipeline/rules/line-pipeline.ts";

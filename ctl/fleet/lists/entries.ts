@@ -1,8 +1,5 @@
 /** Helpers for raw entries, as parsed from JSON or YAML and not yet validated. */
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { isSection } from "../../../conf/collect/entry.ts";
-import { schemaOfEntry } from "../../../conf/collect/parse-entry.ts";
-import { readBoolean } from "../../../conf/schema/coerce.ts";
 
 /** Runs a parser of lists or group names, and returns an "EBADCONFIG" error as a clause instead of throwing it. */
 export function orProblem<Value>(
@@ -14,26 +11,4 @@ export function orProblem<Value>(
     if (errorCode(error) !== "EBADCONFIG") throw error;
     return { problem: errorMessage(error).replace(/^Cannot use [^:]*: /, "") };
   }
-}
-
-/** Coerces a YAML entry's scalars to the types of its fields: `topic: 2024` is a string, and `off: yes` is true. */
-export function coerceEntry(written: unknown): unknown {
-  if (!isSection(written)) return written;
-  const issues = schemaOfEntry(written).safeParse(written).error?.issues ?? [];
-  const entry = issues.reduce<unknown>(
-    (coerced, issue) =>
-      issue.code === "invalid_type" ? withTypeAt(coerced, issue.path, issue.expected) : coerced,
-    written,
-  );
-  return withTypeAt(entry, ["off"], "boolean");
-}
-
-function withTypeAt(value: unknown, [step, ...rest]: readonly PropertyKey[], type: string): unknown {
-  if (step === undefined) {
-    if (type === "boolean" && typeof value === "string") return readBoolean(value) ?? value;
-    return type === "string" && ["number", "boolean"].includes(typeof value) ? String(value) : value;
-  }
-  if (Array.isArray(value)) return value.with(Number(step), withTypeAt(value[Number(step)], rest, type));
-  if (!isSection(value) || !Object.hasOwn(value, step)) return value;
-  return { ...value, [step]: withTypeAt(value[String(step)], rest, type) };
 }

@@ -1,11 +1,12 @@
 /** Computes the key changes for a fleet file. Values are compared after parsing, so formatting doesn't matter. */
 import { isDeepStrictEqual } from "node:util";
+import { coerceEntry } from "../../../conf/collect/coerce-entry.ts";
 import { readEntries } from "../../../conf/collect/parse-config.ts";
 import { ALL, keyOfSetting, type Setting } from "../../../conf/fleet/keys.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
 import { diffEntries, type ListDiff } from "../lists/diff-entries.ts";
-import { coerceEntry, orProblem } from "../lists/entries.ts";
+import { orProblem } from "../lists/entries.ts";
 import type { FleetFile } from "./fleet-file.ts";
 import { groupsIn, type StoredSettings, validEntriesIn } from "./stored-settings.ts";
 

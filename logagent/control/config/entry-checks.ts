@@ -11,6 +11,7 @@ import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
 
 type CheckConfig = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
   readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
+  readonly sinks?: AgentConfig["sinks"];
 };
 
 interface CheckOptions {
@@ -47,7 +48,17 @@ export function entryChecks(config: CheckConfig, options: CheckOptions = {}): re
 export function listRules(config: CheckConfig, { ip }: Pick<CheckOptions, "ip"> = {}): ListRules {
   const { allow, sink } = config;
   const positionsTopic = sink?.transactions?.positionsTopic;
-  return { allow, variables: variablesOf(config, ip), sink: sink?.type, positionsTopic };
+  const sinks = Object.entries(config.sinks ?? {}).map(([name, { transactions }]) => [
+    name,
+    { positionsTopic: transactions.positionsTopic },
+  ]);
+  return {
+    allow,
+    variables: variablesOf(config, ip),
+    sink: sink?.type,
+    positionsTopic,
+    ...(sinks.length > 0 && { sinks: Object.fromEntries(sinks) }),
+  };
 }
 
 /** The variables that entries may use, by lowercase name. */

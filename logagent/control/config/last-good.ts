@@ -35,6 +35,9 @@ const contentSchema = configSchema.extend({
   fallback: z.object({ refusedDigest: z.string(), config: configSchema }).optional(),
 });
 
+/** The revision of a last good config that came from `collect` or `collectFile`, and was never in a store. */
+export const LOCAL_REVISION = 0;
+
 /** The last collect config that was applied. */
 export type LastGood = Readonly<z.output<typeof contentSchema>>;
 export type SavedSource = Readonly<Omit<z.output<typeof sourceSchema>, "wholeValue">>;

@@ -5,7 +5,7 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
-import { CollectConfigError, type MergedConfig } from "../../../conf/collect/parse-config.ts";
+import { CollectConfigError, type MergedConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import {
   type Host,
   type HostLists,
@@ -23,6 +23,7 @@ import { lostKeys, markSeen, valueKey } from "./key-history.ts";
 import {
   type LastGood,
   LastGoodWriter,
+  LOCAL_REVISION,
   lastGoodOf,
   readLastGood,
   type SavedSource,
@@ -136,7 +137,8 @@ export class RemoteConfig {
 
   async #onRead(read: HostRead, signal: AbortSignal): Promise<void> {
     const { source, host, log, onRead } = this.#deps;
-    const saved = await this.#savedSources();
+    const all = await this.#savedSources();
+    const saved = all.filter(({ revision }) => revision !== LOCAL_REVISION);
     const lost = await lostKeys(source, { host, saved, read }, { signal });
     const { lists, stored, missed, isAllLost, keyState } = resolveLists(host, { read, saved, lost });
     if (!this.#follower.follows(lists.groups)) return;
@@ -147,7 +149,9 @@ export class RemoteConfig {
 
     this.#keyState = keyState;
     this.#noteMissed(missed, read.revision);
-    if (isAllLost) await this.#keepLastGood();
+    // An agent that joins a store runs its local config until the store has any config for it.
+    const isJoining = stored.length === 0 && all.some(isLocalWithEntries);
+    if (isAllLost || isJoining) await this.#keepLastGood();
     else
       await this.#validateAndApply(lists, {
         revision: lists.revision || read.revision,
@@ -275,6 +279,10 @@ export class RemoteConfig {
     this.#lastGood ??= readLastGood(file, { key: host.keys.list, log });
     return this.#lastGood;
   }
+}
+
+function isLocalWithEntries({ revision, value }: SavedSource): boolean {
+  return revision === LOCAL_REVISION && readEntries(Buffer.from(value)).length > 0;
 }
 
 /** Equal values at new revisions are applied again, because scripts wait for the revision of their put. */

@@ -1,8 +1,11 @@
+import { hostname } from "node:os";
 import { untilAborted } from "../../../base/async/abort.ts";
 import { untilGridMs } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
+import { isStandalone } from "../../../conf/agent/config.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
+import type { ConnectionState } from "../../../store/client/types.ts";
 import { newFileId } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type LastGood, lastGoodFile } from "../config/last-good.ts";
@@ -20,6 +23,7 @@ import {
 } from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
 import { Session } from "./session.ts";
+import { StandaloneSession } from "./standalone-session.ts";
 import { StoredIdentity } from "./stored-identity.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
@@ -36,7 +40,7 @@ export class FleetMember {
   readonly #loop: Wakeable;
   readonly #crashed = Promise.withResolvers<never>();
   readonly #firstIp = Promise.withResolvers<string | undefined>();
-  #session: Session | undefined;
+  #session: Session | StandaloneSession | undefined;
   /** Set if the data folder was cloned from another machine. */
   #cloned: Condition | undefined;
   #areIdsDurable = true;
@@ -65,8 +69,12 @@ export class FleetMember {
   }
 
   /** Undefined until the agent has an identity. */
-  get session(): Session | undefined {
+  get session(): Session | StandaloneSession | undefined {
     return this.#session;
+  }
+
+  connectionChanged(state: ConnectionState): void {
+    if (this.#session instanceof Session) this.#session.connectionChanged(state);
   }
 
   /** The machine's address, if it differs from the agent's identity. */
@@ -78,7 +86,7 @@ export class FleetMember {
   get conditions(): readonly Condition[] {
     const found = this.#addresses?.found;
     return [
-      found === undefined ? [] : identityConditions(this.#facts(found)),
+      found === undefined || isStandalone(this.#deps.config) ? [] : identityConditions(this.#facts(found)),
       this.#cloned ?? [],
       this.#stored.conditions,
       this.#session?.conditions ?? [],
@@ -151,8 +159,12 @@ export class FleetMember {
   }
 
   async #choose(addresses: AddressCache, signal: AbortSignal): Promise<string | undefined> {
-    const { clock } = this.#deps;
+    const { clock, config } = this.#deps;
     const current = this.#stored.content.ip;
+    if (isStandalone(config))
+      return (
+        (await untilAborted(addresses.poll(current), { signal })).address ?? config.machineName ?? hostname()
+      );
     const keyState = this.#session?.config.keyState;
     if (keyState === "present" && !isSharedAddress(current ?? ""))
       this.#stored.content = { ...this.#stored.content, hadOwnConfig: true };
@@ -190,10 +202,13 @@ export class FleetMember {
     if (candidate?.kind === "valid") await this.#saveAsLastGood(candidate.config);
     const sender = config.ip === "auto" ? this.#stored.adopt(ip) : { ip, partitionBy: ip };
     await this.#save();
-    this.#session = new Session({ ...sender, idSalt: this.#stored.content.idSalt }, this.#deps, {
-      onChange: () => this.#loop.wake(),
-      onResync: () => this.#candidates.resync(),
-    });
+    const salted = { ...sender, idSalt: this.#stored.content.idSalt };
+    this.#session = isStandalone(config)
+      ? new StandaloneSession(salted, this.#deps)
+      : new Session(salted, this.#deps, {
+          onChange: () => this.#loop.wake(),
+          onResync: () => this.#candidates.resync(),
+        });
     this.#session.run().catch(this.#crashed.reject);
   }
 

@@ -7,14 +7,22 @@ import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { hostKeys, prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
+import type { Sender } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
+import { dataPath } from "../../state/data-files.ts";
+import { readLists } from "../config/entry-checks.ts";
 import type { FollowedHost } from "../config/host-follower.ts";
+import { lastGoodFile } from "../config/last-good.ts";
+import type { RemoteConfigDeps } from "../config/remote-config.ts";
 import type { QueryHandler } from "../queries/responder.ts";
 import type { Machine } from "./machine.ts";
 
 /** Everything a fleet member depends on. All of it is injected, so that tests can simulate a fleet. */
 export interface MemberDeps {
-  readonly config: Pick<AgentConfig, "ip" | "groups" | "dataDir" | "allow" | "variables"> & {
+  readonly config: Pick<
+    AgentConfig,
+    "ip" | "groups" | "dataDir" | "allow" | "variables" | "machineName" | "collect" | "collectFile"
+  > & {
     readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey" | "leaseSeconds">;
   };
   readonly store: Pick<
@@ -31,6 +39,28 @@ export interface MemberDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+}
+
+/** What a session needs to validate, apply and save its collect config, wherever that comes from. */
+export function configDeps(
+  sender: Sender,
+  deps: MemberDeps,
+): Pick<RemoteConfigDeps, "host" | "parse" | "lastGood" | "apply" | "clock" | "log"> {
+  const { config, supervisor, disk, clock, log } = deps;
+  const { ip } = sender;
+  let isReady = false;
+  return {
+    host: hostOf(ip, deps),
+    parse: (lists, isLastGood) => readLists(lists, config, { ip, isLastGood }),
+    lastGood: lastGoodFile(disk, dataPath(config.dataDir, "lastGood")),
+    apply: (entries, revision) => {
+      supervisor.apply(entries, sender);
+      if (!isReady) log.info({ ip, revision, entries: entries.length }, "agent is ready");
+      isReady = true;
+    },
+    clock,
+    log,
+  };
 }
 
 /** The keys and groups that the agent would follow under this identity. */

@@ -6,16 +6,14 @@ import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
 import type { Sender } from "../../runtime/task.ts";
 import { dataPath } from "../../state/data-files.ts";
-import { readLists } from "../config/entry-checks.ts";
 import { KeyFollower } from "../config/key-follower.ts";
-import { lastGoodFile } from "../config/last-good.ts";
 import { RemoteConfig } from "../config/remote-config.ts";
 import { QueryResponder } from "../queries/responder.ts";
 import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
-import { hostOf, type MemberDeps } from "./member-deps.ts";
+import { configDeps, hostOf, type MemberDeps } from "./member-deps.ts";
 
 /** The default TTL. `store.leaseSeconds` or the store may override it. */
 const LEASE_SECONDS = 30;
@@ -81,6 +79,10 @@ export class Session {
     return conditions;
   }
 
+  get hasConflict(): boolean {
+    return this.status.hasConflict;
+  }
+
   /** No other agent claims this identity. False while the store is unreachable, because it is unknown then. */
   get isAlone(): boolean {
     return this.#isConnected && this.status.holdsKey && !this.#hasRivals;
@@ -130,19 +132,11 @@ export class Session {
   }
 
   #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
-    const { store, config, supervisor, disk, clock, random, log } = this.#deps;
-    const { ip } = sender;
+    const { store, random } = this.#deps;
     let reportedState: KeyState | undefined;
     return new RemoteConfig({
       source: store,
-      host: hostOf(ip, this.#deps),
-      parse: (lists, isLastGood) => readLists(lists, config, { ip, isLastGood }),
-      lastGood: lastGoodFile(disk, dataPath(config.dataDir, "lastGood")),
-      apply: (entries, revision) => {
-        supervisor.apply(entries, sender);
-        if (this.config.state.applied === undefined)
-          log.info({ ip, revision, entries: entries.length }, "agent is ready");
-      },
+      ...configDeps(sender, this.#deps),
       onStatusRequest: (everyMs) => this.status.setRequestedInterval(everyMs),
       onChange: (deferMs) => {
         this.status.changed(deferMs);
@@ -150,9 +144,7 @@ export class Session {
         reportedState = this.config.keyState;
       },
       onRead: ({ keys }) => this.#responder?.update(keys),
-      clock,
       random,
-      log,
     });
   }
 

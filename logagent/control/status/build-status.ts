@@ -267,7 +267,7 @@ function truncated(message: string): string {
 
 /** The rules as published in the status. Undefined if too large, because a subset would reject valid lists. */
 export function publishedRules(rules: ListRules): StatusAccepts | undefined {
-  const { allow, variables, sink = "kafka", positionsTopic } = rules;
+  const { allow, variables, sink = "kafka", positionsTopic, sinks } = rules;
   const shown = [...variables].map(([name, value]) => [
     name,
     value.length > STATUS_VARIABLE_CHARACTERS_MAX || SECRET_NAME.test(name) ? null : value,
@@ -277,6 +277,7 @@ export function publishedRules(rules: ListRules): StatusAccepts | undefined {
     variables: Object.fromEntries(shown),
     ...(sink !== "kafka" && { sink }),
     ...(positionsTopic !== undefined && { positionsTopic }),
+    ...(sinks !== undefined && { sinks }),
   };
   return Buffer.byteLength(JSON.stringify(accepts)) > STATUS_ACCEPTS_BYTES_MAX ? undefined : accepts;
 }

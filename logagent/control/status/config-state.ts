@@ -12,8 +12,8 @@ export interface StoreOutage {
 export interface AppliedConfig {
   readonly revision: number;
   readonly entries: number;
-  /** "disk" if it is the last good config. */
-  readonly origin: "store" | "disk";
+  /** "disk": the last good config. "local": `collect` or `collectFile` of the agent config. */
+  readonly origin: "store" | "disk" | "local";
   /** Messages about likely mistakes. Absent if there are none. */
   readonly warnings?: readonly string[];
   /** The entries' paths, in order. */

@@ -1,5 +1,5 @@
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
-import { variableName } from "../../../conf/agent/env-overrides.ts";
+import { hasVariable, variableName } from "../../../conf/agent/env-overrides.ts";
 import { leafFields } from "../../../conf/schema/schema-fields.ts";
 import { FLAGS_WITHOUT_EFFECT } from "../../../conf/store/etcd-flags.ts";
 import { type CommandInfo, documentedCommands, sentence, usageOf } from "../../generate/commands.ts";
@@ -104,7 +104,7 @@ export function configPage(release: Release): string {
     ...terms([{ term: path.join("."), description }]),
     ".br",
     text(
-      `Type: ${typeText(path.at(-1) ?? "", optionAt(config, path.join(".")))}. ${defaultValue === undefined ? "" : `Default: \`${inlineYaml(defaultValue)}\`. `}Environment variable: ${variableName(path)}.`,
+      `Type: ${typeText(path.at(-1) ?? "", optionAt(config, path.join(".")))}. ${defaultValue === undefined ? "" : `Default: \`${inlineYaml(defaultValue)}\`. `}${hasVariable(path) ? `Environment variable: ${variableName(path)}.` : ""}`,
     ),
   ]);
   return page({ name: "logagent.yaml", number: 5, summary: "the agent config file of logagent" }, release, [

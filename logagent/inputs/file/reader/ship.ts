@@ -181,7 +181,11 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       hole = nextHole(work, to);
       continue;
     }
-    const { starts, ends } = roomFor(chunk, { pipeline, linesMax: pipeline.linesPerRun(origin.path) }, shipping);
+    const { starts, ends } = roomFor(
+      chunk,
+      { pipeline, linesMax: pipeline.linesPerRun(origin.path) },
+      shipping,
+    );
     const input = {
       bytes: hole === undefined ? chunk.bytes : chunk.bytes.subarray(0, hole.from),
       base,

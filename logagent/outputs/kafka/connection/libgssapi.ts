@@ -177,7 +177,7 @@ function call(routine: NativeFunction, ...args: unknown[]): void {
 /** Runs on the thread pool, for the routines that wait for DNS or the KDC. */
 async function callAsync(routine: NativeFunction, ...args: unknown[]): Promise<number> {
   const minor: [number] = [0];
-  const run: (...args: unknown[]) => Promise<unknown> = promisify(routine.async);
+  const run = promisify(routine.async) as (...args: unknown[]) => Promise<unknown>;
   return checked(Number(await run(minor, ...args)), minor);
 }
 

@@ -73,7 +73,7 @@ export class SimAgent {
       delayMs: () => (random.next() < SLOW_SHARE ? 1_000 : 0),
       reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
       hidesChange: () => server.hasProxy,
-      onConnected: () => member.session?.connectionChanged({ kind: "connected", endpoint: "store" }),
+      onConnected: () => member.connectionChanged({ kind: "connected", endpoint: "store" }),
       clock,
       random,
     });
@@ -98,7 +98,7 @@ export class SimAgent {
             instance,
             nowMs: clock.wallMs,
             config: () => member.session?.config.state ?? NO_CONFIG,
-            hasIdentityConflict: () => member.session?.status.hasConflict === true,
+            hasIdentityConflict: () => member.session?.hasConflict === true,
             conditions: () => member.conditions,
           }),
         ),

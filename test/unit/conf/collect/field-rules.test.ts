@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { coerceEntry } from "../../../../conf/collect/coerce-entry.ts";
 import { listChecks } from "../../../../conf/collect/list-checks.ts";
 import { LIST_FIELDS, parseCollectConfig } from "../../../../conf/collect/parse-config.ts";
 import { checkKnownFields } from "../../../../ctl/fleet/lists/check-config.ts";
-import { coerceEntry } from "../../../../ctl/fleet/lists/entries.ts";
 
 const listOf = (fields: object) => Buffer.from(JSON.stringify([{ path: "/a", topic: "t", ...fields }]));
 const NGINX = { parse: { preset: "nginx" } };

@@ -4,9 +4,9 @@ import { Ajv } from "ajv";
 import { parse } from "yaml";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { parseAgentConfig } from "../../../../conf/agent/load.ts";
+import { coerceEntry } from "../../../../conf/collect/coerce-entry.ts";
 import { parseCollectConfig } from "../../../../conf/collect/parse-config.ts";
 import { CommandFailed } from "../../../../ctl/errors.ts";
-import { coerceEntry } from "../../../../ctl/fleet/lists/entries.ts";
 import { parseFleetFile } from "../../../../ctl/fleet/plan/fleet-file.ts";
 
 export const FILE_KINDS = ["agent", "collect-config", "fleet"] as const;
