@@ -18,6 +18,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   explain: async () => (await import("./cli/commands/explain.ts")).explainCommand(),
   audit: async () => (await import("./cli/commands/audit.ts")).auditCommand(),
   doctor: async () => (await import("./cli/commands/doctor.ts")).doctorCommand(),
+  import: async () => (await import("./cli/commands/import.ts")).importCommand(),
 };
 
 const EXIT = { done: 0, failed: 1, usage: 2 } as const;
