@@ -49,22 +49,45 @@ export function parseAgentConfig(
 ): LoadedAgentConfig {
   const yaml = readYaml(file.text, { keepsSpelling: true });
   if ("problem" in yaml) throw badFile(file.path, [yaml.problem]);
+  const source = { name: `config file ${file.path}`, path: file.path, placeOf: yaml.placeOf };
+  return validate(toObject(file.path, yaml), source, env, check);
+}
+
+/** Like {@link loadAgentConfig}, for options from the command line. Paths are relative to the working directory. */
+export function loadOptions(
+  options: Record<string, unknown>,
+  env: Readonly<Record<string, string | undefined>>,
+  check: AgentConfigCheck,
+): LoadedAgentConfig {
+  const source = { name: "these options", path: "agent.yaml", placeOf: () => "command line" };
+  return validate(options, source, env, check);
+}
+
+/** `path` is the base of relative paths. */
+function validate(
+  options: Record<string, unknown>,
+  source: { readonly name: string; readonly path: string } & Pick<YamlText, "placeOf">,
+  env: Readonly<Record<string, string | undefined>>,
+  check: AgentConfigCheck,
+): LoadedAgentConfig {
   const { overrides, unknown, quoted } = readOverrides(env);
-  const written = coerceOptions(toObject(file.path, yaml));
+  const written = coerceOptions(options);
   const input = withOverrides(written, overrides);
   const parsed = parseFields(agentConfigSchema, input, { hasSecrets: true });
   const badFields = (issues: readonly FieldIssue[]) =>
-    badFile(
-      file.path,
-      issues.map((issue) => `${placeOf(issue, yaml, overrides)}: ${issue.sentence}`),
+    badConfig(
+      source.name,
+      issues.map((issue) => `${placeOf(issue, source, overrides)}: ${issue.sentence}`),
       issues.map((issue) => variableOf(issue, overrides)).find((variable) => variable !== undefined),
     );
-  const misplaced = misplacedCredentials(input);
+  // Entries have their own checks: a delimiter may be a tab, and a pattern may contain "password=".
+  const withoutEntries = ({ collect: _, ...rest }: Record<string, unknown>) => rest;
+  const misplaced = misplacedCredentials(withoutEntries(input));
   if (misplaced.length > 0) throw badFields(misplaced);
   if (parsed.kind === "invalid") throw badFields(parsed.issues);
-  const config = withAbsolutePaths(parsed.value, file.path);
+  const config = withAbsolutePaths(parsed.value, source.path);
   const issues = [
-    ...controlCharacters(written),
+    ...controlCharacters(withoutEntries(written)),
     ...groupsUnsupportedByKey(config),
     ...needlessStore(config, input),
     ...check(config),
@@ -176,7 +199,7 @@ function withValueAt(object: unknown, path: readonly string[], value: unknown): 
   return { ...fields, [name]: rest.length === 0 ? value : withValueAt(fields[name], rest, value) };
 }
 
-function placeOf(issue: FieldIssue, yaml: YamlText, overrides: readonly Override[]): string {
+function placeOf(issue: FieldIssue, yaml: Pick<YamlText, "placeOf">, overrides: readonly Override[]): string {
   const variable = variableOf(issue, overrides);
   return variable === undefined ? (yaml.placeOf(issue.path) ?? "the file") : `variable ${variable}`;
 }
@@ -185,8 +208,10 @@ function variableOf(issue: FieldIssue, overrides: readonly Override[]): string |
   return overrides.find(({ path }) => path.every((name, depth) => issue.path[depth] === name))?.variable;
 }
 
-function badFile(path: string, problems: readonly string[], variable?: string): CodedError<"EBADCONFIG"> {
-  return new CodedError("EBADCONFIG", `Cannot use config file ${path}: ${problems.join("; ")}`, {
-    option: variable,
-  });
+function badFile(path: string, problems: readonly string[]): CodedError<"EBADCONFIG"> {
+  return badConfig(`config file ${path}`, problems);
+}
+
+function badConfig(name: string, problems: readonly string[], variable?: string): CodedError<"EBADCONFIG"> {
+  return new CodedError("EBADCONFIG", `Cannot use ${name}: ${problems.join("; ")}`, { option: variable });
 }

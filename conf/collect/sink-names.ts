@@ -11,3 +11,22 @@ export const sinkNameField = z
 export function sinksOfEntry(entry: { readonly sinks?: readonly string[] | undefined }): readonly string[] {
   return entry.sinks ?? [DEFAULT_SINK];
 }
+
+export function shipsTo(entry: Parameters<typeof sinksOfEntry>[0], sink: string): boolean {
+  return sinksOfEntry(entry).includes(sink);
+}
+
+interface SinkTopic {
+  readonly sink: string;
+  readonly topic: string;
+}
+
+/** A topic's name in statuses and metrics. It is unambiguous, because Kafka allows no slash in a topic. */
+export function qualifiedTopic({ sink, topic }: SinkTopic): string {
+  return sink === DEFAULT_SINK ? topic : `${sink}/${topic}`;
+}
+
+export function splitQualifiedTopic(name: string): SinkTopic {
+  const slash = name.indexOf("/");
+  return { sink: slash < 0 ? DEFAULT_SINK : name.slice(0, slash), topic: name.slice(slash + 1) };
+}

@@ -30,7 +30,7 @@ export interface Input<E> {
 export interface InputDeps extends Omit<TaskDeps, keyof Sender> {
   readonly scheduler: Scheduler;
   readonly exactlyOnce: LazyExactlyOnce;
-  readonly taps: Taps;
+  readonly taps: Pick<Taps, "wrap">;
   /** The process's file descriptor limit. */
   readonly descriptors: number;
 }

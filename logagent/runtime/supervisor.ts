@@ -9,8 +9,10 @@ import { addCounts, NO_COUNTS, type TaskCounts } from "./task.ts";
 export interface SupervisorDeps {
   /** Returns immediately. The task retries its own errors. */
   readonly startTask: (entry: Entry, sender: Sender) => InputTask;
+  /** The entries that this supervisor runs. By default, all. */
+  readonly select?: (entries: readonly Entry[]) => readonly Entry[];
   /** Called with the full list before any task starts or stops. */
-  readonly onConfig: (entries: readonly Entry[]) => void;
+  readonly onConfig: (entries: readonly Entry[], selected: readonly Entry[]) => void;
   /** Called at shutdown, before the tasks are stopped. */
   readonly onClose: () => void;
   /** Called at shutdown, after all tasks have stopped. */
@@ -85,13 +87,14 @@ export class Supervisor {
   }
 
   /** Starts new tasks synchronously and begins stopping removed ones. A new `sender` restarts all. No-op once closed. */
-  apply(entries: readonly Entry[], sender: Sender): void {
+  apply(all: readonly Entry[], sender: Sender): void {
     if (this.#isClosed) return;
+    const entries = this.#deps.select?.(all) ?? all;
     const isOtherSender = sender !== this.#sender;
     this.#sender = sender;
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
-    this.#deps.onConfig(entries);
+    this.#deps.onConfig(all, entries);
     for (const work of this.#detached) work.setEntries(entries, sender);
     for (const entry of diff.stop) this.#setDesired(entry.path, undefined);
     for (const { to } of diff.replace) this.#setDesired(to.path, to);

@@ -61,7 +61,8 @@ export function knownTasks(
     status,
     listed?.map(({ path, topic }) => ({ path, topic })),
   );
-  for (const task of [...ofStatus, ...polled]) statsByPath.set(task.path, task);
+  for (const task of [...worstOfEachPath(ofStatus), ...worstOfEachPath(polled)])
+    statsByPath.set(task.path, task);
   const rates = linesPerSecond(poll);
   const tasks = [...statsByPath.values()].map((stats) => {
     const entry = byPath.get(stats.path);
@@ -77,7 +78,7 @@ export function knownTasks(
       severity: worst?.severity,
       bytesBehind: stats.bytesBehind,
       entriesBehind: stats.entriesBehind,
-      linesPerSecond: rates.get(stats.path),
+      linesPerSecond: rates.get(taskKey(stats)),
       linesDropped: stats.linesDropped,
       ...(stats.parseFailures !== undefined && { parseFailures: stats.parseFailures }),
       files,
@@ -147,11 +148,21 @@ function linesPerSecond(poll: TaskPoll): ReadonlyMap<string, number> {
   if (poll.kind !== "responded" || poll.before === undefined) return new Map();
   const { response, before } = poll;
   const seconds = (response.atMs - before.atMs) / 1000;
-  const earlier = new Map(before.tasks.map(({ path, linesAcked }) => [path, linesAcked]));
+  const earlier = new Map(before.tasks.map((task) => [taskKey(task), task.linesAcked]));
   return new Map(
-    response.tasks.flatMap(({ path, linesAcked }) => {
-      const lines = linesAcked - (earlier.get(path) ?? Number.POSITIVE_INFINITY);
-      return lines >= 0 && seconds > 0 ? [[path, lines / seconds] as const] : [];
+    response.tasks.flatMap((task) => {
+      const lines = task.linesAcked - (earlier.get(taskKey(task)) ?? Number.POSITIVE_INFINITY);
+      return lines >= 0 && seconds > 0 ? [[taskKey(task), lines / seconds] as const] : [];
     }),
   );
+}
+
+/** An entry has a task for each of its sinks, but one row. Agents list their tasks worst first. */
+function worstOfEachPath(tasks: readonly ReportedTask[]): readonly ReportedTask[] {
+  return [...Map.groupBy(tasks, ({ path }) => path).values()].flatMap((ofPath) => ofPath.slice(0, 1));
+}
+
+/** The topic includes the sink's name. */
+function taskKey({ path, topic }: Pick<ReportedTask, "path" | "topic">): string {
+  return `${topic} ${path}`;
 }

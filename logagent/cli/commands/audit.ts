@@ -2,6 +2,7 @@ import { Command, Option } from "commander";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { isFolderLocked } from "../../../base/fs/folder-lock.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { configOfSink, sinkNames } from "../../../conf/agent/sinks.ts";
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
 import { refusedRotatedFiles } from "../../inputs/file/commands/doctor-rotated.ts";
@@ -16,12 +17,13 @@ import { type Audit, audit } from "../audit/audit.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
 import { locateFiles } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
-import { loadConfig, withConfig } from "./config-option.ts";
+import { loadConfig, sinkOption, withConfig } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
 import { MultilineError, printLines, printNote } from "./terminal.ts";
 
 interface AuditFlags {
   readonly config: string;
+  readonly sink: string;
   readonly output: "table" | "json";
 }
 
@@ -39,16 +41,19 @@ export function auditCommand(): Command {
     .addOption(
       new Option("-o, --output <format>", "output format").choices(["table", "json"]).default("table"),
     )
+    .addOption(sinkOption())
     .action(run);
 }
 
-async function run({ config: path, output }: AuditFlags): Promise<void> {
+async function run({ config: path, sink, output }: AuditFlags): Promise<void> {
   const { config } = await loadConfig(path);
   // Check before reading the checkpoints, because an exiting agent writes them before it unlocks.
   const hasAgent = await hasAgentIn(config.dataDir);
-  const written = await readAccounts(dataPath(config.dataDir, "checkpoints"));
+  const written = await readAccounts(dataPath(configOfSink(config, sink).dataDir, "checkpoints"));
+  const others = sinkNames(config).filter((name) => name !== sink);
+  if (others.length > 0) printNote(`Auditing sink ${sink}. Use --sink for the others: ${others.join(", ")}`);
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
-  const { entries, unshipped } = await searchLogFolders(config, written.checkpoints.files);
+  const { entries, unshipped } = await searchLogFolders(config, sink, written.checkpoints.files);
   const globs = new Map(entries.map(({ path, rotated }) => [path, rotated]));
   const match = rotatedMatcher({ mounts, signal: NEVER });
   const rotatedFoldersOf = async (one: Checkpoint) => (await match(globs.get(one.entry), one.path)).folders;
@@ -72,11 +77,11 @@ async function run({ config: path, output }: AuditFlags): Promise<void> {
 }
 
 /** Returns the agent's file entries, and a message for each rotated file that no agent has shipped or will ship. */
-async function searchLogFolders(config: AgentConfig, checkpoints: readonly Checkpoint[]) {
+async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: readonly Checkpoint[]) {
   let entries: readonly FileEntry[] = [];
   const unshipped: string[] = [];
   try {
-    await using agent = await readAgent(config);
+    await using agent = await readAgent(config, sink);
     if (agent === undefined) return { entries, unshipped };
     entries = agent.entries.filter(isFileEntry);
     const byEntry = Map.groupBy(checkpoints, ({ entry }) => entry);

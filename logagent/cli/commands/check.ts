@@ -4,13 +4,14 @@ import { Command } from "commander";
 import { CodedError, errorMessage, fileProblem } from "../../../base/errors.ts";
 import { readNamedTlsFiles, type TlsFileProblem } from "../../../base/net/tls-files.ts";
 import { counted } from "../../../base/text/format.ts";
-import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { type AgentConfig, isStandalone } from "../../../conf/agent/config.ts";
 import { isAboutFiles, isFileEntry, kindOf } from "../../../conf/collect/entry.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { entryChecks } from "../../control/config/entry-checks.ts";
+import { readLocalConfig } from "../../control/config/local-config.ts";
 import { literalNameProblem } from "../../inputs/file/discovery/glob-walk.ts";
 import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
@@ -25,7 +26,9 @@ interface CheckOptions {
 /** `logagent check`: validates the agent config, and optionally a collect config against it. */
 export function checkCommand(): Command {
   return withConfig(new Command("check"))
-    .description("Validate the agent config, and optionally a collect config, without starting the agent")
+    .description(
+      "Validate the agent config, and its own or another collect config, without starting the agent",
+    )
     .option(
       "--collect <file>",
       "collect config (JSON) to validate against the agent config; - reads from stdin",
@@ -36,23 +39,33 @@ export function checkCommand(): Command {
 async function check(options: CheckOptions): Promise<void> {
   const { config, warnings } = await loadConfig(options.config);
   await readPemFiles(config, options.config);
-  const { mechanism, tokenFile } = config.sink.sasl;
-  if (mechanism === "oauthbearer" && tokenFile !== undefined) await readTokenFile(tokenFile);
+  for (const { sasl } of [config.sink, ...Object.values(config.sinks)])
+    if (sasl.mechanism === "oauthbearer" && sasl.tokenFile !== undefined) await readTokenFile(sasl.tokenFile);
   for (const warning of warnings) printNote(warning);
   printLines([`${options.config}: valid`]);
-  if (options.collect === undefined) return;
-  const list = await readCollect(options.collect, config);
+  if (options.collect !== undefined)
+    await checkCollect(options.collect, await readInput(options.collect), config);
+  else if (isStandalone(config))
+    await checkCollect(
+      config.collectFile ?? `collect in ${options.config}`,
+      await readLocalConfig(config),
+      config,
+    );
+}
+
+async function checkCollect(name: string, value: Buffer, config: AgentConfig): Promise<void> {
+  const list = parseCollect(name, value, config);
   for (const text of [
     ...list.warnings,
     ...literalNames(list, config),
     ...(await inputWarnings(list, config)),
   ])
-    printNote(`${options.collect}: warning: ${text}`);
-  printLines([`${options.collect}: valid, ${summary(list, config)}`]);
+    printNote(`${name}: warning: ${text}`);
+  printLines([`${name}: valid, ${summary(list, config)}`]);
 }
 
 /** Reads the TLS files that `run` would read. */
-async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string): Promise<void> {
+async function readPemFiles({ store, sink, sinks, syslog }: AgentConfig, file: string): Promise<void> {
   const unreadable =
     (section: string) =>
     ({ name, path, cause }: TlsFileProblem) => {
@@ -60,10 +73,12 @@ async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string):
       return new CodedError("EBADCONFIG", `Cannot use config file ${file}: ${field}`, { cause });
     };
   const isKafka = sink.type === "kafka" || sink.type === "kafkajs";
+  const further = Object.entries(sinks).filter(([, { tls }]) => tls.enabled);
   const sections = {
     "store.tls": store.tls,
     "syslog.tls": syslog.tls,
     ...(isKafka && sink.tls.enabled && { "sink.tls": sink.tls }),
+    ...Object.fromEntries(further.map(([name, { tls }]) => [`sinks.${name}.tls`, tls])),
   };
   for (const [name, paths] of Object.entries(sections)) {
     const { cert, key } = await readNamedTlsFiles(paths, unreadable(name));
@@ -75,14 +90,13 @@ async function readPemFiles({ store, sink, syslog }: AgentConfig, file: string):
   }
 }
 
-async function readCollect(path: string, config: AgentConfig): Promise<MergedConfig> {
-  const value = await readInput(path);
+function parseCollect(name: string, value: Buffer, config: AgentConfig): MergedConfig {
   try {
     // Only the store knows the groups that an `off` refers to, so the list is checked on its own.
     const checked = parseCollectConfig(value, { checks: entryChecks(config) });
     return { ...checked, merged: mergeLists([{ group: undefined, entries: readEntries(value) }]) };
   } catch (error) {
-    throw new CodedError("EBADCONFIG", `${path}: ${errorMessage(error)}`, { cause: error });
+    throw new CodedError("EBADCONFIG", `${name}: ${errorMessage(error)}`, { cause: error });
   }
 }
 

@@ -6,12 +6,14 @@ import { diagnose } from "../doctor/diagnose.ts";
 import { totalTimeoutMs } from "../doctor/examination.ts";
 import { EXAMINER_OPTION, examinerMain } from "../doctor/examiner.ts";
 import { PACKAGED, type TargetOptions } from "../doctor/facts/find-target.ts";
+import { sinkOption } from "./config-option.ts";
 
 const TIMEOUT_SECONDS = { default: 5, max: 600 } as const;
 const COLORS = { ok: "green", warning: "yellow", failed: "red", skipped: "gray" } as const;
 
 interface DoctorOptions extends TargetOptions {
   readonly timeout: number;
+  readonly sink: string;
   readonly json?: true;
   readonly examiner?: true;
 }
@@ -37,6 +39,7 @@ export function doctorCommand(): Command {
       seconds,
       TIMEOUT_SECONDS.default,
     )
+    .addOption(sinkOption())
     .option("--json", "print the report as JSON")
     .addOption(new Option(EXAMINER_OPTION).hideHelp())
     .action((options: DoctorOptions) => (options.examiner ? examinerMain() : doctor(options)));

@@ -2,7 +2,9 @@ import { pino } from "pino";
 import { systemClock } from "../../../base/async/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
+import { configOfSink } from "../../../conf/agent/sinks.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
+import { DEFAULT_SINK, shipsTo } from "../../../conf/collect/sink-names.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
 import { prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { MergedList } from "../../../conf/fleet/merge-lists.ts";
@@ -27,13 +29,13 @@ import { dataPath } from "../../state/data-files.ts";
 export async function dryRunDeps(
   parts: Pick<TailDeps, "ip" | "sink" | "logger"> &
     Pick<AgentConfig, "allow" | "networkMounts"> &
-    Pick<CheckpointStoreOptions, "disk" | "folder">,
+    Pick<CheckpointStoreOptions, "disk" | "folder"> & { readonly sinkName?: string },
 ): Promise<TailDeps> {
   const { ip, sink, logger, disk, folder } = parts;
   const clock = systemClock;
   const scans = new ScanQueue(new MountTable({ allowsNetwork: parts.networkMounts }));
   const checkpoints = await CheckpointStore.open({ folder, disk, clock, random: systemRandom, logger });
-  const owners = new PathOwners();
+  const owners = new PathOwners(parts.sinkName);
   const openFilesMax = openFilesLimit(undefined).limit;
   return {
     ip,
@@ -51,8 +53,10 @@ export async function dryRunDeps(
 
 /** An agent's state, as read from its data folder. */
 export interface AgentOnDisk extends AsyncDisposable {
-  /** The entries of the last good config. */
+  /** The entries of the last good config that ship to the chosen sink. */
   readonly entries: readonly Entry[];
+  /** Those of all sinks. */
+  readonly allEntries: readonly Entry[];
   /** Which list each entry comes from, and which entries are off. */
   readonly merged: MergedList;
   readonly variables: Variables;
@@ -60,7 +64,10 @@ export interface AgentOnDisk extends AsyncDisposable {
 }
 
 /** Read-only, so the agent may be running. Returns undefined if it has never applied a collect config. */
-export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | undefined> {
+export async function readAgent(
+  config: AgentConfig,
+  sinkName: string = DEFAULT_SINK,
+): Promise<AgentOnDisk | undefined> {
   const { dataDir, allow, networkMounts } = config;
   const disk = readOnlyDisk;
   const lastGood = await lastGoodFile(disk, dataPath(dataDir, "lastGood")).read();
@@ -69,10 +76,11 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
     (config.ip === "auto" ? (await identityFile({ disk, dataDir }).read())?.ip : undefined) ?? config.ip;
   const lists = savedLists(lastGood, prefixOfTemplate(config.store.key) ?? "");
   const { entries, merged } = readLists({ lists, refusal: undefined }, config, { ip, isLastGood: true });
-  const folder = dataPath(dataDir, "checkpoints");
+  const folder = dataPath(configOfSink(config, sinkName).dataDir, "checkpoints");
   const deps = await dryRunDeps({
     ip,
     sink: NO_SINK,
+    sinkName,
     logger: pino({ level: "silent" }),
     allow,
     networkMounts,
@@ -81,7 +89,8 @@ export async function readAgent(config: AgentConfig): Promise<AgentOnDisk | unde
   });
   await followPaths(entries.filter(isFileEntry), deps);
   return {
-    entries,
+    entries: entries.filter((entry) => shipsTo(entry, sinkName)),
+    allEntries: entries,
     merged,
     variables: variablesOf(config, ip),
     deps: { ...deps, own: WrittenFiles.open(config, { isAgent: false }) },

@@ -2,17 +2,19 @@ import { dirname, join, resolve } from "node:path";
 import { Command } from "commander";
 import { CodedError } from "../../../base/errors.ts";
 import { parseRotatedName, uncompressedPath } from "../../../base/patterns/rotated-names.ts";
+import { isStandalone } from "../../../conf/agent/config.ts";
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
+import { sinksOfEntry } from "../../../conf/collect/sink-names.ts";
 import { messagesOf } from "../../../conf/diagnostics/problems.ts";
-import { EXCLUDED } from "../../inputs/file/discovery/owners.ts";
+import { EXCLUDED, PathOwners } from "../../inputs/file/discovery/owners.ts";
 import { foldersOf } from "../../inputs/file/fs/directory-cache.ts";
 import { statOf } from "../../inputs/file/fs/stat.ts";
 import { inspect } from "../../inputs/file/inspect.ts";
 import { howToShip } from "../../inputs/file/scan/ambiguous-files.ts";
 import type { TailDeps } from "../../inputs/file/task/context.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
-import { loadConfig, withConfig } from "./config-option.ts";
+import { loadConfig, sinkOption, withConfig } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
 import { isAboutMessages, messageBlocks, readerBlocks } from "./explain-messages.ts";
 import { originNotes, whyOff } from "./explain-origins.ts";
@@ -30,15 +32,19 @@ export function explainCommand(): Command {
       "<path>",
       `log file or rotated file, or an input type (${MESSAGE_SOURCES.join(", ")}) to describe the entries of that type`,
     )
+    .addOption(sinkOption())
     .action(explain);
 }
 
-async function explain(typed: string, flags: { readonly config: string }): Promise<void> {
+async function explain(
+  typed: string,
+  flags: { readonly config: string; readonly sink: string },
+): Promise<void> {
   const path = isAboutMessages(typed) ? typed : resolve(typed);
   const { config } = await loadConfig(flags.config);
-  await using agent = await readAgent(config);
+  await using agent = await readAgent(config, flags.sink);
   if (agent === undefined) {
-    const why = `the data directory ${config.dataDir} has no applied collect config. Start the agent and put a collect config for it in the store`;
+    const why = `the data directory ${config.dataDir} has no applied collect config. Start the agent${isStandalone(config) ? "" : " and put a collect config for it in the store"}`;
     throw new CodedError("ENOCONFIG", `Cannot explain ${path}: ${why}`);
   }
   const blocks = isAboutMessages(typed) ? await messageBlocks(typed, agent) : await fileBlocks(path, agent);
@@ -62,7 +68,8 @@ async function fileBlocks(path: string, agent: AgentOnDisk): Promise<readonly Pa
     if (isOwner || logPaths.size > 0)
       blocks.push(...originNotes(entry, agent), ...messagesOf(inspection.problems));
   }
-  if (blocks.length === 0) blocks.push(whyOff(path, agent) ?? whyUnmatched(path, agent.deps));
+  if (blocks.length === 0)
+    blocks.push(whyOff(path, agent) ?? whyElsewhere(path, agent) ?? whyUnmatched(path, agent.deps));
   return blocks;
 }
 
@@ -82,6 +89,16 @@ function isSameFileAs(found: string | undefined, requested: string): boolean {
   if (found === undefined || found === requested) return found === requested;
   const [one, other] = [statOf(found), statOf(requested)];
   return one !== undefined && other !== undefined && keyOf(one) === keyOf(other);
+}
+
+/** If the path's entry ships only to other sinks, says which. */
+function whyElsewhere(path: string, { entries, allEntries }: AgentOnDisk): string | undefined {
+  const owners = new PathOwners();
+  owners.setOrder(allEntries.filter(isFileEntry).map(({ sinks: _, ...entry }) => entry));
+  const entry = allEntries.find((one) => one.path === owners.ownerOf(path));
+  if (entry === undefined || entries.includes(entry)) return undefined;
+  const sinks = sinksOfEntry(entry);
+  return `${path} matches entry ${entry.path}, which ships to ${sinks.join(", ")}. Run this again with --sink ${sinks[0]}.`;
 }
 
 function whyUnmatched(path: string, { owners }: TailDeps): string {

@@ -2,20 +2,30 @@ import { Command } from "commander";
 import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
-import { loadConfig, withConfig } from "./config-option.ts";
+import type { LoadedAgentConfig } from "../../../conf/agent/load.ts";
+import { configOption, loadConfig, MISSING_CONFIG } from "./config-option.ts";
+import { configOfFlags, type RunFlags, runFlagsError, withRunFlags } from "./run-flags.ts";
 
 /** After a second signal, the process exits within this time even if something hangs. */
 const FORCE_EXIT_MS = 2_000;
 
 /** `logagent run`: runs the agent until SIGTERM or SIGINT. */
 export function runCommand(): Command {
-  return withConfig(new Command("run"))
+  return withRunFlags(new Command("run").addOption(configOption("required without --path")))
     .description("Run the agent until it receives SIGTERM or SIGINT (a second signal forces it to exit)")
-    .action(({ config }: { readonly config: string }) => run(config));
+    .allowExcessArguments()
+    .action(async (_, command: Command) => run(await configOf(command)));
 }
 
-async function run(path: string): Promise<void> {
-  const { config, warnings } = await loadConfig(path);
+async function configOf(command: Command): Promise<LoadedAgentConfig> {
+  const flags = command.opts<RunFlags & { readonly config?: string }>();
+  const usageError = runFlagsError(command);
+  if (usageError !== undefined) command.error(`error: ${usageError}`);
+  if (flags.path !== undefined) return configOfFlags(flags, process.env);
+  return await loadConfig(flags.config ?? command.error(MISSING_CONFIG));
+}
+
+async function run({ config, warnings }: LoadedAgentConfig): Promise<void> {
   const log = createLogger({ name: "logagent", level: config.logLevel });
   for (const warning of warnings) log.warn({ warning }, "config warning");
   using systemd = await openNotifier(process.env, log);

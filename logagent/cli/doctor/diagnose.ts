@@ -15,9 +15,13 @@ const UNSYNCHRONIZED_MICROSECONDS = 16_000_000n;
 
 /** Locates the agent and runs all checks. `args` are the raw options. Resolves within {@link totalTimeoutMs}. */
 export async function diagnose(
-  options: TargetOptions & { readonly timeoutMs: number; readonly args: readonly string[] },
+  options: TargetOptions & {
+    readonly timeoutMs: number;
+    readonly sink: string;
+    readonly args: readonly string[];
+  },
 ): Promise<readonly Result[]> {
-  const { timeoutMs, args } = options;
+  const { timeoutMs, sink, args } = options;
   const total = deadline(totalTimeoutMs(timeoutMs));
   let found: FoundTarget;
   try {
@@ -39,7 +43,7 @@ export async function diagnose(
   const inotify = readInotify({ uid: target.account.uid, agentPid: target.running?.pid });
   const examined = await runExaminer(
     found,
-    { timeoutMs, inotify, isSynchronized: await isClockSynchronized() },
+    { timeoutMs, sink, inotify, isSynchronized: await isClockSynchronized() },
     total,
   );
   return [{ check: "agent", findings: checkAgent(target, { ...facts, args }) }, ...examined];

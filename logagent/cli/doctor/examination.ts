@@ -23,6 +23,8 @@ export interface Examination {
   readonly changesUser: boolean;
   /** Per step. */
   readonly timeoutMs: number;
+  /** The name of the sink to check. */
+  readonly sink: string;
   readonly inotify: InotifyFacts | undefined;
   readonly isSynchronized: ClockFacts["isSynchronized"];
 }

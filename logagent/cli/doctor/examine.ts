@@ -3,8 +3,10 @@
 import { systemClock } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { hostPortText } from "../../../base/net/address.ts";
-import { OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
+import { isStandalone, OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
+import { configOfSink, sinkNames } from "../../../conf/agent/sinks.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
+import { shipsTo } from "../../../conf/collect/sink-names.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "../../diagnostics/checks/finding.ts";
 import type { AllCommands } from "../../inputs/kinds.ts";
 import { transactionOptionsOf } from "../../outputs/transactions/names.ts";
@@ -25,6 +27,7 @@ import {
   WITHOUT_PERMISSIONS,
 } from "./examination.ts";
 import { examineSources, type Sources } from "./examine-sources.ts";
+import { examineStandalone } from "./examine-standalone.ts";
 import { examineStore } from "./examine-store.ts";
 import { isKafka, readConfig } from "./facts/config.ts";
 import { collectDataFacts, collectFolderFacts } from "./facts/folders.ts";
@@ -38,8 +41,8 @@ export async function examine(
   inputs: AllCommands,
   report: Reporter,
 ): Promise<void> {
-  const { target, timeoutMs, isSynchronized } = examination;
-  const { facts, config, ...files } = await readConfig(target, deadline(timeoutMs));
+  const { target, timeoutMs, sink, isSynchronized } = examination;
+  const { facts, config, ...files } = await readConfig(target, deadline(timeoutMs), sink);
   const isUnknown =
     !target.hasPermissions &&
     (facts.kind === "refused" ? [facts.problem] : facts.problems).some(({ obstacle }) => obstacle);
@@ -51,14 +54,22 @@ export async function examine(
       if (!["agent", "config", "clock"].includes(check)) report(check, [skipped(why)]);
     return;
   }
-  const ctx = { ...examination, ...files, config, report };
-  const [{ entries, identity, reached }, cluster] = await Promise.all([examineStore(ctx), examineSink(ctx)]);
+  const ofAgent = { ...examination, ...files, config, report };
+  const ctx = { ...ofAgent, config: configOfSink(config, sink) };
+  const otherSinks = sinkNames(config)
+    .filter((name) => name !== sink)
+    .map((name) => skipped(`sink ${name}: run logagent doctor --sink ${name}`));
+  const [{ entries: all, identity, reached }, cluster] = await Promise.all([
+    isStandalone(config) ? examineStandalone(ofAgent) : examineStore(ofAgent),
+    examineSink({ ...ctx, report: (check, findings) => report(check, [...findings, ...otherSinks]) }),
+  ]);
+  const entries = all?.filter((entry) => shipsTo(entry, sink));
   const certificates = examineCertificates(ctx, { reached, cluster });
   const sources = await examineSources(entries, inputs, ctx);
   examineLimits(sources, ctx);
   const transactor = entries?.some(isExactlyOnce) ? identity : undefined;
   report("topics", await examineTopics(sources, cluster, { ...ctx, transactor }));
-  await examineData(sources, ctx);
+  await examineData(sources, ofAgent);
   report("certificates", await certificates);
 }
 

@@ -19,14 +19,13 @@ const POLL_MS = 1_000;
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * The collect config from `collect` or `collectFile`, as JSON in UTF-8. Undefined if the agent uses a store. Throws
- * CodedError "EBADCONFIG".
+ * The collect config from `collect` or `collectFile`, as JSON in UTF-8. Throws CodedError "EBADCONFIG".
  */
 export async function readLocalConfig({
-  collect,
+  collect = [],
   collectFile,
-}: Pick<AgentConfig, "collect" | "collectFile">): Promise<Buffer | undefined> {
-  if (collectFile === undefined) return collect && Buffer.from(JSON.stringify(collect.map(coerceEntry)));
+}: Pick<AgentConfig, "collect" | "collectFile">): Promise<Buffer> {
+  if (collectFile === undefined) return Buffer.from(JSON.stringify(collect.map(coerceEntry)));
   const refused = (why: string) =>
     new CodedError("EBADCONFIG", `Cannot read collectFile ${collectFile}: ${why}`);
   const bytes = await readAtMost(collectFile, FILE_BYTES_MAX).catch((error: unknown) => {
@@ -94,7 +93,7 @@ export class LocalConfig {
   async #reload(): Promise<void> {
     const { source, host, parse, log } = this.#deps;
     const read = await readLocalConfig(source).catch((error: unknown) => errorMessage(error));
-    if (read === undefined || read.toString() === this.#seen) return;
+    if (read.toString() === this.#seen) return;
     this.#seen = read.toString();
     const revision = ++this.#revision;
     const reject = (reason: string) => {

@@ -1,7 +1,7 @@
 import { readTailQuery } from "../../../conf/fleet/tail-query.ts";
 import { isTasksQuery } from "../../../conf/fleet/tasks-query.ts";
 import type { Sink } from "../../outputs/output.ts";
-import type { Supervisor } from "../../runtime/supervisor.ts";
+import type { InputTask } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import type { LiveTailDeps } from "./live-tail.ts";
 import { type MatchDeps, matchFiles } from "./match-files.ts";
@@ -9,7 +9,7 @@ import type { QueryResponse } from "./responder.ts";
 import { tasksResponse } from "./task-stats.ts";
 
 export interface QueryDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
-  readonly supervisor: Pick<Supervisor, "tasks">;
+  readonly supervisor: { readonly tasks: readonly Omit<InputTask, "stop">[] };
   readonly sink: Pick<Sink, "topic">;
   readonly checkpoints: Pick<CheckpointStore, "hadUncleanShutdown">;
 }

@@ -18,10 +18,11 @@ export class Taps {
   }
 
   /** Wraps the sink of the tasks. Rules run before delivery, so a tap never sees redacted or dropped data. */
-  wrap(sink: TailDeps["sink"]): TailDeps["sink"] {
+  wrap(sink: TailDeps["sink"], isTapped: (path: string) => boolean = () => true): TailDeps["sink"] {
     return {
       deliver: (delivery, options) => {
-        for (const [tap, path] of this.#taps) if (path === delivery.file.entry) tap(delivery);
+        for (const [tap, path] of this.#taps)
+          if (path === delivery.file.entry && isTapped(path)) tap(delivery);
         return sink.deliver(delivery, options);
       },
       topic: (name) => sink.topic(name),

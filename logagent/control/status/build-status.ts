@@ -152,13 +152,14 @@ function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
 }
 
 function parseFailuresOf(tasks: readonly TaskStatus[]): Pick<AgentStatus, "parseFailures"> {
-  const parseFailures = tasks
-    .filter((task) => task.parseFailures > 0)
-    .map(({ path, parseFailures: failures, recordsEmitted, linesDropped }) => ({
+  // An entry with several sinks has several tasks.
+  const parseFailures = [...Map.groupBy(tasks, ({ path }) => path)]
+    .map(([path, ofEntry]) => ({
       path: truncated(path),
-      failures,
-      records: recordsEmitted + linesDropped,
+      failures: ofEntry.reduce((sum, task) => sum + task.parseFailures, 0),
+      records: ofEntry.reduce((sum, task) => sum + task.recordsEmitted + task.linesDropped, 0),
     }))
+    .filter(({ failures }) => failures > 0)
     .sort((a, b) => b.failures / b.records - a.failures / a.records)
     .slice(0, STATUS_WORST_TASKS_MAX);
   return parseFailures.length === 0 ? {} : { parseFailures };

@@ -20,7 +20,7 @@ import {
 } from "./output-manifest.ts";
 
 /** Only these names are excluded in the data folder, because it may also contain logs. */
-const DATA_NAMES: readonly string[] = Object.values(DATA_FILES);
+const DATA_NAMES: readonly string[] = Object.values(DATA_FILES).filter((name) => name !== DATA_FILES.sinks);
 /** Above this many files, manifest writes are batched for BATCH_DELAY_MS. */
 const UNBATCHED_FILES_MAX = 100;
 const BATCH_DELAY_MS = 1_000;
@@ -29,7 +29,8 @@ const OUTPUT_FILES_MAX = 20_000;
 const STDOUT = 1;
 const STDERR = 2;
 
-type Config = Pick<AgentConfig, "dataDir"> & { readonly sink: Pick<AgentConfig["sink"], "type" | "path"> };
+type Config = Pick<AgentConfig, "dataDir"> &
+  Partial<Pick<AgentConfig, "sinks">> & { readonly sink: Pick<AgentConfig["sink"], "type" | "path"> };
 
 /** A standard stream that is redirected to a file. */
 interface Stream {
@@ -41,6 +42,8 @@ interface Stream {
 /** Prevents feedback loops: an agent never reads a file that it writes, or one derived from its output. */
 export class WrittenFiles implements OwnFiles {
   readonly #dataDir: string;
+  /** Includes those of further sinks. */
+  readonly #dataDirs: readonly string[];
   readonly #sinkFolder: string | undefined;
   readonly #streams: readonly Stream[];
   readonly #outputs: Set<string>;
@@ -49,8 +52,13 @@ export class WrittenFiles implements OwnFiles {
   #isManifestCurrent = false;
   #version = 0;
 
-  private constructor({ dataDir, sink }: Config, streams: readonly Stream[], outputs: readonly string[]) {
+  private constructor(
+    { dataDir, sink, sinks = {} }: Config,
+    streams: readonly Stream[],
+    outputs: readonly string[],
+  ) {
     this.#dataDir = dataDir;
+    this.#dataDirs = [dataDir, ...Object.keys(sinks).map((name) => join(dataDir, DATA_FILES.sinks, name))];
     this.#sinkFolder = sink.type === "file" ? sink.path : undefined;
     this.#streams = streams;
     this.#outputs = new Set(outputs);
@@ -114,7 +122,9 @@ export class WrittenFiles implements OwnFiles {
   #isData(path: string): boolean {
     if (!DATA_NAMES.some((name) => path.includes(name))) return false;
     return [path, dirname(path)].some(
-      (one) => DATA_NAMES.includes(basename(one, ".tmp")) && isSameFolder(dirname(one), this.#dataDir),
+      (one) =>
+        DATA_NAMES.includes(basename(one, ".tmp")) &&
+        this.#dataDirs.some((dataDir) => isSameFolder(dirname(one), dataDir)),
     );
   }
 

@@ -6,6 +6,8 @@ import { CodedError, errorCode, errorMessage, fileProblem } from "../../../../ba
 import { readNamedTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { loadAgentConfig } from "../../../../conf/agent/load.ts";
+import { configOfSink } from "../../../../conf/agent/sinks.ts";
+import { DEFAULT_SINK } from "../../../../conf/collect/sink-names.ts";
 import { allowIssues } from "../../../control/config/allow-issues.ts";
 import { command } from "../../../diagnostics/checks/format.ts";
 import type { Target } from "../../../diagnostics/checks/target.ts";
@@ -32,11 +34,15 @@ export interface ReadConfig {
   readonly subjects: Partial<Record<Section, string>>;
 }
 
-/** Reads the same files as `logagent check`. */
-export async function readConfig({ configFile, variables }: Target, options: Abortable): Promise<ReadConfig> {
+/** Reads the files that the agent needs for the store, syslog and this sink. */
+export async function readConfig(
+  { configFile, variables }: Target,
+  options: Abortable,
+  sink: string = DEFAULT_SINK,
+): Promise<ReadConfig> {
   try {
     const { config, warnings, variableWarnings } = await loadAgentConfig(configFile, variables, allowIssues);
-    const { problems, namedFiles, ...rest } = await readNamedFiles(config, options);
+    const { problems, namedFiles, ...rest } = await readNamedFiles(configOfSink(config, sink), options);
     const savedFile = [`${configFile}.rpmsave`].find(existsSync);
     return {
       ...rest,

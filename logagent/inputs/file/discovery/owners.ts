@@ -5,6 +5,7 @@ import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { ENTRIES_MAX } from "../../../../conf/collect/parse-config.ts";
+import { DEFAULT_SINK, shipsTo } from "../../../../conf/collect/sink-names.ts";
 import { APPLIED_ENTRIES_MAX } from "../../../state/checkpoints/applied-entries.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 
@@ -18,12 +19,14 @@ interface Owner {
   readonly excludePaths: readonly string[];
   /** Undefined: no path is excluded. */
   readonly excluded: ExcludedPaths | undefined;
+  /** The entry ships only to other sinks. */
+  readonly isElsewhere: boolean;
 }
 
 /** The fields that decide which files an entry owns. */
-type OwnerConfig = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths" | "rotated">>;
+type OwnerConfig = Pick<FileEntry, "path"> & Partial<Pick<FileEntry, "excludePaths" | "rotated" | "sinks">>;
 
-/** The owner of a file that every matching entry excludes. No real entry has this path. */
+/** The owner of a file that every matching entry excludes, or whose entry ships elsewhere. No real entry has this path. */
 export const EXCLUDED = "left out";
 
 /** The cache of compiled patterns fits all current entries and the remembered ones of earlier configs. It is cleared when full. */
@@ -33,9 +36,11 @@ const OWNER_CACHE_MAX = 200_000;
 
 /**
  * Decides which entry ships a path: the first one in the config that matches it and does not exclude it. An entry is
- * identified by its `path`, which is unique within a config.
+ * identified by its `path`, which is unique within a config. Entries of other sinks count too: a file that an earlier
+ * entry redacts must not reach another cluster through a later catch-all entry.
  */
 export class PathOwners {
+  readonly #sink: string;
   #version = 0;
   /** By the path of the entry, in config order. */
   #order: ReadonlyMap<string, Owner> = new Map();
@@ -43,6 +48,10 @@ export class PathOwners {
   #withRotated: readonly Owner[] = [];
   readonly #patterns = new Map<string, readonly Glob[]>();
   readonly #owners = new Map<string, string | undefined>();
+
+  constructor(sink: string = DEFAULT_SINK) {
+    this.#sink = sink;
+  }
 
   /** Sets the order. `followPaths` calls it with every entry before the tasks of a config start or stop. */
   setOrder(entries: readonly (string | OwnerConfig)[]): void {
@@ -81,7 +90,8 @@ export class PathOwners {
     const { path, excludePaths = [] } = config;
     const rotated = config.rotated === undefined ? [] : rotatedGlobs(path, config.rotated);
     const excluded = excludedPaths({ excludePaths });
-    return { path, place, globs: this.globsOf(path), rotated, excludePaths, excluded };
+    const isElsewhere = !shipsTo(config, this.#sink);
+    return { path, place, globs: this.globsOf(path), rotated, excludePaths, excluded, isElsewhere };
   }
 
   /** The patterns of an entry, whether it is in the config or not. */
@@ -109,9 +119,9 @@ export class PathOwners {
     return this.#withRotated.filter(({ rotated }) => matchesAny(rotated, path)).map((owner) => owner.path);
   }
 
-  /** Returns the `path` of an entry if the entry is still in the config. */
+  /** Returns the `path` of an entry if the entry is still in the config, and ships to this sink. */
   known(entry: string): string | undefined {
-    return this.#order.get(entry)?.path;
+    return this.#order.get(entry)?.isElsewhere === false ? entry : undefined;
   }
 
   #find(path: string): string | undefined {
@@ -119,8 +129,10 @@ export class PathOwners {
     const candidates = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
     for (const candidate of candidates) {
       if (!matchesAny(candidate.globs, path)) continue;
-      if (candidate.excluded?.has(path) !== true) return candidate.path;
       isExcluded = true;
+      if (candidate.excluded?.has(path) === true) continue;
+      if (candidate.isElsewhere) break;
+      return candidate.path;
     }
     if (!isExcluded) return undefined;
     // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.

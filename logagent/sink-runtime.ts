@@ -1,0 +1,174 @@
+import { systemClock as clock } from "../base/async/clock.ts";
+import { nodeDisk as disk } from "../base/fs/node-disk.ts";
+import type { Logger } from "../base/log/logger.ts";
+import { systemRandom as random } from "../base/random.ts";
+import type { AgentConfig } from "../conf/agent/config.ts";
+import { isFileEntry } from "../conf/collect/entry.ts";
+import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../conf/collect/sink-names.ts";
+import type { Taps } from "./control/queries/taps.ts";
+import { PathOwners } from "./inputs/file/discovery/owners.ts";
+import { ScanQueue } from "./inputs/file/discovery/scan-schedule.ts";
+import { followPaths } from "./inputs/file/follow-paths.ts";
+import { MountTable } from "./inputs/file/fs/mounts.ts";
+import { compileAllowList } from "./inputs/file/fs/open.ts";
+import { startPruning } from "./inputs/file/registry/pruner.ts";
+import { FileRegistry } from "./inputs/file/registry/registry.ts";
+import type { InputDeps } from "./inputs/input.ts";
+import { openInputs } from "./inputs/kinds.ts";
+import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/shared/chunk-pool.ts";
+import type { BatchedSink } from "./outputs/batching/batched-sink.ts";
+import { openSink } from "./outputs/open-sink.ts";
+import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
+import type { TopicStatus } from "./outputs/output.ts";
+import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "./runtime/lazy-exactly-once.ts";
+import { allowCompilers } from "./runtime/memory/heap.ts";
+import { descriptorsOfProcess, openFilesLimit } from "./runtime/open-files-limit.ts";
+import type { WrittenFiles } from "./runtime/own-files/written-files.ts";
+import { RuleWorkers } from "./runtime/rules/rule-workers.ts";
+import { Scheduler } from "./runtime/scheduler.ts";
+import { Supervisor } from "./runtime/supervisor.ts";
+import type { TailDeps } from "./runtime/task.ts";
+import { startRuleWorker } from "./start-rule-worker.ts";
+import { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
+import { dataPath } from "./state/data-files.ts";
+
+/**
+ * A sink, and the tasks that ship to it. Sinks share no queue, checkpoint or memory budget, so one that is down can't
+ * hold up another. The price is that a file is read once for each of its sinks.
+ */
+export interface SinkRuntime extends AsyncDisposable {
+  readonly name: string;
+  readonly sink: BatchedSink;
+  readonly exactlyOnce: LazyExactlyOnce;
+  readonly supervisor: Supervisor;
+  readonly checkpoints: CheckpointStore;
+  /** Transaction errors are shown only for topics of exactly-once tasks. */
+  topic(name: string): TopicStatus;
+  /** Changes the memory for lines that are read and not yet acknowledged. */
+  limitInFlight(bytes: number): void;
+}
+
+export interface SinkRuntimeDeps
+  extends Pick<SinkDeps, "observer" | "variables">,
+    Pick<LazyExactlyOnceDeps, "isAlone"> {
+  readonly name: string;
+  readonly taps: Taps;
+  readonly own: WrittenFiles;
+  readonly log: Logger;
+}
+
+/** `config` is that of an agent with only this sink. Throws as {@link openSink} and {@link CheckpointStore.open} do. */
+export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps): Promise<SinkRuntime> {
+  const { name, observer, variables, isAlone, taps, own, log } = deps;
+  await using resources = new AsyncDisposableStack();
+  const common = { clock, random, logger: log };
+  const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
+  const folder = dataPath(config.dataDir, "checkpoints");
+  const checkpoints = resources.use(await CheckpointStore.open({ ...common, folder, disk }));
+  const options = sinkOptionsOf(config);
+  const sink = resources.use(openSink(options, { ...common, observer, variables }));
+  const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
+  const owners = new PathOwners(name);
+  // The transactional sink shares the memory budget and the dead letters of the at-least-once sink.
+  const loadSink = async () => {
+    const { openTransactions } = await import("./outputs/transactions/open-transactions.ts");
+    return (identity: string) => openTransactions(options, { host: sink, identity });
+  };
+  const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
+  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, log };
+  const supervisor = openSupervisor(config, { ...parts, sink });
+  const opened = resources.move();
+  return {
+    name,
+    sink,
+    exactlyOnce,
+    supervisor,
+    checkpoints,
+    topic(topic) {
+      const status = sink.topic(topic);
+      return status.kind === "unknown" && exactlyOnce.shipsTo(topic)
+        ? (exactlyOnce.sink?.topic(topic) ?? status)
+        : status;
+    },
+    limitInFlight(bytes) {
+      chunks.resize(Math.min(CHUNK_POOL_BYTES, bytes));
+      // At least 1, so that chunks already read when the budget drops to 0 can be delivered one at a time.
+      sink.limitInFlight(Math.max(1, bytes));
+    },
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
+}
+
+/** Creates the supervisor and the resources that its tasks share. */
+export function openSupervisor(
+  config: AgentConfig,
+  parts: {
+    readonly name?: string;
+    readonly sink: TailDeps["sink"];
+    readonly exactlyOnce: LazyExactlyOnce;
+    readonly taps: Taps;
+    readonly owners: PathOwners;
+    readonly checkpoints: CheckpointStore;
+    readonly chunks: ChunkPool;
+    readonly scans: ScanQueue;
+    readonly own: WrittenFiles;
+    readonly log: Logger;
+  },
+): Supervisor {
+  const { name = DEFAULT_SINK, log: logger, ...rest } = parts;
+  const { checkpoints, owners, scans } = parts;
+  // A live tail shows the lines of an entry's first sink, so that it shows each line once.
+  let untapped: ReadonlySet<string> = new Set();
+  const taps: InputDeps["taps"] = { wrap: (sink) => parts.taps.wrap(sink, (path) => !untapped.has(path)) };
+  const descriptors = descriptorsOfProcess();
+  const registry = new FileRegistry({
+    checkpoints,
+    owners,
+    openFilesMax: openFilesLimit(config.openFilesMax, descriptors).limit,
+    deletedBytesMax: config.deletedFiles.maxHeldBytes,
+    clock,
+    logger,
+  });
+  startPruning({ checkpoints, folders: scans.folders, clock, logger });
+  const workers = new RuleWorkers({
+    startWorker: startRuleWorker,
+    startCompilers: () => allowCompilers(true),
+  });
+  const deps = {
+    ...rest,
+    taps,
+    sink: taps.wrap(parts.sink),
+    workers,
+    machineName: config.machineName,
+    registry,
+    allow: compileAllowList(config.allow),
+    clock,
+    logger,
+  };
+  const scheduler = new Scheduler(deps);
+  const supervisor: Supervisor = new Supervisor({
+    ...openInputs({ ...deps, config, scheduler, descriptors }),
+    select: (entries) => entries.filter((entry) => shipsTo(entry, name)),
+    onConfig: (entries, selected) => {
+      untapped = new Set(selected.filter((one) => sinksOfEntry(one)[0] !== name).map(({ path }) => path));
+      parts.own.setEntries(entries);
+      parts.exactlyOnce.setEntries(selected, () => supervisor.settled());
+      void followPaths(entries.filter(isFileEntry), deps);
+    },
+    onClose: () => registry.close(),
+    onClosed: () => registry.logAbandoned(),
+    drainMs: config.shutdown.drainMs,
+    clock,
+    log: logger,
+  });
+  return supervisor;
+}
+
+function sinkOptionsOf({ sink, memory, dataDir }: AgentConfig): SinkOptions {
+  return {
+    ...sink,
+    maxInFlightBytes: memory.maxInFlightBytes,
+    deadLetterFolder: dataPath(dataDir, "deadLetters"),
+    clusterFile: dataPath(dataDir, "kafkaCluster"),
+  };
+}

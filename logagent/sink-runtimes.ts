@@ -1,0 +1,200 @@
+import type { Logger } from "../base/log/logger.ts";
+import type { AgentConfig } from "../conf/agent/config.ts";
+import { configOfSink, sinkNames } from "../conf/agent/sinks.ts";
+import { DEFAULT_SINK, qualifiedTopic, splitQualifiedTopic } from "../conf/collect/sink-names.ts";
+import type { MemberDeps } from "./control/identity/member-deps.ts";
+import type { AgentView, Condition } from "./control/status/agent-view.ts";
+import type { SinkObserver } from "./outputs/options.ts";
+import type { TopicStatus } from "./outputs/output.ts";
+import { openFilesLimit } from "./runtime/open-files-limit.ts";
+import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus } from "./runtime/task.ts";
+import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
+
+export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer"> {
+  readonly observerOf: (name: string) => SinkObserver;
+}
+
+/** A task, as queries see it. */
+type TaskView = Omit<InputTask, "stop">;
+
+/**
+ * All sinks of an agent, presented as one. Outside this class, a topic of a further sink is called `SINK/TOPIC`, so
+ * that statuses and metrics tell the clusters apart.
+ */
+export class SinkRuntimes implements AsyncDisposable {
+  readonly #all: readonly SinkRuntime[];
+  readonly #resources: AsyncDisposableStack;
+
+  private constructor(all: readonly SinkRuntime[], resources: AsyncDisposableStack) {
+    this.#all = all;
+    this.#resources = resources;
+  }
+
+  /** Throws as {@link openSinkRuntime} does. */
+  static async open(config: AgentConfig, { observerOf, ...deps }: SinkRuntimesDeps): Promise<SinkRuntimes> {
+    await using resources = new AsyncDisposableStack();
+    const names = sinkNames(config);
+    const shared = withDividedLimits(config, names.length, deps.log);
+    const all: SinkRuntime[] = [];
+    for (const name of names) {
+      const log = name === DEFAULT_SINK ? deps.log : deps.log.child({ sink: name });
+      const parts = { ...deps, name, log, observer: observerOf(name) };
+      all.push(resources.use(await openSinkRuntime(configOfSink(shared, name), parts)));
+    }
+    return new SinkRuntimes(all, resources.move());
+  }
+
+  /** What a fleet member controls. */
+  get controls(): Pick<MemberDeps, "supervisor" | "checkpoints"> {
+    const supervisors = this.#all.map(({ supervisor }) => supervisor);
+    const stores = this.#all.map(({ checkpoints }) => checkpoints);
+    return {
+      supervisor: {
+        apply: (entries, sender) => forEach(supervisors, (one) => one.apply(entries, sender)),
+        stopAll: () => forEach(supervisors, (one) => one.stopAll()),
+        renewIds: () => forEach(supervisors, (one) => one.renewIds()),
+        settled: async () => void (await Promise.all(supervisors.map((one) => one.settled()))),
+      },
+      checkpoints: {
+        renewIds: () => forEach(stores, (one) => one.renewIds()),
+        persisted: async () => void (await Promise.all(stores.map((one) => one.persisted()))),
+        get failure() {
+          return stores.find(({ failure }) => failure !== undefined)?.failure;
+        },
+      },
+    };
+  }
+
+  /** The sinks' part of the agent's status. */
+  get view(): Pick<
+    AgentView,
+    | "tasks"
+    | "topic"
+    | "transactions"
+    | "checkpointFailure"
+    | "hasLostCheckpoints"
+    | "newestLosses"
+    | "lossesWithoutTask"
+    | "inFlight"
+  > {
+    const all = this.#all;
+    const { checkpoints } = this.controls;
+    return {
+      tasks: () =>
+        all.flatMap(({ name, supervisor }) => supervisor.statuses.map((one) => qualified(one, name))),
+      topic: (name) => this.topic(name),
+      transactions: () => {
+        const counts = all.flatMap(({ exactlyOnce }) => exactlyOnce.sink?.counts ?? []);
+        return counts.length === 0
+          ? undefined
+          : sums(counts, "committed", "aborted", "fenced", "commitSeconds");
+      },
+      checkpointFailure: () => checkpoints.failure,
+      hasLostCheckpoints: all.some((one) => one.checkpoints.lostEverything),
+      newestLosses: () =>
+        all.flatMap((one) => one.checkpoints.newestLosses).sort((a, b) => b.noticedAtMs - a.noticedAtMs),
+      lossesWithoutTask: () =>
+        sums(
+          all.map((one) => one.checkpoints.lossesWithoutTask),
+          "bytesLost",
+          "lossesUnknown",
+        ),
+      inFlight: () =>
+        sums(
+          all.map(({ sink }) => sink),
+          "inFlightBytes",
+          "heldBytes",
+          "limitBytes",
+        ),
+    };
+  }
+
+  /** An entry has one task for each of its sinks. */
+  get tasks(): readonly TaskView[] {
+    return this.#all.flatMap(({ name, supervisor }) =>
+      supervisor.tasks.map((task) => ({
+        entry: task.entry,
+        get status() {
+          return qualified(task.status, name);
+        },
+        files: () => task.files?.() ?? [],
+        rotatedFiles: () => task.rotatedFiles?.() ?? [],
+      })),
+    );
+  }
+
+  get endedCounts(): TaskCounts {
+    return this.#all.reduce((sum, { supervisor }) => addCounts(sum, supervisor.endedCounts), NO_COUNTS);
+  }
+
+  get linesAcked(): number {
+    return this.#all.reduce((sum, { supervisor }) => sum + supervisor.linesAcked, 0);
+  }
+
+  get hadUncleanShutdown(): boolean {
+    return this.#all.some(({ checkpoints }) => checkpoints.hadUncleanShutdown);
+  }
+
+  /** One for each code, because a status has one flag for each. */
+  get conditions(): readonly Condition[] {
+    const all = this.#all.flatMap(({ exactlyOnce }) => exactlyOnce.conditions);
+    return all.filter(({ code }, index) => all.findIndex((one) => one.code === code) === index);
+  }
+
+  topic(qualifiedName: string): TopicStatus {
+    const { sink, topic } = splitQualifiedTopic(qualifiedName);
+    return this.#all.find(({ name }) => name === sink)?.topic(topic) ?? { kind: "unknown" };
+  }
+
+  /** Divides the memory for in-flight lines equally. */
+  limitInFlight(bytes: number): void {
+    for (const runtime of this.#all) runtime.limitInFlight(Math.ceil(bytes / this.#all.length));
+  }
+
+  /** Stops all tasks, and waits for acknowledgments until the signal is aborted. */
+  async drain(options: { readonly signal: AbortSignal }): Promise<void> {
+    await Promise.all(
+      this.#all.map(async ({ supervisor, exactlyOnce }) => {
+        await supervisor.close(options);
+        await exactlyOnce.close(options);
+      }),
+    );
+  }
+
+  /** Closes the sinks and writes the checkpoints. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#resources.disposeAsync();
+  }
+}
+
+/** The limits are for the whole agent. A fixed share each keeps a sink that is down from using up the others'. */
+function withDividedLimits(config: AgentConfig, sinks: number, log: Logger): AgentConfig {
+  const share = (limit: number) => Math.max(1, Math.floor(limit / sinks));
+  const { limit, warning } = openFilesLimit(config.openFilesMax);
+  if (warning !== undefined) log.warn({ warning }, "config warning");
+  const { maxHeldBytes } = config.deletedFiles;
+  return {
+    ...config,
+    openFilesMax: share(limit),
+    memory: { ...config.memory, maxInFlightBytes: share(config.memory.maxInFlightBytes) },
+    deletedFiles: maxHeldBytes === undefined ? {} : { maxHeldBytes: share(maxHeldBytes) },
+  };
+}
+
+function qualified(status: TaskStatus, sink: string): TaskStatus {
+  if (sink === DEFAULT_SINK) return status;
+  const topics = status.topics.map((topic) => qualifiedTopic({ sink, topic }));
+  return { ...status, topic: qualifiedTopic({ sink, topic: status.topic }), topics };
+}
+
+function forEach<Item>(items: readonly Item[], act: (item: Item) => void): void {
+  for (const item of items) act(item);
+}
+
+function sums<Name extends string>(
+  items: readonly Readonly<Record<NoInfer<Name>, number>>[],
+  ...names: readonly Name[]
+): Record<Name, number> {
+  const totals = names.map((name) => [name, items.reduce((sum, item) => sum + item[name], 0)]);
+  return Object.fromEntries(totals);
+}
