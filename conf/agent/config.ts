@@ -147,7 +147,7 @@ export const agentConfigSchema = z
       .prefault({})
       .describe("The connection to the store (`logstore` or etcd), which holds the collect config."),
     collect: z
-      .array(z.unknown())
+      .array(z.record(z.string(), z.unknown()))
       .optional()
       .describe(
         "The entries of the collect config, for an agent that runs without a store. A change needs a restart.",

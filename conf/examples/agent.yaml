@@ -56,7 +56,7 @@ store:
   # passwordFile:
 
 # The entries of the collect config, for an agent that runs without a store. A change needs a restart.
-# list of strings
+# list of objects
 # collect:
 
 # JSON file with the collect config, for an agent that runs without a store. It is reloaded when it changes.
