@@ -5,7 +5,6 @@ import { crc32c } from "@node-rs/crc32";
 import { HeaderTemplate } from "../../logagent/outputs/kafka/records/header-template.ts";
 import { RecordBatchEncoder } from "../../logagent/outputs/kafka/records/record-batch.ts";
 import { RecordBuffers } from "../../logagent/outputs/kafka/records/record-buffers.ts";
-import type { Compression } from "../../logagent/pipeline/encode/batch-header.ts";
 import { CODECS, CodecContexts } from "../../logagent/pipeline/encode/codecs.ts";
 import { findLines } from "../../logagent/pipeline/framing/find-lines.ts";
 import { startProcess } from "../../test/support/process.ts";
@@ -22,7 +21,7 @@ const DISCARD =
  */
 export async function measureBareShipping(
   log: LogFile,
-  { compression, headers }: { readonly compression: Compression; readonly headers: boolean },
+  { compression, headers }: { readonly compression: "none" | keyof typeof CODECS; readonly headers: boolean },
 ): Promise<number> {
   await using stack = new AsyncDisposableStack();
   const server = stack.use(await startProcess(process.execPath, ["-e", DISCARD]));

@@ -13,6 +13,8 @@ const tlsSchema = z.strictObject({
 /** Broker quotas may be tied to this value, so it must not change. */
 const CLIENT_ID_DEFAULT = "logagent";
 
+const LEVELS_MAX = { gzip: 9, zstd: 19 };
+
 export const sinkSchema = z
   .strictObject({
     type: z
@@ -43,10 +45,34 @@ export const sinkSchema = z
         "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check.",
       ),
     compression: z
-      .enum(["none", "zstd", "gzip"])
+      .enum(["none", "zstd", "gzip", "lz4", "snappy"])
       .default("gzip")
       .describe(
-        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd` uses less CPU, but some consumers need an extra package for it.",
+        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd`, `lz4` and `snappy` use less CPU, but some consumers need an extra package for them.",
+      ),
+    compressionLevel: z
+      .int()
+      .min(1)
+      .max(LEVELS_MAX.zstd)
+      .optional()
+      .describe(
+        "Level of the codec in `compression`: 1 to 9 for `gzip`, or 1 to 19 for `zstd`. Higher levels use more CPU. Defaults to 1, or to 6 for `gzip` with type `kafkajs`.",
+      ),
+    maxRequestBytes: z
+      .int()
+      .min(32 * 1024)
+      .max(100 * 1024 * 1024)
+      .default(8 * 1024 * 1024)
+      .describe(
+        "Maximum size of a Produce request, in bytes, like Kafka's `max.request.size`. A single larger record is still sent, in a request of its own.",
+      ),
+    requestTimeoutMs: z
+      .int()
+      .min(1000)
+      .max(600_000)
+      .default(30_000)
+      .describe(
+        "How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then reconnects and retries.",
       ),
     createTopics: z
       .boolean()
@@ -74,7 +100,9 @@ export const sinkSchema = z
     tls: tlsSchema.prefault({}).describe("TLS for the connections to the brokers."),
     sasl: saslSchema
       .prefault({})
-      .describe("SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS."),
+      .describe(
+        "SASL authentication to the brokers: PLAIN, SCRAM, OAuth, AWS IAM or Kerberos. Use it together with TLS.",
+      ),
     transactions: transactionsSection
       .prefault({})
       .describe("Kafka transactions. These options apply only to entries with `delivery: exactly-once`."),
@@ -82,6 +110,15 @@ export const sinkSchema = z
   .refine(({ type, clusterId }) => type !== "kafkajs" || clusterId === "auto" || clusterId === "any", {
     path: ["clusterId"],
     error: "auto or any, because type kafkajs cannot check the cluster ID",
+  })
+  .superRefine(({ compression, compressionLevel }, context) => {
+    if (compressionLevel === undefined) return;
+    const refuse = (message: string) =>
+      context.addIssue({ code: "custom", path: ["compressionLevel"], message });
+    if (compression !== "gzip" && compression !== "zstd")
+      refuse(`it to be omitted with compression ${compression}, because only gzip and zstd have levels`);
+    else if (compressionLevel > LEVELS_MAX[compression])
+      refuse(`1 to ${LEVELS_MAX[compression]} for ${compression}`);
   });
 
 const SINKS_MAX = 8;

@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { compileGroups, patternProblem } from "../../base/patterns/linear-pattern.ts";
+import { customHeadersField } from "./custom-headers.ts";
 import { checkFieldRules, fieldRules } from "./field-rules.ts";
 import { type MetadataFields, metadataKind } from "./metadata-fields.ts";
 import { DEFAULT_SINK, sinkNameField } from "./sink-names.ts";
@@ -230,10 +231,20 @@ export const recordFields = {
     default: "keep",
   }),
   compression: z
-    .enum(["none", "gzip", "zstd"])
+    .enum(["none", "gzip", "zstd", "lz4", "snappy"])
     .optional()
     .describe(
       "Compression codec for this entry's record batches. Defaults to `sink.compression` in the agent config.",
+    ),
+  partitioner: z.enum(["hash", "round-robin"]).optional().meta({
+    description:
+      "How records without a key get their partition. `hash` keeps each file in one partition, in order. `round-robin` moves on to the next partition after every 16 KiB of a file, or 64 journal or syslog messages, so consumers no longer see the lines in order.",
+    default: "hash",
+  }),
+  customHeaders: customHeadersField
+    .optional()
+    .describe(
+      'Kafka headers to add to each record, such as `{"env": "prod"}`, even if `headers` is false. At most 32. Values may contain the same variables as `fields`. The names of the built-in headers are reserved.',
     ),
   ...fieldRules,
   sinks: z
@@ -252,6 +263,7 @@ type Shape = z.output<z.ZodObject<typeof recordFields>> &
   MetadataFields & {
     readonly format?: "raw" | "json" | undefined;
     readonly fields: StaticFields;
+    readonly key: string;
   };
 
 /** `schema` and `jsonField` imply `"format": "json"`. So do `parse` and metadata, but raw lines can use those just to be routed. */
@@ -293,7 +305,14 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
   else if (entry.lineTime === false)
     for (const name of ofTime) refuse([name], 'it to be omitted when "lineTime" is false');
 
+  if (entry.partitioner === "round-robin" && hasKeyForAll(entry))
+    refuse(["partitioner"], '"hash", because "key" gives every record a key, which selects its partition');
+
   checkNames(entry, refuse);
+}
+
+function hasKeyForAll({ key, fields }: Shape): boolean {
+  return key.startsWith("field:") ? typeof fields[key.slice("field:".length)] === "string" : key !== "none";
 }
 
 function checkNames(

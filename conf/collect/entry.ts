@@ -85,12 +85,15 @@ export function isDerivedPath(path: string): boolean {
 }
 
 /**
- * Describes a value that older agents reject although they know its field. An agent accepts all such values if it knows
- * the field `parse`.
+ * Describes a value that older agents reject although they know its field. Agents report only the fields that they
+ * know, so each value is tied to a field that was added with it.
  */
 export function unsupportedValue(written: unknown, knownFields: readonly string[]): string | undefined {
-  if (!isSection(written) || knownFields.includes("parse")) return undefined;
-  const { schema, fields } = written;
+  if (!isSection(written)) return undefined;
+  const { schema, fields, compression } = written;
+  if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))
+    return `the compression "${compression}"`;
+  if (knownFields.includes("parse")) return undefined;
   if (schema === "filebeat" || schema === "fluent-bit" || schema === "vector")
     return `the schema "${schema}"`;
   const isNested = isSection(fields) && Object.values(fields).some((value) => typeof value === "object");

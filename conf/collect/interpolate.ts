@@ -21,10 +21,10 @@ import {
 const CLASS = /\\.|\[[!^]?.[^\]]*\]/gs;
 /** A `pathPattern` without groups. It marks an entry whose variables differ between files only by their labels. */
 const ANY_PATH = "^";
-const POD_HINT = ` (pod variables are available only in "topic", "key" and "fields", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
+const POD_HINT = ` (pod variables are available only in "topic", "key", "fields" and "customHeaders", for a path in ${POD_FOLDERS.join(" or ")} without "pathPattern")`;
 
 const LABEL_HINT =
-  ' (labels are available only in "topic", "key" and "fields", with "kubernetes" or "docker")';
+  ' (labels are available only in "topic", "key", "fields" and "customHeaders", with "kubernetes" or "docker")';
 
 /** The interpolated entry, or the original one if there is a refusal. */
 export interface InterpolatedEntry extends EntryFinding {
@@ -83,8 +83,8 @@ function labelVariablesIn(entry: Entry): readonly string[] {
 }
 
 /** The variables in the fields that can differ between files, in lower case. */
-function fileVariablesIn({ topic, key, fields }: Entry): readonly string[] {
-  const texts = [topic, ...(isText(key) ? [key] : []), ...stringsIn(fields)];
+function fileVariablesIn({ topic, key, fields, customHeaders }: Entry): readonly string[] {
+  const texts = [topic, ...(isText(key) ? [key] : []), ...stringsIn([fields, customHeaders])];
   return texts.flatMap(variablesIn).map((name) => name.toLowerCase());
 }
 
@@ -118,6 +118,7 @@ function interpolateFields(entry: Entry, variables: Variables, isLastGood: boole
       topic,
       key: isText(entry.key) ? TEXT_KEY + fill(entry.key) : entry.key,
       fields: mapStrings(entry.fields, fill),
+      ...(entry.customHeaders && { customHeaders: mapStrings(entry.customHeaders, fill) }),
       ...(routes && { routes }),
     },
     warnings: [
@@ -163,11 +164,13 @@ function routesRefusal({ routes = [] }: Entry, ofAgent: Variables): string | und
   return undefined;
 }
 
-function unknownInFields({ fields }: Entry, known: ReadonlySet<string>): readonly string[] {
-  return Object.entries(fields).flatMap(([name, value]) => {
-    const unknown = unknownIn(stringsIn(value).join(" "), known);
-    return unknown === undefined ? [] : [`field "fields.${name}" has ${unknown}; it is not expanded`];
-  });
+function unknownInFields(entry: Entry, known: ReadonlySet<string>): readonly string[] {
+  return (["fields", "customHeaders"] as const).flatMap((field) =>
+    Object.entries(entry[field] ?? {}).flatMap(([name, value]) => {
+      const unknown = unknownIn(stringsIn(value).join(" "), known);
+      return unknown === undefined ? [] : [`field "${field}.${name}" has ${unknown}; it is not expanded`];
+    }),
+  );
 }
 
 /** Warns that `${HOSTNAME}` is the built-in `${hostname}`, not the environment variable. */

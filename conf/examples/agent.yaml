@@ -80,10 +80,22 @@ sink:
   # agent connects to. `any` disables the check.
   # string [LOGAGENT_SINK_CLUSTER_ID]
   clusterId: auto
-  # Compression codec for record batches. Every Kafka client can read `gzip`. `zstd` uses less CPU, but some consumers
-  # need an extra package for it.
-  # none, zstd or gzip [LOGAGENT_SINK_COMPRESSION]
+  # Compression codec for record batches. Every Kafka client can read `gzip`. `zstd`, `lz4` and `snappy` use less CPU,
+  # but some consumers need an extra package for them.
+  # none, zstd, gzip, lz4 or snappy [LOGAGENT_SINK_COMPRESSION]
   compression: gzip
+  # Level of the codec in `compression`: 1 to 9 for `gzip`, or 1 to 19 for `zstd`. Higher levels use more CPU. Defaults
+  # to 1, or to 6 for `gzip` with type `kafkajs`.
+  # integer, 1 to 19 [LOGAGENT_SINK_COMPRESSION_LEVEL]
+  # compressionLevel:
+  # Maximum size of a Produce request, in bytes, like Kafka's `max.request.size`. A single larger record is still sent,
+  # in a request of its own.
+  # integer, 32 KiB to 100 MiB [LOGAGENT_SINK_MAX_REQUEST_BYTES]
+  maxRequestBytes: 8388608
+  # How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then
+  # reconnects and retries.
+  # integer, 1000 to 600000 [LOGAGENT_SINK_REQUEST_TIMEOUT_MS]
+  requestTimeoutMs: 30000
   # Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.
   # boolean [LOGAGENT_SINK_CREATE_TOPICS]
   createTopics: false
@@ -112,7 +124,7 @@ sink:
     # Private key (PEM file) of `cert`.
     # string [LOGAGENT_SINK_TLS_KEY]
     # key:
-  # SASL authentication to the brokers: PLAIN, SCRAM or OAuth. Use it together with TLS.
+  # SASL authentication to the brokers: PLAIN, SCRAM, OAuth, AWS IAM or Kerberos. Use it together with TLS.
   sasl:
     # SASL mechanism. `plain` and the SCRAM mechanisms need `username` and `password`. `oauthbearer` needs either
     # `tokenFile` or `tokenUrl`. `aws-msk-iam` uses the AWS credential chain. `gssapi` (Kerberos) needs `keytab` and

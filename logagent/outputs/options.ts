@@ -17,8 +17,6 @@ export interface SinkOptions extends Readonly<Omit<SinkConfig, "brokers">> {
   readonly deadLetterFolder?: string | undefined;
   /** File that pins the Kafka cluster id. If absent, the id is pinned in memory only. */
   readonly clusterFile?: string | undefined;
-  /** Like `request.timeout.ms`. The connection is closed when it expires. */
-  readonly requestTimeoutMs?: number | undefined;
 }
 
 export interface SinkDeps {

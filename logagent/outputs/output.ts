@@ -41,6 +41,10 @@ export interface Delivery {
   readonly readAtMs: number;
   /** Whether records get the headers `ip`, `path` and `pos`. */
   readonly headers: boolean;
+  /** Further headers for each record, whatever `headers` says. Pass the same object while they don't change. */
+  readonly customHeaders?: Entry["customHeaders"];
+  /** For round-robin: records without a key move on to the next partition at each multiple of this many offsets. */
+  readonly stripeSize?: number | undefined;
   /** Defaults to `sink.compression`. */
   readonly compression?: Entry["compression"];
 }

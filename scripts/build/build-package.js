@@ -13,8 +13,8 @@ import { bundleOptions, WORKERS } from "./bundle-options.js";
 const root = path.resolve(fileURLToPath(new URL("../..", import.meta.url)));
 
 const PROGRAMS = ["logagent", "store", "ctl"];
-/** The first three have native code. gRPC loads the last only for a server with channelz. */
-const NOT_BUNDLED = ["lmdb", "@node-rs/crc32", "koffi", "@grpc/proto-loader"];
+/** All but the last have native code. gRPC loads the last only for a server with channelz. */
+const NOT_BUNDLED = ["lmdb", "@node-rs/crc32", "koffi", "lz4-napi", "snappy", "@grpc/proto-loader"];
 
 /** npm sets `npm_package_resolved` when it packs a folder, but not when it only installs. */
 const isInstall = ["ci", "install"].includes(process.env.npm_command ?? "");

@@ -32,4 +32,17 @@ export const NATIVES: Readonly<Record<string, Native>> = {
     loader: /\/node-gyp-build-optional-packages\/index\.js$/,
     replacement: (load) => `module.exports = () => ${load};`,
   },
+  "lz4.node": {
+    origin: (arch) => ({
+      name: `@antoniomuso/lz4-napi-linux-${arch}-gnu`,
+      file: `lz4-napi.linux-${arch}-gnu.node`,
+    }),
+    loader: /\/lz4-napi\/index\.js$/,
+    replacement: (load) => `module.exports = ${load};`,
+  },
+  "snappy.node": {
+    origin: (arch) => ({ name: `@napi-rs/snappy-linux-${arch}-gnu`, file: `snappy.linux-${arch}-gnu.node` }),
+    loader: /\/snappy\/main\.js$/,
+    replacement: (load) => `module.exports = ${load};`,
+  },
 };

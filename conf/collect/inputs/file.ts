@@ -139,7 +139,7 @@ export const entrySchema = z
     pathPattern: pathPatternField
       .optional()
       .describe(
-        "Regular expression (RE2) that is matched against each file's path. Its named groups become variables for `topic`, `key` and `fields`.",
+        "Regular expression (RE2) that is matched against each file's path. Its named groups become variables for `topic`, `key`, `fields` and `customHeaders`.",
       ),
     from: commonFields.from,
     delivery: deliveryField,

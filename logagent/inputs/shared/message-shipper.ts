@@ -236,7 +236,8 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
 
   async #deliver({ batch, progress, processed, readAtMs }: Draft<Mark>): Promise<void> {
     const { sink, clock } = this.#deps;
-    const { topic, headers, compression } = this.#entry;
+    const { topic, headers, customHeaders, compression, partitioner } = this.#entry;
+    const stripeSize = partitioner === "round-robin" ? STRIPE_MESSAGES : undefined;
     this.signal.throwIfAborted();
     if (batch !== undefined) {
       const { spans } = batch;
@@ -244,7 +245,17 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       if (progress !== undefined) this.#ledger.addProgress(progress);
       try {
         await sink.deliver(
-          { topic, topics: this.#topics, file, spans, readAtMs, headers, compression },
+          {
+            topic,
+            topics: this.#topics,
+            file,
+            spans,
+            readAtMs,
+            headers,
+            customHeaders,
+            stripeSize,
+            compression,
+          },
           { signal: this.signal },
         );
       } catch (error) {
@@ -269,5 +280,8 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     totals.bytesTruncated += truncatedBytes;
   }
 }
+
+/** With round-robin, a source moves on to the next partition after this many offsets. */
+const STRIPE_MESSAGES = 64;
 
 const NO_FILES = { files: 0, openFiles: 0, closedFiles: 0, waitingFiles: 0, heldDeletedBytes: 0 };

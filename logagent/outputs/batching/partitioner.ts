@@ -14,19 +14,19 @@ export interface PartitionSlice {
   readonly chargedBytes: number;
 }
 
-/** Splits a delivery by key and route, and computes each slice's partition hash and memory charge. */
+/** Splits a delivery by key, route and stripe, and computes each slice's partition hash and memory charge. */
 export function splitByPartition(
   delivery: Delivery,
   destination: Pick<Destination, "lineOverheadBytes">,
 ): readonly PartitionSlice[] {
-  return partitionRuns(delivery.spans).map(({ spans, key, route }) => {
+  return partitionRuns(delivery.spans, delivery.stripeSize).map(({ spans, key, route, stripe = 0 }) => {
     const topic = delivery.topics?.[route] ?? delivery.topic;
     const slice = spans === delivery.spans ? delivery : { ...delivery, topic, spans };
     const lineOverheadBytes = destination.lineOverheadBytes(slice) + bookkeepingBytesPerLine(spans);
     return {
       delivery: slice,
       key,
-      hash: partitionHash(delivery.file, key),
+      hash: partitionHash(delivery.file, key) + stripe,
       lineOverheadBytes,
       chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
     };
@@ -50,7 +50,7 @@ export function partitionOf(hash: number, partitions: number): number {
 }
 
 /** The step of {@link partitionFor} that does not depend on the partition count. */
-function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
+export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
   if (key !== undefined) return murmur2(key) & 0x7fffffff;
   let hash = fileHashes.get(file);
   if (hash === undefined) {
@@ -82,36 +82,62 @@ function murmur2(bytes: Uint8Array): number {
   return h ^ (h >>> 15);
 }
 
-/** Consecutive lines with the same route, and the same key or none. They go to the same partition. */
+/** Consecutive lines with the same route and stripe, and the same key or none. They go to the same partition. */
 export interface PartitionRun {
   readonly spans: LineSpans;
   readonly key: Buffer | undefined;
   readonly route: number;
+  /** Round-robin only: the distance from the partition that the lines would otherwise get. */
+  readonly stripe?: number;
 }
 
-/** Splits the spans wherever the key or the route changes. Together the runs cover the same file range. */
-export function partitionRuns(spans: LineSpans): readonly PartitionRun[] {
+/** Splits the spans wherever the key, the route or the stripe changes. Together the runs cover the same file range. */
+export function partitionRuns(spans: LineSpans, stripeSize?: number): readonly PartitionRun[] {
   const { keys, routes, count } = spans;
   const keyAt = (line: number) => (keys === undefined || keys instanceof Uint8Array ? keys : keys[line]);
-  if (routes === undefined && !Array.isArray(keys)) return [{ spans, key: keyAt(0), route: 0 }];
+  if (routes === undefined && !Array.isArray(keys) && stripeSize === undefined)
+    return [{ spans, key: keyAt(0), route: 0 }];
+  const stripeOf = stripeSize === undefined ? undefined : stripes(spans, stripeSize);
+  const stripeAt = (line: number) =>
+    stripeOf === undefined || keyAt(line) !== undefined ? 0 : stripeOf(line);
   const runs: PartitionRun[] = [];
   const { parts = [] } = spans;
   let marked = 0;
   for (let first = 0; first < count; ) {
     const key = keyAt(first);
     const route = routes?.[first] ?? 0;
+    const stripe = stripeAt(first);
     let end = first + 1;
-    while (end < count && (routes?.[end] ?? 0) === route && isSame(keyAt(end), key)) end += 1;
+    while (
+      end < count &&
+      (routes?.[end] ?? 0) === route &&
+      isSame(keyAt(end), key) &&
+      stripeAt(end) === stripe
+    )
+      end += 1;
     const firstMarked = marked;
     while (marked < parts.length && parts[marked]!.record < end) marked += 1;
     runs.push({
       spans: sliceSpans(spans, { first, end, key, parts: parts.slice(firstMarked, marked) }),
       key,
       route,
+      ...(stripe > 0 && { stripe }),
     });
     first = end;
   }
   return runs;
+}
+
+/**
+ * A line's stripe depends only on its offset. So a line that is sent again after a restart goes to the same partition,
+ * where a consumer can recognize it. All parts of split lines get stripe 0, which keeps them together and in order.
+ */
+function stripes(
+  { base, starts, positions = starts, parts = [] }: LineSpans,
+  size: number,
+): (line: number) => number {
+  const split = new Set(parts.map(({ record }) => record));
+  return (line) => (split.size > 0 && split.has(line) ? 0 : Math.floor((base + positions[line]!) / size));
 }
 
 function isSame(a: Buffer | undefined, b: Buffer | undefined): boolean {

@@ -7,7 +7,7 @@ import { Latch } from "./latch.ts";
 import type { ByteAccount, MemoryBudget } from "./memory-budget.ts";
 import type { QueueContext, QueueHost } from "./partition-queue.ts";
 import { PartitionQueue, UNPREPARED_BYTES_MAX } from "./partition-queue.ts";
-import { type PartitionSlice, partitionFor, partitionOf } from "./partitioner.ts";
+import { type PartitionSlice, partitionHash, partitionOf } from "./partitioner.ts";
 import { TopicInfoCache } from "./topic-info-cache.ts";
 
 interface Failure {
@@ -99,8 +99,8 @@ export class TopicQueues implements QueueHost {
     if (this.#failures.size + this.#leftovers.size === 0 && this.account.heldBytes < UNPREPARED_BYTES_MAX)
       return true;
     return slices.every(
-      ({ delivery, key, hash }) =>
-        this.canAccept(delivery.file, key) &&
+      ({ delivery, hash }) =>
+        this.#accepts(delivery.file, hash) &&
         this.#queues.get(partitionOf(hash, this.info.partitions))?.isFull !== true,
     );
   }
@@ -113,12 +113,7 @@ export class TopicQueues implements QueueHost {
 
   /** Whether the partition for this file and key accepts lines now. */
   canAccept(file: ShippedFile, key: Uint8Array | undefined): boolean {
-    if (!this.admission.isOpen) return false;
-    if (this.#failures.size + this.#leftovers.size === 0) return true;
-    const target = partitionFor(file, key, this.info.partitions);
-    const isOvertaken = ({ index, partitions, paths }: Leftover) =>
-      index !== target && paths.has(file.path) && partitionFor(file, key, partitions) === index;
-    return this.#queues.get(target)?.isStuck !== true && !this.#leftovers.values().some(isOvertaken);
+    return this.admission.isOpen && this.#accepts(file, partitionHash(file, key));
   }
 
   /** Resolves when every line accepted so far has left its queue. */
@@ -168,6 +163,14 @@ export class TopicQueues implements QueueHost {
     this.#context.onFreed(lines);
     this.#context.budget.release(this.account, lines.chargedBytes);
     this.#clearFailuresIfUnused();
+  }
+
+  #accepts(file: ShippedFile, hash: number): boolean {
+    if (this.#failures.size + this.#leftovers.size === 0) return true;
+    const target = partitionOf(hash, this.info.partitions);
+    const isOvertaken = ({ index, partitions, paths }: Leftover) =>
+      index !== target && paths.has(file.path) && partitionOf(hash, partitions) === index;
+    return this.#queues.get(target)?.isStuck !== true && !this.#leftovers.values().some(isOvertaken);
   }
 
   get #isUnused(): boolean {

@@ -17,7 +17,13 @@ import { ClusterPin } from "./cluster/cluster-pin.ts";
 import { Dialer } from "./connection/dial.ts";
 import { CODES, outcomeOf } from "./error-codes.ts";
 import { protocolError } from "./kafka-errors.ts";
-import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "./producer-settings.ts";
+import {
+  BATCH_BYTES_MAX,
+  type KafkaOptions,
+  levelOf,
+  missingTopic,
+  warningsOf,
+} from "./producer-settings.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
 import { RecordBuffers } from "./records/record-buffers.ts";
 import { Timestamps } from "./timestamps.ts";
@@ -25,7 +31,13 @@ import { Timestamps } from "./timestamps.ts";
 /** How long a topic's config is cached. */
 const CONFIG_AGE_MS = 60_000;
 /** The fallback when a broker rejects a compression type. */
-const NEXT_COMPRESSION = { zstd: "gzip", gzip: "none", none: undefined } as const;
+const NEXT_COMPRESSION = {
+  zstd: "gzip",
+  lz4: "gzip",
+  snappy: "gzip",
+  gzip: "none",
+  none: undefined,
+} as const;
 /** After this time the configured compression is tried again. */
 const COMPRESSION_KEPT_MS = 3_600_000;
 
@@ -83,8 +95,9 @@ export class KafkaDestination implements Destination {
   }
 
   newBatch({ name, batchBytesMax }: TopicInfo, wanted: Compression = this.#options.compression): KafkaBatch {
+    const compression = this.#compressionOf(name, wanted);
     return newKafkaBatch(
-      { compression: this.#compressionOf(name, wanted), templates: this.#templates },
+      { compression, level: levelOf(this.#options, compression), templates: this.#templates },
       {
         recordsBytesMax: Math.min(batchBytesMax - BATCH_HEADER_BYTES, this.#cluster.recordsBytesMax),
         buffers: this.#buffers,

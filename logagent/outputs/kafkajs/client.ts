@@ -5,11 +5,12 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import { splitHostPort } from "../../../base/net/address.ts";
 import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
+import { COMPRESSION_CODES } from "../../pipeline/encode/batch-header.ts";
 import { compress, decompress } from "../../pipeline/encode/compress.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../kafka/connection/dial.ts";
 import { saslPassword } from "../kafka/connection/secrets.ts";
 import { tlsFileError } from "../kafka/kafka-errors.ts";
-import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../kafka/producer-settings.ts";
+import { clientIdOf, type KafkaOptions, levelOf } from "../kafka/producer-settings.ts";
 import type { SinkDeps } from "../options.ts";
 
 /**
@@ -28,11 +29,15 @@ export async function loadKafkajs(
   const { tls, sasl } = options;
   // kafkajs would report an unusable file as a network error.
   if (tls.enabled) await readNamedTlsFiles(tls, tlsFileError);
-  // kafkajs has a constant for zstd but no codec.
-  library.CompressionCodecs[library.CompressionTypes.ZSTD] = () => ({
-    compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, "zstd"),
-    decompress: (buffer: Buffer) => decompress(buffer, "zstd"),
-  });
+  for (const name of ["gzip", "snappy", "lz4", "zstd"] as const) {
+    const level = levelOf(options, name);
+    // The only codec that comes with kafkajs is gzip, at a fixed level.
+    if (name === "gzip" && level === undefined) continue;
+    library.CompressionCodecs[COMPRESSION_CODES[name]] = () => ({
+      compress: (encoder: { readonly buffer: Buffer }) => compress(encoder.buffer, name, level),
+      decompress: (buffer: Buffer) => decompress(buffer, name),
+    });
+  }
   return new library.Kafka({
     reauthenticationThreshold: RENEW_BEFORE_MS,
     // kafkajs splits an address at its first colon, so the colons of IPv6 addresses are escaped.
@@ -49,7 +54,7 @@ export async function loadKafkajs(
         if (typeof throttleTimeMs === "number" && throttleTimeMs > 0)
           deps.observer?.onThrottle?.(throttleTimeMs);
       },
-    requestTimeout: options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT,
+    requestTimeout: options.requestTimeoutMs,
     // The sink does the retries, because it must know a batch's outcome before it sends the next.
     retry: { retries: 0, initialRetryTime: 100 },
     // Our dial has its own timeouts, which expire first.

@@ -2,7 +2,7 @@ import type { Admin, Kafka, Producer } from "kafkajs";
 import { SharedPromise } from "../../../base/async/shared-promise.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
-import type { Compression } from "../../pipeline/encode/batch-header.ts";
+import { COMPRESSION_CODES, type Compression } from "../../pipeline/encode/batch-header.ts";
 import {
   type Batch,
   DeliveryError,
@@ -13,11 +13,18 @@ import {
 import { OauthTokens } from "../kafka/connection/oauth-tokens.ts";
 import { CODES } from "../kafka/error-codes.ts";
 import { connectionError, loginError, protocolError, rootCause } from "../kafka/kafka-errors.ts";
-import { BATCH_BYTES_MAX, type KafkaOptions, missingTopic, warningsOf } from "../kafka/producer-settings.ts";
+import {
+  BATCH_BYTES_MAX,
+  type KafkaOptions,
+  missingTopic,
+  payloadBytesMax,
+  warningsOf,
+} from "../kafka/producer-settings.ts";
 import { Timestamps } from "../kafka/timestamps.ts";
 import type { SinkDeps } from "../options.ts";
+import type { Delivery } from "../output.ts";
 import { loadKafkajs } from "./client.ts";
-import { MESSAGE_OVERHEAD_BYTES, MessageBatch } from "./message-batch.ts";
+import { customHeadersBytes, MESSAGE_OVERHEAD_BYTES, MessageBatch } from "./message-batch.ts";
 
 const ACKS_ALL = -1;
 
@@ -75,11 +82,11 @@ export class KafkajsDestination implements Destination {
   }
 
   newBatch(topic: TopicInfo, compression?: Compression): MessageBatch {
-    return new MessageBatch(topic.batchBytesMax, compression);
+    return new MessageBatch(Math.min(topic.batchBytesMax, payloadBytesMax(this.#options)), compression);
   }
 
-  lineOverheadBytes(): number {
-    return MESSAGE_OVERHEAD_BYTES;
+  lineOverheadBytes(delivery: Delivery): number {
+    return MESSAGE_OVERHEAD_BYTES + customHeadersBytes(delivery);
   }
 
   async send(target: SendTarget, batch: Batch): Promise<void> {
@@ -90,12 +97,10 @@ export class KafkajsDestination implements Destination {
     const connecting = shared.get();
     try {
       const producer = await connecting;
-      const { CompressionTypes } = (await import("kafkajs")).default;
-      const types = { none: CompressionTypes.None, gzip: CompressionTypes.GZIP, zstd: CompressionTypes.ZSTD };
       await producer.send({
         topic,
         acks: ACKS_ALL,
-        compression: types[batch.compression ?? this.#options.compression],
+        compression: COMPRESSION_CODES[batch.compression ?? this.#options.compression],
         messages: batch.messages.map((message) => ({ ...message, partition })),
       });
     } catch (error) {

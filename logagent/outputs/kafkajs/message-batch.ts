@@ -11,6 +11,8 @@ import type { Delivery } from "../output.ts";
 export const MESSAGE_OVERHEAD_BYTES = 400;
 /** Upper bound on a record's encoded size beyond its value and headers. */
 const RECORD_OVERHEAD_BYTES = 40;
+/** The longest varint. */
+const LENGTH_BYTES_MAX = 5;
 
 /** A batch of kafkajs messages, one object per line. */
 export class MessageBatch implements TimedBatch {
@@ -43,7 +45,7 @@ export class MessageBatch implements TimedBatch {
   }
 
   append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number {
-    const { file, headers, spans } = delivery;
+    const { file, headers, customHeaders, spans } = delivery;
     const { first, lineOverheadBytes } = lines;
     const { starts, ends, count, base, keys, parts = [] } = spans;
     const positions = spans.positions ?? starts;
@@ -51,7 +53,7 @@ export class MessageBatch implements TimedBatch {
     const timestamp = String(Math.floor(delivery.readAtMs));
     const stampBytes = spans.stamps === undefined ? 0 : STAMP_HEADERS_BYTES_MAX;
     const fileBytes = file.ip.length + Buffer.byteLength(file.path) + file.id.length + 32;
-    const headersBytes = headers ? fileBytes + stampBytes : 0;
+    const headersBytes = (headers ? fileBytes + stampBytes : 0) + customHeadersBytes(delivery);
     let next = first;
     for (; next < count; next++) {
       const start = starts[next]!;
@@ -67,10 +69,11 @@ export class MessageBatch implements TimedBatch {
         value: Buffer.from(spans.bytes.subarray(start, end)),
         timestamp,
         ...(key === undefined ? {} : { key: Buffer.from(key) }),
-        ...(headers || mark !== undefined
+        ...(headers || customHeaders !== undefined || mark !== undefined
           ? {
               headers: {
                 ...(headers ? { ip: file.ip, path: file.path } : {}),
+                ...customHeaders,
                 ...(mark === undefined ? {} : { part: partHeader(mark) }),
                 ...(headers ? stampHeaders(spans.stamps, next) : {}),
                 ...(headers ? { pos: `${file.id}:${base + positions[next]!}` } : {}),
@@ -116,6 +119,13 @@ export class MessageBatch implements TimedBatch {
   release(): void {
     this.#messages = [];
   }
+}
+
+/** Upper bound on the encoded size of each record's custom headers. */
+export function customHeadersBytes({ customHeaders = {} }: Delivery): number {
+  return Object.entries(customHeaders)
+    .flat()
+    .reduce((sum, text) => sum + LENGTH_BYTES_MAX + Buffer.byteLength(text), 0);
 }
 
 /** The `stream` and `time` headers of a container record. */

@@ -29,7 +29,7 @@ export const ATTRIBUTES_OFFSET = 21;
 export const LOG_OVERHEAD_BYTES = 12;
 
 /** Bits 0 to 2 of the attributes. */
-export const COMPRESSION_CODES = { none: 0, gzip: 1, zstd: 4 } as const;
+export const COMPRESSION_CODES = { none: 0, gzip: 1, snappy: 2, lz4: 3, zstd: 4 } as const;
 export type Compression = keyof typeof COMPRESSION_CODES;
 
 /** Bit 4 of the attributes. */

@@ -13,33 +13,52 @@ export interface Codec {
 
 export type Context = Transform & zlib.Zlib & Partial<zlib.ZlibReset>;
 
+/** A codec from a native library, which has no levels and no reusable contexts. */
+export interface LibraryCodec {
+  /** Compresses in the thread pool. */
+  compress(bytes: Buffer): Promise<Buffer>;
+  compressSync(bytes: Buffer): Buffer;
+  decompress(bytes: Buffer): Promise<Buffer>;
+}
+
 const { constants } = zlib;
 /** Logs compress well at the lowest level. Higher levels cost several times the CPU for a few percent. */
-const LEVEL = 1;
-const ZSTD_PARAMS = {
-  [constants.ZSTD_c_compressionLevel]: LEVEL,
-  // A whole batch fits into the window.
-  [constants.ZSTD_c_windowLog]: 20,
-  // The table fits into the L1 cache. Halving it saves 10% of the time, but makes real logs 20% larger.
-  [constants.ZSTD_c_hashLog]: 12,
-};
+export const LEVEL_DEFAULT = 1;
 
-export const CODECS: Readonly<Record<"gzip" | "zstd", Codec>> = {
-  gzip: {
-    open: (chunkSize) => zlib.createGzip({ level: LEVEL, chunkSize, flush: constants.Z_FINISH }),
+/** At the default level. */
+export const CODECS = { gzip: gzipCodec(LEVEL_DEFAULT), zstd: zstdCodec(LEVEL_DEFAULT) } as const;
+
+export function codecAt(name: keyof typeof CODECS, level: number): Codec {
+  if (level === LEVEL_DEFAULT) return CODECS[name];
+  return name === "gzip" ? gzipCodec(level) : zstdCodec(level);
+}
+
+function gzipCodec(level: number): Codec {
+  return {
+    open: (chunkSize) => zlib.createGzip({ level, chunkSize, flush: constants.Z_FINISH }),
     reset: (context) => context.reset?.(),
+    compressSync: (bytes) => zlib.gzipSync(bytes, { level, chunkSize: Math.max(1024, bytes.length >>> 2) }),
+  };
+}
+
+/**
+ * Each frame must state its decompressed size. Without it, older clients get stuck on the batch, and others
+ * decompress it repeatedly. zstd writes the size only if it gets all input in the call that ends the frame.
+ */
+function zstdCodec(level: number): Codec {
+  const params = {
+    [constants.ZSTD_c_compressionLevel]: level,
+    // A whole batch fits into the window.
+    [constants.ZSTD_c_windowLog]: 20,
+    // The table fits into the L1 cache. Halving it saves 10% of the time, but makes real logs 20% larger.
+    ...(level === LEVEL_DEFAULT && { [constants.ZSTD_c_hashLog]: 12 }),
+  };
+  return {
+    open: (chunkSize) => zlib.createZstdCompress({ params, chunkSize, flush: constants.ZSTD_e_end }),
     compressSync: (bytes) =>
-      zlib.gzipSync(bytes, { level: LEVEL, chunkSize: Math.max(1024, bytes.length >>> 2) }),
-  },
-  // Each frame must state its decompressed size. Without it, older clients get stuck on the batch, and others
-  // decompress it repeatedly. zstd writes the size only if it gets all input in the call that ends the frame.
-  zstd: {
-    open: (chunkSize) =>
-      zlib.createZstdCompress({ params: ZSTD_PARAMS, chunkSize, flush: constants.ZSTD_e_end }),
-    compressSync: (bytes) =>
-      zlib.zstdCompressSync(bytes, { params: ZSTD_PARAMS, chunkSize: outputBytesFor(bytes.length) }),
-  },
-};
+      zlib.zstdCompressSync(bytes, { params, chunkSize: outputBytesFor(bytes.length) }),
+  };
+}
 
 /**
  * Exceeds the worst-case output of both codecs. If the buffer were filled exactly, Node would ask for more and zstd

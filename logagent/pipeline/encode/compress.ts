@@ -2,8 +2,9 @@ import { availableParallelism } from "node:os";
 import { promisify } from "node:util";
 import zlib from "node:zlib";
 import PQueue from "p-queue";
+import { SharedPromise } from "../../../base/async/shared-promise.ts";
 import type { Compression } from "./batch-header.ts";
-import { CODECS, CodecContexts } from "./codecs.ts";
+import { type Codec, CodecContexts, codecAt, LEVEL_DEFAULT } from "./codecs.ts";
 
 const zstdDecompress = promisify<zlib.InputType, NonSharedBuffer>(zlib.zstdDecompress);
 const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
@@ -18,38 +19,64 @@ let batchesInTurn = 0;
 
 /** Limits concurrent compressions, leaving one core for the main thread and one of libuv's four threads for file I/O. */
 const inPool = new PQueue({ concurrency: Math.max(1, Math.min(3, availableParallelism() - 1)) });
-const contexts = {
-  gzip: new CodecContexts(CODECS.gzip, { inputBytesMax: FULL_BATCH_BYTES }),
-  zstd: new CodecContexts(CODECS.zstd, { inputBytesMax: FULL_BATCH_BYTES }),
+/** By codec and level. */
+const pools = new Map<string, { readonly codec: Codec; readonly contexts: CodecContexts }>();
+
+/** Each has native code, which is loaded on first use. */
+const LIBRARIES = {
+  lz4: new SharedPromise(async () => (await import("./lz4.ts")).lz4),
+  snappy: new SharedPromise(async () => (await import("./snappy.ts")).snappy),
 };
+
+type CodecName = Exclude<Compression, "none">;
 
 /**
  * Compresses all but small batches in the thread pool. `bytes` must not change until it resolves. `take` only borrows
- * the result, and must copy what it keeps.
+ * the result, and must copy what it keeps. Only gzip and zstd have a `level`.
  */
 export async function withCompressed<Result>(
   bytes: Buffer,
-  compression: Exclude<Compression, "none">,
+  { name, level = LEVEL_DEFAULT }: { readonly name: CodecName; readonly level?: number | undefined },
   take: (compressed: Buffer) => Result,
 ): Promise<Result> {
-  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota()) return take(CODECS[compression].compressSync(bytes));
-  return await inPool.add(() => contexts[compression].compress(bytes, take));
+  if (name === "lz4" || name === "snappy") {
+    const library = await LIBRARIES[name].get();
+    if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota()) return take(library.compressSync(bytes));
+    return take(await inPool.add(() => library.compress(bytes)));
+  }
+  const { codec, contexts } = poolOf(name, level);
+  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota()) return take(codec.compressSync(bytes));
+  return await inPool.add(() => contexts.compress(bytes, take));
 }
 
 /** Like {@link withCompressed}, but returns a new buffer. */
-export function compress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
-  return withCompressed(bytes, compression, (compressed) => Buffer.from(compressed));
+export function compress(bytes: Buffer, name: CodecName, level?: number): Promise<Buffer> {
+  return withCompressed(bytes, { name, level }, (compressed) => Buffer.from(compressed));
 }
 
-export function decompress(bytes: Buffer, compression: Exclude<Compression, "none">): Promise<Buffer> {
-  switch (compression) {
+export async function decompress(bytes: Buffer, name: CodecName): Promise<Buffer> {
+  switch (name) {
     case "gzip":
-      return gunzip(bytes);
+      return await gunzip(bytes);
     case "zstd":
-      return zstdDecompress(bytes);
+      return await zstdDecompress(bytes);
+    case "lz4":
+    case "snappy":
+      return await (await LIBRARIES[name].get()).decompress(bytes);
     default:
-      return compression satisfies never;
+      return name satisfies never;
   }
+}
+
+function poolOf(name: "gzip" | "zstd", level: number) {
+  const key = `${name} ${level}`;
+  let pool = pools.get(key);
+  if (pool === undefined) {
+    const codec = codecAt(name, level);
+    pool = { codec, contexts: new CodecContexts(codec, { inputBytesMax: FULL_BATCH_BYTES }) };
+    pools.set(key, pool);
+  }
+  return pool;
 }
 
 /** Returns false once this event loop turn has used up its synchronous compressions. */

@@ -11,7 +11,7 @@ import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { type ContainerMetadata, labelsOf } from "./container-metadata.ts";
 
 /** The settings of an entry that can contain variables from a file's path. */
-export type FileTexts = Pick<Entry, "topic" | "fields">;
+export type FileTexts = Pick<Entry, "topic" | "fields" | "customHeaders">;
 
 type Expansion = { readonly texts: FileTexts } | { readonly problem: string };
 type TemplatedEntry = FileTexts & Partial<Pick<Entry, "pathPattern">> & MetadataFields;
@@ -104,5 +104,11 @@ function expand(entry: TemplatedEntry, variables: Variables, labels: Labels | un
   const expected = expectedOfTopic(topic);
   if (expected !== undefined)
     return { problem: `its topic would be ${shownValue(topic)}, expected ${expected}` };
-  return { texts: { topic, fields: mapStrings(entry.fields, (text) => fill(text)) } };
+  const { fields, customHeaders } = entry;
+  return {
+    texts: {
+      topic,
+      ...mapStrings({ fields, ...(customHeaders && { customHeaders }) }, (text) => fill(text)),
+    },
+  };
 }

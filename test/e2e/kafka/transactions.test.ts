@@ -48,25 +48,26 @@ suite("KafkaTransactionalDestination", () => {
     assert.deepEqual(await fixture.positions(), { "a/file": "hidden" });
   });
 
-  test("reads more positions than fit in one batch or one fetch, even if the broker compresses them", async () => {
-    await using fixture = await TransactionFixture.start(await brokers());
-    const { positionsTopic } = fixture.options;
-    const configs = {
-      "cleanup.policy": "compact",
-      "compression.type": "zstd",
-      "max.message.bytes": "100000",
-    };
-    await (await sharedKafka()).createTopic(positionsTopic, { configs });
-    const producer = await fixture.fence();
-    const value = () => Buffer.from(crypto.getRandomValues(new Uint8Array(1_000)));
-    const records = Array.from({ length: 2_500 }, (_, at) => ({
-      key: Buffer.from(`a/${at}`),
-      value: value(),
-    }));
-    await producer.put(records);
-    await producer.commit(soon());
-    assert.deepEqual(await fixture.destination.read(Buffer.from("a/"), soon()), records);
-  });
+  for (const codec of ["zstd", "lz4", "snappy"])
+    test(`reads more positions than fit in one batch or one fetch, even if the broker compresses them with ${codec}`, async () => {
+      await using fixture = await TransactionFixture.start(await brokers());
+      const { positionsTopic } = fixture.options;
+      const configs = {
+        "cleanup.policy": "compact",
+        "compression.type": codec,
+        "max.message.bytes": "100000",
+      };
+      await (await sharedKafka()).createTopic(positionsTopic, { configs });
+      const producer = await fixture.fence();
+      const value = () => Buffer.from(crypto.getRandomValues(new Uint8Array(1_000)));
+      const records = Array.from({ length: 2_500 }, (_, at) => ({
+        key: Buffer.from(`a/${at}`),
+        value: value(),
+      }));
+      await producer.put(records);
+      await producer.commit(soon());
+      assert.deepEqual(await fixture.destination.read(Buffer.from("a/"), soon()), records);
+    });
 
   test("does not read from a leader whose log ends before the fencing transaction", async (t) => {
     await using fixture = await TransactionFixture.start(await brokers());
@@ -153,7 +154,6 @@ suite("KafkaTransactionalDestination", () => {
     for (const [configs, message] of [
       [{}, /cleanup.policy is delete, .*--add-config=cleanup.policy=compact$/],
       [{ "cleanup.policy": "compact,delete" }, /cleanup.policy is compact,delete, expected compact only/],
-      [{ "cleanup.policy": "compact", "compression.type": "lz4" }, /--add-config=compression.type=producer$/],
     ] as const) {
       const positionsTopic = `${fixture.topic}-${Object.values(configs).join().length}`;
       await (await sharedKafka()).createTopic(positionsTopic, { configs });

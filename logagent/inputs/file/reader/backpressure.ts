@@ -133,11 +133,12 @@ export class TopicBackpressure {
     }
   }
 
-  /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys and routes use all partitions. */
+  /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys, routes and round-robin use all partitions. */
   #canAccept({ checkpoint, cursor }: Reading): boolean {
     const { entry, settings, deps } = this.#context;
     const found = settings.of(checkpoint);
     if (found.kind !== "ready" || this.#keys.kind === "of each" || entry.routes !== undefined) return false;
+    if (entry.partitioner === "round-robin") return false;
     const { topic, fields } = found.texts;
     const { keys } = keyOfAll(this.#keys, { path: checkpoint.path, fields, metadata: found.metadata });
     return (

@@ -31,6 +31,9 @@ export type ShipEnd =
   /** The file has another stream: the bytes before `offset` have changed. */
   | "replaced";
 
+/** With round-robin, a file moves on to the next partition after this many bytes. It is the default `batch.size` of Kafka. */
+const STRIPE_BYTES = 16 * 1024;
+
 type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
 /** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
@@ -284,8 +287,8 @@ async function deliver(
 ): Promise<void> {
   const { clock, sink } = shipping.context.deps;
   const { texts, rules } = settingsOf(shipment, shipping);
-  const { headers, compression, routes } = rules;
-  const { topic } = texts;
+  const { headers, compression, routes, partitioner } = rules;
+  const { topic, customHeaders } = texts;
   const { cursor } = shipment;
   const nowMs = clock.monotonicMs();
   // Register it first: acknowledgements may arrive before the delivery resolves.
@@ -301,6 +304,8 @@ async function deliver(
         spans,
         readAtMs,
         headers,
+        customHeaders,
+        stripeSize: partitioner === "round-robin" ? STRIPE_BYTES : undefined,
         compression,
       },
       { signal: shipment.abort.signal },

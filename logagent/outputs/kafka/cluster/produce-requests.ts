@@ -40,7 +40,7 @@ export class ProduceRequests {
   readonly #broker: Broker;
   readonly #deps: SinkDeps;
   readonly #replicaWaitMs: number;
-  readonly #limit = new RequestLimit();
+  readonly #limit: RequestLimit;
   readonly #lineResets = new WeakMap<KafkaBatch, number>();
   readonly #inFlight = new Set<Request>();
   #waiting: Waiting[] = [];
@@ -53,6 +53,7 @@ export class ProduceRequests {
   constructor(broker: Broker, { deps, dialer }: BrokerContext) {
     this.#broker = broker;
     this.#deps = deps;
+    this.#limit = new RequestLimit(dialer.payloadBytesMax);
     this.#replicaWaitMs = Math.ceil(dialer.requestTimeoutMs * REPLICA_WAIT_SHARE);
   }
 

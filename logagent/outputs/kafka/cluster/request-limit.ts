@@ -3,8 +3,6 @@ import { isConnectionReset } from "../kafka-errors.ts";
 import { type ProduceRequest, produceApiFor } from "../protocol/produce.ts";
 import type { Broker } from "./broker.ts";
 
-/** The broker's default `socket.request.max.bytes` is 100 MiB. */
-export const REQUEST_BYTES_MAX = 8 * 1024 * 1024;
 /** A smaller request is assumed never to exceed a broker's limit. */
 const REQUEST_BYTES_MIN = 16 * 1024;
 /** Resets that are further apart are treated as unrelated. */
@@ -14,14 +12,20 @@ export const LIMIT_KEPT_MS = 3_600_000;
 
 /** Estimates a broker's request size limit. A broker does not respond to a larger request; it closes the connection. */
 export class RequestLimit {
+  readonly #configuredBytes: number;
   #limit: { readonly bytes: number; readonly atMs: number } | undefined;
   /** The time of the last reset, and the largest request that has succeeded since. */
   #lastReset = { atMs: Number.NEGATIVE_INFINITY, passedBytes: 0 };
 
+  /** The estimate never exceeds `configuredBytes`. */
+  constructor(configuredBytes: number) {
+    this.#configuredBytes = configuredBytes;
+  }
+
   bytesMax(nowMs: number): number {
     return this.#limit !== undefined && nowMs - this.#limit.atMs < LIMIT_KEPT_MS
-      ? this.#limit.bytes
-      : REQUEST_BYTES_MAX;
+      ? Math.min(this.#limit.bytes, this.#configuredBytes)
+      : this.#configuredBytes;
   }
 
   passed(bytes: number): void {

@@ -6,7 +6,7 @@ import { clientContext } from "../../../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../../../base/net/tls-files.ts";
 import type { SinkDeps } from "../../options.ts";
 import { isConnectionReset, tlsFileError } from "../kafka-errors.ts";
-import { clientIdOf, type KafkaOptions, REQUEST_TIMEOUT_MS_DEFAULT } from "../producer-settings.ts";
+import { clientIdOf, type KafkaOptions, payloadBytesMax } from "../producer-settings.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import { PRODUCE } from "../protocol/produce.ts";
 import { KafkaConnection } from "./connection.ts";
@@ -23,12 +23,14 @@ type DialerDeps = Pick<SinkDeps, "clock" | "observer" | "variables">;
 /** Opens authenticated connections. TLS files and tokens are reread for each one, so renewals take effect. */
 export class Dialer {
   readonly requestTimeoutMs: number;
+  readonly payloadBytesMax: number;
   readonly #options: KafkaOptions;
   readonly #deps: DialerDeps;
   readonly #mechanism: Mechanism | undefined;
 
   constructor(options: KafkaOptions, deps: DialerDeps) {
-    this.requestTimeoutMs = options.requestTimeoutMs ?? REQUEST_TIMEOUT_MS_DEFAULT;
+    this.requestTimeoutMs = options.requestTimeoutMs;
+    this.payloadBytesMax = payloadBytesMax(options);
     this.#options = options;
     this.#deps = deps;
     this.#mechanism = mechanismOf(options, deps.clock);

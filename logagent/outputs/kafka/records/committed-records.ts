@@ -71,9 +71,10 @@ async function recordsOf(batch: Buffer): Promise<ReturnType<typeof keyAndValueOf
   const bytes = batch.subarray(BATCH_HEADER_BYTES);
   const code = batch.readInt16BE(ATTRIBUTES_OFFSET) & CODEC_BITS;
   if (code === COMPRESSION_CODES.none || bytes.length === 0) return readRecords(bytes).map(keyAndValueOf);
-  const compression = (["gzip", "zstd"] as const).find((name) => COMPRESSION_CODES[name] === code);
-  if (compression === undefined)
-    throw unreadable(batch, "is compressed with snappy or lz4, expected gzip, zstd or none");
+  const compression = (["gzip", "snappy", "lz4", "zstd"] as const).find(
+    (name) => COMPRESSION_CODES[name] === code,
+  );
+  if (compression === undefined) throw unreadable(batch, `has the unknown compression type ${code}`);
   return readRecords(await decompress(bytes, compression)).map(keyAndValueOf);
 }
 

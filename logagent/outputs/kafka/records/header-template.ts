@@ -1,5 +1,5 @@
 import { type PartMark, partHeader, STREAM_NAMES } from "../../../pipeline/framing/types.ts";
-import type { ShippedFile } from "../../output.ts";
+import type { Delivery, ShippedFile } from "../../output.ts";
 import { writeVarint } from "../protocol/varint.ts";
 
 /** Digits of the largest safe integer. */
@@ -16,26 +16,40 @@ const TIME_LENGTHS = 64;
 type Latin1 = string;
 
 /**
- * A file's `ip`, `path` and `pos` headers, pre-encoded except for the offset digits at the end of `pos`. The prefix
- * depends on the number of digits, because it includes the length of `pos`.
+ * A file's `ip`, `path`, custom and `pos` headers, pre-encoded except for the offset digits at the end of `pos`. The
+ * prefix depends on the number of digits, because it includes the length of `pos`.
  */
 export class HeaderTemplate {
   /** Upper bound on the encoded size. */
   readonly bytesMax: number;
+  /** If false, there are only custom headers, and no offset follows a prefix. */
+  readonly hasBuiltIn: boolean;
+  readonly customHeaders: Delivery["customHeaders"];
   readonly #id: Latin1;
-  readonly #ipAndPath: Latin1;
+  /** The headers that are the same in all records. */
+  readonly #constant: Latin1;
+  /** Those headers, and `pos`. */
+  readonly #count: number;
   #prefix: { readonly digits: number; readonly bytes: Buffer } | undefined;
   /** Cache for container logs, which need these prefixes for every record. */
   #stamped: Map<number, Buffer> | undefined;
   #position: { readonly digits: number; readonly bytes: Buffer } | undefined;
 
-  constructor(file: ShippedFile) {
+  constructor(
+    file: ShippedFile,
+    { headers, customHeaders }: Pick<Delivery, "headers" | "customHeaders"> = { headers: true },
+  ) {
+    const custom = Object.entries(customHeaders ?? {});
+    const ipAndPath = headers ? IP + withLength(file.ip) + PATH + withLength(file.path) : "";
+    this.hasBuiltIn = headers;
+    this.customHeaders = customHeaders;
     this.#id = utf8Of(`${file.id}:`);
-    this.#ipAndPath = IP + withLength(file.ip) + PATH + withLength(file.path);
+    this.#constant = ipAndPath + custom.flat().map(withLength).join("");
+    this.#count = (headers ? 3 : 0) + custom.length;
     this.bytesMax = this.#head([]).length + this.#positionOf(DIGITS_MAX).length + DIGITS_MAX;
   }
 
-  /** Everything before an offset of `digits` digits: the header count, `ip`, `path`, and `pos` up to its colon. */
+  /** Everything before an offset of `digits` digits: the header count, the constant headers, and `pos` up to its colon. */
   prefix(digits: number): Buffer {
     if (this.#prefix?.digits !== digits)
       this.#prefix = { digits, bytes: cachedBytesOf(this.#head([]) + this.#positionOf(digits)) };
@@ -68,7 +82,7 @@ export class HeaderTemplate {
   }
 
   #positionOf(digits: number): Latin1 {
-    return POS + varint(this.#id.length + digits) + this.#id;
+    return this.hasBuiltIn ? POS + varint(this.#id.length + digits) + this.#id : "";
   }
 
   #stampedHead(stream: number, timeLength: number, part: readonly Latin1[]): Latin1 {
@@ -79,9 +93,9 @@ export class HeaderTemplate {
     return this.#head([...part, ...stamps]);
   }
 
-  /** The header count, `ip`, `path` and `others`. The count includes `pos`, which follows. */
+  /** The header count, the constant headers and `others`. The count includes `pos`, which follows. */
   #head(others: readonly Latin1[]): Latin1 {
-    return varint(3 + others.length) + this.#ipAndPath + others.join("");
+    return varint(this.#count + others.length) + this.#constant + others.join("");
   }
 }
 

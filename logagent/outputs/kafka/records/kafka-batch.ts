@@ -19,19 +19,27 @@ interface PreparedRecords {
   readonly retimes?: number;
 }
 
+interface BatchSettings {
+  readonly compression: Compression;
+  readonly level?: number | undefined;
+  readonly templates: HeaderTemplates;
+}
+
 /** A record batch. It is filled, compressed once, and gets a new batch header for each send. */
 export class KafkaBatch implements TimedBatch {
   readonly ledger: BatchLedger;
   readonly #compression: Compression;
+  readonly #level: number | undefined;
   readonly #templates: HeaderTemplates;
   readonly #encoder: RecordBatchEncoder | undefined;
   #prepared: PreparedRecords | undefined;
 
   constructor(
-    shared: { readonly compression: Compression; readonly templates: HeaderTemplates },
+    shared: BatchSettings,
     content: RecordBatchEncoder | { readonly ledger: BatchLedger; readonly prepared: PreparedRecords },
   ) {
     this.#compression = shared.compression;
+    this.#level = shared.level;
     this.#templates = shared.templates;
     if (content instanceof RecordBatchEncoder) {
       this.#encoder = content;
@@ -44,10 +52,9 @@ export class KafkaBatch implements TimedBatch {
 
   append(delivery: Delivery, lines: { readonly first: number; readonly lineOverheadBytes: number }): number {
     invariant(this.#encoder !== undefined, "lines are appended only before a batch is prepared");
-    const { file, headers, spans } = delivery;
+    const { file, spans } = delivery;
     const { first, lineOverheadBytes } = lines;
-    const template = headers ? this.#templates.of(file) : undefined;
-    const end = this.#encoder.append(delivery, template, first);
+    const end = this.#encoder.append(delivery, this.#templates.of(delivery), first);
     this.ledger.add(file, spans, { first, end, lineOverheadBytes });
     return end;
   }
@@ -60,7 +67,7 @@ export class KafkaBatch implements TimedBatch {
     const uncompressed = { bytes: raw, compression: "none", count, baseTimestampMs, maxTimestampMs } as const;
     this.#prepared = uncompressed;
     if (this.#compression === "none") return;
-    await withCompressed(raw, this.#compression, (compressed) => {
+    await withCompressed(raw, { name: this.#compression, level: this.#level }, (compressed) => {
       if (compressed.length >= raw.length || this.#prepared !== uncompressed) return;
       this.#prepared = {
         ...uncompressed,
@@ -159,7 +166,8 @@ export class KafkaBatch implements TimedBatch {
     const raw = writeRecords(
       records.map((record) => ({ ...record, timestampDelta: record.timestampDelta - firstDelta })),
     );
-    const compressed = compression === "none" ? raw : await compress(raw, compression);
+    const level = compression === this.#compression ? this.#level : undefined;
+    const compressed = compression === "none" ? raw : await compress(raw, compression, level);
     const prepared: PreparedRecords = {
       ...(compressed.length < raw.length
         ? { bytes: compressed, compression }
@@ -170,7 +178,7 @@ export class KafkaBatch implements TimedBatch {
         baseMs + records.reduce((most, { timestampDelta }) => Math.max(most, timestampDelta), firstDelta),
       retimes,
     };
-    return new KafkaBatch({ compression, templates: this.#templates }, { ledger, prepared });
+    return new KafkaBatch({ compression, level, templates: this.#templates }, { ledger, prepared });
   }
 }
 
@@ -182,12 +190,15 @@ export class HeaderTemplates {
   #byFile = new WeakMap<ShippedFile, HeaderTemplate>();
   #added = 0;
 
-  of(file: ShippedFile): HeaderTemplate {
+  /** Undefined if the records get neither built-in nor custom headers. */
+  of({ file, headers, customHeaders }: Delivery): HeaderTemplate | undefined {
+    if (!headers && customHeaders === undefined) return undefined;
     let template = this.#byFile.get(file);
-    if (template === undefined) {
+    // A file's custom headers change with its container's labels.
+    if (template?.hasBuiltIn !== headers || template.customHeaders !== customHeaders) {
       this.#added += 1;
       if (this.#added % TEMPLATES_MAX === 0) this.#byFile = new WeakMap();
-      template = new HeaderTemplate(file);
+      template = new HeaderTemplate(file, { headers, customHeaders });
       this.#byFile.set(file, template);
     }
     return template;
@@ -195,7 +206,7 @@ export class HeaderTemplates {
 
   /** Upper bound on a line's encoded size beyond its key and value. */
   lineOverheadBytes(delivery: Delivery): number {
-    const headersBytes = delivery.headers ? this.of(delivery.file).bytesMax : 0;
+    const headersBytes = this.of(delivery)?.bytesMax ?? 0;
     const { parts, stamps } = delivery.spans;
     const partBytes = parts === undefined ? 0 : PART_HEADER_BYTES_MAX;
     const stampBytes = stamps === undefined || !delivery.headers ? 0 : STAMP_HEADERS_BYTES_MAX;
@@ -204,7 +215,7 @@ export class HeaderTemplates {
 }
 
 export function newKafkaBatch(
-  shared: { readonly compression: Compression; readonly templates: HeaderTemplates },
+  shared: BatchSettings,
   options: { readonly recordsBytesMax: number; readonly buffers: RecordBuffers },
 ): KafkaBatch {
   return new KafkaBatch(shared, new RecordBatchEncoder(options));

@@ -37,7 +37,8 @@ export class RecordHeaders {
     this.#base = spans.base;
     this.#positions = spans.positions ?? spans.starts;
     this.#parts = spans.parts ?? [];
-    this.#stamps = options.template === undefined ? undefined : spans.stamps;
+    this.#stamps = options.template?.hasBuiltIn === true ? spans.stamps : undefined;
+    if (options.template?.hasBuiltIn === false) this.#defaultPrefix = options.template.prefix(0);
     const { first } = options;
     const nextPart = this.#parts.findIndex(({ record }) => record >= first);
     this.#nextPart = nextPart === -1 ? this.#parts.length : nextPart;
@@ -61,7 +62,8 @@ export class RecordHeaders {
 
   /** Call once for each record, in order. */
   moveTo(record: number): void {
-    if (this.#template !== undefined) this.#moveTo(this.#base + this.#positions[record]!, this.#template);
+    if (this.#template?.hasBuiltIn === true)
+      this.#moveTo(this.#base + this.#positions[record]!, this.#template);
     const mark = record === this.#markedRecord ? this.#nextMark() : undefined;
     if (this.#stamps !== undefined && this.#template !== undefined) {
       this.#stamp(record, this.#stamps, this.#template, mark);

@@ -19,8 +19,7 @@ const OPTIONS_REJECTED: readonly (string | undefined)[] = [
   "INVALID_CONFIG",
   "INVALID_REPLICATION_FACTOR",
 ];
-const KEYS = ["cleanup.policy", "compression.type", "max.message.bytes", "min.insync.replicas"];
-const UNREADABLE_COMPRESSIONS: readonly string[] = ["snappy", "lz4"];
+const KEYS = ["cleanup.policy", "max.message.bytes", "min.insync.replicas"];
 const BATCH_BYTES_MAX = 256 * 1024;
 /** Time for a new topic's metadata to propagate. */
 const NEW_TOPIC_MS = 5_000;
@@ -173,11 +172,6 @@ function validateConfig(context: PositionsTopicContext, settings: ReadonlyMap<st
   if (policy.trim() !== "compact")
     throw refusal(
       `its cleanup.policy is ${policy}, expected compact only, because Kafka would delete positions by age. Set sink.transactions.positionsTopic to another topic, or run: ${change("cleanup.policy=compact")}`,
-    );
-  const compression = settings.get("compression.type") ?? "";
-  if (UNREADABLE_COMPRESSIONS.includes(compression))
-    throw refusal(
-      `its compression.type is ${compression}, which the agent cannot read. To change it, run: ${change("compression.type=producer")}`,
     );
 }
 

@@ -16,6 +16,8 @@ test("a relative tokenFile is resolved against the config file's folder", () => 
 
 test("settings that would be ignored are rejected", () => {
   assert.throws(() => parse({ type: "kafkajs", clusterId: "abc" }), /cannot check the cluster ID/);
+  assert.throws(() => parse({ compression: "lz4", compressionLevel: 3 }), /only gzip and zstd have levels/);
+  assert.throws(() => parse({ compressionLevel: 10 }), /1 to 9 for gzip/);
   assert.throws(() => parse({ clusterId: "none" }), /auto, any, or a Kafka cluster ID/);
   assert.throws(() => parse({ sasl: { tokenFile: "/token" } }), /oauthbearer/);
   assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /exactly one of tokenFile and tokenUrl/);

@@ -1,11 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { LeaderCache } from "../../../../../logagent/outputs/kafka/cluster/leader-cache.ts";
-import {
-  LIMIT_KEPT_MS,
-  REQUEST_BYTES_MAX,
-  RequestLimit,
-} from "../../../../../logagent/outputs/kafka/cluster/request-limit.ts";
+import { LIMIT_KEPT_MS, RequestLimit } from "../../../../../logagent/outputs/kafka/cluster/request-limit.ts";
 import { FrameReader } from "../../../../../logagent/outputs/kafka/connection/frame-reader.ts";
 import { scram } from "../../../../../logagent/outputs/kafka/connection/scram.ts";
 import { NO_UUID } from "../../../../../logagent/outputs/kafka/protocol/wire.ts";
@@ -43,17 +39,24 @@ test("FrameReader returns the same frames wherever the bytes are split, and dete
 
 suite("RequestLimit", () => {
   test("suspects the request size from the second reset, and lets a limit expire", () => {
-    const limit = new RequestLimit();
+    const limit = new RequestLimit(1_000_000);
     assert.deepEqual(
       [800_000, 800_000, 400_000].map((bytes) => limit.recordReset(bytes, 0)),
       [false, true, true],
     );
     limit.halve(400_000, 0);
-    assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, REQUEST_BYTES_MAX]);
+    assert.deepEqual([limit.bytesMax(1), limit.bytesMax(LIMIT_KEPT_MS)], [200_000, 1_000_000]);
+  });
+
+  test("stays at the configured size after a larger line has passed", () => {
+    const limit = new RequestLimit(100_000);
+    limit.halve(400_000, 0);
+    limit.passed(300_000);
+    assert.equal(limit.bytesMax(1), 100_000);
   });
 
   test("does not blame a size that succeeds between the resets", () => {
-    const limit = new RequestLimit();
+    const limit = new RequestLimit(1_000_000);
     for (let cut = 0; cut < 10; cut++) {
       assert.equal(limit.recordReset(800_000, cut), false);
       limit.passed(800_000);

@@ -72,6 +72,41 @@ for (const name of ["gzip", "zstd"] as const) {
   });
 }
 
+for (const name of ["lz4", "snappy"] as const)
+  test(`decompress() reverses compress() for ${name}`, async () => {
+    for (const length of [1, 40_000, 100_000, 5_000_000])
+      for (const bytes of [randomBytes(length), Buffer.alloc(length, "a line\n")])
+        assert.ok(bytes.equals(await decompress(await compress(bytes, name), name)), `${length} bytes`);
+  });
+
+for (const name of ["gzip", "zstd"] as const)
+  test(`sink.compressionLevel makes ${name} batches smaller`, async () => {
+    // Long lines, because the offset deltas of short records compress equally badly at any level.
+    const lines = Array.from({ length: 200 }, (_, line) =>
+      Array.from({ length: 100 }, (_, n) => `item${(line * n * n) % 211}`).join(" "),
+    );
+    const sentBytes = async (compressionLevel: number | undefined) => {
+      const sizes: number[] = [];
+      const observer = {
+        onError: () => assert.fail(),
+        onRequest: ({ bytes }: { bytes: number }) => void sizes.push(bytes),
+      };
+      await using fixture = await SinkFixture.start(
+        { compression: name, compressionLevel },
+        { deps: { observer } },
+      );
+      fixture.cluster.maxMessageBytes = 1_000_000;
+      await fixture.sink.deliver(fixture.file.next("t", lines, { headers: false }), {
+        signal: within(20_000),
+      });
+      await fixture.flush();
+      assert.deepEqual(fixture.cluster.log("t").lines, lines);
+      return sizes.reduce((a, b) => a + b);
+    };
+    const [high, low] = [await sentBytes(9), await sentBytes(undefined)];
+    assert.ok(high < 0.95 * low, `${high} bytes at level 9, and ${low} by default`);
+  });
+
 test("a partition accepts no more lines while 2 MiB wait for the codec, and resumes afterwards", async (t) => {
   const codec = Promise.withResolvers<void>();
   const { prepare } = KafkaBatch.prototype;

@@ -70,6 +70,7 @@ function spansOf(records: readonly Stamped[], base: number): LineSpans {
 
 suite("headers of container log records", () => {
   const base = fc.constantFrom(0, 95, 999_999_990, 2 ** 40);
+  const custom = fc.constantFrom(undefined, { env: "prød", empty: "" }, { long: "x".repeat(1024) });
   const records = fc.array(fc.oneof({ weight: 4, arbitrary: stamped }, { weight: 1, arbitrary: plain }), {
     minLength: 1,
     maxLength: 20,
@@ -89,10 +90,11 @@ suite("headers of container log records", () => {
       base,
       fc.boolean(),
       fc.integer({ min: 200, max: 3000 }),
-      async (all, from, headers, recordsBytesMax) => {
+      custom,
+      async (all, from, headers, recordsBytesMax, customHeaders) => {
         const file = new RecordedFile("s");
         const spans = spansOf(all, from);
-        const delivery = { topic: "t", file, spans, readAtMs: 5, headers };
+        const delivery = { topic: "t", file, spans, readAtMs: 5, headers, customHeaders };
         const lineOverheadBytes = templates.lineOverheadBytes(delivery);
         const found: object[] = [];
         for (let next = 0; next < all.length; ) {
@@ -112,7 +114,10 @@ suite("headers of container log records", () => {
             );
           }
         }
-        assert.deepEqual(found, expected(file, spans, all, headers));
+        assert.deepEqual(
+          found,
+          expected(file, spans, all, headers).map((one) => ({ ...one, ...customHeaders })),
+        );
       },
     );
     await fc.assert(property, { numRuns: 500 });
