@@ -19,6 +19,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<Command>>> = {
   audit: async () => (await import("./cli/commands/audit.ts")).auditCommand(),
   doctor: async () => (await import("./cli/commands/doctor.ts")).doctorCommand(),
   import: async () => (await import("./cli/commands/import.ts")).importCommand(),
+  "take-over": async () => (await import("./cli/commands/take-over.ts")).takeOverCommand(),
 };
 
 const EXIT = { done: 0, failed: 1, usage: 2 } as const;
@@ -35,7 +36,8 @@ export async function main(argv: readonly string[]): Promise<number> {
       .configureOutput({ outputError: (text, write) => write(printableLines(redactOptionError(text))) });
   try {
     await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });
-    return EXIT.done;
+    // A command that succeeds only in part sets its own code.
+    return Number(process.exitCode ?? EXIT.done);
   } catch (error) {
     // Commander has already printed its message. It also throws for --help and --version.
     if (error instanceof CommanderError) return isHelp(error, argv) ? EXIT.done : EXIT.usage;

@@ -98,7 +98,7 @@ export async function readAgent(
   };
 }
 
-const NO_SINK: TailDeps["sink"] = {
+export const NO_SINK: TailDeps["sink"] = {
   deliver: () => Promise.reject(new Error("a dry run cannot deliver records")),
   topic: () => ({ kind: "ready", warnings: [] }),
 };

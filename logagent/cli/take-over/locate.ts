@@ -1,0 +1,240 @@
+// Finds the file that now holds the content of a saved position. A position in the wrong file skips lines, and no position
+// only repeats some. So a match needs all the evidence that the state has, and of two that fit, the older file wins.
+import { basename, dirname } from "node:path";
+import { getOrCompute } from "../../../base/memoize.ts";
+import { isCompressedName, unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
+import { hashOf, TAIL_BYTES } from "../../inputs/file/fs/hash.ts";
+import { realPathOf } from "../../inputs/file/fs/stat.ts";
+import { createdNs, KERNEL_TICK_MS, lastWriteNs, msOf, wasRenamed } from "../../inputs/file/fs/times.ts";
+import { byAge } from "../../inputs/file/stream/age.ts";
+import type { BytesHash } from "../../state/checkpoints/checkpoint.ts";
+import type { Contents } from "./contents.ts";
+import type { LogFile } from "./log-files.ts";
+import type { FingerprintMethod, SavedPosition } from "./saved-state.ts";
+
+const NEWLINE = 10;
+
+/** Where reading resumes in a file. */
+export interface Match {
+  readonly file: LogFile;
+  /** `original`: the file that the shipper read, under any name. `copy`: made from that by `copytruncate` or a compressor. */
+  readonly kind: "original" | "copy";
+  /** The start of a line, at or before the saved offset. */
+  readonly offset: number;
+  readonly size: number;
+  readonly fingerprint: BytesHash;
+  readonly tail: BytesHash;
+}
+
+export type Location =
+  | ({ readonly result: "found" } & Match)
+  /** Several different files have its fingerprint. */
+  | { readonly result: "ambiguous"; readonly files: readonly LogFile[] }
+  /** `logFile` is a file of its log, if that is known. */
+  | { readonly result: "missing"; readonly logFile: LogFile | undefined };
+
+export class Locator {
+  readonly #files: readonly LogFile[];
+  readonly #contents: Contents;
+  readonly #byInode: ReadonlyMap<bigint, readonly LogFile[]>;
+  /** Oldest first. */
+  readonly #byLog: ReadonlyMap<string, readonly LogFile[]>;
+  readonly #byFingerprint = new Map<FingerprintMethod, Promise<ReadonlyMap<string, readonly LogFile[]>>>();
+
+  constructor(files: readonly LogFile[], contents: Contents) {
+    this.#files = files;
+    this.#contents = contents;
+    const plain = files.filter(({ path }) => !isCompressedName(path));
+    this.#byInode = Map.groupBy(plain, ({ stats }) => stats.ino);
+    this.#byLog = new Map(
+      Map.groupBy(files, ({ logPath }) => logPath)
+        .entries()
+        .map(([logPath, ofLog]) => [logPath, ofLog.toSorted(byAge)]),
+    );
+  }
+
+  /** The files of the log that has this path, or was rotated to it. Oldest first. */
+  filesOf(path: string | undefined): readonly LogFile[] {
+    const logPaths = path === undefined ? [] : [path, ...unambiguousActivePaths(path)];
+    return logPaths.map((logPath) => this.#byLog.get(logPath)).find((files) => files !== undefined) ?? [];
+  }
+
+  /** `savedAtMs` is that of the position's state. */
+  async locate(position: SavedPosition, savedAtMs: number): Promise<Location> {
+    const named = await this.#identify(position);
+    const originals = await this.#matches(
+      position,
+      named.filter((file) => existed(file, position) && !isCompressedName(file.path)),
+      "original",
+    );
+    if (areDifferent(originals)) return { result: "ambiguous", files: originals.map(({ file }) => file) };
+    const original = originals.find(({ file }) => file.role === "live") ?? originals[0];
+    if (original !== undefined && original.file.role !== "live") return { result: "found", ...original };
+
+    const survivor = named.find((file) => existed(file, position));
+    const logFile = original?.file ?? survivor ?? this.filesOf(position.path)[0];
+    const copies =
+      position.fingerprint === undefined
+        ? this.#copiesSince(savedAtMs, logFile, {
+            isTruncated: survivor !== undefined,
+          })
+        : named.filter((file) => isCopyFor(position, { file, original }));
+    const fitting = await this.#matches(position, position.offset === 0 ? [] : copies, "copy");
+    // The live file may have been truncated, and have grown past the offset again. A copy with its bytes is only a backup.
+    const differing = fitting.filter(({ tail }) => tail.hash !== original?.tail.hash);
+    if (new Set(differing.map(({ file }) => file.logPath)).size > 1)
+      return { result: "ambiguous", files: differing.map(({ file }) => file) };
+    const copy = differing.find(({ size }) => size === position.offset) ?? differing[0];
+    if (copy !== undefined) return { result: "found", ...copy };
+    if (original === undefined || (await this.#wasTruncated(original, { position, copies, savedAtMs })))
+      return { result: "missing", logFile };
+    return { result: "found", ...original };
+  }
+
+  /** The files that have the position's fingerprint or inode number, or else its path. */
+  async #identify(position: SavedPosition): Promise<readonly LogFile[]> {
+    const { fingerprint, ino, path } = position;
+    if (fingerprint !== undefined) {
+      const { method, value } = fingerprint;
+      const ofLog: LogFile[] = [];
+      for (const file of this.filesOf(path))
+        if ((await this.#fingerprintOf(file, method)) === value) ofLog.push(file);
+      // Other logs may start with the same bytes, and have the same fingerprint.
+      if (this.filesOf(path).length > 0) return ofLog;
+      const index = await getOrCompute(this.#byFingerprint, method, () => this.#indexBy(method));
+      return (index.get(value) ?? []).filter((file) => mayHold(file, position));
+    }
+    if (ino !== undefined) {
+      const { logPath } = this.filesOf(path)[0] ?? {};
+      // Only a rename brings a file into another log. Otherwise that log has reused the inode.
+      return (this.#byInode.get(ino) ?? [])
+        .filter((file) => logPath === undefined || file.logPath === logPath || wasRenamed(file.stats))
+        .filter((file) => mayHold(file, position) && isNear(file, position));
+    }
+    const plain = this.filesOf(path).filter(
+      (file) => !isCompressedName(file.path) && existed(file, position),
+    );
+    const wasAtPath = (file: LogFile) =>
+      file.role === "rotated" && msOf(file.stats.ctimeNs) >= position.existedAtMs;
+    const file = plain.find(({ role }) => role === "live") ?? plain.findLast(wasAtPath);
+    return file === undefined ? [] : [file];
+  }
+
+  async #indexBy(method: FingerprintMethod): Promise<ReadonlyMap<string, readonly LogFile[]>> {
+    const index = new Map<string, LogFile[]>();
+    for (const file of this.#files) {
+      const value = await this.#fingerprintOf(file, method);
+      if (value !== undefined) getOrCompute(index, value, () => []).push(file);
+    }
+    for (const files of index.values()) files.sort(byAge);
+    return index;
+  }
+
+  async #fingerprintOf(file: LogFile, method: FingerprintMethod): Promise<string | undefined> {
+    const head = await this.#contents.head(file, method.headBytes);
+    return head && method.compute(head);
+  }
+
+  /**
+   * The files of a log that may have been copied from a file since the state was saved, oldest first. `isTruncated`: that
+   * file still exists. Otherwise it was renamed and compressed, and the plain files are its successors.
+   */
+  #copiesSince(
+    savedAtMs: number,
+    logFile: LogFile | undefined,
+    { isTruncated }: { readonly isTruncated: boolean },
+  ): readonly LogFile[] {
+    const isSince = (ns: bigint) => msOf(ns) >= savedAtMs - KERNEL_TICK_MS;
+    const created = this.filesOf(logFile?.logPath).filter(
+      ({ role, stats }) => role === "rotated" && isSince(createdNs(stats)),
+    );
+    const archives = created.filter(({ path }) => isCompressedName(path));
+    if (!isTruncated) return archives;
+    if (archives.length === created.length) return archives;
+    // With `delaycompress`, each rotation also compresses an earlier copy, which keeps its mtime.
+    return created.filter((file) => !archives.includes(file) || isSince(lastWriteNs(file.stats)));
+  }
+
+  /** Whether the log has a new copy with other content, and the state has no hash that would vouch for the live file. */
+  async #wasTruncated(
+    original: Match,
+    facts: {
+      readonly position: SavedPosition;
+      readonly copies: readonly LogFile[];
+      readonly savedAtMs: number;
+    },
+  ): Promise<boolean> {
+    const { position, copies, savedAtMs } = facts;
+    if (position.fingerprint !== undefined || position.offset === 0) return false;
+    const head = await this.#contents.head(original.file, TAIL_BYTES);
+    for (const copy of copies.filter(({ stats }) => msOf(lastWriteNs(stats)) > savedAtMs)) {
+      const ofCopy = await this.#contents.head(copy, TAIL_BYTES);
+      if (ofCopy === undefined || !head?.subarray(0, ofCopy.byteLength).equals(ofCopy)) return true;
+    }
+    return false;
+  }
+
+  /** The files whose content fits the position. */
+  async #matches(position: SavedPosition, files: readonly LogFile[], kind: Match["kind"]): Promise<Match[]> {
+    const matches: Match[] = [];
+    for (const file of files) {
+      const sample = await this.#contents.sample(file, position.offset);
+      if (sample === undefined || sample.size < position.offset) continue;
+      const { size, head, before } = sample;
+      if (position.isTail?.(before) === false) continue;
+      const unfinished = before.byteLength - lastLineEnd(before, position.offset);
+      const isAtEnd = size === position.offset;
+      if (unfinished > 0 && !isAtEnd && !(position.mayBeInsideLine === true && kind === "original")) continue;
+      // A shipper sends the last line of a rotated file even without a newline, unless it saves how far it has read.
+      const isSent = isAtEnd && file.role !== "live" && position.mayBeInsideLine !== true;
+      const rewound = isSent ? 0 : unfinished;
+      const offset = position.offset - rewound;
+      const tail = before.subarray(0, before.byteLength - rewound).subarray(-TAIL_BYTES);
+      matches.push({ file, kind, offset, size, fingerprint: hashOf(head), tail: hashOf(tail) });
+    }
+    return matches;
+  }
+}
+
+/** The index after the last newline in bytes that end at `offset`. In UTF-16LE, a zero byte completes the newline. */
+function lastLineEnd(bytes: Buffer, offset: number): number {
+  const end = bytes.lastIndexOf(NEWLINE) + 1;
+  const isOdd = (offset - bytes.byteLength + end) % 2 === 1;
+  return end > 0 && isOdd && bytes[end] === 0 ? end + 1 : end;
+}
+
+/** False if the file is younger than the position. Without creation times, any file may have existed. */
+function existed({ stats }: LogFile, { existedAtMs }: SavedPosition): boolean {
+  return msOf(stats.birthtimeNs) <= existedAtMs + KERNEL_TICK_MS;
+}
+
+/** A file with the position's fingerprint is a copy if it came later. A live file that came later only has the same header. */
+function isCopyFor(
+  position: SavedPosition,
+  { file, original }: { readonly file: LogFile; readonly original: Match | undefined },
+): boolean {
+  if (file.role === "live") return false;
+  if (original === undefined) return true;
+  return file.logPath === original.file.logPath && msOf(lastWriteNs(file.stats)) > position.existedAtMs;
+}
+
+function areDifferent(matches: readonly Match[]): boolean {
+  return new Set(matches.map(({ file, tail }) => `${file.logPath} ${tail.hash}`)).size > 1;
+}
+
+/** `redis-6380.log` is no rotated `redis.log`, even if the old shipper has collected it too. */
+function mayHold(file: LogFile, { path, isRotated }: SavedPosition): boolean {
+  if (file.role !== "candidate" || isRotated === true || path === file.logPath) return true;
+  return path !== file.path && (wasRenamed(file.stats) || isCompressedName(file.path));
+}
+
+/** Another file system may have the same inode number. The device may change at a reboot, so the name counts too. */
+function isNear(file: LogFile, { path, dev }: SavedPosition): boolean {
+  if (dev === file.stats.dev) return true;
+  if (path === undefined) return dev === undefined;
+  const folders = [dirname(file.path), dirname(file.logPath), file.folder];
+  return (
+    [file.path, file.logPath].some((one) => basename(one) === basename(path)) ||
+    folders.includes(dirname(realPathOf(path) ?? path))
+  );
+}

@@ -1,0 +1,175 @@
+// Turns saved positions into the checkpoints that the agent would have if it had been the shipper.
+import { dirname } from "node:path";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { CodedError } from "../../../base/errors.ts";
+import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import { counted, someOf } from "../../../base/text/format.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { createdNs, msOf } from "../../inputs/file/fs/times.ts";
+import { neverAtPathMs } from "../../inputs/file/stream/blind-window.ts";
+import { SourceContext, type TailDeps } from "../../inputs/file/task/context.ts";
+import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
+import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.ts";
+import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
+import { Contents } from "./contents.ts";
+import { Locator, type Match } from "./locate.ts";
+import { type LogFile, listLogFiles } from "./log-files.ts";
+import type { SavedPosition, SavedState } from "./saved-state.ts";
+
+/** Of two positions in one file, one that has not moved for this much longer belongs to an input that was removed. */
+const ABANDONED_AFTER_MS = 3_600_000;
+
+export interface Plan {
+  readonly entries: readonly EntryPlan[];
+  /** The paths of the positions that belong to no entry. */
+  readonly uncollected: readonly string[];
+  /** Where lines may be lost or repeated. */
+  readonly warnings: readonly string[];
+}
+
+export interface EntryPlan {
+  readonly entry: FileEntry;
+  readonly files: readonly LogFile[];
+  readonly checkpoints: readonly Omit<Checkpoint, "id" | "account">[];
+  /** The agent ships every file that was written since. Undefined: the entry is not taken over, and its `from` applies. */
+  readonly sinceMs: number | undefined;
+}
+
+interface Found extends Match {
+  readonly position: SavedPosition;
+  readonly savedAtMs: number;
+}
+
+/** Reads the log files, and changes nothing. Throws CodedError "EROTATED" if one is rotated meanwhile. */
+export async function makePlan(
+  states: readonly SavedState[],
+  { entries, deps, signal }: Abortable & { readonly entries: readonly FileEntry[]; readonly deps: TailDeps },
+): Promise<Plan> {
+  const positions = states.flatMap((state) => state.positions);
+  const filesOf = new Map<FileEntry, readonly LogFile[]>();
+  for (const entry of entries)
+    filesOf.set(entry, await listLogFiles(new SourceContext(entry, deps), positions, { signal }));
+  const contents = new Contents({ signal });
+  const locator = new Locator([...filesOf.values()].flat(), contents);
+  const { found, savedAtMsOf, uncollected, warnings } = await locateAll(states, locator, deps);
+  const [moved] = contents.moved;
+  if (moved !== undefined)
+    throw new CodedError("EROTATED", `${moved.path} was rotated during the take-over. Run the command again`);
+  warnings.push(...contents.failures.values());
+
+  const chosen = new Map<LogFile, Found>();
+  for (const [file, inFile] of Map.groupBy(found, (one) => one.file)) {
+    const [lowest, ...others] = inUse(inFile).sort((a, b) => a.offset - b.offset);
+    if (lowest === undefined) continue;
+    chosen.set(file, lowest);
+    const highest = others.at(-1)?.offset ?? lowest.offset;
+    if (highest > lowest.offset)
+      warnings.push(
+        `${file.path} has several positions, from ${lowest.offset} to ${highest}. It starts at the lowest, so lines may be repeated`,
+      );
+  }
+
+  const oldestMs = Math.min(...states.map(({ savedAtMs }) => savedAtMs));
+  const plans = [...filesOf].map(([entry, files]): EntryPlan => {
+    const checkpoints = files.flatMap((file) => {
+      const match = chosen.get(file);
+      // Without a hash of shipped bytes, a checkpoint would hide a `copytruncate` since the stop.
+      if (match === undefined || (match.offset === 0 && file.role === "live")) return [];
+      return toCheckpoint(match, {
+        successors: locator.filesOf(file.logPath).filter((one) => !chosen.has(one)),
+      });
+    });
+    // A state has no position for an entry whose files all came after it.
+    const isAllNew = files.every(({ role, stats }) => role !== "live" || msOf(createdNs(stats)) > oldestMs);
+    const sinceMs = savedAtMsOf.get(entry.path) ?? (isAllNew ? oldestMs : undefined);
+    return { entry, files, checkpoints, sinceMs };
+  });
+  return { entries: plans, uncollected, warnings };
+}
+
+/** Adds an entry's checkpoints. Once the entry counts as applied, `from: end` skips none of its files. */
+export function applyPlan({ entry, checkpoints, sinceMs }: EntryPlan, store: CheckpointStore): void {
+  for (const checkpoint of checkpoints) store.create(checkpoint);
+  if (sinceMs !== undefined) store.markApplied(entry.path, Math.floor(sinceMs));
+}
+
+async function locateAll(states: readonly SavedState[], locator: Locator, { owners }: TailDeps) {
+  const found: Found[] = [];
+  /** By the path of each entry that has a position. */
+  const savedAtMsOf = new Map<string, number>();
+  const [uncollected, missing, warnings]: [string[], string[], string[]] = [[], [], []];
+  let nameless = 0;
+  for (const { positions, savedAtMs } of states)
+    for (const position of positions) {
+      const { path, offset, isStale = false } = position;
+      // The agent does not continue in files that were compressed all along.
+      if (path !== undefined && isCompressedName(path)) continue;
+      const location = await locator.locate(position, savedAtMs);
+      const file =
+        location.result === "found"
+          ? location.file
+          : location.result === "missing"
+            ? location.logFile
+            : location.files[0];
+      const entry = file?.context.entry.path ?? owners.known(owners.ownerOf(path ?? "") ?? "");
+      if (entry !== undefined)
+        savedAtMsOf.set(entry, Math.min(savedAtMs, savedAtMsOf.get(entry) ?? savedAtMs));
+      if (location.result === "found") found.push({ ...location, position, savedAtMs });
+      else if (location.result === "ambiguous")
+        warnings.push(
+          `Offset ${offset} is not used, because these files have the same fingerprint: ${someOf(location.files.map((one) => one.path))}`,
+        );
+      else if (isStale) continue;
+      else if (entry !== undefined) missing.push(`${path ?? file?.logPath} at offset ${offset}`);
+      else if (path !== undefined) uncollected.push(path);
+      else nameless += 1;
+    }
+  if (missing.length > 0)
+    warnings.push(
+      `No file fits ${counted(missing.length, "position")}: ${someOf(missing)}. If such a file was deleted or truncated, its lines after the offset are lost`,
+    );
+  if (nameless > 0)
+    warnings.push(
+      `No file fits ${counted(nameless, "position")} without a path. The files were deleted, no entry matches them, or the fingerprint options differ from the shipper's`,
+    );
+  return { found, savedAtMsOf, uncollected, warnings };
+}
+
+/** Leaves out the positions in a file that others have replaced. Several inputs may still read one file. */
+function inUse(inFile: readonly Found[]): Found[] {
+  const current = inFile.filter(({ position }) => position.isStale !== true);
+  const usable = current.length > 0 ? current : inFile;
+  const latestMs = Math.max(...usable.map(({ position }) => position.updatedAtMs ?? 0));
+  return usable.filter(({ position }) => (position.updatedAtMs ?? latestMs) > latestMs - ABANDONED_AFTER_MS);
+}
+
+/** `successors` are the files of its log that have no position. */
+function toCheckpoint(
+  { file, kind, offset, size, fingerprint, tail, savedAtMs }: Found,
+  { successors }: { readonly successors: readonly LogFile[] },
+): EntryPlan["checkpoints"][number] {
+  const { path, logPath, stats, folder, context } = file;
+  const checkpoint = {
+    ...identityOf(stats),
+    path: logPath,
+    ...(folder !== dirname(logPath) && { folder }),
+    entry: context.entry.path,
+    topic: topicOfFile(context.entry, logPath),
+    fingerprint,
+    offset,
+    tail,
+    seen: Math.max(size, fingerprint.length),
+    seenAtMs: Math.floor(savedAtMs),
+    writtenAtMs: Math.ceil(msOf(stats.mtimeNs)),
+  };
+  if (file.role === "live") return checkpoint;
+  if (isCompressedName(path)) return { ...checkpoint, isPacked: true, leftAtMs: neverAtPathMs(stats) };
+  if (kind === "copy")
+    return { ...checkpoint, seenAtMs: Math.ceil(msOf(createdNs(stats))), leftAtMs: neverAtPathMs(stats) };
+  // The blind window must include a successor that the shipper had not discovered yet when it stopped.
+  const createdMs = successors
+    .filter((one) => !isCompressedName(one.path) && one.role !== "candidate")
+    .filter((one) => createdNs(one.stats) > createdNs(stats))
+    .map((one) => msOf(createdNs(one.stats)));
+  return { ...checkpoint, leftAtMs: Math.floor(Math.min(savedAtMs, ...createdMs)) };
+}

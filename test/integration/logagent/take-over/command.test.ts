@@ -1,0 +1,225 @@
+import assert from "node:assert/strict";
+import { hash } from "node:crypto";
+import * as fs from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { describe, test } from "node:test";
+import { decodeCheckpoints } from "../../../../logagent/state/checkpoints/checkpoint-codec.ts";
+import { eventually, startProcess } from "../../../support/process.ts";
+import { Host, Log, nextTick } from "./fixture.ts";
+import { crc64, filebeat, filestreamState, fluentBit, logInputState, registryLog, vector } from "./states.ts";
+
+/** A log with 30 shipped lines and 5 more. */
+function hostWithLog(entry: object = {}) {
+  const host = new Host();
+  const log = new Log(host.logs, "app");
+  host.configure([{ path: log.path("*.log"), topic: "app", ...entry }]);
+  log.write(30);
+  const position = log.ship();
+  log.write(5);
+  return { host, log, position, offset: position.sent.byteLength };
+}
+
+/** The path and offset of each checkpoint. */
+function offsetsIn(dataDir: string): readonly (readonly [string, number])[] {
+  const file = join(dataDir, "checkpoints/checkpoints");
+  return decodeCheckpoints(fs.readFileSync(file), file).files.map(({ path, offset }) => [path, offset]);
+}
+
+function writeState(host: Host, name: string, content: string): string {
+  fs.mkdirSync(host.state, { recursive: true });
+  fs.writeFileSync(join(host.state, name), content);
+  return join(host.state, name);
+}
+
+describe("logagent take-over", { concurrency: 4 }, () => {
+  test("--dry-run shows where each file starts, and writes nothing", async () => {
+    const { host, log, offset } = hostWithLog();
+    log.write(1, "new.log");
+    const { code, stdout } = await host.takeOver(...fluentBit(host.state, log.positions), "--dry-run");
+    assert.equal(code, 0);
+    assert.match(stdout, new RegExp(`app\\.log +${offset} +${fs.statSync(log.path()).size} `));
+    assert.match(stdout, /new\.log +0 /);
+    assert.equal(fs.existsSync(host.dataDir), false);
+  });
+
+  test("refuses while the agent runs, and replaces its checkpoints only with --force", async () => {
+    const { host, log, offset } = hostWithLog();
+    const args = fluentBit(host.state, log.positions);
+    await using agent = await host.startAgent();
+    await eventually(() => assert.equal(host.shipped(log).length, 35));
+    assert.match((await host.takeOver(...args, "--force")).stderr, /locked by process/);
+    await agent.stop();
+    const refused = await host.takeOver(...args);
+    assert.deepEqual([refused.code, /--force/.test(refused.stderr)], [1, true]);
+    assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), fs.statSync(log.path()).size]]);
+    assert.equal((await host.takeOver(...args, "--force")).code, 0);
+    assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), offset]]);
+  });
+
+  test("refuses while the old shipper has one of the files open", async () => {
+    const { host, log } = hostWithLog();
+    const args = vector("checksum")(host.state, log.positions);
+    const script = `process.title = "vector"; fs.openSync(${JSON.stringify(log.path())}); console.log("ready"); setInterval(() => {}, 1e6)`;
+    await using shipper = await startProcess(process.execPath, ["-e", script], { readyLine: "ready" });
+    const { code, stderr } = await host.takeOver(...args);
+    assert.equal(code, 1);
+    assert.match(stderr, new RegExp(`process ${shipper.pid} `));
+    assert.equal(fs.existsSync(host.dataDir), false);
+  });
+
+  test("writes the checkpoints of each sink, from --collect, as the owner of the data directory", async () => {
+    const { host, log, offset } = hostWithLog();
+    const sink = { brokers: ["127.0.0.1:1"] };
+    host.configure(undefined, {
+      store: { endpoints: ["127.0.0.1:1"] },
+      sinks: { second: sink, unused: sink },
+    });
+    const args = fluentBit(host.state, log.positions);
+    assert.match((await host.takeOver(...args)).stderr, /--collect/);
+    const entry = { path: log.path(), topic: "app", sinks: ["default", "second"] };
+    const collect = writeState(host, "collect.json", JSON.stringify([entry]));
+    fs.mkdirSync(host.dataDir);
+    fs.chmodSync(host.folder, 0o755);
+    if (process.getuid?.() === 0) fs.chownSync(host.dataDir, 65534, 65534);
+    const { code, stderr } = await host.takeOver(...args, "--collect", collect);
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(fs.readdirSync(join(host.dataDir, "sinks")), ["second"]);
+    for (const folder of [host.dataDir, join(host.dataDir, "sinks/second")])
+      assert.deepEqual(offsetsIn(folder), [[log.path(), offset]]);
+    for (const name of fs.readdirSync(host.dataDir, { recursive: true, encoding: "utf8" }))
+      assert.equal(fs.statSync(join(host.dataDir, name)).uid, fs.statSync(host.dataDir).uid, name);
+  });
+
+  test("does not apply a position to a younger file that has reused the inode", async () => {
+    const { host, position } = hostWithLog();
+    const args = fluentBit(host.state, [{ ...position, atMs: position.atMs - 60_000 }]);
+    const { code, stderr } = await host.takeOver(...args);
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [3, []]);
+    assert.match(stderr, /app\.log at offset/);
+  });
+
+  test("does not ship another program's log as a rotated file, and names it", async () => {
+    const { host, log, offset } = hostWithLog();
+    host.configure([{ path: log.path(), topic: "app" }]);
+    log.write(3, "app-6380.log");
+    log.ship("app-6380.log");
+    const { code, stderr } = await host.takeOver(...filebeat(logInputState)(host.state, log.positions));
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [3, [[log.path(), offset]]]);
+    assert.match(stderr, /app-6380\.log/);
+  });
+
+  test("leaves an entry without positions for a later run with another state", async () => {
+    const { host, log, offset } = hostWithLog();
+    const other = new Log(host.logs, "other");
+    other.write(2);
+    const { sent } = other.ship();
+    host.configure([log, other].map((one) => ({ path: one.path(), topic: one.topic, from: "end" })));
+    await nextTick();
+    assert.equal((await host.takeOver(...fluentBit(join(host.state, "a"), log.positions))).code, 3);
+    await host.takeOver(...fluentBit(join(host.state, "b"), other.positions));
+    assert.deepEqual(offsetsIn(host.dataDir), [
+      [log.path(), offset],
+      [other.path(), sent.byteLength],
+    ]);
+  });
+
+  test("names a state that it cannot read", async () => {
+    const { host } = hostWithLog();
+    const text = writeState(host, "notes.txt", "not a state\n".repeat(100));
+    for (const [shipper, path] of [
+      ["filebeat", text],
+      ["fluent-bit", text],
+      ["vector", host.state],
+      ["filebeat", join(host.state, "missing")],
+    ] as const) {
+      const { code, stderr } = await host.takeOver(shipper, path);
+      assert.deepEqual([code, stderr.includes(path), stderr.trim().split("\n").length], [1, true, 1], stderr);
+    }
+    assert.equal(fs.existsSync(host.dataDir), false);
+  });
+
+  test("Filebeat: replays the log after the newest snapshot, up to a torn write", async () => {
+    const { host, log, position, offset } = hostWithLog();
+    const at = (bytes: number) => logInputState({ ...position, sent: position.sent.subarray(0, bytes) });
+    log.write(3, "removed.log");
+    const removed = logInputState(log.ship("removed.log"));
+    const asSnapshot = (...states: (readonly [string, object])[]) =>
+      JSON.stringify(states.map(([_key, state]) => ({ _key, ...state })));
+    writeState(host, "9.json", asSnapshot(at(0)));
+    writeState(host, "10.json", asSnapshot(at(offset / 2), removed));
+    const torn = registryLog([at(offset)], 12).slice(0, -20);
+    writeState(host, "log.json", registryLog([at(offset / 3), [removed[0]]], 10) + torn);
+    const { code } = await host.takeOver("filebeat", host.state);
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [3, [[log.path(), offset / 2]]]);
+  });
+
+  test("Filebeat: takes the lowest position of the inputs that still read a file", async () => {
+    const { host, log, position, offset } = hostWithLog();
+    const upTo = (bytes: number) => ({ ...position, sent: position.sent.subarray(0, bytes) });
+    const [key, migrated] = logInputState(upTo(offset / 3));
+    const changes = [
+      [key, { ...migrated, ttl: -2 }],
+      filestreamState("native")(upTo(offset / 2)),
+      filestreamState("fingerprint")(position),
+    ] as const;
+    const { code } = await host.takeOver("filebeat", writeState(host, "log.json", registryLog(changes)));
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [3, [[log.path(), offset / 2]]]);
+  });
+
+  test("Filebeat: reads the single file of version 6, although the device has changed", async () => {
+    const { host, log, position, offset } = hostWithLog();
+    const [, state] = logInputState({ ...position, dev: 1n });
+    writeState(host, "registry", JSON.stringify([{ ...state, timestamp: new Date().toISOString() }]));
+    const { code } = await host.takeOver("filebeat", host.state);
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [0, [[log.path(), offset]]]);
+  });
+
+  test("Filebeat: uses the fingerprint options", async () => {
+    const { host, log, position, offset } = hostWithLog();
+    const [, state] = filestreamState("fingerprint")(position);
+    const key = `filestream::id::fingerprint::${hash("sha256", position.sent.subarray(10, 74))}`;
+    const file = writeState(host, "log.json", registryLog([[key, state]]));
+    await host.takeOver("filebeat", file, "--fingerprint-offset", "10", "--fingerprint-length", "64");
+    assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), offset]]);
+  });
+
+  test("Fluent Bit: goes back to the start of a line that it has read only in part", async () => {
+    const { host, log, position, offset } = hostWithLog();
+    await host.takeOver(...fluentBit(host.state, [{ ...position, sent: Buffer.alloc(offset + 7) }]));
+    assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), offset]]);
+  });
+
+  test("Fluent Bit: checks the bytes before the offset against their marker", async () => {
+    const { host, log, offset } = hostWithLog();
+    log.write(3, "rewritten.log");
+    log.ship("rewritten.log");
+    fs.writeFileSync(
+      log.path("rewritten.log"),
+      fs.readFileSync(log.path("rewritten.log"), "utf8").toUpperCase(),
+    );
+    const args = fluentBit(host.state, log.positions);
+    {
+      using database = new DatabaseSync(join(host.state, "tail.db"));
+      // The XXH3 of the last 32 bytes of every line, by the reference implementation.
+      database.exec(`ALTER TABLE in_tail_files ADD offset_marker INTEGER DEFAULT 4377185772442273815;
+        ALTER TABLE in_tail_files ADD offset_marker_size INTEGER DEFAULT 32`);
+    }
+    const { code } = await host.takeOver(...args);
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [3, [[log.path(), offset]]]);
+  });
+
+  test("Vector: uses no position for logs that share their first line", async () => {
+    assert.equal(crc64(Buffer.from("123456789")), 0x6c40df5f0b497347n, "the check value of CRC-64/ECMA-182");
+    const host = new Host();
+    const log = new Log(host.logs, "app");
+    host.configure([{ path: log.path("*.log"), topic: "app" }]);
+    for (const name of ["a.log", "b.log"]) {
+      fs.writeFileSync(log.path(name), "time,level,message\n");
+      log.write(3, name);
+    }
+    const { code, stderr } = await host.takeOver(...vector("checksum")(host.state, [log.ship("a.log")]));
+    assert.deepEqual([code, offsetsIn(host.dataDir)], [3, []]);
+    assert.match(stderr, /[ab]\.log.*[ab]\.log/);
+  });
+});

@@ -1,0 +1,156 @@
+import assert from "node:assert/strict";
+import * as fs from "node:fs";
+import { describe, test } from "node:test";
+import { eventually } from "../../../support/process.ts";
+import { Host, Log, nextTick, snapshotOf } from "./fixture.ts";
+import { filebeat, filestreamState, fluentBit, logInputState, type StateWriter, vector } from "./states.ts";
+
+type Step = (log: Log) => void;
+
+interface Scenario {
+  /** Default: `app.log`. */
+  readonly glob?: string;
+  readonly rotated?: string;
+  /** While the old shipper runs. Default: it ships 30 lines, and 5 more are written. */
+  readonly before?: readonly Step[];
+  /** Between its stop and the take-over. */
+  readonly stopped?: readonly Step[];
+  /** Between the take-over and the agent's start. */
+  readonly later?: readonly Step[];
+}
+
+const shipSome = (log: Log, name?: string) => {
+  log.write(30, name);
+  log.ship(name);
+  log.write(5, name);
+};
+/** The new file grows past the saved offset, which is at the start of a line there too. */
+const rotateTo = (name: string) => (log: Log) => {
+  log.rename("app.log", name);
+  log.write(40);
+};
+const copyTo = (name: string) => (log: Log) => {
+  log.copytruncate(name);
+  log.write(40);
+};
+const shift: Step = (log) => log.rename("app.log.1", "app.log.2");
+const writeMore: Step = (log) => log.write(3);
+
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  grown: { stopped: [writeMore] },
+  short: { before: [(log) => log.write(2), (log) => log.ship()], stopped: [(log) => log.write(40)] },
+  renamed: { stopped: [rotateTo("app.log.1")] },
+  "renamed-twice": { stopped: [rotateTo("app.log.1"), shift, rotateTo("app.log.1")] },
+  "renamed-later": { later: [rotateTo("app.log.1"), shift, rotateTo("app.log.1")] },
+  "renamed-before-and-after": { stopped: [rotateTo("app.log.1")], later: [shift, rotateTo("app.log.1")] },
+  "renamed-within-the-glob": { glob: "app.log*", stopped: [rotateTo("app.log.1")] },
+  "renamed-as-declared": { rotated: "kept-*", stopped: [rotateTo("kept-f3a9")] },
+  "moved-to-a-subdirectory": { stopped: [(log) => fs.mkdirSync(log.path("old")), rotateTo("old/app.log.1")] },
+  "not-recreated-yet": { stopped: [(log) => log.rename("app.log", "app.log.1")], later: [writeMore] },
+  "successor-not-discovered": {
+    before: [shipSome, rotateTo("app.log.1")],
+    stopped: [writeMore, shift, rotateTo("app.log.1")],
+  },
+  compressed: { stopped: [rotateTo("app.log.1"), (log) => log.compress("app.log.1")] },
+  "compressed-twice": {
+    stopped: [
+      rotateTo("app.log.1"),
+      (log) => log.compress("app.log.1", "app.log.2.gz"),
+      rotateTo("app.log.1"),
+      (log) => log.compress("app.log.1"),
+    ],
+  },
+  "compressed-later": { later: [rotateTo("app.log.1"), (log) => log.compress("app.log.1")] },
+  "shipped-file-compressed": {
+    before: [(log) => log.write(50, "app.log.1"), shipSome],
+    stopped: [(log) => log.compress("app.log.1", "app.log.2.gz"), rotateTo("app.log.1")],
+  },
+  copytruncated: { stopped: [copyTo("app.log.1")] },
+  "copytruncated-twice": { stopped: [copyTo("app.log.1"), shift, copyTo("app.log.1")] },
+  "copytruncated-and-compressed": { stopped: [copyTo("app.log.1"), (log) => log.compress("app.log.1")] },
+  "copytruncated-later": { later: [copyTo("app.log.1")] },
+  "backed-up": { stopped: [(log) => fs.copyFileSync(log.path(), log.path("app.log.bak")), writeMore] },
+  "new-file": { glob: "*.log", stopped: [(log) => log.write(4, "other.log")] },
+  "dated-and-compressed": {
+    glob: "app-*.log",
+    before: [(log) => shipSome(log, "app-2026-12-01.log")],
+    stopped: [(log) => log.write(40, "app-2026-12-02.log"), (log) => log.compress("app-2026-12-01.log")],
+  },
+  symlink: {
+    before: [
+      (log) => {
+        fs.mkdirSync(log.path("pods/web"), { recursive: true });
+        fs.symlinkSync(log.path("pods/web/0.log"), log.path());
+      },
+      shipSome,
+    ],
+    stopped: [
+      (log) => log.rename("pods/web/0.log", "pods/web/0.log.20261201-120000"),
+      (log) => log.write(40),
+    ],
+  },
+};
+
+const FORMATS: Readonly<Record<string, StateWriter>> = {
+  "Filebeat's log input": filebeat(logInputState),
+  "filestream's native identity": filebeat(filestreamState("native")),
+  "filestream's path identity": filebeat(filestreamState("path")),
+  "filestream's fingerprint identity": filebeat(filestreamState("fingerprint")),
+  "Fluent Bit's database": fluentBit,
+  "Vector's checksums": vector("checksum"),
+  "Vector's inodes": vector("device_and_inode"),
+};
+
+/** A state with only inodes has nothing that leads from a deleted file to its archive. */
+const NEEDS_PATH_OR_HASH = ["compressed", "compressed-twice", "dated-and-compressed"];
+
+describe("take-over ships exactly the unsent lines after every kind of rotation", {
+  concurrency: true,
+}, () => {
+  for (const [format, writeState] of Object.entries(FORMATS))
+    test(`from ${format}`, async () => {
+      const host = new Host();
+      const cases = Object.entries(SCENARIOS)
+        .filter(([name]) => format !== "Vector's inodes" || !NEEDS_PATH_OR_HASH.includes(name))
+        .map(([name, scenario]) => ({ log: new Log(host.logs, name), before: [shipSome], ...scenario }));
+      const play = async (phase: "before" | "stopped" | "later") => {
+        for (let at = 0; cases.some((one) => at < (one[phase]?.length ?? 0)); at += 1) {
+          await nextTick();
+          for (const one of cases) one[phase]?.[at]?.(one.log);
+        }
+        await nextTick();
+      };
+      host.configure(
+        cases.map(({ log, glob, rotated }) => ({
+          path: log.path(glob),
+          topic: log.topic,
+          from: "end",
+          rotated,
+        })),
+      );
+      await play("before");
+      const args = writeState(
+        host.state,
+        cases.flatMap(({ log }) => log.positions),
+      );
+      const state = snapshotOf(host.state);
+      await play("stopped");
+
+      const { code, stdout, stderr } = await host.takeOver(...args);
+      assert.equal(code, 0, stdout + stderr);
+      assert.deepEqual(snapshotOf(host.state), state);
+      await play("later");
+      await using agent = await host.startAgent();
+      // Two paths have no common order.
+      const sorted = (log: Log, lines: readonly string[]) =>
+        log.topic === "new-file" ? lines.toSorted() : lines;
+      const assertShipped = () => {
+        for (const { log } of cases)
+          assert.deepEqual(sorted(log, host.shipped(log)), log.unsent, `${log.topic}\n${stdout}`);
+      };
+      await eventually(assertShipped, { timeoutMs: 30_000 });
+      await agent.stop();
+      assertShipped();
+      assert.deepEqual(host.losses(), []);
+    });
+});
