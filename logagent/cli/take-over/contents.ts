@@ -25,6 +25,8 @@ export interface Sample {
 export class Contents {
   /** Why each file could not be read. */
   readonly failures = new Map<LogFile, string>();
+  /** Those of them that `allow` or their permissions keep closed. */
+  readonly refused = new Set<LogFile>();
   /** The files that were renamed or deleted since they were listed. */
   readonly moved = new Set<LogFile>();
   readonly #options: Abortable;
@@ -72,7 +74,10 @@ export class Contents {
   async #read<T>(file: LogFile, read: (fd: number) => Promise<T | undefined>): Promise<T | undefined> {
     const opened = openAgain(file, file.context.openLimits);
     if (opened.kind === "gone") this.moved.add(file);
-    if (opened.kind === "refused") this.failures.set(file, opened.problem.message);
+    if (opened.kind === "refused") {
+      this.failures.set(file, opened.problem.message);
+      this.refused.add(file);
+    }
     if (opened.kind !== "open") return undefined;
     try {
       const result = await read(opened.fd);

@@ -40,7 +40,10 @@ interface Found extends Match {
   readonly savedAtMs: number;
 }
 
-/** Reads the log files, and changes nothing. Throws CodedError "EROTATED" if one is rotated meanwhile. */
+/**
+ * Reads the log files, and changes nothing. Throws CodedError "EROTATED" if one is rotated meanwhile, and "EUNREADABLE" if a
+ * position may be in one that cannot be opened.
+ */
 export async function makePlan(
   states: readonly SavedState[],
   { entries, deps, signal }: Abortable & { readonly entries: readonly FileEntry[]; readonly deps: TailDeps },
@@ -51,10 +54,20 @@ export async function makePlan(
     filesOf.set(entry, await listLogFiles(new SourceContext(entry, deps), positions, { signal }));
   const contents = new Contents({ signal });
   const locator = new Locator([...filesOf.values()].flat(), contents);
-  const { found, savedAtMsOf, uncollected, warnings } = await locateAll(states, locator, deps);
+  const { found, savedAtMsOf, unresolvedLogs, uncollected, warnings } = await locateAll(
+    states,
+    locator,
+    deps,
+  );
   const [moved] = contents.moved;
   if (moved !== undefined)
     throw new CodedError("EROTATED", `${moved.path} was rotated during the take-over. Run the command again`);
+  for (const file of contents.refused)
+    if (file.role !== "candidate" && (unresolvedLogs.has(file.logPath) || unresolvedLogs.has(undefined)))
+      throw new CodedError(
+        "EUNREADABLE",
+        `A position may be in a file that is not readable. ${contents.failures.get(file)}`,
+      );
   warnings.push(...contents.failures.values());
 
   const chosen = new Map<LogFile, Found>();
@@ -98,6 +111,8 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
   /** By the path of each entry that has a position. */
   const savedAtMsOf = new Map<string, number>();
   const [uncollected, missing, warnings]: [string[], string[], string[]] = [[], [], []];
+  /** The logs that have a position without a file. Undefined stands for any log. */
+  const unresolvedLogs = new Set<string | undefined>();
   let nameless = 0;
   for (const { positions, savedAtMs } of states)
     for (const position of positions) {
@@ -114,6 +129,7 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
       const entry = file?.context.entry.path ?? owners.known(owners.ownerOf(path ?? "") ?? "");
       if (entry !== undefined)
         savedAtMsOf.set(entry, Math.min(savedAtMs, savedAtMsOf.get(entry) ?? savedAtMs));
+      if (location.result === "missing" && !isStale) unresolvedLogs.add(file?.logPath ?? path);
       if (location.result === "found") found.push({ ...location, position, savedAtMs });
       else if (location.result === "ambiguous")
         warnings.push(
@@ -132,7 +148,7 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
     warnings.push(
       `No file fits ${counted(nameless, "position")} without a path. The files were deleted, no entry matches them, or the fingerprint options differ from the shipper's`,
     );
-  return { found, savedAtMsOf, uncollected, warnings };
+  return { found, savedAtMsOf, unresolvedLogs, uncollected, warnings };
 }
 
 /** Leaves out the positions in a file that others have replaced. Several inputs may still read one file. */

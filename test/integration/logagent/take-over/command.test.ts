@@ -124,6 +124,17 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     ]);
   });
 
+  test("refuses if the position may be in a rotated file that allow does not cover", async () => {
+    const { host, log } = hostWithLog();
+    host.configure([{ path: log.path(), topic: "app" }], { allow: [log.path("*.log")] });
+    const args = fluentBit(host.state, log.positions);
+    log.rename("app.log", "app.log.1");
+    log.write(1);
+    const { code, stderr } = await host.takeOver(...args);
+    assert.deepEqual([code, fs.existsSync(host.dataDir)], [1, false]);
+    assert.match(stderr, /app\.log\.1.*"allow"/);
+  });
+
   test("names a state that it cannot read", async () => {
     const { host } = hostWithLog();
     const text = writeState(host, "notes.txt", "not a state\n".repeat(100));
