@@ -37,7 +37,7 @@ test("a cluster that is down holds up no other, and gets every line when it is b
     // One round is larger than this, so a shared budget would fill up.
     memory: { maxInFlightBytes: 4 * 1024 * 1024 },
     shutdown: { drainMs: 500 },
-    ...{ dataDir: "data", allow: ["*.log*"], http },
+    ...{ dataDir: "data", allow: ["**"], http },
   };
   const collect = (syslogSink: string) => {
     const entries = [
