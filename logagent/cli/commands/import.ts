@@ -2,69 +2,88 @@ import { existsSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Argument, Command } from "commander";
-import { stringify } from "yaml";
-import { parseAgentConfig } from "../../../conf/agent/load.ts";
-import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
-import { allowIssues } from "../../control/config/allow-issues.ts";
-import { entryChecks } from "../../control/config/entry-checks.ts";
-import { importFilebeat } from "../import/filebeat.ts";
-import { importFluentBit } from "../import/fluent-bit.ts";
-import { importError, type Leaf } from "../import/options.ts";
-import { entriesOf } from "../import/target.ts";
+import { fileProblem } from "../../../base/errors.ts";
+import { counted } from "../../../base/text/format.ts";
+import { importFilebeat } from "../import/filebeat/import.ts";
+import { importFluentBit } from "../import/fluent-bit/import.ts";
+import { countOf, reportLines } from "../import/report.ts";
+import { importError } from "../import/source/options.ts";
+import { AGENT_FILE, COLLECT_FILE, type Conversion, makePlan, type Plan } from "../import/target/plan.ts";
 import { importVector } from "../import/vector.ts";
 import { printLines } from "./terminal.ts";
 
 const IMPORTERS = { filebeat: importFilebeat, "fluent-bit": importFluentBit, vector: importVector };
+/** The files were written, but some options are unsupported. */
 const EXIT_INCOMPLETE = 3;
+
+type Shipper = keyof typeof IMPORTERS;
+
+interface ImportOptions {
+  readonly out: string;
+  readonly force?: true;
+}
 
 /** `logagent import`: converts another shipper's config, and reports on every option. */
 export function importCommand(): Command {
   return new Command("import")
-    .description("Convert a Filebeat, Fluent Bit or Vector config")
+    .description("Convert a Filebeat, Fluent Bit or Vector config, and report on each of its options")
     .addArgument(
       new Argument("<shipper>", "the shipper that the config is for").choices(Object.keys(IMPORTERS)),
     )
-    .argument("<file>", "its main config file")
-    .requiredOption("--out <dir>", "directory for agent.yaml and collect.json")
+    .argument("<file>", "its main config file, or a manifest with its ConfigMap")
+    .requiredOption("--out <dir>", `directory for ${AGENT_FILE} and ${COLLECT_FILE}`)
     .option("--force", "overwrite existing files")
     .action(run);
 }
 
-async function run(
-  shipper: keyof typeof IMPORTERS,
-  file: string,
-  { out, force }: { out: string; force?: true },
-): Promise<void> {
-  const { leaves, sink, drafts, state } = IMPORTERS[shipper](file);
-  printLines(leaves.map(reportLine));
-  const entries = drafts.flatMap(entriesOf);
-  if (entries.length === 0) throw importError(`Nothing was written: no input of ${file} can be converted`);
-  const path = join(out, "agent.yaml");
-  const collectPath = join(out, "collect.json");
-  const allow = [...new Set(drafts.flatMap(({ paths }) => paths))];
-  const text = stringify({ collectFile: "collect.json", allow, sink });
-  const collect = `${JSON.stringify(entries, null, 2)}\n`;
-  const { config } = parseAgentConfig({ path, text }, {}, allowIssues);
-  const { warnings } = parseCollectConfig(Buffer.from(collect), { checks: entryChecks(config) });
-  const existing = [path, collectPath].find((name) => existsSync(name));
+async function run(shipper: Shipper, file: string, { out, force }: ImportOptions): Promise<void> {
+  const existing = [AGENT_FILE, COLLECT_FILE].map((name) => join(out, name)).find(existsSync);
   if (existing !== undefined && !force) throw importError(`${existing} exists: use --force to overwrite it`);
-  await mkdir(out, { recursive: true });
-  await writeFile(path, text);
-  await writeFile(collectPath, collect);
-  const unsupported = leaves.filter(({ verdict }) => (verdict?.status ?? "unsupported") === "unsupported");
+  const conversion = IMPORTERS[shipper](file, process.env);
+  const plan = makePlan(conversion.drafts);
+  printLines(reportLines(conversion.options));
+  if (plan.entryCount === 0) throw importError(`Nothing was written: no input of ${file} can be converted`);
+  await write(plan, out);
+  const isComplete = countOf(conversion.options, "unsupported") === 0;
+  const steps = [
+    ...(isComplete ? [] : ["Resolve the unsupported options. The written config works without them."]),
+    ...nextSteps({ shipper, conversion, plan, out }),
+  ];
   printLines([
-    ...warnings.map((warning) => `warning: ${warning}`),
-    `Wrote ${path} and ${collectPath}. Unsupported options: ${unsupported.length}. Next steps:`,
-    `  1. logagent check --config ${path}`,
-    `  2. Stop ${shipper}.`,
-    `  3. logagent take-over ${shipper} ${state ?? "STATE"} --config ${path}`,
-    `  4. logagent run --config ${path}`,
+    ...conversion.notes.map((note) => `note: ${note}`),
+    ...plan.warnings.map((warning) => `warning: ${warning}`),
+    "",
+    `Wrote ${join(out, AGENT_FILE)}, and ${counted(plan.entryCount, "entry", "entries")} to ${join(out, COLLECT_FILE)}. Next:`,
+    ...steps.map((step, index) => `  ${index + 1}. ${step}`),
   ]);
-  if (unsupported.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  if (!isComplete) process.exitCode = EXIT_INCOMPLETE;
 }
 
-/** Never includes the value, which may be a secret. */
-function reportLine({ file, line, key, verdict }: Leaf): string {
-  const place = line === undefined ? file : `${file}:${line}`;
-  return `${(verdict?.status ?? "unsupported").padEnd(11)} ${place} ${key}${verdict?.note ? `: ${verdict.note}` : ""}`;
+async function write({ agentYaml, collectJson }: Plan, out: string): Promise<void> {
+  try {
+    await mkdir(out, { recursive: true });
+    await writeFile(join(out, AGENT_FILE), agentYaml);
+    await writeFile(join(out, COLLECT_FILE), collectJson);
+  } catch (cause) {
+    throw importError(`Cannot write to ${out}: ${fileProblem(cause)}`);
+  }
+}
+
+function nextSteps(result: {
+  readonly shipper: Shipper;
+  readonly conversion: Conversion;
+  readonly plan: Plan;
+  readonly out: string;
+}): string[] {
+  const { shipper, conversion, plan, out } = result;
+  const config = `--config ${join(out, AGENT_FILE)}`;
+  return [
+    ...plan.passwordFiles.map(
+      (name) => `Write the Kafka password to ${join(out, name)}, readable only by the agent.`,
+    ),
+    `logagent check ${config}`,
+    `Stop ${shipper}.`,
+    ...conversion.states.map((state) => `logagent take-over ${shipper} ${state} ${config}`),
+    `logagent run ${config}`,
+  ];
 }

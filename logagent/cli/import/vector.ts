@@ -1,64 +1,259 @@
+// Vector's behaviour is taken from the documentation and source of vectordotdev/vector.
 import { parse, TomlError } from "smol-toml";
-import { importError, type Leaf, Options, readSource, yamlLeaves } from "./options.ts";
-import { brokers, type Conversion, draft, librdkafka, login, PROCESS, seconds, TUNING } from "./target.ts";
+import { type ConfigFile, openConfig } from "./source/config-files.ts";
+import { importError, type Option, REASONS, Scope, Unsupported } from "./source/options.ts";
+import { type Environment, expandOption, HOSTNAME } from "./source/variables.ts";
+import { yamlOptions } from "./source/yaml-options.ts";
+import { convertEncoding, convertGlob, Draft, FILE_PATH, type Settings } from "./target/draft.ts";
+import {
+  convertBrokers,
+  convertCompression,
+  convertLibrdkafka,
+  convertLogin,
+  convertTls,
+  convertVerification,
+  KEY_NOTE,
+  SIZE_NOTE,
+  type Sink,
+} from "./target/kafka.ts";
+import { addPodMetadata } from "./target/metadata.ts";
+import type { Conversion } from "./target/plan.ts";
+import { checkedPattern } from "./target/predicates.ts";
+import type { Path } from "./target/record.ts";
+import { matchesWildcard } from "./target/wildcards.ts";
 
-export function importVector(file: string): Conversion {
-  const leaves = file.endsWith(".toml") ? tomlLeaves(file) : yamlLeaves(file, readSource(file));
-  const root = new Options(leaves);
-  const kafka = root
+/** `$NAME`, `${NAME}`, `${NAME:-default}` and `${NAME:?message}`. */
+const VARIABLE =
+  /\$(?<escaped>\$)|\$(?<bare>[A-Za-z_]\w*)|\$\{(?<name>[\w.]+)(?::?-(?<fallback>[^}]*)|:?\?[^}]*)?\}/g;
+const MULTILINE_MODES: Readonly<Record<string, string>> = {
+  halt_before: "start",
+  continue_through: "continuation",
+  halt_with: "end",
+};
+const SOURCE_TUNING =
+  /^(fingerprint|glob_minimum_cooldown|max_read_bytes|oldest_first|rotate_wait|internal_metrics|acknowledgements|batch_size)/;
+const DATA_DIRECTORY_DEFAULT = "/var/lib/vector";
+
+export function importVector(file: string, environment: Environment): Conversion {
+  const { main, directory } = openConfig(file, /\.(toml|ya?ml|json)$/);
+  const isToml = main.name.endsWith(".toml") || /^\[(sources|sinks)\./m.test(main.text);
+  const options = (isToml ? tomlOptions(main) : yamlOptions(main)).map((option) =>
+    expandOption(option, VARIABLE, environment),
+  );
+  const root = new Scope(options);
+  const kafkas = root
     .at("sinks")
     .children()
-    .find((sink) => sink.peek("type") === "kafka");
-  if (kafka === undefined) throw importError(`${file} has no kafka sink`);
-  kafka.text("type");
-  root
-    .at("transforms")
-    .mark("unsupported", "transforms are not translated: see the guides on parsing and routing");
-  // Transforms are bypassed. A Set also visits the names that are added during the loop.
-  const upstream = new Set(kafka.list("inputs"));
-  for (const name of upstream)
-    for (const input of root.at("transforms").at(name).list("inputs")) upstream.add(input);
-  const codec = kafka.peek("encoding.codec");
-  if (codec === "json" || codec === "text") kafka.text("encoding.codec");
-  const sources = [...upstream].map((name) => root.at("sources").at(name));
-  const drafts = sources
-    .filter((source) => source.peek("type") === "file")
-    .map((source) => {
-      source.text("type");
-      source.unnecessary(/^(fingerprint|glob_minimum_cooldown_ms|max_read_bytes|oldest_first)/, TUNING);
-      return draft(source.list("include"), {
-        topic: kafka.text("topic"),
-        schema: codec === "text" ? undefined : "vector",
-        container: "none",
-        from: source.text("read_from"),
-        excludePaths: source.list("exclude"),
-        ignoreOlderThanSeconds: seconds(source.text("ignore_older_secs")),
+    .filter((sink) => sink.peek("type") === "kafka");
+  if (kafkas.length === 0) throw importError(`Cannot import ${file}: it has no kafka sink`);
+
+  const drafts = kafkas.flatMap((output) => {
+    const sink = convertKafka(output, directory);
+    const upstream = upstreamOf(output, root);
+    const transforms = upstream.filter(({ key }) => key.startsWith("transforms."));
+    for (const transform of transforms)
+      transform.mark("unsupported", `the entries bypass it, because ${REASONS.script}`);
+    return upstream
+      .filter((component) => !transforms.includes(component))
+      .flatMap((source) => source.attempt(() => convertSource(source, sink, directory)) ?? [])
+      .map((draft) => {
+        if (transforms.length > 0) draft.record.setIncomplete();
+        convertRecords(output, draft);
+        return draft;
       });
-    });
-  root.unnecessary(/^(api\.|data_dir$)/, PROCESS);
-  kafka.unnecessary(/^(batch|buffer|healthcheck|acknowledgements|\w+_timeout_ms)/, TUNING);
-  const sink = {
-    brokers: brokers(kafka.list("bootstrap_servers")),
-    ...librdkafka(kafka.at("librdkafka_options")),
-    compression: kafka.text("compression") ?? "none",
-    ...(kafka.flag("tls.enabled") && { tls: { enabled: true, ca: kafka.text("tls.ca_file") } }),
-    ...(kafka.flag("sasl.enabled") && {
-      sasl: login(kafka, kafka.text("sasl.mechanism") ?? "plain", "sasl.username", "sasl.password"),
-    }),
-  };
-  return { leaves, sink, drafts, state: root.peek("data_dir") ?? "/var/lib/vector" };
+  });
+  claimRest(root);
+  const states = drafts.map(
+    ({ input }) => input.peek("data_dir") ?? root.peek("data_dir") ?? DATA_DIRECTORY_DEFAULT,
+  );
+  return { options, drafts, states: [...new Set(states)], notes: [] };
 }
 
-/** The TOML parser keeps no positions, so these leaves have no line. */
-function tomlLeaves(file: string): Leaf[] {
+/** The TOML parser keeps no positions, so these options have no line. */
+function tomlOptions({ name, text }: ConfigFile): Option[] {
   try {
-    return yamlLeaves(file, JSON.stringify(parse(readSource(file)))).map((leaf) => ({
-      ...leaf,
+    return yamlOptions({ name, text: JSON.stringify(parse(text)) }).map((option) => ({
+      ...option,
       line: undefined,
     }));
   } catch (error) {
-    throw error instanceof TomlError
-      ? importError(`Cannot parse ${file}: invalid TOML at line ${error.line}`)
-      : error;
+    if (!(error instanceof TomlError)) throw error;
+    // The message's further lines quote the source, which may hold a secret.
+    const cause = error.message.split("\n")[0]?.replace(/^Invalid TOML document: /, "");
+    throw importError(`Cannot parse ${name}: line ${error.line} is invalid TOML: ${cause}`);
   }
+}
+
+/** The sources and transforms that feed a sink. */
+function upstreamOf(sink: Scope, root: Scope): Scope[] {
+  const components = [...root.at("sources").children(), ...root.at("transforms").children()];
+  const reached = new Set([sink]);
+  // A Set's iterator also visits the members that the loop adds.
+  for (const consumer of reached)
+    for (const input of consumer.at("inputs").attempt((inputs) => inputs.list()) ?? []) {
+      // An input such as `router.errors` names one output of a component.
+      const matching = components.filter(({ name }) => matchesWildcard(input.split(".")[0] ?? "", name));
+      if (matching.length === 0)
+        consumer.at("inputs").mark("unsupported", "it names a component that is not in this file");
+      for (const component of matching) reached.add(component);
+    }
+  return [...reached].slice(1);
+}
+
+function convertSource(source: Scope, sink: Sink, directory: string): Draft[] {
+  const start = (settings: Settings) => {
+    const draft = new Draft({ input: source, sink, schema: "vector", settings, lineKey: "message" });
+    draft.record.addFromSchema({
+      timestamp: {},
+      host: { text: HOSTNAME },
+      source_type: { text: source.peek("type") },
+    });
+    if (settings.path !== undefined) draft.record.addFromSchema({ file: { text: FILE_PATH } });
+    return draft;
+  };
+  source.markRest("unnecessary", REASONS.tuning, SOURCE_TUNING);
+  source.markRest("unnecessary", REASONS.state, /^data_dir$/);
+  const type = source.text("type");
+  if (type === "kubernetes_logs") return [convertPods(source, start({ path: "/var/log/pods/*/*/*.log" }))];
+  if (type !== "file") throw new Unsupported("the importer converts only file and kubernetes_logs sources");
+  const globsOf = (scope: Scope) => scope.list().map((glob) => convertGlob(glob, scope, directory));
+  const excludePaths = globsOf(source.at("exclude"));
+  return globsOf(source.at("include")).map((path) =>
+    convertFile(source, start({ path, ...(excludePaths.length > 0 && { excludePaths }) })),
+  );
+}
+
+function convertFile(source: Scope, draft: Draft): Draft {
+  const { settings, record } = draft;
+  settings.container = "none";
+  if (source.text("read_from") === "end") settings.from = "end";
+  settings.ignoreOlderThanSeconds = source.either("ignore_older_secs", "ignore_older").integer() || undefined;
+  settings.encoding = source.at("encoding.charset").attempt(convertEncoding);
+  for (const name of ["ignore_checkpoints", "start_at_beginning"])
+    if (source.flag(name))
+      source.at(name).mark("differs", "logagent doesn't read the files again at each start");
+  source.at("ignore_not_found").mark("unnecessary", "a missing file is not an error");
+  source.at("max_line_bytes").mark("differs", SIZE_NOTE);
+  if (source.peek("line_delimiter") === "\n") source.text("line_delimiter");
+  for (const field of ["file", "host"]) {
+    const key = source.text(`${field}_key`) ?? field;
+    if (key === "") record.remove([field]);
+    else record.move({ from: [field], to: pathOf(key) });
+  }
+  source.at("multiline").attempt((multiline) => {
+    if (!multiline.exists) return;
+    const mode = MULTILINE_MODES[multiline.required("mode")];
+    if (mode === undefined) throw new Unsupported("logagent has no such multiline mode");
+    const pattern = checkedPattern(multiline.required("condition_pattern"));
+    settings.multiline = { [mode]: pattern, timeoutMs: multiline.integer("timeout_ms") };
+    multiline
+      .at("start_pattern")
+      .mark("differs", "lines are also joined to a first line that doesn't match it");
+  });
+  // Vector skips empty lines.
+  draft.drop({ kind: "line", pattern: "^$" }, source);
+  return draft;
+}
+
+function convertPods(source: Scope, draft: Draft): Draft {
+  draft.record.addFromSchema({ stream: {} });
+  draft.record.remove(["host"]);
+  addPodMetadata(draft, source.at("type"), "vector");
+  draft.settings.kubernetes = {
+    selector: [source.text("extra_label_selector"), "vector.dev/exclude!=true"].filter(Boolean).join(","),
+  };
+  if (source.text("read_from") === "end") draft.settings.from = "end";
+  if (source.isOn("auto_partial_merge")) source.text("auto_partial_merge");
+  source
+    .at("self_node_name")
+    .mark("unnecessary", "the agent config's `kubernetes.nodeName` defaults to the host name");
+  return draft;
+}
+
+function convertKafka(output: Scope, directory: string): Sink {
+  output.text("type");
+  const base: Sink = {
+    brokers: convertBrokers(output.at("bootstrap_servers")),
+    compression: convertCompression(output.at("compression")),
+  };
+  const [tls, sasl] = [output.at("tls"), output.at("sasl")];
+  if (tls.flag("enabled")) {
+    base.tls = convertTls(
+      { ca: tls.at("ca_file"), cert: tls.at("crt_file"), key: tls.at("key_file") },
+      directory,
+    );
+    for (const name of ["verify_certificate", "verify_hostname"])
+      convertVerification(tls.at(name), tls.isOn(name));
+  } else tls.markRest("unnecessary", "TLS is disabled");
+  if (sasl.flag("enabled"))
+    base.sasl = convertLogin({
+      mechanism: sasl.at("mechanism"),
+      username: sasl.at("username"),
+      password: sasl.at("password"),
+    });
+  else sasl.markRest("unnecessary", "SASL is disabled");
+  output.markRest("unnecessary", REASONS.acks, /^acknowledgements/);
+  output.markRest("unnecessary", REASONS.retries, /^message_timeout_ms$/);
+  output.markRest("unnecessary", REASONS.tuning, /^(batch|buffer|healthcheck|socket_timeout_ms)/);
+  return convertLibrdkafka(output.at("librdkafka_options"), base, directory);
+}
+
+/** Converts the options of the sink that depend on a source's fields. */
+function convertRecords(output: Scope, draft: Draft): void {
+  const { settings, record } = draft;
+  output.at("topic").attempt((topic) => {
+    if (topic.required().includes("%")) throw new Unsupported("logagent's topics cannot contain a date");
+    settings.topic = topic.required().replace(/\{\{\s*(.*?)\s*\}\}/g, (_, name: string) => {
+      const text = draft.textOf(pathOf(name));
+      if (text === undefined) throw new Unsupported(`the records have no field ${name}`);
+      return text;
+    });
+  });
+  if (settings.topic === undefined)
+    draft.input.mark("unsupported", "the source gets no entry: its topic was not converted");
+  output.at("key_field").attempt((key) => {
+    if (key.exists && draft.setKeyField(pathOf(key.required()))) key.mark("differs", KEY_NOTE);
+  });
+  if (!draft.hasKey) settings.partitioner = "round-robin";
+
+  const encoding = output.at("encoding");
+  encoding.attempt(() => {
+    const codec = encoding.text("codec") ?? encoding.text();
+    const [kept, dropped] = [encoding.list("only_fields"), encoding.list("except_fields")];
+    if (codec === "text" || codec === "raw_message") {
+      draft.shipOnly(["message"]);
+      return;
+    }
+    if (codec !== "json") throw new Unsupported("logagent writes only JSON and raw lines");
+    if (kept.length > 0) record.keep(kept.map(pathOf));
+    for (const name of dropped) record.remove(pathOf(name));
+    if (encoding.peek("timestamp_format") === "rfc3339") encoding.text("timestamp_format");
+    if (!encoding.isOn("json.pretty")) encoding.text("json.pretty");
+  });
+}
+
+function claimRest(root: Scope): void {
+  const isOwnTelemetry = (component: Scope) => /^internal_(metrics|logs)$/.test(component.peek("type") ?? "");
+  for (const sink of root.at("sinks").children()) {
+    const type = sink.peek("type");
+    if (type === "kafka") continue;
+    if (type === "console") sink.mark("differs", REASONS.console);
+    else if (type === "blackhole") sink.mark("unnecessary", REASONS.unused);
+    else if (upstreamOf(sink, root).every(isOwnTelemetry)) sink.markRest("unnecessary", REASONS.process);
+    else sink.mark("unsupported", REASONS.otherOutput);
+  }
+  // If another sink needs one of these, that sink is unsupported.
+  for (const component of [...root.at("sources").children(), ...root.at("transforms").children()])
+    if (component.at("type").options.every(({ verdict }) => verdict === undefined))
+      component.markRest("unnecessary", REASONS.unused);
+  root.markRest("unnecessary", REASONS.state, /^data_dir$/);
+  root.markRest(
+    "unnecessary",
+    REASONS.process,
+    /^(api|healthchecks|acknowledgements|expire_metrics\w*|tests|timezone)(\.|$)/,
+  );
+}
+
+function pathOf(name: string): Path {
+  return name.replace(/^\./, "").split(".");
 }

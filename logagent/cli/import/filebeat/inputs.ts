@@ -1,0 +1,213 @@
+import { escapeGlob } from "../../../../base/patterns/glob.ts";
+import { REASONS, type Scope, Unsupported } from "../source/options.ts";
+import { convertEncoding, convertGlob, Draft, FILE_PATH, type Settings } from "../target/draft.ts";
+import { SIZE_NOTE, type Sink } from "../target/kafka.ts";
+import { anyOf, checkedPattern, not, testField } from "../target/predicates.ts";
+import type { Path } from "../target/record.ts";
+import { parseJson } from "./processors.ts";
+import { addFields, addTags, durationMs, pathOf } from "./values.ts";
+
+interface Context {
+  readonly root: Scope;
+  readonly sink: Sink;
+  readonly directory: string;
+}
+
+const MULTILINE_LINES_MAX = 1000;
+const MULTILINE_TIMEOUT_MS_DEFAULT = 5000;
+/** By `negate` and `match`. logagent has no mode for "false before". */
+const MULTILINE_MODES: Readonly<Record<string, string>> = {
+  "true after": "start",
+  "false after": "continuation",
+  "true before": "end",
+};
+const TUNING =
+  /^(close[._](?!eof|reader\.on_eof)|clean_|scan[._]|backoff|max_backoff|harvester_|buffer_size|force_close_files|file_identity|take_over|rotation\.|prospector\.scanner\.(check_interval|fingerprint|resend_on_touch))/;
+/** Options of the `log` input that `filestream` has under other names. */
+const IGNORED_BY_FILESTREAM = /^(multiline\.|json\.|exclude_files$|tail_files$|symlinks$|max_bytes$)/;
+
+/** Returns a draft for each path. It has the input's fields, but no processor has run. */
+export function convertInput(input: Scope, context: Context): Draft[] {
+  if (!input.flag("enabled", true)) {
+    input.markRest("unnecessary", "the input is disabled");
+    return [];
+  }
+  const type = input.either("type", "input_type").text()?.toLowerCase() ?? "log";
+  const drafts = sourcesOf(input, type, context).map((settings) => {
+    const draft = new Draft({ input, sink: context.sink, schema: "filebeat", settings, lineKey: "message" });
+    draft.record.addFromSchema({ "@timestamp": {}, "@metadata": {}, "input.type": { text: type } });
+    if (type === "journald") draft.record.setIncomplete();
+    else convertFile(input, type, draft);
+    if (type !== "filestream" && type !== "journald") draft.record.set(["input", "type"], type);
+    for (const scope of [context.root, input]) {
+      addFields(scope.at("fields"), draft.record, scope.flag("fields_under_root") ? [] : ["fields"]);
+      scope.at("tags").attempt((tags) => addTags(tags.list(), draft.record, ["tags"]));
+    }
+    return draft;
+  });
+  input.markRest("unnecessary", "entries are identified by their paths", /^id$/);
+  input.markRest("unnecessary", "Filebeat ignores it", /^(enable|input_type)$/);
+  if (!input.at("input_type").exists || !input.key.startsWith("filebeat.prospectors."))
+    input.markRest("unnecessary", "Filebeat ignores it since version 6", /^document_type$/);
+  input.markRest("unnecessary", REASONS.tuning, TUNING);
+  return drafts;
+}
+
+function sourcesOf(input: Scope, type: string, { directory }: Context): Settings[] {
+  if (type === "journald") {
+    input.at("type").mark("differs", "some journal fields have other names: see the record format reference");
+    const units = input.list("units");
+    const seek = input.text("seek");
+    if (seek === "since") throw new Unsupported("logagent starts at the beginning or the end of the journal");
+    return [
+      { journal: { units: units.length > 0 ? units : undefined }, from: seek === "tail" ? "end" : undefined },
+    ];
+  }
+  if (!["log", "filestream", "container", "docker"].includes(type))
+    throw new Unsupported(
+      "the importer converts only log, filestream, container, docker and journald inputs",
+    );
+  const base = input.text("containers.path") ?? "/var/lib/docker/containers";
+  const paths = input.either("paths", "containers.paths");
+  const globs = [...paths.list(), ...input.list("containers.ids").map((id) => `${base}/${id}/*.log`)];
+  if (globs.length === 0) throw new Unsupported("the input has no paths");
+  return globs.flatMap((glob) => paths.attempt(() => ({ path: convertGlob(glob, paths, directory) })) ?? []);
+}
+
+function convertFile(input: Scope, type: string, draft: Draft): void {
+  const { settings, record } = draft;
+  const path = settings.path ?? "";
+  record.addFromSchema({
+    "log.offset": {},
+    "log.file.path": { text: /[*?[]/.test(path) ? FILE_PATH : path },
+    "log.flags": {},
+  });
+  if (input.key.startsWith("filebeat.prospectors.")) {
+    record.move({ from: ["log", "offset"], to: ["offset"] });
+    record.move({ from: ["log", "file", "path"], to: ["source"] });
+  }
+  settings.container = "none";
+  settings.encoding = input.at("encoding").attempt(convertEncoding);
+  const ageMs = input.at("ignore_older").attempt(durationMs);
+  settings.ignoreOlderThanSeconds = ageMs && Math.ceil(ageMs / 1000);
+
+  const isFilestream = type === "filestream";
+  const scanner = isFilestream ? input.at("prospector.scanner") : input;
+  const excluded = scanner.at("exclude_files").attempt((scope) => scope.list().flatMap(globsOfPattern)) ?? [];
+  if (excluded.length > 0) settings.excludePaths = excluded;
+  if (scanner.isOn("symlinks"))
+    scanner.at("symlinks").mark("converted", "`allow` must cover the links' targets");
+  else scanner.at("symlinks").mark("differs", "logagent follows symlinks whose targets `allow` covers");
+  const recursion = scanner.either("recursive_glob.enabled", "recursive_glob");
+  if (recursion.isOn() || !path.includes("**"))
+    recursion.mark("unnecessary", "`**` always matches any depth");
+  input.at(isFilestream ? "message_max_bytes" : "max_bytes").mark("differs", SIZE_NOTE);
+  input.either("close_eof", "close.reader.on_eof").mark("unnecessary", REASONS.tuning);
+
+  let messageKey: string | undefined;
+  const convertJson = (json: Scope, target: string) => {
+    messageKey = json.text("message_key") || undefined;
+    if (messageKey !== undefined) messageKey = [target, messageKey].filter(Boolean).join(".");
+    parseJson(json, draft, { target: pathOf(target), keepsLine: false });
+  };
+  if (isFilestream) {
+    if (input.text("ignore_inactive")) settings.from = "end";
+    input
+      .at("ignore_inactive")
+      .mark("differs", "`from: end` also skips the old lines of a file that grows later");
+    input.markRest("unnecessary", "Filebeat ignores it in a filestream input", IGNORED_BY_FILESTREAM);
+    for (const item of input.at("parsers").children())
+      draft.step(item, () => {
+        // With too little indentation, a parser's options are its siblings, and Filebeat refuses to start.
+        const [parser, ...others] = item.children();
+        if (parser === undefined || others.length > 0)
+          throw new Unsupported("an item must be exactly one parser");
+        parser.values();
+        if (parser.name === "container") convertContainer(parser, draft);
+        else if (parser.name === "multiline") convertMultiline(parser, draft);
+        else if (parser.name === "ndjson") convertJson(parser, parser.text("target") ?? "");
+        else if (parser.name === "include_message")
+          filterLines(parser.at("patterns"), draft, { path: ["message"], keeps: true });
+        else throw new Unsupported("the importer knows no equivalent of this parser");
+      });
+  } else {
+    if (input.flag("tail_files")) settings.from = "end";
+    if (type !== "log") convertContainer(type === "docker" ? input.at("containers") : input, draft);
+    if (input.at("json").exists)
+      draft.step(input.at("json"), (json) => convertJson(json, json.flag("keys_under_root") ? "" : "json"));
+    if (input.at("multiline").exists)
+      input.at("multiline").attempt((multiline) => convertMultiline(multiline, draft));
+  }
+
+  // Filebeat skips empty lines.
+  draft.drop({ kind: "line", pattern: "^$" }, input);
+  for (const name of ["include_lines", "exclude_lines"])
+    input.at(name).attempt((patterns) => {
+      if (patterns.list().length === 0) return;
+      if (draft.isParsed && messageKey === undefined)
+        throw new Unsupported("with JSON, it needs a message_key");
+      filterLines(patterns, draft, {
+        path: pathOf(messageKey ?? "message"),
+        keeps: name === "include_lines",
+      });
+    });
+}
+
+function filterLines(
+  patterns: Scope,
+  draft: Draft,
+  { path, keeps }: { readonly path: Path; readonly keeps: boolean },
+): void {
+  const matches = anyOf(
+    patterns.list().map((text) => testField(draft.record, path, { pattern: checkedPattern(text) })),
+  );
+  draft.drop(keeps ? not(matches) : matches, patterns);
+}
+
+function convertContainer(options: Scope, draft: Draft): void {
+  const format = options.text("format");
+  draft.settings.container = format === "docker" || format === "cri" ? format : "auto";
+  draft.record.addFromSchema({ stream: { condition: "stream" } });
+  const stream = options.text("stream") ?? "all";
+  if (stream !== "all")
+    draft.drop(not(testField(draft.record, ["stream"], { equals: stream })), options.at("stream"));
+}
+
+function convertMultiline(options: Scope, draft: Draft): void {
+  if (draft.isParsed) throw new Unsupported("logagent joins lines before it parses them, not after");
+  if (draft.settings.multiline !== undefined) throw new Unsupported("an entry has only one `multiline`");
+  const mode = MULTILINE_MODES[`${options.flag("negate")} ${options.text("match")}`];
+  if ((options.text("type") ?? "pattern") !== "pattern" || mode === undefined)
+    throw new Unsupported("logagent has no such multiline mode");
+  const lines = options.integer("max_lines");
+  const maxLines = lines && Math.max(2, Math.min(lines, MULTILINE_LINES_MAX));
+  options
+    .at("max_lines")
+    .mark("differs", `a record above ${maxLines} lines is split into parts, and none is dropped`);
+  draft.settings.multiline = {
+    [mode]: checkedPattern(options.required("pattern")),
+    maxLines,
+    timeoutMs: Math.max(100, durationMs(options.at("timeout")) ?? MULTILINE_TIMEOUT_MS_DEFAULT),
+  };
+}
+
+/** Converts a regular expression for paths that consists of literals, `.`, `.*`, `\d`, classes and anchors. */
+function globsOfPattern(pattern: string): string[] {
+  const [, prefix = "", choices, suffix = ""] =
+    /^([^(]*)\((?:\?:)?([^()]*)\)([^()?*+{]?[^()]*)$/.exec(pattern) ?? [];
+  if (choices !== undefined)
+    return choices.split("|").flatMap((choice) => globsOfPattern(prefix + choice + suffix));
+  if (pattern.includes("|") && !pattern.includes("(")) return pattern.split("|").flatMap(globsOfPattern);
+  const body = pattern.replace(/^\^?\.\*|^\^|(?<!\\)(\.\*)?\$$|(?<!\\)\.\*$/g, "");
+  const glob = body.replace(/\\d|\\\W|\.\*|\[[\w-]+\]|./g, (token) => {
+    if (token === "\\d") return "[0-9]";
+    if (token === ".*") return "*";
+    if (token === ".") return "?";
+    if (/^[\\()[\]{}*+?|^$]$/.test(token)) throw new Unsupported("rewrite it as globs in `excludePaths`");
+    return token.startsWith("\\") ? escapeGlob(token.slice(1)) : token;
+  });
+  const start = /^\^(?!\.\*)/.test(pattern) ? "" : glob.startsWith("/") ? "/**" : "/**/*";
+  // Filebeat matches the whole path, so `^name` matches nothing.
+  if (start === "" && !glob.startsWith("/")) return [];
+  return [start + glob + (/(?<!\.\*)\$$/.test(pattern) ? "" : "*")];
+}

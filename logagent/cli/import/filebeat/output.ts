@@ -1,0 +1,206 @@
+import { REASONS, type Scope, Unsupported } from "../source/options.ts";
+import type { Draft } from "../target/draft.ts";
+import {
+  convertBrokers,
+  convertCompression,
+  convertLevel,
+  convertLogin,
+  convertSizeLimit,
+  convertTls,
+  convertVerification,
+  KEY_NOTE,
+  requestTimeout,
+  type Sink,
+} from "../target/kafka.ts";
+import { type Path, refuseSecret } from "../target/record.ts";
+import { convertCondition, durationMs, pathOf } from "./values.ts";
+
+/** `%{[a.b]}`, `%{[a][b]}` or `%{[a]:default}`. Anything else in the braces is a date. */
+const REFERENCE = /%\{(?:\[([^}]*?)\](?::([^}]*))?|[^}]*)\}/g;
+const TUNING =
+  /^(workers?|metadata|bulk_|broker_timeout|channel_buffer_size|keep_alive|flush_interval|queue\.|partition\.\w+\.(reachable_only|group_events))/;
+/** Often indented one level too little or too much, or copied from another output. */
+const IGNORED =
+  /^(enable|reachable_only|loadbalance|index|close_\w+|partition\.\w+\.(required_acks|compression|max_message_bytes))$/;
+
+export function convertKafka(kafka: Scope, directory: string): Sink {
+  const sink: Sink = {
+    brokers: convertBrokers(kafka.at("hosts")),
+    clientId: kafka.at("client_id").attempt((scope) => scope.text()),
+    compression: convertCompression(kafka.at("compression")) ?? "gzip",
+    maxRequestBytes: convertSizeLimit(kafka.at("max_message_bytes")),
+    requestTimeoutMs: requestTimeout(kafka.at("timeout").attempt(durationMs)),
+  };
+  sink.compressionLevel = convertLevel(kafka.at("compression_level"), sink.compression);
+
+  const ssl = kafka.at("ssl");
+  ssl.values();
+  if (ssl.children().length > 0 && ssl.flag("enabled", true)) {
+    sink.tls = convertTls(
+      { ca: ssl.at("certificate_authorities"), cert: ssl.at("certificate"), key: ssl.at("key") },
+      directory,
+    );
+    const mode = ssl.at("verification_mode");
+    convertVerification(mode, mode.peek() === "full" || mode.peek() === "strict");
+    ssl.at("key_passphrase").mark("unsupported", "logagent needs a key without a passphrase");
+    ssl.markRest(
+      "unnecessary",
+      "logagent negotiates TLS 1.2 or 1.3",
+      /^(supported_protocols|renegotiation)$/,
+    );
+  } else ssl.markRest("unnecessary", "TLS is disabled");
+
+  const kerberos = kafka.at("kerberos");
+  if (kerberos.exists && kerberos.flag("enabled", true)) sink.sasl = kerberos.attempt(convertKerberos);
+  else if (kafka.peek("username"))
+    sink.sasl = convertLogin({
+      mechanism: kafka.at("sasl.mechanism"),
+      username: kafka.at("username"),
+      password: kafka.at("password"),
+    });
+  else
+    kafka.markRest(
+      "unnecessary",
+      "Filebeat doesn't log in without a user name",
+      /^(username|password|sasl\.mechanism)$/,
+    );
+
+  kafka.markRest("unnecessary", REASONS.acks, /^required_acks$/);
+  kafka.markRest("unnecessary", REASONS.retries, /^(max_retries|backoff\.)/);
+  kafka.markRest("unnecessary", "logagent negotiates the protocol version", /^version$/);
+  kafka.markRest("unnecessary", "Filebeat ignores it here", IGNORED);
+  kafka.markRest("unnecessary", REASONS.tuning, TUNING);
+
+  return sink;
+}
+
+/** Converts the options of the output that depend on an input's fields. */
+export function convertRecords(kafka: Scope, draft: Draft): void {
+  convertTopics(kafka, draft);
+  kafka.at("key").attempt((key) => convertKey(key, draft));
+  convertPartitioner(kafka.at("partition"), draft);
+  kafka.at("headers").attempt((headers) => {
+    const pairs = headers
+      .children()
+      .map((header) => [header.required("key"), header.text("value") ?? ""] as const);
+    for (const [name] of pairs) refuseSecret(name);
+    headers.values();
+    if (pairs.length > 0) draft.settings.customHeaders = Object.fromEntries(pairs);
+  });
+  kafka.at("codec.format").attempt((format) => {
+    if (!format.exists) return;
+    const path = onlyField(format.required("string"));
+    if (path === undefined)
+      throw new Unsupported("a record is either the line or a JSON object, not a template");
+    draft.shipOnly(path);
+  });
+  const json = kafka.at("codec.json");
+  json.values();
+  for (const name of ["pretty", "escape_html"])
+    if (json.flag(name))
+      json.at(name).mark("differs", "the JSON has the same values, but is compact and not HTML-escaped");
+}
+
+function convertKerberos(kerberos: Scope): Sink["sasl"] {
+  if (kerberos.text("auth_type") !== "keytab")
+    throw new Unsupported("logagent logs in to Kerberos only with a keytab");
+  kerberos.at("config_path").mark("converted", "if it is not /etc/krb5.conf, set KRB5_CONFIG for the agent");
+  return {
+    mechanism: "gssapi",
+    keytab: kerberos.required("keytab"),
+    principal: `${kerberos.required("username")}@${kerberos.required("realm")}`,
+    serviceName: kerberos.text("service_name"),
+  };
+}
+
+/** The first rule that matches and whose fields exist selects the topic. `topic` is the last rule. */
+function convertTopics(kafka: Scope, draft: Draft): void {
+  const rules = [...kafka.at("topics").children(), undefined];
+  let isExact = true;
+  for (const rule of rules) {
+    const scope = rule ?? kafka.at("topic");
+    if (draft.settings.topic !== undefined) {
+      scope.markRest("unnecessary", "an earlier rule selects the topic for every input");
+      continue;
+    }
+    const isConverted = scope.attempt(() => {
+      const matches = rule === undefined ? true : convertCondition(rule.at("when"), draft.record);
+      if (matches === false) scope.markRest("unnecessary", "its condition is true for no input");
+      const topic =
+        matches === false ? undefined : selectTopic(rule ?? kafka, draft, { isRule: rule !== undefined });
+      if (topic !== undefined && matches === true) draft.settings.topic = topic;
+      else if (topic !== undefined) draft.route(matches, topic);
+      return true;
+    });
+    isExact &&= isConverted === true;
+  }
+  if (draft.settings.topic !== undefined) return;
+  const reason = isExact
+    ? "no topic is selected for some or all of its lines, which Filebeat drops"
+    : "its topic was not converted";
+  draft.input.mark("unsupported", `the input gets no entry: ${reason}`);
+}
+
+function selectTopic(
+  rule: Scope,
+  draft: Draft,
+  { isRule }: { readonly isRule: boolean },
+): string | undefined {
+  const value = expand(rule.text("topic") ?? "", draft) || undefined;
+  if (!isRule) return value;
+  const mappings = rule.at("mappings");
+  const table = new Map(
+    mappings.options.map((option) => [mappings.nameOf(option), mappings.text(mappings.nameOf(option))]),
+  );
+  if (table.size > 0 && value?.includes("${"))
+    throw new Unsupported("the mapped value varies between records");
+  const fallback = rule.text("default");
+  return (table.size > 0 ? table.get(value ?? "") : value) ?? fallback;
+}
+
+function convertKey(key: Scope, draft: Draft): void {
+  const format = key.text();
+  if (!format) return;
+  const path = onlyField(format);
+  const text = path === undefined ? expand(format, draft) : undefined;
+  if (path !== undefined) draft.setKeyField(path);
+  else if (text !== undefined) draft.setKey(text);
+  if (draft.hasKey) key.mark("differs", KEY_NOTE);
+}
+
+function convertPartitioner(partition: Scope, draft: Draft): void {
+  const [strategy] = partition.children();
+  partition.values();
+  strategy?.values();
+  if (strategy?.name === "hash") {
+    strategy.text("random");
+    if (strategy.list("hash").length > 0)
+      strategy.at("hash").mark("unsupported", "logagent partitions only by the record's key: set `key`");
+  } else if (strategy !== undefined && draft.hasKey)
+    strategy.mark("differs", "records with a key are partitioned by the key");
+  // Without a key, all of Filebeat's strategies spread a file over the partitions.
+  if (!draft.hasKey) draft.settings.partitioner = "round-robin";
+}
+
+/** The field, if the format string is nothing but one reference. */
+function onlyField(format: string): Path | undefined {
+  const [, name] = /^%\{\[([^}:]*)\]\}$/.exec(format) ?? [];
+  return name === undefined ? undefined : fieldPath(name);
+}
+
+/** Undefined if a field is missing. */
+function expand(format: string, draft: Draft): string | undefined {
+  let isMissing = false;
+  const text = format.replace(REFERENCE, (_, name?: string, fallback?: string) => {
+    if (name === undefined) throw new Unsupported("logagent's topics and keys cannot contain a date");
+    if (/labels[.\]].*_/.test(name)) throw new Unsupported(`the real name of ${name} is ambiguous`);
+    const value = draft.textOf(fieldPath(name)) ?? fallback;
+    isMissing ||= value === undefined;
+    return value ?? "";
+  });
+  return isMissing ? undefined : text;
+}
+
+function fieldPath(reference: string): Path {
+  return pathOf(reference.replaceAll("][", "."));
+}

@@ -1,0 +1,105 @@
+// Filebeat's syntax for fields, durations and conditions.
+import { parseGoDuration } from "../../../../conf/schema/go-parse.ts";
+import { type Scope, Unsupported } from "../source/options.ts";
+import {
+  allOf,
+  anyOf,
+  checkedPattern,
+  not,
+  type Predicate,
+  type Test,
+  testField,
+} from "../target/predicates.ts";
+import type { Path, RecordModel } from "../target/record.ts";
+import { escapeRegex } from "../target/wildcards.ts";
+
+export function pathOf(name: string): Path {
+  return name === "" ? [] : name.split(".");
+}
+
+/** A bare number is in seconds. Zero and negative values mean no limit, and give undefined. */
+export function durationMs(scope: Scope): number | undefined {
+  const text = scope.text();
+  if (text === undefined) return undefined;
+  const ms = parseGoDuration(/^-?[\d.]+$/.test(text) ? `${text}s` : text);
+  if (ms === undefined) throw new Unsupported(`${scope.name} is not a duration`);
+  return ms > 0 ? Math.ceil(ms) : undefined;
+}
+
+/** Sets a static field below `target` for each option. */
+export function addFields(fields: Scope, record: RecordModel, target: Path): void {
+  for (const one of fields.each())
+    one.attempt(() => {
+      const values = one.values();
+      const [option] = one.options;
+      if (option === undefined || option.value === null) return;
+      const path = pathOf(fields.nameOf(option));
+      if (path.length === 0 || path.some((key) => /^\d+$/.test(key)))
+        throw new Unsupported(
+          "the importer converts only fields that are scalars, objects or lists of scalars",
+        );
+      record.set([...target, ...path], Array.isArray(option.value) ? values : values[0]);
+    });
+}
+
+export function addTags(tags: readonly string[], record: RecordModel, target: Path): void {
+  if (tags.length === 0) return;
+  const known = record.has(target) ? record.find(target) : undefined;
+  record.set(target, [...(known?.kind === "static" ? [known.value].flat() : []), ...tags]);
+}
+
+/** An absent condition is true. */
+export function convertCondition(condition: Scope, record: RecordModel): Predicate {
+  return allOf(condition.children().map((operator) => convertOperator(operator, record)));
+}
+
+function convertOperator(operator: Scope, record: RecordModel): Predicate {
+  const operands = () => operator.children().map((operand) => convertCondition(operand, record));
+  const eachField = (testOf: (text: string, name: string) => readonly [name: string, test: Test]) =>
+    allOf(
+      operator.options.map((option) => {
+        const written = operator.nameOf(option);
+        const [name, test] = testOf(operator.text(written) ?? "", written);
+        // Filebeat writes the dots in a label's name as underscores, and logagent's conditions need the real name.
+        if (/\.labels\..*_/.test(name)) throw new Unsupported(`the real name of ${name} is ambiguous`);
+        return testField(record, pathOf(name), test);
+      }),
+    );
+  switch (operator.name) {
+    case "and":
+      return allOf(operands());
+    case "or":
+      return anyOf(operands());
+    case "not":
+      return not(convertCondition(operator, record));
+    case "has_fields":
+      return allOf(operator.list().map((name) => testField(record, pathOf(name), { exists: true })));
+    case "equals":
+      return eachField((equals, name) => [name, { equals }]);
+    case "contains":
+      return eachField((text, name) => [name, { pattern: escapeRegex(text) }]);
+    case "regexp":
+      return eachField((text, name) => [name, { pattern: checkedPattern(text) }]);
+    case "range":
+      return convertRange(operator, record);
+    default:
+      throw new Unsupported(`logagent has no condition like ${operator.name}`);
+  }
+}
+
+function convertRange(range: Scope, record: RecordModel): Predicate {
+  const names = new Set(range.options.map((option) => range.nameOf(option).replace(/\.\w+$/, "")));
+  return allOf(
+    [...names].map((name) => {
+      const bound = (operator: string) => range.at(name).integer(operator);
+      const [gt, gte, lt, lte] = [bound("gt"), bound("gte"), bound("lt"), bound("lte")];
+      // logagent's bounds are inclusive, so an exclusive one moves by less than any logged number resolves.
+      const min = gt === undefined ? gte : gt + 1e-6;
+      const max = lt === undefined ? lte : lt - 1e-6;
+      return testField(record, pathOf(name), {
+        ...(min !== undefined && { min }),
+        ...(max !== undefined && { max }),
+      });
+    }),
+  );
+}

@@ -1,0 +1,252 @@
+import { REASONS, type Scope, Unsupported } from "../source/options.ts";
+import type { Draft } from "../target/draft.ts";
+import { addPodMetadata } from "../target/metadata.ts";
+import { allOf, anyOf, matchesPattern, not, type Predicate, testField } from "../target/predicates.ts";
+import type { Path, RecordModel } from "../target/record.ts";
+import { matchesWildcard } from "../target/wildcards.ts";
+import { applyMultiline, applyParsers, findParser, parserNames } from "./parsers.ts";
+import { convertRegex } from "./regex.ts";
+
+type Filter = (filter: Scope, draft: Draft, root: Scope) => void;
+
+/**
+ * Where the model keeps the record's time until the output names it. It is not a field in Fluent Bit, so no filter
+ * can reach it.
+ */
+export const TIMESTAMP: Path = ["\0time"];
+
+const KUBERNETES_CLIENT =
+  /^(kube_(url|ca_|token_|tag_prefix|meta_cache|meta_namespace_cache)|tls\.|buffer_size|use_kubelet|kubelet_|dns_|cache_use_docker_id)/;
+
+const FILTERS: ReadonlyMap<string, Filter> = new Map(
+  Object.entries<Filter>({
+    modify,
+    record_modifier: modifyRecord,
+    grep,
+    nest,
+    parser: parse,
+    multiline,
+    kubernetes,
+    stdout: (filter) => filter.mark("differs", REASONS.console),
+  }),
+);
+const REFUSALS: ReadonlyMap<string, string> = new Map([
+  ["lua", REASONS.script],
+  ["wasm", REASONS.script],
+  ["rewrite_tag", "logagent has no tags: choose topics with `routes`"],
+]);
+
+export function convertFilter(filter: Scope, draft: Draft, root: Scope): void {
+  const name = filter.required("name").toLowerCase();
+  const convert = FILTERS.get(name);
+  if (convert === undefined)
+    throw new Unsupported(REFUSALS.get(name) ?? "logagent has no equivalent of this filter");
+  convert(filter, draft, root);
+}
+
+/** A key, or a record accessor such as `$kubernetes['labels']['app']`. */
+function pathOf(key: string): Path {
+  return key.startsWith("$") || key.includes("['") ? key.replace(/^\$|'\]/g, "").split("['") : [key];
+}
+
+function modify(filter: Scope, draft: Draft): void {
+  const { record } = draft;
+  const applies = allOf(filter.list("condition").map((text) => modifyCondition(words(text), draft)));
+  if (typeof applies !== "boolean")
+    throw new Unsupported(
+      "its condition depends on the line, but logagent reshapes all records of an entry alike",
+    );
+  if (!applies) {
+    filter.markRest("unnecessary", "its condition is true for no input");
+    return;
+  }
+  for (const rule of filter.each()) {
+    if (!/^(add|set|remove(_wildcard|_regex)?|(hard_)?(rename|copy)|move_to_(start|end))$/.test(rule.name))
+      continue;
+    draft.step(rule, () => {
+      for (const text of rule.list()) {
+        const [key = "", value = ""] = words(text);
+        const isHard = rule.name.startsWith("hard_");
+        if (rule.name === "set" || (rule.name === "add" && !record.has([key]))) record.set([key], value);
+        else if (rule.name === "remove") record.remove([key]);
+        else if (rule.name === "remove_wildcard")
+          removeWhere(record, (name) => name.startsWith(key.replace(/\*$/, "")));
+        else if (rule.name === "remove_regex")
+          removeWhere(record, (name) => matchesPattern(convertRegex(key), name));
+        else if (rule.name.startsWith("move_")) rule.mark("differs", "the fields are in another order");
+        else if (
+          rule.name !== "add" &&
+          record.find([key]) !== undefined &&
+          (isHard || !record.has([value]))
+        ) {
+          if (rule.name.endsWith("copy")) record.set([value], copiedText(draft, key));
+          else {
+            if (isHard) record.remove([value]);
+            record.move({ from: [key], to: [value] });
+          }
+        }
+        if (rule.name === "add" && draft.isParsed)
+          rule.mark("differs", "a parsed field of this name gets a leading underscore");
+      }
+    });
+  }
+}
+
+function copiedText(draft: Draft, key: string): string {
+  const kind = draft.record.find([key])?.kind;
+  if (kind === "line" || kind === "parsed")
+    throw new Unsupported("logagent cannot copy a value from the line");
+  return draft.textOf([key]) ?? "";
+}
+
+function modifyCondition([type = "", key = "", value = ""]: readonly string[], { record }: Draft): Predicate {
+  const exists = () => testField(record, pathOf(key), { exists: true });
+  const equals = () => testField(record, pathOf(key), { equals: value });
+  const matches = () => testField(record, pathOf(key), { pattern: convertRegex(value) });
+  switch (type.toLowerCase()) {
+    case "key_exists":
+      return exists();
+    case "key_does_not_exist":
+      return not(exists());
+    case "key_value_equals":
+      return equals();
+    case "key_value_does_not_equal":
+      return allOf([exists(), not(equals())]);
+    case "key_value_matches":
+      return matches();
+    case "key_value_does_not_match":
+      return allOf([exists(), not(matches())]);
+    default:
+      throw new Unsupported("the importer cannot evaluate this condition");
+  }
+}
+
+function modifyRecord(filter: Scope, { record }: Draft): void {
+  const keysOf = (pattern: string) =>
+    pattern.endsWith("*") ? record.keys([]).filter((key) => matchesWildcard(pattern, key)) : [pattern];
+  for (const key of filter.list("remove_key").flatMap(keysOf)) record.remove([key]);
+  const allowed = filter.either("allowlist_key", "whitelist_key").list().flatMap(keysOf);
+  if (allowed.length > 0) record.keep([TIMESTAMP, ...allowed.map((key) => [key])]);
+  for (const rule of filter.at("record").each())
+    rule.attempt(() => {
+      for (const [key = "", value = ""] of rule.list().map(words)) record.set([key], value);
+    });
+}
+
+function removeWhere(record: RecordModel, matches: (key: string) => boolean): void {
+  for (const key of record.keys([])) if (key !== TIMESTAMP[0] && matches(key)) record.remove([key]);
+}
+
+function grep(filter: Scope, draft: Draft): void {
+  const isMultiline = draft.settings.multiline !== undefined;
+  const rules = filter
+    .each()
+    .filter(({ name }) => name === "regex" || name === "exclude")
+    .flatMap((rule) =>
+      rule.list().map((text) => {
+        const [, key = "", regex = ""] = /^(\S+)\s+(.*)$/s.exec(text) ?? [];
+        const pattern = convertRegex(regex.replace(/^(["'])(.*)\1$/s, "$2"), { isMultiline });
+        return { keeps: rule.name === "regex", matches: testField(draft.record, pathOf(key), { pattern }) };
+      }),
+    );
+  const operator = filter.text("logical_op")?.toLowerCase() ?? "legacy";
+  if (operator === "legacy") {
+    // The first Regex rule decides either way, so later rules never run.
+    const end = rules.findIndex(({ keeps }) => keeps) + 1 || rules.length;
+    draft.drop(
+      anyOf(rules.slice(0, end).map(({ keeps, matches }) => (keeps ? not(matches) : matches))),
+      filter,
+    );
+    return;
+  }
+  const combined = (operator === "and" ? allOf : anyOf)(rules.map(({ matches }) => matches));
+  draft.drop(rules[0]?.keeps ? not(combined) : combined, filter);
+}
+
+function nest(filter: Scope, { record }: Draft): void {
+  const [added, removed] = [filter.text("add_prefix") ?? "", filter.text("remove_prefix") ?? ""];
+  const renamed = (key: string) => added + (key.startsWith(removed) ? key.slice(removed.length) : key);
+  const parent = filter.either("nest_under", "nested_under").required();
+  if (filter.required("operation").toLowerCase() === "lift") {
+    if (record.find([parent]) === undefined) return;
+    if (added === "" && removed === "") record.move({ from: [parent], to: [] });
+    else for (const key of record.keys([parent])) record.move({ from: [parent, key], to: [renamed(key)] });
+    return;
+  }
+  const keys = filter
+    .list("wildcard")
+    .flatMap((pattern) =>
+      pattern.endsWith("*")
+        ? record.keys([]).filter((key) => key !== TIMESTAMP[0] && matchesWildcard(pattern, key))
+        : pattern,
+    );
+  // The parent may itself be one of the keys, so it moves first.
+  for (const key of new Set([...keys.filter((one) => one === parent), ...keys]))
+    record.move({ from: [key], to: [parent, renamed(key)] });
+}
+
+function parse(filter: Scope, draft: Draft, root: Scope): void {
+  const { record } = draft;
+  const path = pathOf(filter.required("key_name"));
+  if (record.find(path) === undefined) {
+    filter.markRest("unnecessary", "the records have no such field");
+    return;
+  }
+  draft.requireUnparsedLine(path);
+  const parsers = filter.list("parser").map((name) => findParser(root, name));
+  const [reserves, preserves] = [filter.flag("reserve_data"), filter.flag("preserve_key")];
+  const others = record.keys([]).filter((key) => key !== TIMESTAMP[0] && key !== path[0]);
+  applyParsers(parsers, draft, { use: filter.at("parser") });
+  if (!preserves) record.removeLine();
+  if (!reserves) for (const key of others) record.removeUnparsed([key]);
+  filter.markRest("unnecessary", "Fluent Bit ignores it", /^unescape_key$/);
+}
+
+function multiline(filter: Scope, draft: Draft, root: Scope): void {
+  if (filter.text("mode") === "partial_message")
+    throw new Unsupported("logagent joins the parts of a line only in container logs");
+  if (draft.record.find([filter.text("multiline.key_content") ?? "log"])?.kind !== "line")
+    throw new Unsupported("logagent joins only lines, not parsed fields");
+  const use = filter.at("multiline.parser");
+  applyMultiline(root, parserNames(use), draft, use);
+  filter.markRest("unnecessary", REASONS.tuning, /^(buffer|flush_ms|emitter_|debug_flush)/);
+}
+
+function kubernetes(filter: Scope, draft: Draft): void {
+  const { record } = draft;
+  if (draft.settings.journal !== undefined) throw new Unsupported("logagent adds pod metadata only to files");
+  addPodMetadata(draft, filter.at("name"), "fluent-bit");
+  for (const name of ["labels", "annotations"])
+    if (!filter.flag(name, true)) record.remove(["kubernetes", name]);
+  for (const name of ["k8s-logging.parser", "k8s-logging.exclude"])
+    if (filter.flag(name))
+      filter
+        .at(name)
+        .mark("unsupported", "set `kubernetes.hints`, and change the pods' annotations to logagent's");
+  filter.markRest(
+    "unnecessary",
+    "the agent config's `kubernetes` section defaults to the in-cluster API",
+    KUBERNETES_CLIENT,
+  );
+
+  const merge = filter.at("merge_log");
+  if (!merge.flag() || record.find(["log"]) === undefined) {
+    filter.markRest("unnecessary", "no log is merged", /^(merge_|keep_log)/);
+    return;
+  }
+  draft.step(merge, () => {
+    draft.requireUnparsedLine(["log"]);
+    const key = filter.text("merge_log_key");
+    draft.parse({ preset: "json" }, key === undefined ? [] : [key]);
+    if (!filter.flag("keep_log", true)) record.removeLine();
+    merge.mark("differs", "a line that is not JSON also gets `parse_error`");
+    filter.at("merge_log_trim").mark("differs", "trailing newlines in values are kept");
+  });
+}
+
+/** Splits a rule into words. Quotes keep a value with spaces together. */
+function words(text: string): string[] {
+  return [...text.matchAll(/"((?:\\.|[^"\\])*)"|'([^']*)'(?=\s|$)|\S+/g)].map(
+    ([whole, double, single]) => double?.replace(/\\(["\\])/g, "$1") ?? single ?? whole,
+  );
+}

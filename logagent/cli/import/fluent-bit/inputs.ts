@@ -1,0 +1,173 @@
+import { commaList, REASONS, type Scope, Unsupported } from "../source/options.ts";
+import { convertEncoding, convertGlob, type Draft, FILE_PATH, type Settings } from "../target/draft.ts";
+import { applyMultiline, applyParsers, containerFormatOf, findParser, parserNames } from "./parsers.ts";
+import { convertRegex } from "./regex.ts";
+
+const SECONDS: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, h: 3600, d: 86_400 };
+const TUNING =
+  /^(buffer_chunk_size|mem_buf_limit|refresh_interval|rotate_wait|storage\.|inotify_watcher|watcher_interval|progress_check|threaded|thread\.|(static|event)_batch_size|file_cache_advise|docker_mode_flush|max_entries)/;
+
+/** The settings of an entry for each of the input's paths. */
+export function sourcesOf(input: Scope, directory: string): Settings[] {
+  const name = input.required("name").toLowerCase();
+  input.markRest("unnecessary", REASONS.state, /^db(\.|$)/);
+  input.markRest("unnecessary", REASONS.tuning, TUNING);
+  if (name === "systemd") return [journalSource(input)];
+  if (name !== "tail") throw new Unsupported("the importer converts only tail and systemd inputs");
+  const paths = input.at("path");
+  // Fluent Bit's glob(3) has no `**`.
+  const globs = paths
+    .list()
+    .flatMap(commaList)
+    .map((glob) => glob.replace(/\*{2,}/g, "*"));
+  if (globs.length === 0) throw new Unsupported("the input has no Path");
+  return globs.map((glob) => ({ path: convertGlob(glob, paths, directory) }));
+}
+
+interface TailContext {
+  readonly root: Scope;
+  /** A filter reads the text inside a container runtime's wrapper. */
+  readonly needsUnwrapping: boolean;
+}
+
+export function convertTail(input: Scope, draft: Draft, context: TailContext): void {
+  const { settings, record } = draft;
+  if (!input.flag("read_from_head")) settings.from = "end";
+  if (input.isOn("read_newly_discovered_files_from_head"))
+    input.text("read_newly_discovered_files_from_head");
+  const excluded = input.at("exclude_path").attempt((scope) => scope.list().flatMap(commaList)) ?? [];
+  if (excluded.length > 0) settings.excludePaths = excluded.flatMap(excludedGlob);
+  settings.ignoreOlderThanSeconds = input.at("ignore_older").attempt(seconds);
+  settings.encoding = input.either("generic.encoding", "unicode.encoding").attempt(convertEncoding);
+  settings.container = "none";
+  if (input.flag("skip_empty_lines"))
+    draft.drop({ kind: "line", pattern: "^$" }, input.at("skip_empty_lines"));
+  if (!input.isOn("exit_on_eof")) input.text("exit_on_eof");
+  input.markRest(
+    "differs",
+    "a long line is shipped, in parts above 512 KiB, and doesn't stop the file",
+    /^((skip|truncate)_long_lines|buffer_max_size)$/,
+  );
+
+  const joiners = input.at("multiline.parser");
+  if (joiners.exists) {
+    input.markRest(
+      "unnecessary",
+      "Fluent Bit ignores it with multiline.parser",
+      /^(parser|docker_mode|multiline$)/,
+    );
+    draft.step(joiners, () => convertMultilineParsers(joiners, draft, context.root));
+  } else if (input.flag("multiline"))
+    draft.step(input.at("parser_firstline"), (use) => convertFirstLine(input, use, draft, context.root));
+  else if (input.at("parser").exists)
+    draft.step(input.at("parser"), (use) => convertParser(input, use, draft, context));
+  input.flag("docker_mode");
+  if (input.isOn("docker_mode") && settings.container === "none" && !joiners.exists)
+    input.at("docker_mode").mark("unsupported", "it needs the docker parser");
+
+  const pathKey = input.text("path_key");
+  if (pathKey !== undefined) record.set([pathKey], FILE_PATH);
+}
+
+function convertMultilineParsers(use: Scope, draft: Draft, root: Scope): void {
+  const names = parserNames(use);
+  const formats = (["docker", "cri"] as const).filter((format) => names.includes(format));
+  const others = names.filter((name) => name !== "docker" && name !== "cri");
+  if (formats.length > 0) unwrap(draft, formats.length === 1 ? formats[0] : "auto", use);
+  // The first parser that matches a line gets it, and the runtime's parser matches every line of a container log.
+  if (formats.length === 0 || others.includes(names[0] ?? "")) applyMultiline(root, others, draft, use);
+  if (formats.includes("cri") && draft.schema !== "fluent-bit") draft.record.set(["_p"], "F");
+}
+
+function convertParser(input: Scope, use: Scope, draft: Draft, { root, needsUnwrapping }: TailContext): void {
+  const name = use.required();
+  const format = containerFormatOf(root, name);
+  const isContainerLog = /\/(containers|pods)\//.test(draft.settings.path ?? "");
+  const isUnwrapped =
+    format !== undefined && isContainerLog && (needsUnwrapping || input.isOn("docker_mode"));
+  if (format === undefined || !(isUnwrapped || (format === "cri" && !root.at("parser").exists))) {
+    // As plain JSON, Docker's lines give exactly Fluent Bit's records.
+    applyParsers([findParser(root, name)], draft, { use });
+    draft.record.removeLine();
+    return;
+  }
+  unwrap(draft, format, use);
+  const parser = root
+    .at("parser")
+    .children()
+    .find((one) => one.peek("name") === name);
+  parser?.markRest("converted", "logagent's container decoder replaces it", /^(name|format|regex|time_)/);
+  parser?.markRest("unnecessary", "the container decoder unescapes the line", /^decode_field/);
+  const { record } = draft;
+  if (parser !== undefined && !parser.isOn("time_keep")) record.remove(["time"]);
+  if (format === "docker") return;
+  const regex = parser?.peek("regex") ?? "(?<logtag>)(?<message>)";
+  const [flag = "logtag", line = "message"] = [...regex.matchAll(/\(\?<(\w+)>/g)]
+    .map(([, group]) => group)
+    .slice(-2);
+  record.remove(["_p"]);
+  record.set([flag], "F");
+  if (line !== "log") record.move({ from: ["log"], to: [line] });
+}
+
+/** Uses logagent's container decoder. */
+function unwrap(draft: Draft, format: Settings["container"], use: Scope): void {
+  const { record, schema } = draft;
+  draft.settings.container = format;
+  record.addFromSchema({ stream: { condition: "stream" } });
+  if (schema === "fluent-bit") {
+    record.addFromSchema({ time: {}, _p: {} });
+    if (format === "docker") record.remove(["_p"]);
+  } else {
+    record.add(["time"], { kind: "missing", addedBy: use });
+    record.add(undefined, { kind: "schema", name: "kubernetes" });
+  }
+  if (format !== "cri") use.mark("differs", "a line from Docker loses its trailing newline, and its `attrs`");
+}
+
+/** The old multiline mode, in which a parser's regular expression finds the first line. */
+function convertFirstLine(input: Scope, use: Scope, draft: Draft, root: Scope): void {
+  const parser = findParser(root, use.required());
+  const flushSeconds = input.integer("multiline_flush");
+  draft.settings.multiline = {
+    start: convertRegex(parser.required("regex")),
+    timeoutMs: flushSeconds && flushSeconds * 1000,
+  };
+  applyParsers([parser], draft, { use, isFirstLine: true });
+  draft.record.removeLine();
+  input.at("parser").mark("unnecessary", "Fluent Bit ignores it with Multiline");
+}
+
+function journalSource(input: Scope): Settings {
+  const filters = input.list("systemd_filter");
+  const units = filters.flatMap((filter) => /^_SYSTEMD_UNIT=(.+)$/.exec(filter)?.[1] ?? []);
+  if (units.length < filters.length)
+    throw new Unsupported("the importer converts only filters on _SYSTEMD_UNIT");
+  input
+    .at("name")
+    .mark(
+      "differs",
+      "the *_TIMESTAMP fields are absent, and systemd's own messages about a unit are included",
+    );
+  for (const name of ["strip_underscores", "lowercase"]) if (!input.isOn(name)) input.text(name);
+  if (input.peek("systemd_filter_type")?.toLowerCase() === "or") input.text("systemd_filter_type");
+  return {
+    journal: {
+      units: units.length > 0 ? units : undefined,
+      directory: input.text("path")?.replace(/\/+$/, ""),
+    },
+    from: input.flag("read_from_tail") ? "end" : undefined,
+  };
+}
+
+/** Fluent Bit matches the whole path with fnmatch(3), where `*` also matches a slash. */
+function excludedGlob(pattern: string): string[] {
+  if (pattern.startsWith("*")) return [`/**/${pattern}`];
+  return pattern.startsWith("/") ? [pattern] : [];
+}
+
+function seconds(scope: Scope): number | undefined {
+  const [, count, unit = ""] = /^(\d+)([smhd]?)$/i.exec(scope.text() ?? "0") ?? [];
+  if (count === undefined) throw new Unsupported("it is not a duration");
+  return Number(count) * (SECONDS[unit.toLowerCase()] ?? 1) || undefined;
+}

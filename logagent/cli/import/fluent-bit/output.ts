@@ -1,0 +1,88 @@
+import { commaList, REASONS, type Scope, Unsupported } from "../source/options.ts";
+import type { Draft, Schema } from "../target/draft.ts";
+import { convertBrokers, convertLibrdkafka, KEY_NOTE, type Sink } from "../target/kafka.ts";
+import { testField } from "../target/predicates.ts";
+import { TIMESTAMP } from "./filters.ts";
+
+export function convertKafka(output: Scope, directory: string): Sink {
+  output.text("name");
+  const base = {
+    brokers: convertBrokers(output.at("brokers")),
+    clientId: output.at("client_id").attempt((scope) => scope.text()),
+  };
+  const sink = convertLibrdkafka(output.at("rdkafka"), base, directory);
+  const arn = output.at("aws_msk_iam_cluster_arn");
+  if (output.flag("aws_msk_iam") || arn.exists) {
+    sink.tls ??= { enabled: true };
+    sink.sasl = { mechanism: "aws-msk-iam", region: arn.attempt((scope) => scope.text()?.split(":")[3]) };
+  }
+  output.markRest("unnecessary", REASONS.retries, /^(retry_limit|queue_full_retries)$/);
+  output.markRest("unnecessary", REASONS.tuning, /^(workers$|storage\.|net\.)/);
+  output.markRest("unnecessary", "only consumers use it", /^group_id$/);
+  return sink;
+}
+
+/** The `fluent-bit` schema writes the time as a number. For ISO 8601, the `vector` schema is reshaped instead. */
+export function schemaOf(output: Scope): Schema {
+  return /^iso8601(_ns)?$/i.test(output.peek("timestamp_format") ?? "") ? "vector" : "fluent-bit";
+}
+
+/** Adds the fields that the schema has before any parser or filter runs. */
+export function addSchemaFields({ record, schema, settings }: Draft): void {
+  record.add(TIMESTAMP, { kind: "schema", name: schema === "vector" ? "timestamp" : "@timestamp" });
+  if (schema !== "vector") return;
+  for (const name of ["host", "source_type", ...(settings.journal ? [] : ["file"])])
+    record.add(undefined, { kind: "schema", name });
+}
+
+/** Converts the options of the output that depend on an input's fields. */
+export function convertRecords(output: Scope, draft: Draft): void {
+  output.at("topics").attempt(() => convertTopics(output, draft));
+  if (draft.settings.topic === undefined)
+    draft.input.mark("unsupported", "the input gets no entry: its topic was not converted");
+
+  const field = output.at("message_key_field");
+  const constant = output.at("message_key");
+  const hasField = field.attempt(() => field.exists && draft.setKeyField([field.required()]));
+  if (hasField) constant.mark("differs", "a record without Message_Key_Field has no key");
+  else if (constant.exists) constant.attempt(() => draft.setKey(constant.required()));
+  if (draft.hasKey) (hasField ? field : constant).mark("differs", KEY_NOTE);
+  else draft.settings.partitioner = "round-robin";
+
+  output.at("format").attempt((format) => {
+    const name = format.text()?.toLowerCase() ?? "json";
+    if (name === "raw") draft.shipOnly([output.required("raw_log_key")]);
+    else if (/^(msgpack|gelf|avro|otlp_)/.test(name))
+      throw new Unsupported("logagent writes only JSON and raw lines");
+    else if (name !== "json")
+      format.mark("converted", "Fluent Bit writes JSON for a format that it doesn't know");
+  });
+  output
+    .at("timestamp_key")
+    .attempt((key) => draft.record.move({ from: TIMESTAMP, to: [key.text() ?? "@timestamp"] }));
+  if (draft.record.has(TIMESTAMP)) draft.record.move({ from: TIMESTAMP, to: ["@timestamp"] });
+  const timeFormat = output.at("timestamp_format");
+  if (draft.schema === "vector")
+    timeFormat.mark("differs", "the fraction has 3, 6 or 9 digits, as the time requires");
+  else timeFormat.mark("converted");
+}
+
+/** The first topic is the default. With Topic_Key, a record can choose another one from the list. */
+function convertTopics(output: Scope, draft: Draft): void {
+  const [first = "fluent-bit", ...others] = output.list("topics").flatMap(commaList);
+  draft.settings.topic = first;
+  const isDynamic = output.flag("dynamic_topic");
+  output.at("topic_key").attempt((scope) => {
+    const key = scope.text();
+    if (key === undefined) return;
+    if (isDynamic) {
+      draft.settings.topic = draft.textOf([key]) ?? first;
+      return;
+    }
+    for (const topic of others) {
+      const matches = testField(draft.record, [key], { equals: topic });
+      if (matches === true) draft.settings.topic = topic;
+      else draft.route(matches, topic);
+    }
+  });
+}

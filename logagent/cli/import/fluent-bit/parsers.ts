@@ -1,0 +1,208 @@
+import { EXPRESSION_LIMITS, type FieldType } from "../../../../conf/collect/parse/expressions.ts";
+import type { Parse } from "../../../../conf/collect/parse/parse-field.ts";
+import { commaList, Scope, Unsupported } from "../source/options.ts";
+import type { Draft } from "../target/draft.ts";
+import type { Path } from "../target/record.ts";
+import { convertRegex, convertTimeFormat, withoutSlashes } from "./regex.ts";
+
+const TYPES: Readonly<Record<string, FieldType>> = {
+  string: "string",
+  integer: "integer",
+  float: "float",
+  bool: "boolean",
+};
+const ACCESS_LOG_TIME = "%d/%b/%Y:%H:%M:%S %z";
+
+/** What the parsers of these names do in the parsers.conf that Fluent Bit installs. */
+const STOCK_PARSERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  json: { format: "json", time_key: "time", time_format: ACCESS_LOG_TIME },
+  logfmt: { format: "logfmt" },
+  docker: { format: "json", time_key: "time", time_format: "%Y-%m-%dT%H:%M:%S.%L", time_keep: "on" },
+};
+
+/** The lines that continue a Java stack trace in Fluent Bit's built-in multiline parser. */
+const JAVA_CONTINUATION = String.raw`^[\t ]+(?:eval )?at |^[\t ]*(?:Caused by|Suppressed):|^[\t ]*\.\.\. \d+ (?:more|common frames omitted)`;
+
+/** Throws Unsupported if the config doesn't define it. */
+export function findParser(root: Scope, name: string): Scope {
+  const parser = findSection(root.at("parser"), name);
+  if (parser !== undefined) return parser;
+  if (!Object.hasOwn(STOCK_PARSERS, name))
+    throw new Unsupported("the parser is not defined: put its Parsers_File beside the config");
+  const options = Object.entries(STOCK_PARSERS[name] ?? {});
+  return new Scope(options.map(([key, value]) => ({ key, value, file: "", line: undefined })));
+}
+
+/** The container format that a parser reads, if it is one of the usual definitions for that. */
+export function containerFormatOf(root: Scope, name: string): "docker" | "cri" | undefined {
+  const parser = findSection(root.at("parser"), name);
+  if (parser === undefined) return name === "docker" || name === "cri" ? name : undefined;
+  if (name.includes("docker") && parser.peek("format") === "json") return "docker";
+  return parser.peek("regex")?.includes("(?<stream>stdout|stderr)") ? "cri" : undefined;
+}
+
+interface ParserUse {
+  /** The option that names the parser. */
+  readonly use: Scope;
+  readonly target?: Path;
+  /** The parser reads the first line of a multiline record, and its last field gets the other lines. */
+  readonly isFirstLine?: boolean;
+}
+
+/** Parses the line with one parser, or with the first of several regular expressions that matches. */
+export function applyParsers(
+  parsers: readonly Scope[],
+  draft: Draft,
+  { use, target = [], isFirstLine = false }: ParserUse,
+): void {
+  const formats = parsers.map((parser) => parser.required("format").toLowerCase());
+  const [format] = formats;
+  const [first] = parsers;
+  if (first === undefined) throw new Unsupported("it names no parser");
+  if (parsers.length > 1 && formats.some((one) => one !== "regex"))
+    throw new Unsupported("logagent tries several parsers only if all are regular expressions");
+  const times = new Set(
+    parsers.map((parser) =>
+      ["time_key", "time_format", "time_keep", "time_offset"].map((name) => parser.text(name)).join(),
+    ),
+  );
+  if (times.size > 1) throw new Unsupported("the parsers have different time options");
+
+  let parse: Parse;
+  if (format === "json" || format === "logfmt") parse = { preset: format };
+  else if (format === "regex") {
+    const isMultiline = draft.settings.multiline !== undefined && !isFirstLine;
+    const patterns = parsers.map((parser) => parserPattern(parser, { isMultiline, isFirstLine }));
+    parse = { pattern: patterns.length === 1 ? patterns[0] : patterns };
+  } else throw new Unsupported("logagent has no parser for this format");
+
+  const types = parsers.flatMap((parser) => (format === "json" ? [] : typesOf(parser.at("types"))));
+  if (format === "json") first.at("types").mark("unnecessary", "Fluent Bit ignores it for JSON");
+  draft.parse(types.length > 0 ? { ...parse, types: Object.fromEntries(types) } : parse, target);
+  use.mark("differs", "a line that fails to parse also gets `parse_error`");
+  if (format !== "regex") use.mark("differs", "a key that the record has already gets a leading underscore");
+  first.at("time_format").attempt(() => convertTime(first, draft, target));
+  for (const parser of parsers) {
+    parser.text("name");
+    parser.markRest("unsupported", "logagent parses only the line itself, not its fields", /^decode_field/);
+  }
+}
+
+/** Converts `multiline.parser` names, other than docker and cri. */
+export function applyMultiline(root: Scope, names: readonly string[], draft: Draft, use: Scope): void {
+  const [name, ...others] = names;
+  if (name === undefined) return;
+  if (others.length > 0 || draft.settings.multiline !== undefined)
+    throw new Unsupported("an entry has only one `multiline`");
+  if (draft.isParsed) throw new Unsupported("logagent joins lines before it parses them, not after");
+  const custom = findSection(root.at("multiline_parser"), name);
+  if (custom !== undefined) draft.settings.multiline = convertRules(custom);
+  else if (name === "java") draft.settings.multiline = { continuation: JAVA_CONTINUATION };
+  else if (["python", "go", "ruby"].includes(name)) {
+    draft.settings.multiline = { preset: name };
+    use.mark(
+      "unsupported",
+      "converted in part: logagent's preset also joins a trace to the log line before it",
+    );
+  } else throw new Unsupported("the multiline parser is not defined: put its Parsers_File beside the config");
+  use.mark(
+    "differs",
+    "a record has no trailing newline, and a stray continuation line joins the line before it",
+  );
+}
+
+function findSection(sections: Scope, name: string): Scope | undefined {
+  return sections.children().find((section) => section.peek("name") === name);
+}
+
+function parserPattern(
+  parser: Scope,
+  { isMultiline, isFirstLine }: Record<"isMultiline" | "isFirstLine", boolean>,
+): string {
+  let pattern = convertRegex(parser.required("regex"), { keepsNames: true, limits: EXPRESSION_LIMITS });
+  if (isFirstLine) {
+    const joined = pattern.replace(/(\(\?P<\w+>)\.([*+])\)\$?$/, "$1(?s:.$2))$");
+    if (joined === pattern)
+      throw new Unsupported("the regular expression must end in a group such as (?<message>.*)");
+    pattern = joined;
+  }
+  // Fluent Bit omits an empty field, and logagent omits a group that took no part in the match.
+  if (parser.flag("skip_empty_values", true))
+    pattern = pattern.replace(
+      /(\(\?P<\w+>(?:\.|\\\w|\[(?:\\.|[^\]\\])+\]))\*(\??)\)(?![?*+{])/g,
+      "$1+$2)?$2",
+    );
+  // After a partial match, logagent would ship the line as well.
+  const isAnchored = !isMultiline && /^\^.*(?<!\\)\$$/s.test(pattern);
+  if (isAnchored) return pattern;
+  const before = !isMultiline && pattern.startsWith("^") ? "" : "(?s:.*?)";
+  return `${before}(?${isMultiline ? "m" : ""}:${pattern})(?s:.*)`;
+}
+
+function typesOf(types: Scope): (readonly [string, FieldType])[] {
+  return (types.text()?.split(/\s+/) ?? []).map((pair) => {
+    const [name = "", written = ""] = pair.split(":");
+    const type = TYPES[written.toLowerCase()];
+    if (type === undefined) throw new Unsupported(`logagent has no type like that of ${name}`);
+    if (type !== "string")
+      types.mark("differs", "`-` becomes null, and a line with another invalid value fails to parse");
+    return [name, type];
+  });
+}
+
+function convertTime(parser: Scope, draft: Draft, target: Path): void {
+  const format = parser.text("time_format");
+  const key = parser.text("time_key") ?? "time";
+  parser.text("time_strict");
+  const origin = draft.record.find([...target, key]);
+  if (format === undefined || origin?.kind !== "parsed") return;
+  const { settings } = draft;
+  settings.timePattern = convertTimeFormat(format);
+  settings.timeField = key;
+  const offset = parser.text("time_offset")?.replace(/^([+-]\d\d):?(\d\d)$/, "$1:$2");
+  settings.timeZone = parser.flag("time_system_timezone") ? undefined : (offset ?? "UTC");
+  if (parser.flag("time_keep")) return;
+  // Fluent Bit removes the field only if it matches the format, and JSON logs rarely match that of the stock parser.
+  if (parser.peek("format") === "json" && format === ACCESS_LOG_TIME)
+    parser.at("time_key").mark("differs", "the field stays in the record, even if it matches Time_Format");
+  else {
+    draft.record.removeParsed([...target, key]);
+    parser
+      .at("time_format")
+      .mark("differs", "the time field is removed even if it doesn't match this format");
+  }
+}
+
+/** Converts a start state that is followed by one repeating state. */
+function convertRules(parser: Scope): NonNullable<Draft["settings"]["multiline"]> {
+  const classic = parser.list("rule").map((rule) => {
+    const [, state, regex, next] = /^"([^"]*)"\s+"(.*)"\s+"([^"]*)"$/.exec(rule) ?? [];
+    return { state, regex, next };
+  });
+  const yaml = parser
+    .at("rules")
+    .children()
+    .map((rule) => ({ state: rule.text("state"), regex: rule.text("regex"), next: rule.text("next_state") }));
+  const [start, ...rest] = [...classic, ...yaml];
+  const isLoop =
+    start?.state === "start_state" &&
+    rest.length > 0 &&
+    rest.every(({ state, next }) => state === start.next && next === state);
+  if (parser.text("type") !== "regex" || !isLoop || parser.at("parser").exists)
+    throw new Unsupported("the importer converts only a start state that is followed by one repeating state");
+  parser.text("name");
+  parser.text("key_content");
+  const timeoutMs = parser.integer("flush_timeout");
+  const sources = rest.map(({ regex = "" }) => withoutSlashes(regex).source);
+  // "Any line that doesn't start like this" is the usual way to say that such a line starts a record.
+  const [, negated] = /^\^\(\?!(.*)\)(?:\.[*+]|\(\.[*+]\))?\$?$/s.exec(sources[0] ?? "") ?? [];
+  const mode =
+    negated !== undefined && rest.length === 1
+      ? { start: convertRegex(`^(?:${negated})`) }
+      : { continuation: rest.map(({ regex = "" }) => `(?:${convertRegex(regex)})`).join("|") };
+  return { ...mode, timeoutMs: timeoutMs && Math.max(100, timeoutMs) };
+}
+
+export function parserNames(scope: Scope): string[] {
+  return scope.list().flatMap(commaList);
+}

@@ -1,0 +1,69 @@
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { basename, dirname, isAbsolute, join, matchesGlob } from "node:path";
+import { isMap, isScalar, parseAllDocuments } from "yaml";
+import { fileProblem } from "../../../../base/errors.ts";
+import { decodeText } from "../../../../conf/schema/decode-text.ts";
+import { importError } from "./options.ts";
+
+export interface ConfigFile {
+  /** A path, or `PATH/KEY` for a key of a Kubernetes ConfigMap. */
+  readonly name: string;
+  readonly text: string;
+}
+
+/** A main config file, and the files that it can include. */
+export interface ConfigFiles {
+  readonly main: ConfigFile;
+  readonly directory: string;
+  /** The files that match a path or glob, in alphabetical order. */
+  find(pattern: string): ConfigFile[];
+}
+
+/** Opens a config file, or a manifest with a ConfigMap that has a key matching `mainKey`. */
+export function openConfig(path: string, mainKey: RegExp): ConfigFiles {
+  const file = readFile(path);
+  const directory = dirname(path);
+  const keys = /^kind:\s*["']?ConfigMap\b/m.test(file.text) ? configMapKeys(file) : undefined;
+  if (keys === undefined) return { main: file, directory, find: (pattern) => findFiles(directory, pattern) };
+  const main = keys.find(({ name }) => mainKey.test(basename(name)));
+  if (main === undefined)
+    throw importError(`Cannot import ${path}: no key of its ConfigMaps matches ${mainKey.source}`);
+  const find = (pattern: string) =>
+    keys.filter((key) => key !== main && matchesGlob(basename(key.name), basename(pattern)));
+  return { main, directory, find };
+}
+
+/** A config that was copied from a container has absolute paths that exist only there, so also try their ends. */
+function findFiles(directory: string, pattern: string): ConfigFile[] {
+  const components = pattern.split("/");
+  const ends = [components.slice(-2), ...(basename(pattern).includes("*") ? [] : [components.slice(-1)])];
+  const candidates = isAbsolute(pattern)
+    ? [pattern, ...ends.map((end) => join(directory, ...end))]
+    : [join(directory, pattern)];
+  const matches = candidates.map((one) => (existsSync(one) ? [one] : globSync(one).sort()));
+  return (matches.find((paths) => paths.length > 0) ?? []).map(readFile);
+}
+
+function configMapKeys({ name, text }: ConfigFile): ConfigFile[] {
+  return parseAllDocuments(text, { uniqueKeys: false }).flatMap((document) => {
+    if (document.get("kind") !== "ConfigMap") return [];
+    const [error] = document.errors;
+    if (error) throw importError(`Cannot parse ${name}: invalid YAML at line ${error.linePos?.[0].line}`);
+    const data = document.get("data");
+    return (isMap(data) ? data.items : []).flatMap(({ key, value }) =>
+      isScalar(value) ? { name: `${name}/${String(key)}`, text: String(value.value) } : [],
+    );
+  });
+}
+
+function readFile(name: string): ConfigFile {
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(name);
+  } catch (cause) {
+    throw importError(`Cannot read ${name}: ${fileProblem(cause)}`);
+  }
+  const decoded = decodeText(bytes);
+  if ("problem" in decoded) throw importError(`Cannot read ${name}: ${decoded.problem}`);
+  return { name, text: decoded.text.replaceAll("\r\n", "\n") };
+}

@@ -1,0 +1,249 @@
+import { isAbsolute, resolve } from "node:path";
+import type { Condition } from "../../../../conf/collect/conditions.ts";
+import { encodingNamed } from "../../../../conf/collect/encodings.ts";
+import { type Parse, parsedNames } from "../../../../conf/collect/parse/parse-field.ts";
+import { stringsIn } from "../../../../conf/collect/static-fields.ts";
+import { formatVariables } from "../../../../conf/collect/variables.ts";
+import { type Scope, Unsupported } from "../source/options.ts";
+import type { Sink } from "./kafka.ts";
+import { conditionsOf, not, operandsOf, type Predicate } from "./predicates.ts";
+import { type Path, RecordModel } from "./record.ts";
+
+export type Schema = "filebeat" | "fluent-bit" | "vector";
+
+/** The fields of an entry that converters set directly. */
+export interface Settings {
+  path?: string;
+  journal?: { readonly units?: readonly string[] | undefined; readonly directory?: string | undefined };
+  topic?: string;
+  from?: "end" | undefined;
+  excludePaths?: readonly string[];
+  ignoreOlderThanSeconds?: number | undefined;
+  encoding?: string | undefined;
+  container?: "auto" | "docker" | "cri" | "none" | undefined;
+  docker?: true;
+  kubernetes?: { readonly selector?: string | undefined };
+  maxLineBytes?: number;
+  longLines?: "truncate";
+  multiline?: Readonly<Record<string, string | number | undefined>>;
+  timeField?: string;
+  timePattern?: string | undefined;
+  timeZone?: string | undefined;
+  key?: string;
+  partitioner?: "round-robin" | undefined;
+  customHeaders?: Readonly<Record<string, string>>;
+}
+
+/** The path of the file, in `fields` and `key`. */
+export const FILE_PATH = formatVariables(["file"]);
+
+/** The records of one path or journal on their way to one Kafka output. It becomes an entry. */
+export class Draft {
+  /** Gets the verdict if the finished entry is invalid. */
+  readonly input: Scope;
+  readonly sink: Sink;
+  readonly schema: Schema;
+  readonly settings: Settings;
+  readonly record: RecordModel;
+  /** A key that is the same for all records. It becomes a variable, because `key` takes no constants. */
+  constantKey: string | undefined;
+
+  readonly #lineName: string;
+  #format: "json" | "raw" | "nothing" = "json";
+  #parse: Parse | undefined;
+  readonly #exclude: string[] = [];
+  #include: readonly string[] = [];
+  readonly #excludeWhen: Condition[] = [];
+  #includeWhen: readonly Condition[] = [];
+  readonly #routes: { readonly topic: string; readonly when: Condition }[] = [];
+
+  constructor(start: {
+    readonly input: Scope;
+    readonly sink: Sink;
+    readonly schema: Schema;
+    readonly settings: Settings;
+    /** The old shipper's name for the line. */
+    readonly lineKey: string;
+  }) {
+    this.input = start.input;
+    this.sink = start.sink;
+    this.settings = start.settings;
+    this.schema = start.schema;
+    this.#lineName = start.schema !== "fluent-bit" ? "message" : start.settings.journal ? "MESSAGE" : "log";
+    this.record = new RecordModel({ name: this.#lineName, path: [start.lineKey] });
+  }
+
+  /** Converts a step that may add fields. Later steps can't rely on the model if that fails. */
+  step(scope: Scope, convert: (scope: Scope) => void): void {
+    const isConverted = scope.attempt(() => {
+      convert(scope);
+      return true;
+    });
+    if (!isConverted) this.record.setIncomplete();
+  }
+
+  get isParsed(): boolean {
+    return this.#parse !== undefined;
+  }
+
+  /** Throws Unsupported unless the field holds the whole line, and no parser has read it yet. */
+  requireUnparsedLine(path: Path): void {
+    if (this.isParsed || this.record.find(path)?.kind !== "line")
+      throw new Unsupported("logagent parses only the line itself, and only once");
+  }
+
+  /** Adds the parsed fields below `target`. Those with known names replace existing fields. */
+  parse(parse: Parse, target: Path): void {
+    this.#parse = parse;
+    const names = parsedNames(parse);
+    if (names === undefined) this.record.add(target, { kind: "parsed", name: "", isOpen: true });
+    for (const name of names ?? []) {
+      const path = [...target, ...name.split(".")];
+      if (this.record.has(path)) this.record.remove(path);
+      this.record.add(path, { kind: "parsed", name });
+    }
+  }
+
+  /** Drops the records that match. `scope` has the options that ask for it. */
+  drop(predicate: Predicate, scope: Scope): void {
+    for (const one of operandsOf("or", predicate)) {
+      if (typeof one === "boolean") {
+        if (one) this.#format = "nothing";
+        if (one) scope.mark("converted", `it drops every line of ${this.input.key}, which gets no entry`);
+      } else if (one.kind === "line") this.#exclude.push(one.pattern);
+      else if (one.kind === "not") this.#keepOnly(one.operand, scope);
+      else if (one.kind === "and" && one.operands.every(isNegation))
+        this.#keepOnly({ kind: "or", operands: one.operands.map(not) }, scope);
+      else this.#excludeWhen.push(...this.#conditions(one));
+    }
+  }
+
+  route(predicate: Predicate, topic: string): void {
+    this.#routes.push(...this.#conditions(predicate).map((when) => ({ topic, when })));
+  }
+
+  /** Ships the value of this field instead of a JSON object. */
+  shipOnly(path: Path): void {
+    if (this.record.find(path)?.kind !== "line")
+      throw new Unsupported("a raw record can only be the whole line, not a parsed or static field");
+    if (this.#format === "json") this.#format = "raw";
+  }
+
+  /** A field's value for a topic or key, or undefined if no record has the field. */
+  textOf(path: Path): string | undefined {
+    const origin = this.record.find(path);
+    if (origin === undefined) return undefined;
+    if (origin.kind === "static" && typeof origin.value !== "object") return String(origin.value);
+    if (origin.kind === "schema" && origin.text !== undefined) return origin.text;
+    throw new Unsupported(`${path.join(".")} varies between records: list the topics in \`routes\``);
+  }
+
+  /** Returns false if no record has the field. */
+  setKeyField(path: Path): boolean {
+    const origin = this.record.find(path);
+    if (origin === undefined) return false;
+    if (origin.kind === "parsed") this.settings.key = `field:${origin.name}`;
+    else if (origin.kind === "static" || (origin.kind === "schema" && origin.text !== undefined))
+      this.setKey(this.textOf(path) ?? "");
+    else throw new Unsupported(`logagent cannot use ${path.join(".")} as the key`);
+    return true;
+  }
+
+  setKey(text: string): void {
+    if (text.includes("${")) this.settings.key = text === FILE_PATH ? "path" : text;
+    else this.constantKey = text;
+  }
+
+  get hasKey(): boolean {
+    return this.settings.key !== undefined || this.constantKey !== undefined;
+  }
+
+  /** The entry without its `sinks`, or undefined if it would ship nothing. */
+  entry(): Record<string, unknown> | undefined {
+    const { path, journal, topic, timeField, timePattern, timeZone, ...settings } = this.settings;
+    if (this.#format === "nothing" || topic === undefined) return undefined;
+    const shape =
+      this.#format === "json"
+        ? {
+            ...this.#jsonShape(),
+            ...(timeField ? { timeField, timePattern, timeZone } : { lineTime: false }),
+          }
+        : { format: "raw", parse: this.#parse };
+    const usesPath = stringsIn([shape, settings.key]).some((text) => text.includes(FILE_PATH));
+    const optional = {
+      pathPattern: usesPath ? "^(?P<file>.*)$" : undefined,
+      include: this.#include,
+      exclude: this.#exclude,
+      includeWhen: this.#includeWhen,
+      excludeWhen: this.#excludeWhen,
+      routes: this.#routes,
+      ...shape,
+    };
+    return { path, journal, topic, ...settings, ...withoutEmpty(optional), headers: false };
+  }
+
+  #jsonShape(): object {
+    if (this.record.restoreLine())
+      this.input.mark("unsupported", "later steps remove all of the line, so the entry keeps it instead");
+    const { parse, ...rules } = this.record.rules(this.schema === "filebeat" ? ["fields"] : []);
+    const isLineField = this.#parse?.pattern === this.#wholeLine();
+    return {
+      schema: this.schema,
+      parse: this.#parse && { ...this.#parse, ...(!isLineField && parse) },
+      ...rules,
+    };
+  }
+
+  #keepOnly(predicate: Predicate, scope: Scope): void {
+    const alternatives = operandsOf("or", predicate);
+    const patterns = alternatives.flatMap((one) =>
+      typeof one !== "boolean" && one.kind === "line" ? one.pattern : [],
+    );
+    if (patterns.length === alternatives.length && this.#include.length === 0) {
+      this.#include = patterns;
+      return;
+    }
+    if (this.#includeWhen.length > 0) throw new Unsupported("an entry has only one `includeWhen`");
+    if (this.isParsed) scope.mark("differs", "a line that fails to parse is shipped, not dropped");
+    this.#includeWhen = this.#conditions(predicate);
+  }
+
+  /** Conditions test only fields, so a test of the line needs a parser that captures all of it. */
+  #conditions(predicate: Predicate): Condition[] {
+    return conditionsOf(predicate, () => {
+      this.#parse ??= { pattern: this.#wholeLine() };
+      if (this.#parse.pattern !== this.#wholeLine())
+        throw new Unsupported("logagent's conditions cannot test the line of an entry that also parses it");
+      return this.#lineName;
+    });
+  }
+
+  #wholeLine(): string {
+    return `(?s)^(?P<${this.#lineName}>.*)$`;
+  }
+}
+
+/** Converts a glob of a shipper in which braces are literal. A relative one starts at `directory`. */
+export function convertGlob(glob: string, scope: Scope, directory: string): string {
+  if (/^[a-z]:[\\/]|^\\\\/i.test(glob)) throw new Unsupported("logagent doesn't run on Windows");
+  const escaped = glob.trim().replace(/(?<![\\$])\{([^{}]*,[^{}]*)\}/g, "\\{$1\\}");
+  if (!isAbsolute(escaped))
+    scope.mark("differs", "a relative path now starts at the config's directory, not the working directory");
+  return resolve(directory, escaped);
+}
+
+export function convertEncoding(scope: Scope): string | undefined {
+  const label = scope.text()?.toLowerCase().replace(/-bom$/, "");
+  if (label === undefined || ["plain", "utf-8", "utf8", "auto"].includes(label)) return undefined;
+  if (encodingNamed(label) === undefined) throw new Unsupported("logagent doesn't know this encoding");
+  return label;
+}
+
+function isNegation(predicate: Predicate): boolean {
+  return typeof predicate !== "boolean" && predicate.kind === "not";
+}
+
+function withoutEmpty(object: object): object {
+  const isEmpty = (value: unknown) => typeof value === "object" && Object.keys(value ?? {}).length === 0;
+  return Object.fromEntries(Object.entries(object).filter(([, value]) => !isEmpty(value)));
+}

@@ -1,0 +1,119 @@
+// Container metadata, under the names of pipeline/rules/schemas/metadata-names.ts.
+import { formatVariables } from "../../../../conf/collect/variables.ts";
+import { type Scope, Unsupported } from "../source/options.ts";
+import type { Draft, Schema } from "./draft.ts";
+
+const DOCKER_LOGS = "/var/lib/docker/containers/";
+/** The kubelet's symlinks: POD_NAMESPACE_CONTAINER-ID.log. */
+const POD_LINKS = /^(.*\/var\/log|\/var\/log)\/containers\/([^/]*)$/;
+
+/** For each schema, the name of each member of `kubernetes` that conditions can test. */
+const POD_NAMES: Readonly<Record<Schema, Readonly<Record<string, string>>>> = {
+  filebeat: {
+    namespace: "namespace",
+    pod: "pod.name",
+    container: "container.name",
+    uid: "pod.uid",
+    node: "node.name",
+    labels: "labels",
+  },
+  "fluent-bit": {
+    namespace: "namespace_name",
+    pod: "pod_name",
+    container: "container_name",
+    uid: "pod_id",
+    node: "host",
+    image: "container_image",
+    labels: "labels",
+  },
+  vector: {
+    namespace: "pod_namespace",
+    pod: "pod_name",
+    container: "container_name",
+    uid: "pod_uid",
+    node: "pod_node_name",
+    image: "container_image",
+    labels: "pod_labels",
+  },
+};
+
+/** What each shipper adds by default, and logagent doesn't. */
+const POD_MISSING: Readonly<Record<Schema, readonly string[]>> = {
+  filebeat: [
+    "container.id",
+    "container.runtime",
+    ...inPod("pod.ip namespace_uid namespace_labels node.uid node.hostname node.labels"),
+  ],
+  "fluent-bit": inPod("docker_id container_hash pod_ip annotations"),
+  vector: inPod(
+    "container_id container_image_id pod_ip pod_ips pod_annotations namespace_labels node_labels",
+  ),
+};
+
+export function isDockerLog({ settings }: Draft): boolean {
+  return settings.path?.includes(DOCKER_LOGS) === true;
+}
+
+export function isPodLog({ settings }: Draft): boolean {
+  return /\/var\/log\/(containers|pods)\//.test(settings.path ?? "");
+}
+
+/** Filebeat's add_docker_metadata. */
+export function addDockerMetadata({ settings, record }: Draft): void {
+  settings.docker = true;
+  record.addFromSchema({
+    "container.id": { condition: "docker.id" },
+    "container.name": { condition: "docker.name" },
+    "container.image.name": { condition: "docker.image" },
+    "container.labels": { condition: "docker.labels", isOpen: true },
+  });
+}
+
+/** Adds `kubernetes` under the names of `shipper`. The entry then reads the pods' files instead of the links to them. */
+export function addPodMetadata(draft: Draft, addedBy: Scope, shipper: Schema): void {
+  const { settings, record } = draft;
+  const path = podGlob(settings.path ?? "");
+  const excludePaths = settings.excludePaths?.map((glob) =>
+    /\.(?!log$)\w+$/.test(glob) ? glob : podGlob(glob),
+  );
+  if (path !== settings.path)
+    addedBy.mark("differs", "the entry reads /var/log/pods, so the files' paths differ");
+  Object.assign(settings, { path, excludePaths, kubernetes: {} });
+
+  const own = POD_NAMES[draft.schema];
+  for (const [member, name] of Object.entries(POD_NAMES[shipper]))
+    record.add(["kubernetes", ...name.split(".")], {
+      kind: "schema",
+      name: `kubernetes.${own[member]}`,
+      condition: `kubernetes.${member}`,
+      text: ["namespace", "pod", "container"].includes(member) ? formatVariables([member]) : undefined,
+      isOpen: member === "labels",
+    });
+  if (shipper === "filebeat")
+    record.addFromSchema({ kubernetes: { isOpen: true }, "container.image.name": {} });
+  else {
+    const owner = `kubernetes.${draft.schema === "vector" ? "pod_owner" : "owner"}`;
+    record.add(shipper === "vector" ? owner.split(".") : undefined, { kind: "schema", name: owner });
+  }
+  for (const name of POD_MISSING[shipper]) record.add(name.split("."), { kind: "missing", addedBy });
+}
+
+/** The glob in /var/log/pods for the same containers. */
+function podGlob(glob: string): string {
+  if (glob.includes("/var/log/pods/")) return glob;
+  const [, root = "/var/log", name] = POD_LINKS.exec(glob) ?? /^()\/\*\*\/([^/]*)$/.exec(glob) ?? [];
+  const stem = name?.replace(/\.log$/, "") ?? "";
+  const [pod, namespace, container, ...rest] = stem.split("_");
+  const pods = `${root || "/var/log"}/pods`;
+  // A pattern such as `web-*` can only be the start of the pod's name.
+  if (/^[^*_]*\*$/.test(stem)) return `${pods}/${stem === "*" ? "*" : `*_${stem}_*`}/*/*.log`;
+  if (container?.endsWith("*") && rest.length === 0)
+    return `${pods}/${namespace}_${pod}_*/${container.replace(/^(.+)-\*$/, "{$1,$1-*}")}/*.log`;
+  throw new Unsupported(
+    "pod metadata needs paths in /var/log/pods, and this input's globs can't be rewritten",
+  );
+}
+
+function inPod(names: string): string[] {
+  return names.split(" ").map((name) => `kubernetes.${name}`);
+}

@@ -1,0 +1,119 @@
+// Conditions of other shippers, reduced as far as possible at import time.
+import { type PatternLimits, patternProblem } from "../../../../base/patterns/linear-pattern.ts";
+import { re2 } from "../../../../base/patterns/re2.ts";
+import type { Condition } from "../../../../conf/collect/conditions.ts";
+import { variablesIn } from "../../../../conf/collect/variables.ts";
+import { Unsupported } from "../source/options.ts";
+import type { Path, RecordModel } from "./record.ts";
+import { escapeRegex } from "./wildcards.ts";
+
+export type Test =
+  | { readonly equals: string }
+  | { readonly pattern: string }
+  | { readonly min?: number; readonly max?: number }
+  | { readonly exists: boolean };
+
+/** A boolean is a condition with the same result for all records of an entry. */
+export type Predicate =
+  | boolean
+  | { readonly kind: "line"; readonly pattern: string }
+  | { readonly kind: "field"; readonly name: string; readonly test: Test }
+  | { readonly kind: "not"; readonly operand: Predicate }
+  | { readonly kind: "and" | "or"; readonly operands: readonly Predicate[] };
+
+/** The limit of an entry's `includeWhen`, `excludeWhen` and `routes`. */
+const ALTERNATIVES_MAX = 32;
+
+export function testField(record: RecordModel, path: Path, test: Test): Predicate {
+  const origin = record.find(path);
+  if (origin === undefined) return false;
+  if (origin.kind === "parsed") return { kind: "field", name: origin.name, test };
+  if (origin.kind === "schema" && origin.condition !== undefined)
+    return { kind: "field", name: origin.condition, test };
+  if ("exists" in test) return true;
+  if (origin.kind === "line" && "pattern" in test) return { kind: "line", pattern: test.pattern };
+  if (origin.kind === "line" && "equals" in test)
+    return { kind: "line", pattern: `^${escapeRegex(test.equals)}$` };
+  const value = origin.kind === "static" ? origin.value : origin.kind === "schema" ? origin.text : undefined;
+  if (value === undefined || variablesIn(String(value)).length > 0)
+    throw new Unsupported(`logagent's conditions cannot test ${path.join(".")}`);
+  return [value].flat().some((item) => passes(String(item), test));
+}
+
+export function not(operand: Predicate): Predicate {
+  if (typeof operand === "boolean") return !operand;
+  return operand.kind === "not" ? operand.operand : { kind: "not", operand };
+}
+
+export function allOf(operands: readonly Predicate[]): Predicate {
+  return combine("and", operands);
+}
+
+export function anyOf(operands: readonly Predicate[]): Predicate {
+  return combine("or", operands);
+}
+
+/** The operands of an `and` or `or`. Any other predicate is its own only operand. */
+export function operandsOf(kind: "and" | "or", predicate: Predicate): readonly Predicate[] {
+  return typeof predicate !== "boolean" && predicate.kind === kind ? predicate.operands : [predicate];
+}
+
+/** The disjunctive normal form, as logagent's conditions. `lineField` names a field that holds the whole line. */
+export function conditionsOf(predicate: Predicate, lineField: () => string): Condition[] {
+  if (typeof predicate === "boolean") return predicate ? [{}] : [];
+  switch (predicate.kind) {
+    case "line":
+      return [{ [lineField()]: { pattern: predicate.pattern } }];
+    case "field":
+      return [{ [predicate.name]: "equals" in predicate.test ? predicate.test.equals : predicate.test }];
+    case "or":
+      return predicate.operands.flatMap((operand) => conditionsOf(operand, lineField));
+    case "and":
+      return predicate.operands.map((operand) => conditionsOf(operand, lineField)).reduce(product);
+    case "not": {
+      const { operand } = predicate;
+      if (typeof operand !== "boolean" && operand.kind === "field" && "exists" in operand.test)
+        return [{ [operand.name]: { exists: !operand.test.exists } }];
+      throw new Unsupported("logagent's conditions cannot express this negation");
+    }
+    default:
+      return predicate satisfies never;
+  }
+}
+
+/** Returns the pattern. Throws Unsupported unless it is valid RE2. */
+export function checkedPattern(pattern: string, limits?: PatternLimits): string {
+  const problem = patternProblem(pattern, limits);
+  if (problem !== undefined) throw new Unsupported(`the regular expression is not valid RE2: ${problem}`);
+  return pattern;
+}
+
+export function matchesPattern(pattern: string, text: string): boolean {
+  return re2().RE2JS.compile(checkedPattern(pattern)).matcher(text).find();
+}
+
+function combine(kind: "and" | "or", all: readonly Predicate[]): Predicate {
+  const decisive = kind === "or";
+  if (all.includes(decisive)) return decisive;
+  const operands = all.filter((one) => one !== !decisive).flatMap((one) => operandsOf(kind, one));
+  return operands.length > 1 ? { kind, operands } : (operands[0] ?? !decisive);
+}
+
+function product(left: readonly Condition[], right: readonly Condition[]): Condition[] {
+  if (left.length * right.length > ALTERNATIVES_MAX)
+    throw new Unsupported(`the condition has more than ${ALTERNATIVES_MAX} alternatives`);
+  return left.flatMap((a) =>
+    right.map((b) => {
+      const twice = Object.keys(a).find((name) => Object.hasOwn(b, name));
+      if (twice !== undefined) throw new Unsupported(`logagent's conditions cannot test ${twice} twice`);
+      return { ...a, ...b };
+    }),
+  );
+}
+
+function passes(value: string, test: Exclude<Test, { exists: boolean }>): boolean {
+  if ("equals" in test) return value === test.equals;
+  if ("pattern" in test) return matchesPattern(test.pattern, value);
+  const { min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY } = test;
+  return Number(value) >= min && Number(value) <= max;
+}

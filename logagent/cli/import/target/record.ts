@@ -1,0 +1,359 @@
+// Other shippers change a record step by step, but an entry has one set of rules. The importer therefore runs the steps
+// on a model of the record, and derives the rules from where each field ends up.
+import { isSection } from "../../../../conf/collect/entry.ts";
+import { ENVELOPE_FIELDS } from "../../../../conf/collect/static-fields.ts";
+import { type Scope, Unsupported } from "../source/options.ts";
+
+/** The keys from the top level down to a field. A key may contain dots. */
+export type Path = readonly string[];
+
+/** A field of the entry's schema. */
+export interface SchemaField {
+  readonly kind: "schema";
+  readonly name: string;
+  /** An object whose members are not known in advance. */
+  readonly isOpen?: boolean;
+  /** Its name in conditions, if they can test it. */
+  readonly condition?: string | undefined;
+  /** Its value as a constant or with variables, if `topic` and `key` can use it. */
+  readonly text?: string | undefined;
+}
+
+/** Where a field's value comes from. */
+export type Origin =
+  | SchemaField
+  | { readonly kind: "line"; readonly name: string }
+  /** The name "" is the whole parsed object. */
+  | { readonly kind: "parsed"; readonly name: string; readonly isOpen?: boolean }
+  | { readonly kind: "static"; readonly value: unknown }
+  /** logagent can't provide it. If no later step removes it, the option that adds it is unsupported. */
+  | { readonly kind: "missing"; readonly addedBy: Scope };
+
+type Provided = Extract<Origin, { name: string }>;
+
+interface Field {
+  readonly path: Path;
+  readonly origin: Origin;
+}
+
+export interface RecordRules {
+  readonly fields: Record<string, unknown>;
+  readonly keepFields: readonly string[];
+  readonly dropFields: readonly string[];
+  readonly renameFields: Record<string, string>;
+  readonly parse: { readonly target: string | undefined; readonly keepLine: true | undefined };
+}
+
+/** Temporary objects for fields that can't be created under their final names. */
+const PARSED_HOLDER = "parsed";
+const STATIC_HOLDER = "static";
+const SECRET_NAME = /passw(or)?d|secret|token$|(api|access|private)[_-]?key|authorization|credential/i;
+
+export class RecordModel {
+  /** What the old shipper's record has after the steps so far. */
+  #fields: Field[] = [];
+  /** What logagent's record has before it is reshaped. */
+  readonly #provided: Provided[] = [];
+  /** Where the line is, or was before a parser replaced it. A line that fails to parse is shipped there. */
+  #linePath: Path;
+  readonly #line: Provided;
+  #isComplete = true;
+
+  constructor(line: { readonly name: string; readonly path: Path }) {
+    this.#line = { kind: "line", name: line.name };
+    this.#linePath = line.path;
+    this.add(line.path, this.#line);
+  }
+
+  /** Notes that the record may have fields that the model lacks, for example from a script. */
+  setIncomplete(): void {
+    this.#isComplete = false;
+  }
+
+  /** Adds a field. Without a path, logagent's record has the field, and the old shipper's doesn't. */
+  add(path: Path | undefined, origin: Origin): void {
+    if ("name" in origin) this.#provided.push(origin);
+    if (path !== undefined) this.#fields.push({ path, origin });
+  }
+
+  /** Adds fields that have the same dotted names in the schema and in the old shipper. */
+  addFromSchema(fields: Readonly<Record<string, Omit<SchemaField, "kind" | "name">>>): void {
+    for (const [name, details] of Object.entries(fields))
+      this.add(name.split("."), { kind: "schema", name, ...details });
+  }
+
+  /** Sets a static value. Objects are merged, and anything else is replaced. */
+  set(path: Path, value: unknown): void {
+    if (isSection(value)) {
+      for (const [key, inner] of Object.entries(value)) this.set([...path, key], inner);
+      return;
+    }
+    refuseSecret(path.at(-1) ?? "");
+    const isReplaced = (field: Field) =>
+      startsWith(field.path, path) || (startsWith(path, field.path) && !isOpen(field.origin));
+    this.#fields = [
+      ...this.#fields.filter((field) => !isReplaced(field)),
+      { path, origin: { kind: "static", value } },
+    ];
+  }
+
+  /** The origin of a value, or undefined if no record has it. Throws Unsupported if that can't be known. */
+  find(path: Path): Origin | undefined {
+    const exact = this.#fields.findLast((field) => isSame(field.path, path));
+    if (exact !== undefined) return exact.origin;
+    if (this.has(path)) return { kind: "schema", name: path.join(".") };
+    const [member, ...others] = this.#membersOfOpen(path);
+    if (others.length > 0)
+      throw new Unsupported(`${path.join(".")} may come from several places in the line`);
+    if (member === undefined) this.#requireComplete(path);
+    return member;
+  }
+
+  /** Whether every record has the field. */
+  has(path: Path): boolean {
+    return this.#fields.some((field) => startsWith(field.path, path));
+  }
+
+  /** The keys of an object. Throws Unsupported if they depend on the line. */
+  keys(path: Path): string[] {
+    const isUnknown = this.#fields.some((field) => isOpen(field.origin) && startsWith(path, field.path));
+    if (isUnknown || !this.#isComplete)
+      throw new Unsupported("it selects fields by a pattern, and their names are not known in advance");
+    const inside = this.#fields.filter((field) => startsWith(field.path, path));
+    return [...new Set(inside.flatMap((field) => field.path[path.length] ?? []))];
+  }
+
+  remove(path: Path): void {
+    this.#split(path);
+    const [removed, rest] = this.#partition(path);
+    if (removed.length === 0) this.#requireComplete(path);
+    // `dropFields` covers an object's members even if they are renamed.
+    const isParentOf = (outer: Origin, inner: Origin) =>
+      outer.kind === "parsed" && inner.kind === "parsed" && inner.name.startsWith(`${outer.name}.`);
+    if (removed.some((outer) => rest.some((inner) => isParentOf(outer.origin, inner.origin))))
+      throw new Unsupported(`logagent cannot remove ${path.join(".")} after moving one of its members`);
+    this.#fields = rest;
+  }
+
+  /** Removes all fields but these. */
+  keep(paths: readonly Path[]): void {
+    if (!this.#isComplete) throw new Unsupported("it depends on an earlier step that was not converted");
+    for (const path of paths) if (!this.#hasExactly(path)) this.#split(path);
+    this.#fields = this.#fields.filter((field) => paths.some((path) => startsWith(field.path, path)));
+  }
+
+  move({ from, to }: { readonly from: Path; readonly to: Path }): void {
+    if (to.some((key) => key.includes(".")))
+      throw new Unsupported("logagent cannot rename a field to a name with a literal dot");
+    if (!this.#hasExactly(from)) this.#split(from);
+    const [moved, rest] = this.#partition(from);
+    if (moved.length === 0) this.#requireComplete(from);
+    const renamed = moved.map(({ path, origin }) => ({ path: [...to, ...path.slice(from.length)], origin }));
+    this.#linePath = renamed.find(({ origin }) => origin === this.#line)?.path ?? this.#linePath;
+    this.#fields = [...rest, ...renamed];
+  }
+
+  /** Removes the line, but not a parsed field of the same name. */
+  removeLine(): void {
+    this.#fields = this.#fields.filter(({ origin }) => origin !== this.#line);
+  }
+
+  /** Removes a parsed field, but not another field of the same name. */
+  removeParsed(path: Path): void {
+    this.#split(path);
+    this.#fields = this.#fields.filter(
+      (field) => field.origin.kind !== "parsed" || !isSame(field.path, path),
+    );
+  }
+
+  /** Removes a field, but not a parsed field of the same name. */
+  removeUnparsed(path: Path): void {
+    this.#fields = this.#fields.filter(
+      (field) => field.origin.kind === "parsed" || !startsWith(field.path, path),
+    );
+  }
+
+  /** The entry fields that produce this record. `staticParent` is where the schema puts static fields. */
+  rules(staticParent: Path): RecordRules {
+    this.#reportMissing();
+    const target = this.#parseTarget();
+    const nameOf = ({ kind, name }: Provided) =>
+      kind === "parsed" ? [target, name].filter((part) => part !== "").join(".") : name;
+    const live = this.#fields.flatMap(({ path, origin }) =>
+      "name" in origin ? { from: nameOf(origin), to: path.join(".") } : [],
+    );
+    const hasParser = this.#provided.some(({ kind }) => kind === "parsed");
+    const hasLine = this.#isLive(this.#line);
+    const dead = this.#provided
+      .filter((origin) => !this.#isLive(origin) && !(hasParser && origin === this.#line))
+      .map(nameOf);
+    const statics = this.#staticFields(staticParent);
+    const failedLine = hasLine || !hasParser ? [] : [{ from: this.#line.name, to: this.#linePath.join(".") }];
+    const moves = [...live, ...statics.moves, ...failedLine];
+    const hasLiveMember = (name: string) =>
+      name === "" || live.some(({ from }) => from.startsWith(`${name}.`));
+    const stays = ({ from, to }: Move) =>
+      from === to && !moves.some((outer) => outer.from !== outer.to && from.startsWith(`${outer.from}.`));
+    return {
+      fields: statics.fields,
+      keepFields: dead.some(hasLiveMember) ? [...live, ...statics.moves].map(({ from }) => from) : [],
+      dropFields: dead.filter((name) => !hasLiveMember(name)),
+      renameFields: Object.fromEntries(
+        moves.filter((move) => !stays(move)).map(({ from, to }) => [from, to]),
+      ),
+      parse: { target: target || undefined, keepLine: hasLine || undefined },
+    };
+  }
+
+  /** Puts the line back if nothing of it is left, which happens after a parser that was not converted. */
+  restoreLine(): boolean {
+    if (this.#fields.some(({ origin }) => origin.kind === "line" || origin.kind === "parsed")) return false;
+    this.#fields.push({ path: this.#linePath, origin: this.#line });
+    return true;
+  }
+
+  #hasExactly(path: Path): boolean {
+    return this.#fields.some((field) => isSame(field.path, path));
+  }
+
+  #isLive(origin: Origin): boolean {
+    return this.#fields.some((field) => field.origin === origin);
+  }
+
+  #partition(path: Path): [Field[], Field[]] {
+    const inside = this.#fields.filter((field) => startsWith(field.path, path));
+    return [inside, this.#fields.filter((field) => !inside.includes(field))];
+  }
+
+  #requireComplete(path: Path): void {
+    if (!this.#isComplete)
+      throw new Unsupported(`the field ${path.join(".")} may come from a step that was not converted`);
+  }
+
+  /** The members that open objects may have at this path. There are several after objects were merged. */
+  #membersOfOpen(path: Path): Provided[] {
+    const parents = this.#fields.filter(
+      (field) => isOpen(field.origin) && startsWith(path, field.path) && !isSame(path, field.path),
+    );
+    const depth = Math.max(...parents.map((parent) => parent.path.length));
+    return parents.flatMap((parent) =>
+      parent.path.length === depth ? (this.#memberOf(parent, path) ?? []) : [],
+    );
+  }
+
+  /** Undefined if an earlier step has moved or removed the member. */
+  #memberOf(parent: Field, path: Path): Provided | undefined {
+    const { origin } = parent;
+    if (!("name" in origin)) return undefined;
+    const rest = path.slice(parent.path.length).join(".");
+    const name = origin.name === "" ? rest : `${origin.name}.${rest}`;
+    const isTracked = (other: Provided) =>
+      other.kind === origin.kind &&
+      other.name.length > origin.name.length &&
+      `${name}.`.startsWith(`${other.name}.`);
+    if (this.#provided.some(isTracked)) return undefined;
+    if (origin.kind !== "schema") return { kind: "parsed", name, isOpen: true };
+    // Only labels are both open and testable.
+    const { condition } = origin;
+    return {
+      kind: "schema",
+      name,
+      ...(condition && { condition: `${condition}.${rest}`, text: `\${labels.${rest}}` }),
+    };
+  }
+
+  /** Starts to track a member of an open object on its own. */
+  #split(path: Path): void {
+    for (const member of this.#membersOfOpen(path)) this.add(path, member);
+  }
+
+  #reportMissing(): void {
+    const missing = this.#fields.flatMap(({ path, origin }) =>
+      origin.kind === "missing" ? { path, ...origin } : [],
+    );
+    for (const [addedBy, fields] of Map.groupBy(missing, (field) => field.addedBy)) {
+      const names = fields.map(({ path }) => path.join(".")).join(", ");
+      addedBy.mark("unsupported", `converted in part: the records lack ${names}`);
+    }
+  }
+
+  /** Parsed fields go to a holder if a rule for another field would otherwise apply to them too. */
+  #parseTarget(): string {
+    const parsed = this.#provided.filter(({ kind }) => kind === "parsed");
+    const own = this.#provided.filter(({ kind }) => kind !== "parsed");
+    const taken = new Set([...own.map(({ name }) => head(name)), "fields"]);
+    const root = this.#fields.find(({ origin }) => origin === parsed[0] && origin.name === "");
+    if (root !== undefined && root.path.length > 0)
+      return taken.has(root.path[0] ?? "") ? PARSED_HOLDER : root.path.join(".");
+    const isUnchanged = (origin: Provided) =>
+      origin === this.#line
+        ? this.#linePath.join(".") === origin.name
+        : this.#fields.some((field) => field.origin === origin && field.path.join(".") === origin.name);
+    const statics = this.#fields.filter(({ origin }) => origin.kind === "static").map(({ path }) => path[0]);
+    const mayCollide = ({ name }: Provided) =>
+      name === "" ? !own.every(isUnchanged) : taken.has(head(name)) || statics.includes(head(name));
+    return parsed.some(mayCollide) ? PARSED_HOLDER : "";
+  }
+
+  #staticFields(parent: Path): { readonly fields: Record<string, unknown>; readonly moves: Move[] } {
+    const fields: Record<string, unknown> = {};
+    const taken = [
+      ...ENVELOPE_FIELDS,
+      ...(parent.length > 0 ? [] : this.#provided.map(({ name }) => head(name))),
+    ];
+    const used: Path[] = [];
+    const moves = this.#fields.flatMap(({ path, origin }): Move | Move[] => {
+      if (origin.kind !== "static") return [];
+      const wanted = startsWith(path, parent) && !isSame(path, parent) ? path.slice(parent.length) : path;
+      const [name = ""] = wanted;
+      const isAllowed =
+        /^[\w.@-]{1,64}$/.test(name) &&
+        !taken.includes(name) &&
+        !used.some((other) => startsWith(other, wanted) || startsWith(wanted, other)) &&
+        (wanted.length > 1 || typeof origin.value === "string" || Array.isArray(origin.value));
+      const place = isAllowed ? wanted : [STATIC_HOLDER, ...path];
+      used.push(place);
+      setAt(fields, place, origin.value);
+      return { from: [...parent, ...place].join("."), to: path.join(".") };
+    });
+    return { fields, moves };
+  }
+}
+
+interface Move {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** Fields and headers have no references to secrets, and the collect config is no place for a copy. */
+export function refuseSecret(name: string): void {
+  if (SECRET_NAME.test(name)) throw new Unsupported(`${name} looks like a secret, so it is not copied`);
+}
+
+export function setAt(object: Record<string, unknown>, [key = "", ...rest]: Path, value: unknown): void {
+  if (key === "__proto__") throw new Unsupported("__proto__ is not a valid field name");
+  if (rest.length === 0) {
+    object[key] = value;
+    return;
+  }
+  const known = Object.hasOwn(object, key) ? object[key] : undefined;
+  const inner: Record<string, unknown> = isSection(known) ? { ...known } : {};
+  object[key] = inner;
+  setAt(inner, rest, value);
+}
+
+function isOpen(origin: Origin): boolean {
+  return "isOpen" in origin && origin.isOpen === true;
+}
+
+function head(name: string): string {
+  return name.split(".")[0] ?? "";
+}
+
+function startsWith(path: Path, prefix: Path): boolean {
+  return prefix.length <= path.length && prefix.every((key, depth) => path[depth] === key);
+}
+
+function isSame(a: Path, b: Path): boolean {
+  return a.length === b.length && startsWith(a, b);
+}

@@ -1,0 +1,291 @@
+// Fluent Bit configs, and the records that Fluent Bit 5.1 produces with them. test/interop/fluent-bit-import checks the
+// records against the real program.
+import { mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+export interface FluentBitCase {
+  readonly name: string;
+  /** The log's path below the case's folder. */
+  readonly file?: string;
+  /** Further lines of the sections. */
+  readonly input?: readonly string[];
+  readonly output?: readonly string[];
+  readonly filters?: readonly (readonly string[])[];
+  readonly lines: readonly string[];
+  /** `@timestamp` is left out where it is the read time. `FILE` stands for the log's path. */
+  readonly records: readonly unknown[];
+  /** What logagent ships instead, where the report says that an option differs. */
+  readonly differently?: readonly unknown[];
+}
+
+const PARSERS = String.raw`
+[PARSER]
+    Name        event
+    Format      regex
+    Regex       ^(?<time>\S+ \S+) (?<level>\w+) (?<user>[^ ]*) (?<code>\d+) (?<log>.*)$
+    Time_Key    time
+    Time_Format %Y-%m-%d %H:%M:%S.%L
+    Time_Offset +0200
+    Types       code:integer
+[PARSER]
+    Name        partial
+    Format      regex
+    Regex       /id=(?<id>\h+)/
+[PARSER]
+    Name        first
+    Format      regex
+    Regex       ^(?<level>[A-Z]+): (?<message>.*)
+[PARSER]
+    Name        object
+    Format      json
+[PARSER]
+    Name        stamped
+    Format      json
+    Time_Key    at
+    Time_Format %Y-%m-%dT%H:%M:%S.%L%z
+    Time_Keep   On
+[PARSER]
+    Name        docker
+    Format      json
+    Time_Key    time
+    Time_Format %Y-%m-%dT%H:%M:%S.%L
+    Time_Keep   On
+[MULTILINE_PARSER]
+    Name          dated
+    Type          regex
+    Flush_Timeout 300
+    Rule          "start_state" "/^\d{4} /"        "more"
+    Rule          "more"        "/^(?!\d{4} ).*/"  "more"
+`;
+
+const TIME = "2024-03-04T05:06:07.250000000Z";
+const SECONDS = Date.parse(TIME) / 1000;
+const dockerLine = (log: string) => JSON.stringify({ log, stream: "stdout", time: TIME });
+
+export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
+  {
+    name: "plain",
+    lines: ["one", "", 'é "two"\r'],
+    records: [{ log: "one" }, { log: "" }, { log: 'é "two"' }],
+  },
+  {
+    name: "keys",
+    input: ["Key text", "Path_Key path", "Skip_Empty_Lines On"],
+    lines: ["one", "", "two"],
+    records: [
+      { path: "FILE", text: "one" },
+      { path: "FILE", text: "two" },
+    ],
+  },
+  {
+    name: "regex",
+    input: ["Parser event"],
+    lines: ["2024-03-04 07:06:07.250 INFO ann 200 paid", "2024-03-04 07:06:07.250 WARN  404 gone"],
+    records: [
+      { "@timestamp": SECONDS, level: "INFO", user: "ann", code: 200, log: "paid" },
+      { "@timestamp": SECONDS, level: "WARN", code: 404, log: "gone" },
+    ],
+  },
+  {
+    name: "partial-match",
+    input: ["Parser partial"],
+    lines: ["a id=1f b", "other"],
+    records: [{ id: "1f" }, { log: "other" }],
+    differently: [{ id: "1f" }, { log: "other", parse_error: true }],
+  },
+  {
+    name: "json",
+    input: ["Parser stamped"],
+    output: ["Timestamp_Key ts"],
+    filters: [
+      ["Name grep", "Exclude level ^debug$"],
+      ["Name modify", "Rename msg message", "Remove noise", "Add env prod", "Set ip 10.0.0.1"],
+    ],
+    lines: [
+      '{"at":"2024-03-04T06:06:07.250+0100","level":"debug","msg":"no"}',
+      '{"at":"2024-03-04T06:06:07.250+0100","level":"info","msg":"yes","noise":1,"n":{"a":[1]}}',
+    ],
+    records: [
+      {
+        ts: SECONDS,
+        at: "2024-03-04T06:06:07.250+0100",
+        level: "info",
+        message: "yes",
+        n: { a: [1] },
+        env: "prod",
+        ip: "10.0.0.1",
+      },
+    ],
+  },
+  {
+    name: "iso-time",
+    input: ["Parser stamped"],
+    output: ["Timestamp_Format iso8601"],
+    lines: ['{"at":"2024-03-04T05:06:07.250001Z","host":"h","message":"m","file":"f"}'],
+    records: [
+      {
+        "@timestamp": "2024-03-04T05:06:07.250001Z",
+        at: "2024-03-04T05:06:07.250001Z",
+        host: "h",
+        message: "m",
+        file: "f",
+      },
+    ],
+  },
+  {
+    name: "grep",
+    filters: [
+      ["Name grep", "Exclude log health", "Regex log GET", "Regex log never"],
+      ["Name grep", "Regex log /a"],
+    ],
+    lines: ["GET /a/health", "GET /a", "PUT /a", "GET /b"],
+    records: [{ log: "GET /a" }],
+  },
+  {
+    name: "parser-filter",
+    filters: [
+      ["Name record_modifier", "Record before 1"],
+      ["Name parser", "Key_Name log", "Parser object"],
+      ["Name record_modifier", 'Record after "two words"', "Remove_key drop"],
+    ],
+    lines: ['{"a":1,"drop":2,"log":"inner"}'],
+    records: [{ a: 1, log: "inner", after: "two words" }],
+  },
+  {
+    name: "preserved",
+    filters: [
+      ["Name modify", "Add env prod"],
+      ["Name parser", "Key_Name log", "Parser partial", "Reserve_Data On", "Preserve_Key On"],
+      ["Name nest", "Operation nest", "Wildcard e*", "Wildcard id", "Nest_under meta"],
+    ],
+    lines: ["id=a"],
+    records: [{ log: "id=a", meta: { id: "a", env: "prod" } }],
+  },
+  {
+    name: "allowlist",
+    input: ["Parser object"],
+    filters: [
+      ["Name nest", "Operation lift", "Nested_under inner"],
+      ["Name record_modifier", "Allowlist_key a", "Allowlist_key b"],
+    ],
+    lines: ['{"a":1,"c":3,"inner":{"b":2,"d":4}}'],
+    records: [{ a: 1, b: 2 }],
+  },
+  {
+    name: "multiline",
+    input: ["multiline.parser dated"],
+    lines: ["2024 a", "  b", "c", "2024 d"],
+    records: [{ log: "2024 a\n  b\nc\n" }, { log: "2024 d\n" }],
+    differently: [{ log: "2024 a\n  b\nc" }, { log: "2024 d" }],
+  },
+  {
+    name: "java",
+    input: ["multiline.parser java"],
+    lines: [
+      "failed",
+      "java.io.IOException: x",
+      "\tat a.B.c(B.java:1)",
+      "Caused by: a.Error: y",
+      "\tat d.E.f(E.java:2)",
+      "\t... 2 more",
+      "next",
+    ],
+    records: [
+      { log: "failed\n" },
+      {
+        log: "java.io.IOException: x\n\tat a.B.c(B.java:1)\nCaused by: a.Error: y\n\tat d.E.f(E.java:2)\n\t... 2 more\n",
+      },
+      { log: "next\n" },
+    ],
+    differently: [
+      { log: "failed" },
+      {
+        log: "java.io.IOException: x\n\tat a.B.c(B.java:1)\nCaused by: a.Error: y\n\tat d.E.f(E.java:2)\n\t... 2 more",
+      },
+      { log: "next" },
+    ],
+  },
+  {
+    name: "first-line",
+    input: ["Multiline On", "Multiline_Flush 1", "Parser_Firstline first"],
+    lines: ["ERROR: a", "  b", "INFO: c"],
+    records: [
+      { level: "ERROR", message: "a\n  b" },
+      { level: "INFO", message: "c" },
+    ],
+  },
+  {
+    name: "docker",
+    file: "containers/a.log",
+    input: ["Parser docker"],
+    lines: [dockerLine("one\n")],
+    records: [{ "@timestamp": SECONDS, log: "one\n", stream: "stdout", time: TIME }],
+  },
+  {
+    name: "docker-json",
+    file: "containers/a.log",
+    input: ["Parser docker"],
+    filters: [["Name parser", "Key_Name log", "Parser object", "Reserve_Data On"]],
+    lines: [dockerLine('{"a":1}\n')],
+    records: [{ "@timestamp": SECONDS, a: 1, stream: "stdout", time: TIME }],
+  },
+  {
+    name: "cri",
+    input: ["multiline.parser docker, cri"],
+    lines: [`${TIME} stderr F one`],
+    records: [{ "@timestamp": SECONDS, time: TIME, stream: "stderr", _p: "F", log: "one" }],
+  },
+  {
+    name: "raw",
+    output: ["Format raw", "Raw_Log_Key log"],
+    lines: ["one"],
+    records: ["one"],
+  },
+];
+
+/** Writes the config of all cases, with the topic `${PREFIX}NAME` for each. Returns its path. */
+export function writeFluentBitConfig(folder: string, brokers: string): string {
+  const section = (name: string, lines: readonly string[]) =>
+    `[${name}]\n${lines.map((line) => `    ${line}\n`).join("")}`;
+  const sections = FLUENT_BIT_CASES.flatMap((one) => {
+    const { name, input = [], filters = [], output = [] } = one;
+    return [
+      section("INPUT", [
+        "Name tail",
+        `Tag ${name}`,
+        `Path ${logOf(folder, one)}`,
+        "Read_from_Head On",
+        ...input,
+      ]),
+      ...filters.map((filter) => section("FILTER", [...filter, `Match ${name}`])),
+      section("OUTPUT", [
+        "Name kafka",
+        `Match ${name}`,
+        `Brokers ${brokers}`,
+        `Topics \${PREFIX}${name}`,
+        ...output,
+      ]),
+    ];
+  });
+  for (const one of FLUENT_BIT_CASES) {
+    mkdirSync(dirname(logOf(folder, one)), { recursive: true });
+    writeFileSync(logOf(folder, one), one.lines.map((line) => `${line}\n`).join(""));
+  }
+  const file = join(folder, "fluent-bit.conf");
+  writeFileSync(join(folder, "parsers.conf"), PARSERS);
+  writeFileSync(file, section("SERVICE", ["Flush 0.2", "Parsers_File parsers.conf"]) + sections.join(""));
+  return file;
+}
+
+/** A record's value in the form of {@link FluentBitCase.records}. */
+export function normalized(value: string, folder: string, one: FluentBitCase): unknown {
+  if (!value.startsWith("{")) return value;
+  return JSON.parse(value.replaceAll(logOf(folder, one), "FILE"), (key, member: unknown) => {
+    const isReadTime = key === "@timestamp" && Math.abs(Number(member) - Date.now() / 1000) < 3600;
+    return isReadTime ? undefined : key === "parse_error" ? true : member;
+  });
+}
+
+function logOf(folder: string, { name, file = "app.log" }: FluentBitCase): string {
+  return join(folder, name, file);
+}

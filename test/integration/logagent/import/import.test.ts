@@ -1,0 +1,165 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { eventually, runBin, spawnBin, temporaryFolder } from "../../../support/process.ts";
+import { FLUENT_BIT_CASES, normalized, writeFluentBitConfig } from "./fluent-bit-cases.ts";
+
+const BROKER = "kafka.invalid:9092";
+
+function importInto(folder: string, shipper: string, file: string, ...flags: string[]) {
+  return runBin("logagent", ["import", shipper, file, "--out", folder, ...flags], { env: { PREFIX: "" } });
+}
+
+/** Runs the imported config with the file sink in place of Kafka. */
+function startAgent(folder: string) {
+  const env = {
+    LOGAGENT_SINK_TYPE: "file",
+    LOGAGENT_SINK_PATH: join(folder, "out"),
+    LOGAGENT_DATA_DIR: join(folder, "data"),
+    LOGAGENT_HTTP: "off",
+  };
+  return spawnBin("logagent", ["run", "--config", join(folder, "agent.yaml")], {
+    env,
+    readyLine: "agent is ready",
+  });
+}
+
+function shipped(folder: string, topic: string): string[] {
+  return readFileSync(join(folder, "out", `${topic}.log`), "utf8")
+    .split("\n")
+    .slice(0, -1);
+}
+
+/** The JSON records of a topic, without the fields that depend on the clock or the agent's ID. */
+function records(folder: string, topic: string): unknown[] {
+  const isVolatile = (key: string) => ["@timestamp", "@metadata", "timestamp", "id"].includes(key);
+  return shipped(folder, topic).map((line) =>
+    JSON.parse(line, (key, value: unknown) => (isVolatile(key) ? undefined : value)),
+  );
+}
+
+function writeFiles(files: Readonly<Record<string, string>>): string {
+  const folder = temporaryFolder("import");
+  mkdirSync(join(folder, "inputs.d"));
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(folder, name), text.replaceAll("DIR", folder));
+  return folder;
+}
+
+test("an imported Fluent Bit config ships Fluent Bit's records", async () => {
+  const folder = temporaryFolder("import");
+  const { code, stdout } = await importInto(folder, "fluent-bit", writeFluentBitConfig(folder, BROKER));
+  assert.equal(code, 0, stdout);
+  await using _agent = await startAgent(folder);
+  for (const one of FLUENT_BIT_CASES)
+    await eventually(() =>
+      assert.deepEqual(
+        shipped(folder, one.name).map((value) => normalized(value, folder, one)),
+        one.differently ?? one.records,
+      ),
+    );
+});
+
+test("an imported Filebeat config joins, filters, parses, reshapes and routes", async () => {
+  const folder = writeFiles({
+    "filebeat.yml": String.raw`
+filebeat.inputs:
+  - type: log
+    paths: [DIR/text.log]
+    fields: {topic: text, port: 80}
+    tags: [web]
+    exclude_lines: ['^DEBUG']
+    multiline: {pattern: '^\s', negate: false, match: after, timeout: 100ms}
+  - type: filestream
+    paths: [DIR/json.log]
+    fields: {topic: json, ip: 10.0.0.1}
+    fields_under_root: true
+    parsers: [{ndjson: {target: ""}}]
+    processors:
+      - drop_event.when.range.status.lt: 400
+      - rename: {fields: [{from: user.name, to: who}]}
+      - drop_fields.fields: [log, input]
+filebeat.config.inputs.path: inputs.d/*.yml
+name: shop
+processors:
+  - drop_fields: {fields: [ecs, agent]}
+output.kafka:
+  hosts: [${BROKER}]
+  topic: '%{[fields.topic]:other}'
+  topics:
+    - {topic: alarms, when.and: [{contains.tags: web}, {contains.message: FATAL}]}
+    - {topic: '%{[topic]}', when.equals.ip: 10.0.0.1}
+`,
+    "inputs.d/columns.yml": `
+- paths: [DIR/columns.log]
+  processors:
+    - dissect.tokenizer: "%{level->} %{?skipped} [%{took|integer}] %{text}"
+    - include_fields.fields: [dissect]
+`,
+    "text.log": "DEBUG a\n\nINFO b\n c\nFATAL d\n",
+    "json.log": '{"status":200}\n{"status":500,"message":"m","user":{"name":"ann","age":3}}\n',
+    "columns.log": "INFO   x [12] paid in full\n",
+  });
+  const { code, stdout } = await importInto(folder, "filebeat", join(folder, "filebeat.yml"));
+  assert.equal(code, 0, stdout);
+  await using _agent = await startAgent(folder);
+  const host = { name: "shop" };
+  const text = { fields: { topic: "text", port: 80 }, tags: ["web"], input: { type: "log" }, host };
+  const file = { path: join(folder, "text.log") };
+  await eventually(() => {
+    assert.deepEqual(records(folder, "text"), [
+      { ...text, message: "INFO b\n c", log: { offset: 9, file, flags: ["multiline"] } },
+    ]);
+    assert.deepEqual(records(folder, "alarms"), [{ ...text, message: "FATAL d", log: { offset: 19, file } }]);
+    assert.deepEqual(records(folder, "json"), [
+      { status: 500, message: "m", who: "ann", user: { age: 3 }, topic: "json", ip: "10.0.0.1", host },
+    ]);
+    assert.deepEqual(records(folder, "other"), [
+      { dissect: { level: "INFO", took: 12, text: "paid in full" }, host },
+    ]);
+  });
+});
+
+test("an imported Vector config ships Vector's records", async () => {
+  const folder = writeFiles({
+    "vector.toml": `
+[sources.app]
+type = "file"
+include = ["DIR/app.log"]
+file_key = "from"
+[sinks.bus]
+type = "kafka"
+inputs = ["a*"]
+bootstrap_servers = "${BROKER}"
+topic = "\${TOPIC_THAT_IS_UNSET:-logs}-{{ source_type }}"
+encoding = { codec = "json", except_fields = ["source_type"] }
+`,
+    "app.log": "one\n\n",
+  });
+  assert.equal((await importInto(folder, "vector", join(folder, "vector.toml"))).code, 0);
+  await using _agent = await startAgent(folder);
+  const expected = { message: "one", host: hostname(), from: join(folder, "app.log") };
+  await eventually(() => assert.deepEqual(records(folder, "logs-file"), [expected]));
+});
+
+test("import exits with 3 if it wrote an incomplete config, and with 1 if it wrote nothing", async () => {
+  const output = `output.kafka: {hosts: [${BROKER}], topic: t}\n`;
+  const folder = writeFiles({
+    "script.yml": `filebeat.inputs: [{paths: [DIR/a.log]}]\nprocessors: [{script.source: x}]\n${output}`,
+    "tcp.yml": `filebeat.inputs: [{type: tcp}]\n${output}`,
+  });
+  const convert = (name: string, ...flags: string[]) =>
+    importInto(folder, "filebeat", join(folder, name), ...flags);
+  assert.equal((await convert("tcp.yml")).code, 1);
+  assert.ok(!existsSync(join(folder, "agent.yaml")));
+
+  const incomplete = await convert("script.yml");
+  assert.equal(incomplete.code, 3);
+  assert.match(incomplete.stdout, /^unsupported .*script\.yml:2 processors\.0\.script\.source/m);
+  assert.equal((await runBin("logagent", ["check", "--config", join(folder, "agent.yaml")])).code, 0);
+
+  assert.equal((await convert("script.yml")).code, 1);
+  assert.equal((await convert("script.yml", "--force")).code, 3);
+});

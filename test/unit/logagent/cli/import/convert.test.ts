@@ -1,0 +1,270 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { parse } from "yaml";
+import { importFilebeat } from "../../../../../logagent/cli/import/filebeat/import.ts";
+import { importFluentBit } from "../../../../../logagent/cli/import/fluent-bit/import.ts";
+import { reportLines } from "../../../../../logagent/cli/import/report.ts";
+import { verdictOf } from "../../../../../logagent/cli/import/source/options.ts";
+import type { Environment } from "../../../../../logagent/cli/import/source/variables.ts";
+import { makePlan } from "../../../../../logagent/cli/import/target/plan.ts";
+import { importVector } from "../../../../../logagent/cli/import/vector.ts";
+import { temporaryFolder } from "../../../../support/process.ts";
+
+/** The first file is the main one. */
+function convert(
+  importer: typeof importFilebeat,
+  files: Readonly<Record<string, string | Buffer>>,
+  environment: Environment = {},
+) {
+  const folder = temporaryFolder("convert");
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
+  const { options, drafts } = importer(join(folder, Object.keys(files)[0] ?? ""), environment);
+  const { agentYaml, collectJson } = makePlan(drafts);
+  const keysWith = (status: string) =>
+    options.filter((option) => verdictOf(option).status === status).map(({ key }) => key);
+  return {
+    agent: parse(agentYaml),
+    entries: JSON.parse(collectJson),
+    unsupported: keysWith("unsupported"),
+    differs: keysWith("differs"),
+    unnecessary: keysWith("unnecessary"),
+    everything: [agentYaml, collectJson, ...reportLines(options)].join("\n"),
+  };
+}
+
+const filebeat = (text: string, environment?: Environment) =>
+  convert(importFilebeat, { "filebeat.yml": text }, environment);
+const fluentBit = (text: string, others = {}) => convert(importFluentBit, { "main.conf": text, ...others });
+
+const INPUT = "filebeat.inputs:\n- paths: [/var/log/a.log]\n";
+const OUTPUT = "output.kafka:\n  hosts: [k]\n  topic: t\n";
+const TAIL = "[INPUT]\n  Name tail\n  Path /var/log/a.log\n";
+const KAFKA = "[OUTPUT]\n  Name kafka\n  Match *\n  Brokers k:9092\n  Topics t\n";
+
+suite("importFilebeat()", () => {
+  test("reads nested and dotted keys, anchors, UTF-16 and CRLF alike", () => {
+    const nested =
+      "filebeat:\r\n  inputs:\r\n  - <<: &a {paths: [/var/log/a.log]}\r\noutput:\r\n  kafka: {hosts: ['k'], topic: 't'}#x\r\n";
+    const saved = convert(importFilebeat, { "f.yml": Buffer.from(`\ufeff${nested}`, "utf16le") });
+    assert.deepEqual(
+      [saved.entries, saved.agent, saved.unsupported],
+      [filebeat(INPUT + OUTPUT).entries, filebeat(INPUT + OUTPUT).agent, []],
+    );
+  });
+
+  test("uses the last of two equal keys, and reports the first", () => {
+    const { entries, unnecessary } = filebeat(`${INPUT}${OUTPUT}  topic: later\n`);
+    assert.deepEqual([entries[0].topic, unnecessary], ["later", ["output.kafka.topic"]]);
+  });
+
+  test("expands variables, and reports an unset one", () => {
+    const text = `${INPUT}  fields: {a: '\${A:one}', b: '\${B}', c: '\${HOSTNAME}'}\noutput.kafka: {hosts: '\${HOSTS}', topic: t}`;
+    const { entries, agent, unsupported } = filebeat(text, { HOSTS: '["a:1","b"]' });
+    assert.deepEqual(agent.sink.brokers, ["a:1", "b:9092"]);
+    assert.deepEqual(entries[0].fields, { a: "one", c: "${hostname}", input: { type: "log" } });
+    assert.deepEqual(unsupported, ["filebeat.inputs.0.fields.b"]);
+  });
+
+  test("copies no secret to the files or the report", () => {
+    const login =
+      "  username: u\n  password: hunter2\n  ssl.key: '-----BEGIN hunter2'\n  headers: [{key: Authorization, value: hunter2}]\n";
+    const { agent, everything } = filebeat(
+      `${INPUT}  fields.token: \${T}\n${OUTPUT}${login}  password=hunter2: 1\n`,
+      { T: "hunter2" },
+    );
+    assert.deepEqual(agent.sink.sasl, {
+      mechanism: "plain",
+      username: "u",
+      passwordFile: "kafka-default.password",
+    });
+    assert.doesNotMatch(everything, /hunter2/);
+  });
+
+  test("names the line of a syntax error without quoting it", () => {
+    assert.throws(
+      () => filebeat(`${OUTPUT}  password: hunter2: x\n`),
+      ({ message }: Error) => /line 4/.test(message) && !/hunter2/.test(message),
+    );
+  });
+
+  test("gives an input whose lines Filebeat drops for lack of a topic no entry", () => {
+    const { entries, unsupported } = filebeat(
+      `${INPUT}output.kafka: {hosts: [k], topic: '%{[fields.typo]}'}`,
+    );
+    assert.deepEqual([entries, unsupported], [[], ["filebeat.inputs.0.paths"]]);
+  });
+
+  test("gives a second input on the same files a sink of its own", () => {
+    const { entries, agent, unsupported } = filebeat(
+      `${INPUT}- {paths: [/var/log/a.log], tags: [x]}\n- paths: [/var/log/b.log]\n${OUTPUT}`,
+    );
+    const placed = entries.map(({ path, sinks }: Record<string, unknown>) => [path, sinks]);
+    assert.deepEqual(placed, [
+      ["/var/log/a.log", undefined],
+      ["/var/log/a.lo[g]", ["output-2"]],
+      ["/var/log/b.log", undefined],
+    ]);
+    assert.deepEqual([agent.sinks["output-2"], unsupported], [agent.sink, []]);
+  });
+
+  test("converts exclude_files to globs where they are equivalent", () => {
+    const globs = (pattern: string) =>
+      filebeat(`${INPUT}  exclude_files: ['${pattern}']\n${OUTPUT}`).entries[0].excludePaths;
+    assert.deepEqual(globs(String.raw`\.(gz|zip)$`), ["/**/*.gz", "/**/*.zip"]);
+    assert.deepEqual(globs(".gz$"), ["/**/*?gz"]);
+    assert.deepEqual(globs("debug"), ["/**/*debug*"]);
+    assert.deepEqual(globs("/old/"), ["/**/old/*"]);
+    assert.equal(globs(String.raw`\d+$`), undefined);
+  });
+
+  test("doesn't apply the options that a filestream input ignores", () => {
+    const { entries, unsupported } = filebeat(
+      `${INPUT}  type: filestream\n  json.keys_under_root: true\n${OUTPUT}`,
+    );
+    assert.deepEqual([entries[0].parse, unsupported], [undefined, []]);
+  });
+
+  test("doesn't filter by a field that a script may have added", () => {
+    const { entries, unsupported } = filebeat(
+      `${INPUT}${OUTPUT}processors: [{script.source: x}, {drop_event.when.not.equals.keep: y}]`,
+    );
+    assert.deepEqual([entries.length, unsupported.length], [1, 2]);
+  });
+
+  test("filters by Docker's metadata, and makes a constant key a variable", () => {
+    const input = "filebeat.inputs: [{type: container, paths: [/var/lib/docker/containers/*/*.log]}]\n";
+    const processors =
+      "processors: [{add_docker_metadata: ~}, {drop_event.when.not.equals.container.name: web}]";
+    const { entries, agent, unsupported } = filebeat(`${input}${OUTPUT}  key: fixed\n${processors}`);
+    assert.deepEqual(
+      [entries[0].docker, entries[0].includeWhen, unsupported],
+      [true, [{ "docker.name": "web" }], []],
+    );
+    assert.deepEqual([entries[0].key, agent.variables], ["${key1}", { key1: "fixed" }]);
+  });
+
+  test("reports that the host's metadata is a snapshot", () => {
+    const { entries, differs } = filebeat(`${INPUT}${OUTPUT}processors: [{add_host_metadata: ~}]`);
+    assert.deepEqual(
+      [entries[0].fields.host.os.type, differs],
+      ["linux", ["processors.0.add_host_metadata"]],
+    );
+  });
+});
+
+suite("importFluentBit()", () => {
+  test("reads includes, @SET, YAML and ConfigMaps alike", () => {
+    const { entries } = fluentBit(TAIL + KAFKA);
+    const classic = fluentBit(`@SET log=a\r\n@include in-*.conf\r\n${KAFKA.toLowerCase()}`, {
+      "in-1.conf": TAIL.replace("a.log", "${log}.log"),
+    });
+    const yaml =
+      "env: {log: a}\npipeline:\n  inputs: [{name: tail, path: '/var/log/${log}.log'}]\n  outputs: [{Name: kafka, match: '*', brokers: k, topics: t}]";
+    const indented = (text: string) => text.replace(/^/gm, "    ");
+    const manifest = `kind: ConfigMap\ndata:\n  fluent-bit.conf: |\n${indented(`@INCLUDE in.conf\n${KAFKA}`)}\n  in.conf: |\n${indented(TAIL)}`;
+    for (const other of [
+      classic,
+      convert(importFluentBit, { "f.yaml": yaml }),
+      convert(importFluentBit, { "map.yaml": manifest }),
+    ])
+      assert.deepEqual([other.entries, other.unsupported], [entries, []]);
+  });
+
+  test("names the cause and line of unreadable input", () => {
+    assert.throws(() => fluentBit(`${TAIL}@INCLUDE gone.conf\n`), /gone\.conf, which line 4/);
+    assert.throws(() => fluentBit("@INCLUDE main.conf\n"), /cycle/);
+    assert.throws(
+      () => fluentBit(`${KAFKA}  rdkafka.sasl.password=hunter2\n`),
+      /line 6 has a key without a value$/,
+    );
+  });
+
+  test("ships one entry to several clusters, with their logins", () => {
+    const login = [
+      "security.protocol SASL_SSL",
+      "sasl.mechanism SCRAM-SHA-512",
+      "sasl.username u",
+      "sasl.password hunter2",
+      "compression.codec lz4",
+    ];
+    const { entries, agent, everything, unsupported } = fluentBit(
+      TAIL + KAFKA + KAFKA.replace("k:", "other:") + login.map((line) => `  rdkafka.${line}\n`).join(""),
+    );
+    const { tls, sasl, compression } = agent.sinks["output-2"];
+    assert.deepEqual([entries.length, entries[0].sinks, unsupported], [1, ["default", "output-2"], []]);
+    assert.deepEqual([tls.enabled, sasl.mechanism, compression], [true, "scram-sha-512", "lz4"]);
+    assert.doesNotMatch(everything, /hunter2/);
+  });
+
+  test("reports a filter that matches only some files of an input", () => {
+    const tail = "[INPUT]\n  Name tail\n  Tag app.*\n  Path /var/log/*.log\n";
+    const withMatch = (match: string) =>
+      fluentBit(`${tail}[FILTER]\n  Name modify\n  Match ${match}\n  Add a b\n${KAFKA}`);
+    assert.deepEqual(withMatch("app.var.log.*").entries[0].fields, { a: "b" });
+    assert.deepEqual(
+      [withMatch("other.*").entries[0].fields, withMatch("other.*").unsupported],
+      [undefined, []],
+    );
+    assert.equal(withMatch("app.*web*").unsupported.length, 3);
+  });
+
+  test("keeps the line if its parser needs lookaround", () => {
+    const parsers = "[PARSER]\n  Name p\n  Format regex\n  Regex ^(?<a>x)(?!y)\n";
+    const filters =
+      "[FILTER]\n  Name parser\n  Match *\n  Key_Name log\n  Parser p\n[FILTER]\n  Name modify\n  Match *\n  Remove log\n";
+    const { entries, unsupported } = fluentBit(
+      `[SERVICE]\n  Parsers_File p.conf\n${TAIL}${filters}${KAFKA}`,
+      { "p.conf": parsers },
+    );
+    assert.deepEqual([entries[0].parse, entries[0].dropFields], [undefined, undefined]);
+    assert.ok(unsupported.includes("filter.0.parser"));
+  });
+
+  test("reports missing pod metadata, unless a later filter removes it", () => {
+    const pods =
+      "[INPUT]\n  Name tail\n  Path /var/log/containers/*_shop_*.log\n  multiline.parser cri\n[FILTER]\n  Name kubernetes\n  Match *\n";
+    const { entries, unsupported } = fluentBit(pods + KAFKA);
+    assert.deepEqual(
+      [entries[0].path, entries[0].kubernetes, unsupported],
+      ["/var/log/pods/shop_*_*/*/*.log", {}, ["filter.0.name"]],
+    );
+    assert.deepEqual(
+      fluentBit(`${pods}[FILTER]\n  Name modify\n  Match *\n  Remove kubernetes\n${KAFKA}`).unsupported,
+      [],
+    );
+  });
+
+  test("routes by Topic_Key", () => {
+    const { entries } = fluentBit(
+      `${TAIL}  Parser json\n${KAFKA.replace("Topics t", "Topics t, audit")}  Topic_Key to\n`,
+    );
+    assert.deepEqual(
+      [entries[0].topic, entries[0].routes],
+      ["t", [{ topic: "audit", when: { to: "audit" } }]],
+    );
+  });
+});
+
+suite("importVector()", () => {
+  test("reports a transform, and converts the source behind it", () => {
+    const text = `
+sources: {app: {type: file, include: [/var/log/a.log], read_from: end}}
+transforms: {shape: {type: remap, inputs: [app], source: .a = 1}}
+sinks: {bus: {type: kafka, inputs: [shape], bootstrap_servers: k, topic: t, encoding.codec: text}}`;
+    const { entries, unsupported } = convert(importVector, { "vector.yaml": text });
+    assert.deepEqual([entries[0].format, entries[0].from], ["raw", "end"]);
+    assert.deepEqual(
+      unsupported,
+      ["type", "inputs", "source"].map((name) => `transforms.shape.${name}`),
+    );
+  });
+
+  test("names the line of invalid TOML", () => {
+    assert.throws(
+      () => convert(importVector, { "v.toml": "[sinks.a]\npassword = hunter2\n" }),
+      ({ message }: Error) => /line 2/.test(message) && !/hunter2/.test(message),
+    );
+  });
+});
