@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createRequire } from "node:module";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 import { Reader, Writer } from "@platformatic/kafka";
 import type { ProducerState } from "../../../../../logagent/outputs/batching/destination.ts";
 import "../../../../support/kafka/kafkajs-zstd.ts";
@@ -94,6 +95,8 @@ export class FakeCluster implements AsyncDisposable {
   readonly initProducerNodes = new Set<number>();
   /** The only password that SASL PLAIN accepts. Undefined if no login is required. */
   password: string | undefined;
+  /** If set, logins use SASL OAUTHBEARER instead. */
+  acceptsToken: ((token: string) => boolean) | undefined;
   /** The client ids of all requests. */
   readonly clientIds = new Set<string>();
   /** Batches that arrived, in order. */
@@ -104,11 +107,12 @@ export class FakeCluster implements AsyncDisposable {
   readonly #nodes: Node[] = [];
   #lastProducerId = 1000n;
 
-  static async start(nodes = 1): Promise<FakeCluster> {
+  static async start(nodes = 1, tls?: TlsOptions): Promise<FakeCluster> {
     const cluster = new FakeCluster();
     for (let i = 0; i < nodes; i++) {
       const sockets = new Set<Socket>();
-      const server = createServer((socket) => cluster.#serve(socket, i, sockets));
+      const serve = (socket: Socket) => cluster.#serve(socket, i, sockets);
+      const server = tls === undefined ? createServer(serve) : createTlsServer(tls, serve);
       server.listen(0, "127.0.0.1");
       await once(server, "listening");
       cluster.#nodes.push({ server, sockets });
@@ -239,7 +243,12 @@ export class FakeCluster implements AsyncDisposable {
       case API.saslHandshake:
         return Writer.create()
           .appendInt16(0)
-          .appendArray(["PLAIN"], (w, name) => w.appendString(name, false), false, false);
+          .appendArray(
+            [this.acceptsToken === undefined ? "PLAIN" : "OAUTHBEARER"],
+            (w, name) => w.appendString(name, false),
+            false,
+            false,
+          );
       case API.login:
         return this.#login(body);
       default:
@@ -248,7 +257,10 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   #login(body: Buffer): Writer {
-    const isRight = body.subarray(4).toString().split("\0")[2] === this.password;
+    const message = body.subarray(4).toString();
+    const isRight =
+      this.acceptsToken?.(/auth=Bearer ([\w-]+)/.exec(message)?.[1] ?? "") ??
+      message.split("\0")[2] === this.password;
     return Writer.create()
       .appendInt16(isRight ? NONE : SASL_AUTHENTICATION_FAILED)
       .appendString(isRight ? null : "Authentication failed: Invalid username or password", false)
