@@ -8,7 +8,13 @@ import { type FieldIssue, parseFields } from "../schema/field-issues.ts";
 import { fieldNamesAt, leafFields } from "../schema/schema-fields.ts";
 import { missingSpaceHint } from "../schema/syntax-hints.ts";
 import { readYaml, type YamlText } from "../schema/yaml.ts";
-import { controlCharacters, misplacedCredentials, missingPassword, sharedIdentity } from "./checks.ts";
+import {
+  controlCharacters,
+  loginIssues,
+  misplacedCredentials,
+  missingPassword,
+  sharedIdentity,
+} from "./checks.ts";
 import { type AgentConfig, agentConfigSchema, isStandalone } from "./config.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
 import { ownPathWarnings, withAbsolutePaths } from "./paths.ts";
@@ -90,6 +96,7 @@ function validate(
     ...controlCharacters(withoutEntries(written)),
     ...groupsUnsupportedByKey(config),
     ...needlessStore(config, input),
+    ...loginIssues(config),
     ...check(config),
   ];
   if (issues.length > 0) throw badFields(issues);

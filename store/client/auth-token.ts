@@ -1,6 +1,7 @@
 import { Metadata } from "@grpc/grpc-js";
+import { errorMessage } from "../../base/errors.ts";
 import type { Connection } from "./connection.ts";
-import { type Failure, failureOf, isTokenOutdated } from "./failure.ts";
+import { type Failure, failureOf, isTokenOutdated, TransportError } from "./failure.ts";
 import { METHODS } from "./method.ts";
 
 /** A user name and password, or an existing token. */
@@ -8,6 +9,7 @@ export type Credentials = Login | { readonly token: string };
 
 interface Login {
   readonly user: string;
+  /** Read for each authentication. If a getter throws, the attempt fails and is retried. */
   readonly password: string;
   /** Fail if auth is disabled. By default, calls then go without a token, and the client certificate may apply. */
   readonly needsUsers?: boolean;
@@ -33,7 +35,7 @@ export class AuthToken {
     this.#credentials = credentials;
   }
 
-  /** Rejects with a gRPC ServiceError. */
+  /** Rejects with a gRPC ServiceError, or with TransportError. */
   async get(options: {
     readonly connection: Connection;
     readonly timeoutMs: number;
@@ -65,13 +67,15 @@ export class AuthToken {
   }
 
   async #fetch(
-    { user, password, needsUsers = false }: Login,
+    login: Login,
     options: {
       readonly connection: Connection;
       readonly timeoutMs: number;
       readonly signal: AbortSignal;
     },
   ): Promise<string> {
+    const { user, needsUsers = false } = login;
+    const password = passwordOf(login);
     const call = { ...options, metadata: new Metadata() };
     try {
       return (await options.connection.unary(METHODS.authenticate, { name: user, password }, call)).token;
@@ -80,6 +84,14 @@ export class AuthToken {
       if (!needsUsers && failureOf(error).detail === NOT_ENABLED) return NO_TOKEN;
       throw error;
     }
+  }
+}
+
+function passwordOf(login: Login): string {
+  try {
+    return login.password;
+  } catch (cause) {
+    throw new TransportError(errorMessage(cause), { maybeSent: false, cause });
   }
 }
 

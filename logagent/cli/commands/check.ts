@@ -15,6 +15,7 @@ import { readLocalConfig } from "../../control/config/local-config.ts";
 import { literalNameProblem } from "../../inputs/file/discovery/glob-walk.ts";
 import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
+import { checkKeytab, readPasswordFile } from "../../outputs/kafka/connection/secrets.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
 import { printLines, printNote } from "./terminal.ts";
 
@@ -39,8 +40,7 @@ export function checkCommand(): Command {
 async function check(options: CheckOptions): Promise<void> {
   const { config, warnings } = await loadConfig(options.config);
   await readPemFiles(config, options.config);
-  for (const { sasl } of [config.sink, ...Object.values(config.sinks)])
-    if (sasl.mechanism === "oauthbearer" && sasl.tokenFile !== undefined) await readTokenFile(sasl.tokenFile);
+  await readSecretFiles(config);
   for (const warning of warnings) printNote(warning);
   printLines([`${options.config}: valid`]);
   if (options.collect !== undefined)
@@ -87,6 +87,23 @@ async function readPemFiles({ store, sink, sinks, syslog }: AgentConfig, file: s
     printNote(
       `${file}: warning: ${name}.${there} is set without ${name}.${missing}, so the agent presents no certificate`,
     );
+  }
+}
+
+async function readSecretFiles({ store, sink, sinks }: AgentConfig): Promise<void> {
+  const read = async (option: string, path: string | undefined, validate: (path: string) => unknown) => {
+    try {
+      if (path !== undefined) await validate(path);
+    } catch (cause) {
+      throw new CodedError("EBADCONFIG", `Cannot read ${option} ${path}: ${fileProblem(cause)}`, { cause });
+    }
+  };
+  await read("store.passwordFile", store.passwordFile, readPasswordFile);
+  const further = Object.entries(sinks).map(([name, one]) => [`sinks.${name}`, one] as const);
+  for (const [section, { sasl }] of [["sink", sink] as const, ...further]) {
+    if (sasl.tokenFile !== undefined) await readTokenFile(sasl.tokenFile);
+    await read(`${section}.sasl.passwordFile`, sasl.passwordFile, readPasswordFile);
+    await read(`${section}.sasl.keytab`, sasl.keytab, checkKeytab);
   }
 }
 

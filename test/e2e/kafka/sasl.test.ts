@@ -117,15 +117,23 @@ test("oauthbearer fetches a new token before the current one expires", async () 
   });
   const port = await freePort();
   await once(endpoint.listen(port, "127.0.0.1"), "listening");
+  const passwordFile = join(folder, "client-secret");
+  writeFileSync(passwordFile, `${user.password}\n`);
   await shipThroughSessions({
     mechanism: "oauthbearer",
-    ...user,
+    username: user.username,
+    password: "",
+    passwordFile,
+    audience: "api://kafka",
     tokenUrl: `http://127.0.0.1:${port}/token`,
     scope: "a b",
     extensions: ["cluster=one"],
   });
   assert.ok(requested.length > 1);
-  assert.equal(requested[0], "agent:s%C3%A9%3Dc%2Cret grant_type=client_credentials&scope=a+b");
+  assert.equal(
+    requested[0],
+    "agent:s%C3%A9%3Dc%2Cret grant_type=client_credentials&scope=a+b&audience=api%3A%2F%2Fkafka",
+  );
 });
 
 for (const type of ["kafka", "kafkajs"]) {
@@ -149,6 +157,26 @@ for (const type of ["kafka", "kafkajs"]) {
     assert.equal((await agent.running().stop()).code, 0);
   });
 }
+
+for (const type of ["kafka", "kafkajs"] as const)
+  test(`a sink follows its password file from missing to wrong to right (${type})`, async () => {
+    const topic = uniqueTopic("logins");
+    await kafka.createTopic(topic);
+    const passwordFile = join(folder, topic);
+    const sasl = { mechanism: "scram-sha-512", username: user.username, password: "", passwordFile } as const;
+    await using sink = openSink(sinkOptions({ type, brokers, tls, sasl }), testDeps());
+    const file = new RecordedFile(topic);
+    const delivered = sink.deliver(file.next(topic, ["a"]), soon());
+    const reports = (pattern: RegExp) =>
+      eventually(() => assert.match(JSON.stringify(sink.topic(topic)), pattern), { timeoutMs: 60_000 });
+    await reports(/kafka-login-failed.*sink\.sasl\.passwordFile.*no such file/);
+    writeFileSync(passwordFile, "previous\n");
+    await reports(/invalid credentials/);
+    writeFileSync(passwordFile, `${user.password}\n`);
+    await delivered;
+    await sink.flush(soon());
+    file.assertComplete();
+  });
 
 test("errors name the setting that is wrong", async () => {
   const tokenFile = join(folder, "expired");

@@ -6,7 +6,7 @@ import { DeliveryError } from "../../batching/destination.ts";
 import { loginError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
 import { destroyCache, GssContext, GssError, LIBRARY, loadLibrary } from "./libgssapi.ts";
-import { checkKeytab } from "./secrets.ts";
+import { checkKeytab, secretFileError } from "./secrets.ts";
 
 /** The bit for "no security layer". Kafka uses TLS instead. */
 const NO_SECURITY_LAYER = 1;
@@ -54,7 +54,9 @@ export async function kerberos(
       `cannot load ${LIBRARY}: install libgssapi-krb5-2 (Debian) or krb5-libs (RHEL): ${errorMessage(error)}`,
     );
   }
-  await checkKeytab(keytab);
+  await checkKeytab(keytab).catch((error) => {
+    throw secretFileError(`sink.sasl.keytab ${keytab}`, error);
+  });
   const cache = `MEMORY:${principal} ${keytab}`;
   const login = { principal, keytab, cache, service: `${serviceName}@${host}` };
   // A native call cannot be cancelled. After an abort it finishes in the background, and then frees its context.

@@ -5,6 +5,7 @@ import koffi from "koffi";
 export const LIBRARY = "libgssapi_krb5.so.2";
 
 const GSS_C_INITIATE = 1;
+const GSS_C_GSS_CODE = 1;
 const GSS_C_MECH_CODE = 2;
 /** GSS_C_MUTUAL_FLAG, GSS_C_SEQUENCE_FLAG and GSS_C_INTEG_FLAG (RFC 4752 §3.1). */
 const CONTEXT_FLAGS = 2 | 8 | 32;
@@ -31,7 +32,9 @@ export class GssError extends Error {
 
   constructor(major: number, minor: number) {
     const text = emptyBuffer();
-    native().displayStatus([0], minor, GSS_C_MECH_CODE, null, [0], text);
+    // The text of the minor status 0 is "Success".
+    const [status, type] = minor === 0 ? [major, GSS_C_GSS_CODE] : [minor, GSS_C_MECH_CODE];
+    native().displayStatus([0], status, type, null, [0], text);
     super(take(text).toString());
     this.routine = (major >>> 16) & 0xff;
     this.minor = minor;

@@ -4,12 +4,11 @@ import { DeliveryError } from "../../batching/destination.ts";
 import { CODES, outcomeOf } from "../error-codes.ts";
 import { loginError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
-import type { Api } from "../protocol/api.ts";
 import { SASL_AUTHENTICATE, SASL_HANDSHAKE } from "../protocol/session.ts";
 import type { KafkaConnection } from "./connection.ts";
-import { OauthTokens, readTokenFile } from "./oauth-tokens.ts";
+import { OauthTokens } from "./oauth-tokens.ts";
 import { scram } from "./scram.ts";
-import { checkKeytab, saslPassword } from "./secrets.ts";
+import { saslPassword } from "./secrets.ts";
 
 /** Sends one SASL message and resolves with the broker's response. */
 type Exchange = (message: Buffer) => Promise<Buffer>;
@@ -27,28 +26,6 @@ export interface Mechanism {
 
 /** Separates the fields of an OAUTHBEARER message (RFC 7628). */
 const SEPARATOR = "\x01";
-
-/** SaslAuthenticate with a binary payload, which GSSAPI needs. */
-const AUTHENTICATE: Api<
-  Buffer,
-  { errorCode: number; errorMessage: string; message: Buffer; sessionMs: number }
-> = {
-  ...SASL_AUTHENTICATE,
-  write: (writer, message) => writer.bytes(message),
-  read: (reader, version) => ({
-    errorCode: reader.int16(),
-    errorMessage: reader.string(),
-    message: reader.bytes(),
-    sessionMs: version >= 1 ? Number(reader.int64()) : 0,
-  }),
-};
-
-/** Reads the token file, password file or keytab of a sink. Rejects with DeliveryError if it is unusable. */
-export async function checkSecretFiles({ sasl }: Pick<KafkaOptions, "sasl">): Promise<void> {
-  saslPassword(sasl);
-  if (sasl.tokenFile !== undefined) await readTokenFile(sasl.tokenFile);
-  if (sasl.keytab !== undefined) await checkKeytab(sasl.keytab);
-}
 
 /** Returns undefined if SASL is off. */
 export function mechanismOf(options: KafkaOptions, clock: Clock): Mechanism | undefined {
@@ -96,7 +73,7 @@ export async function logIn(
     );
   let sessionMs = 0;
   await mechanism.run(async (message) => {
-    const response = await connection.request(AUTHENTICATE, message);
+    const response = await connection.request(SASL_AUTHENTICATE, message);
     if (response.errorCode !== CODES.NONE)
       throw loginError(response.errorMessage || outcomeOf(response.errorCode).name);
     sessionMs = response.sessionMs;

@@ -17,29 +17,25 @@ export function saslPassword({ password, passwordFile }: KafkaOptions["sasl"]): 
   }
 }
 
-/** Ignores one trailing newline. Synchronous, because kafkajs and the store client read the password as a property. */
+/** Ignores a byte order mark and one trailing newline. Synchronous, because kafkajs and the store client read the password as a property. */
 export function readPasswordFile(path: string): string {
   const stats = statSync(path);
   // Opening a FIFO would block the event loop.
   if (!stats.isFile()) throw new Error("it is not a regular file");
   if (stats.size > PASSWORD_BYTES_MAX) throw new Error(`it is larger than ${PASSWORD_BYTES_MAX} bytes`);
-  const password = readFileSync(path, "utf8").replace(/\r?\n$/, "");
+  const password = readFileSync(path, "utf8").replace(/^\ufeff|\r?\n$/g, "");
   if (password === "") throw new Error("it is empty");
   return password;
 }
 
-/** libkrb5 reports an unusable keytab only as missing credentials. Rejects with DeliveryError. */
+/** Rejects if the file is unusable, which libkrb5 would report only as missing credentials. */
 export async function checkKeytab(path: string): Promise<void> {
-  try {
-    await using file = await open(path);
-    const { buffer } = await file.read(Buffer.alloc(1));
-    if (buffer[0] !== KEYTAB_MAGIC) throw new Error("it is not a keytab");
-  } catch (error) {
-    throw secretFileError(`sink.sasl.keytab ${path}`, error);
-  }
+  await using file = await open(path);
+  const { buffer } = await file.read(Buffer.alloc(1));
+  if (buffer[0] !== KEYTAB_MAGIC) throw new Error("it is not a keytab");
 }
 
-function secretFileError(what: string, cause: unknown): DeliveryError {
+export function secretFileError(what: string, cause: unknown): DeliveryError {
   return new DeliveryError("SASL_AUTHENTICATION_FAILED", `Cannot read ${what}: ${fileProblem(cause)}`, {
     remedy: "wait",
     cause,

@@ -33,11 +33,11 @@ export const SASL_HANDSHAKE: Api<
 
 /** `sessionMs` is the session lifetime; 0 means unlimited (KIP-368). */
 export const SASL_AUTHENTICATE: Api<
-  string,
+  Buffer,
   {
     readonly errorCode: number;
     readonly errorMessage: string;
-    readonly text: string;
+    readonly message: Buffer;
     readonly sessionMs: number;
   }
 > = {
@@ -45,11 +45,11 @@ export const SASL_AUTHENTICATE: Api<
   key: 36,
   versions: { min: 0, max: 2 },
   flexibleFrom: 2,
-  write: (writer, text) => writer.bytes(Buffer.from(text)),
+  write: (writer, message) => writer.bytes(message),
   read: (reader, version) => ({
     errorCode: reader.int16(),
     errorMessage: reader.string(),
-    text: reader.bytes().toString(),
+    message: reader.bytes(),
     sessionMs: version >= 1 ? Number(reader.int64()) : 0,
   }),
 };

@@ -23,6 +23,23 @@ test("settings that would be ignored are rejected", () => {
   assert.throws(() => parse({ sasl: { mechanism: "oauthbearer" } }), /exactly one of tokenFile and tokenUrl/);
 });
 
+test("logins that cannot work are rejected", () => {
+  const kerberos = { mechanism: "gssapi", principal: "ann", keytab: "/keytab" };
+  const plain = { mechanism: "plain", username: "ann", passwordFile: "/password" };
+  assert.throws(() => parse({ type: "kafkajs", sasl: kerberos }), /kafkajs does not support/);
+  assert.throws(() => parse({ sasl: { mechanism: "gssapi" } }), /keytab and principal/);
+  assert.throws(() => parse({ sasl: { mechanism: "aws-msk-iam" } }), /requires TLS/);
+  assert.throws(() => parse({ sasl: { ...plain, password: "secret" } }), /not both/);
+  assert.throws(() => parse({ sasl: { ...plain, audience: "kafka" } }), /tokenUrl/);
+  const withStore = (store: object) =>
+    parseAgentConfig({ path: "/etc/agent.yaml", text: JSON.stringify({ store }) }, {});
+  assert.throws(() => withStore({ passwordFile: "/password" }), /needs "store.username"/);
+  assert.throws(
+    () => withStore({ username: "ann", password: "a", passwordFile: "/b" }),
+    /cannot be used with/,
+  );
+});
+
 test("PLAIN and SCRAM without a password get a warning, unless the environment has it or Kafka is not used", () => {
   const warnings = (sink: object, env = {}) =>
     parseAgentConfig({ path: "/etc/agent.yaml", text: JSON.stringify({ sink }) }, env).warnings;
