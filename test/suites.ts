@@ -61,6 +61,7 @@ export const SUITES = {
     programs: [
       "test/interop/consumers/run.ts",
       "test/interop/etcd-clients/run.ts",
+      "test/interop/kerberos/run.ts",
       "test/interop/syslog-senders/run.ts",
       "test/interop/logging-libraries/run.ts",
       "test/interop/demo-in-browser.ts",
