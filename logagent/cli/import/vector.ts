@@ -13,6 +13,7 @@ import {
   convertTls,
   convertVerification,
   KEY_NOTE,
+  requireBrokers,
   SIZE_NOTE,
   type Sink,
 } from "./target/kafka.ts";
@@ -52,13 +53,14 @@ export function importVector(file: string, environment: Environment): Conversion
     const upstream = upstreamOf(output, root);
     const transforms = upstream.filter(({ key }) => key.startsWith("transforms."));
     for (const transform of transforms)
-      transform.mark("unsupported", `the entries bypass it, because ${REASONS.script}`);
+      transform.mark("unsupported", `the entries bypass it, because ${reasonFor(transform)}`);
     return upstream
       .filter((component) => !transforms.includes(component))
       .flatMap((source) => source.attempt(() => convertSource(source, sink, directory)) ?? [])
       .map((draft) => {
+        const line = applyLogSchema(root.at("log_schema"), draft);
         if (transforms.length > 0) draft.record.setIncomplete();
-        convertRecords(output, draft);
+        convertRecords(output, draft, line);
         return draft;
       });
   });
@@ -67,6 +69,23 @@ export function importVector(file: string, environment: Environment): Conversion
     ({ input }) => input.peek("data_dir") ?? root.peek("data_dir") ?? DATA_DIRECTORY_DEFAULT,
   );
   return { options, drafts, states: [...new Set(states)], notes: [] };
+}
+
+function reasonFor(transform: Scope): string {
+  const isScript = /^(remap|lua|filter|(exclusive_)?route)$/.test(transform.peek("type") ?? "");
+  return isScript ? REASONS.script : "logagent has no equivalent of this transform";
+}
+
+/** `log_schema` renames the fields of all sources, unless a source has its own key. Returns the path of the line. */
+function applyLogSchema(schema: Scope, { input, record }: Draft): Path {
+  for (const field of ["message", "timestamp", "host", "source_type"])
+    schema.at(`${field}_key`).attempt((key) => {
+      const name = key.text();
+      if (name === undefined || input.at(key.name).exists) return;
+      if (name === "") record.remove([field]);
+      else record.move({ from: [field], to: pathOf(name) });
+    });
+  return pathOf(schema.peek("message_key") ?? "message");
 }
 
 /** The TOML parser keeps no positions, so these options have no line. */
@@ -140,6 +159,14 @@ function convertFile(source: Scope, draft: Draft): Draft {
     if (key === "") record.remove([field]);
     else record.move({ from: [field], to: pathOf(key) });
   }
+  source.at("message_start_indicator").attempt((start) => {
+    if (!start.exists) return;
+    settings.multiline = {
+      start: checkedPattern(start.required()),
+      timeoutMs: source.integer("multi_line_timeout"),
+    };
+  });
+  source.markRest("unnecessary", "it applies only to message_start_indicator", /^multi_line_timeout$/);
   source.at("multiline").attempt((multiline) => {
     if (!multiline.exists) return;
     const mode = MULTILINE_MODES[multiline.required("mode")];
@@ -195,11 +222,11 @@ function convertKafka(output: Scope, directory: string): Sink {
   output.markRest("unnecessary", REASONS.acks, /^acknowledgements/);
   output.markRest("unnecessary", REASONS.retries, /^message_timeout_ms$/);
   output.markRest("unnecessary", REASONS.tuning, /^(batch|buffer|healthcheck|socket_timeout_ms)/);
-  return convertLibrdkafka(output.at("librdkafka_options"), base, directory);
+  return requireBrokers(convertLibrdkafka(output.at("librdkafka_options"), base, directory), output);
 }
 
 /** Converts the options of the sink that depend on a source's fields. */
-function convertRecords(output: Scope, draft: Draft): void {
+function convertRecords(output: Scope, draft: Draft, line: Path): void {
   const { settings, record } = draft;
   output.at("topic").attempt((topic) => {
     if (topic.required().includes("%")) throw new Unsupported("logagent's topics cannot contain a date");
@@ -221,7 +248,7 @@ function convertRecords(output: Scope, draft: Draft): void {
     const codec = encoding.text("codec") ?? encoding.text();
     const [kept, dropped] = [encoding.list("only_fields"), encoding.list("except_fields")];
     if (codec === "text" || codec === "raw_message") {
-      draft.shipOnly(["message"]);
+      draft.shipOnly(line);
       return;
     }
     if (codec !== "json") throw new Unsupported("logagent writes only JSON and raw lines");

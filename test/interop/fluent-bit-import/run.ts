@@ -1,5 +1,5 @@
 // Ships the same files to Kafka with a real Fluent Bit and with its imported config, and compares the records.
-// Usage: FLUENT_BIT=/path/to/fluent-bit node test/interop/fluent-bit-import/run.ts
+// Usage: FLUENT_BIT=/path/to/fluent-bit FLUENT_BIT_PARSERS=/path/to/its/parsers.conf node test/interop/fluent-bit-import/run.ts
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -24,10 +24,16 @@ test("an imported config gives Fluent Bit's records", async (context) => {
     env: { PREFIX: ours },
   });
   assert.equal(imported.code, 0, imported.stdout + imported.stderr);
-  await using _fluentBit = await startProcess(process.env.FLUENT_BIT ?? "fluent-bit", ["-c", config], {
-    env: { PREFIX: theirs },
-    readyLine: "[output:kafka",
-  });
+  // The importer doesn't get this file, so that its own definitions of the stock parsers are compared.
+  const stockParsers = process.env.FLUENT_BIT_PARSERS ?? "/etc/fluent-bit/parsers.conf";
+  await using _fluentBit = await startProcess(
+    process.env.FLUENT_BIT ?? "fluent-bit",
+    ["-R", stockParsers, "-c", config],
+    {
+      env: { PREFIX: theirs },
+      readyLine: "[output:kafka",
+    },
+  );
   await using _agent = await spawnBin("logagent", ["run", "--config", join(folder, "agent.yaml")], {
     env: { LOGAGENT_DATA_DIR: join(folder, "data"), LOGAGENT_HTTP: "off" },
     readyLine: "agent is ready",

@@ -38,6 +38,15 @@ export function hostMetadata({ hasAddresses }: { readonly hasAddresses: boolean 
   };
 }
 
+/** As add_locale writes it, such as `+02:00`. */
+export function utcOffset(): string {
+  const east = -new Date().getTimezoneOffset();
+  const [hours, minutes] = [Math.floor(Math.abs(east) / 60), Math.abs(east) % 60].map((part) =>
+    String(part).padStart(2, "0"),
+  );
+  return `${east < 0 ? "-" : "+"}${hours}:${minutes}`;
+}
+
 export function isCloudHost(): boolean {
   return FIRMWARE_FILES.some((name) => CLOUD_VENDORS.test(readOptional(`/sys/class/dmi/id/${name}`)));
 }

@@ -1,20 +1,30 @@
 // Filebeat's behaviour is taken from the documentation and source of elastic/beats.
-import { basename, resolve } from "node:path";
+import { resolve } from "node:path";
 import { type ConfigFiles, openConfig } from "../source/config-files.ts";
 import { importError, type Option, REASONS, Scope, Unsupported } from "../source/options.ts";
 import { type Environment, expandOption } from "../source/variables.ts";
 import { yamlOptions } from "../source/yaml-options.ts";
 import type { Draft } from "../target/draft.ts";
 import type { Conversion } from "../target/plan.ts";
-import { convertInput } from "./inputs.ts";
+import { CONTAINER_IDS, convertProvider } from "./autodiscover.ts";
+import { convertInput, VERSION } from "./inputs.ts";
+import { convertModule } from "./modules.ts";
 import { convertKafka, convertRecords } from "./output.ts";
 import { convertProcessors } from "./processors.ts";
+import { claimUnknown, isEmpty } from "./unknown-options.ts";
 
 /** `${NAME}`, `${NAME:default}` and `${NAME:?message}`. A default may contain one further variable. */
 const VARIABLE =
   /\$(?<escaped>\$\{)|\$\{(?<name>[\w.-]+)(?::\?[^}]*|:(?<fallback>(?:\$\{[^}]*\}|[^}])*))?\}/g;
 const PROCESS_OPTIONS =
   /^(logging|monitoring|xpack|http|path|max_procs|seccomp|instrumentation|features|migration|keystore|strict\.perms|filebeat\.shutdown_timeout)(\.|$)/;
+/** The lists below `filebeat` whose items read logs. */
+const SOURCES = {
+  inputs: convertInput,
+  prospectors: convertInput,
+  modules: convertModule,
+  "autodiscover.providers": convertProvider,
+};
 const NOTES = [
   "The records have the layout of Filebeat 8, but `agent.id` is the agent ID, and `agent.ephemeral_id` and the file's inode are absent.",
 ];
@@ -22,34 +32,34 @@ const NOTES = [
 export function importFilebeat(file: string, environment: Environment): Conversion {
   const files = openConfig(file, /^filebeat.*\.ya?ml$/);
   const written = yamlOptions(files.main);
-  const variables = { ...configVariables(written, files), ...environment };
+  const variables = { ...configVariables(written, files), ...environment, ...CONTAINER_IDS };
   const expand = (options: readonly Option[]) =>
     options.map((option) => expandOption(option, VARIABLE, variables));
   const main = expand(written);
-  const options = [...main, ...expand(externalInputs(new Scope(main), files))];
+  const external = ["inputs", "prospectors", "modules"].flatMap((kind) =>
+    externalItems(new Scope(main).at(`filebeat.config.${kind}`), files),
+  );
+  const options = [...main, ...expand(external)];
   const root = new Scope(options);
 
   const kafka = root.at("output.kafka");
   if (!kafka.exists || !kafka.flag("enabled", true))
     throw importError(`Cannot import ${file}: it has no enabled output.kafka`);
   const sink = convertKafka(kafka, files.directory);
-  const inputs = root
-    .at("filebeat")
-    .children()
-    .filter(({ name }) => /^(inputs|prospectors)$/.test(name));
-  for (const list of inputs) list.values();
-  const drafts = inputs
-    .flatMap((list) => list.children())
-    .flatMap(
-      (input) => input.attempt(() => convertInput(input, { root, sink, directory: files.directory })) ?? [],
-    );
+  const context = { root, sink, directory: files.directory };
+  const drafts = Object.entries(SOURCES).flatMap(([list, convert]) =>
+    root
+      .at(`filebeat.${list}`)
+      .children()
+      .flatMap((item) => item.attempt(() => convert(item, context)) ?? []),
+  );
   for (const draft of drafts) {
     convertProcessors(draft.input.at("processors"), draft);
     addBeatFields(root, draft);
     convertProcessors(root.at("processors"), draft);
     convertRecords(kafka, draft);
   }
-  claimGeneralOptions(root, files);
+  claimGeneralOptions(root);
   if (drafts.length === 0)
     root.markRest(
       "unsupported",
@@ -70,9 +80,9 @@ function configVariables(options: readonly Option[], { directory }: ConfigFiles)
   };
 }
 
-function externalInputs(root: Scope, files: ConfigFiles): Option[] {
-  const config = root.either("filebeat.config.inputs", "filebeat.config.prospectors");
-  if (!config.exists) return [];
+/** Reads the files that `filebeat.config.inputs` or `.modules` names. */
+function externalItems(config: Scope, files: ConfigFiles): Option[] {
+  if (isEmpty(config)) return [];
   config.markRest("unnecessary", "logagent reloads `collectFile` when it changes", /^reload\./);
   if (!config.flag("enabled", true)) {
     config.markRest("unnecessary", "it is disabled");
@@ -80,10 +90,14 @@ function externalInputs(root: Scope, files: ConfigFiles): Option[] {
   }
   const found = config.at("path").attempt((path) => {
     const matches = files.find(path.required());
-    if (matches.length === 0) throw new Unsupported("it matches no files: import on a host that has them");
-    return matches;
+    if (matches.length > 0) return matches;
+    // The stock config has this path, and no module is enabled by default.
+    if (config.name !== "modules")
+      throw new Unsupported("it matches no files: import on a host that has them");
+    path.mark("converted", "it matches no files here, so no module is enabled");
+    return [];
   });
-  // Each file is a list of inputs.
+  // Each file is a list of inputs or modules.
   return (found ?? []).flatMap((file, index) =>
     yamlOptions(file).map((option) => ({
       ...option,
@@ -101,7 +115,7 @@ function addBeatFields(root: Scope, { input, record }: Draft): void {
     "agent.id": { text: "${ip}" },
     "agent.name": ofHost,
     "agent.type": { text: "filebeat" },
-    "agent.version": { text: "8.19.0" },
+    "agent.version": { text: VERSION },
   });
   const name = root.at("name").attempt((scope) => scope.text());
   if (name) record.set([], { host: { name }, agent: { name } });
@@ -117,28 +131,13 @@ function addBeatFields(root: Scope, { input, record }: Draft): void {
   if (input.at("input_type").exists) record.set([], { input_type: "log", type: type.text() ?? "log" });
 }
 
-function claimGeneralOptions(root: Scope, files: ConfigFiles): void {
-  const modules = root.at("filebeat.config.modules");
-  const pattern = modules.peek("path");
-  const enabled = pattern !== undefined && modules.isOn("enabled", true) ? files.find(pattern) : [];
-  const moduleNote = "modules are not imported: add an entry with a `parse` preset for each";
-  if (enabled.length === 0) modules.mark("unnecessary", "no module is enabled there");
-  else modules.mark("unsupported", `${moduleNote} (${enabled.map(({ name }) => basename(name)).join(", ")})`);
-  const inline = root.at("filebeat.modules");
-  inline.mark(
-    inline.children().length === 0 ? "unnecessary" : "unsupported",
-    inline.children().length === 0 ? "it is empty" : moduleNote,
-  );
-  root
-    .at("filebeat.autodiscover")
-    .mark("unsupported", "add an entry with `docker` or `kubernetes`: see the guide Pod metadata");
-
+function claimGeneralOptions(root: Scope): void {
   for (const output of root
     .at("output")
     .children()
     .filter(({ name }) => name !== "kafka"))
-    if (output.isOn("enabled", true)) output.mark("unsupported", REASONS.otherOutput);
-    else output.mark("unnecessary", "the output is disabled");
+    if (!output.isOn("enabled", true)) output.mark("unnecessary", "the output is disabled");
+    else if (!isEmpty(output)) output.mark("unsupported", REASONS.otherOutput);
   root.markRest("unnecessary", REASONS.process, PROCESS_OPTIONS);
   root.markRest(
     "unnecessary",
@@ -152,6 +151,9 @@ function claimGeneralOptions(root: Scope, files: ConfigFiles): void {
     /^(queue|bulk_queue_size|filebeat\.(spool_size|idle_timeout|publish_async))/,
   );
   root.markRest("unnecessary", "there are no global fields", /^fields_under_root$/);
+  claimUnknown(root, "root");
+  claimUnknown(root.at("filebeat"), "filebeat");
+  for (const option of root.each().filter(isEmpty)) option.markRest("unnecessary", "it is empty");
 }
 
 function registryOf(root: Scope): string {

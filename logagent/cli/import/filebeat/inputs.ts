@@ -1,17 +1,28 @@
 import { escapeGlob } from "../../../../base/patterns/glob.ts";
 import { REASONS, type Scope, Unsupported } from "../source/options.ts";
-import { convertEncoding, convertGlob, Draft, FILE_PATH, type Settings } from "../target/draft.ts";
+import {
+  convertEncoding,
+  convertGlob,
+  Draft,
+  FILE_PATH,
+  PATH_FIELD,
+  type Settings,
+} from "../target/draft.ts";
 import { SIZE_NOTE, type Sink } from "../target/kafka.ts";
 import { anyOf, checkedPattern, not, testField } from "../target/predicates.ts";
 import type { Path } from "../target/record.ts";
 import { parseJson } from "./processors.ts";
+import { claimUnknown, isEmpty } from "./unknown-options.ts";
 import { addFields, addTags, durationMs, pathOf } from "./values.ts";
 
-interface Context {
+export interface InputContext {
   readonly root: Scope;
   readonly sink: Sink;
   readonly directory: string;
 }
+
+/** The release whose layout the `filebeat` schema has. */
+export const VERSION = "8.19.0";
 
 const MULTILINE_LINES_MAX = 1000;
 const MULTILINE_TIMEOUT_MS_DEFAULT = 5000;
@@ -21,24 +32,46 @@ const MULTILINE_MODES: Readonly<Record<string, string>> = {
   "false after": "continuation",
   "true before": "end",
 };
+/** Options that only set a field. */
+const STATIC_OPTIONS = {
+  pipeline: "@metadata.pipeline",
+  index: "@metadata.raw_index",
+  "service.type": "service.type",
+};
 const TUNING =
-  /^(close[._](?!eof|reader\.on_eof)|clean_|scan[._]|backoff|max_backoff|harvester_|buffer_size|force_close_files|file_identity|take_over|rotation\.|prospector\.scanner\.(check_interval|fingerprint|resend_on_touch))/;
+  /^(close[._](?!eof|reader\.on_eof)|clean_|scan[._]|backoff|max_backoff|harvester_|buffer_size|force_close_files|file_identity|take_over|allow_deprecated_|rotation\.|prospector\.scanner\.(check_interval|fingerprint|resend_on_touch))/;
 /** Options of the `log` input that `filestream` has under other names. */
 const IGNORED_BY_FILESTREAM = /^(multiline\.|json\.|exclude_files$|tail_files$|symlinks$|max_bytes$)/;
 
 /** Returns a draft for each path. It has the input's fields, but no processor has run. */
-export function convertInput(input: Scope, context: Context): Draft[] {
+export function convertInput(input: Scope, context: InputContext): Draft[] {
   if (!input.flag("enabled", true)) {
     input.markRest("unnecessary", "the input is disabled");
     return [];
   }
+  return convertEnabledInput(input, context);
+}
+
+export function convertEnabledInput(input: Scope, context: InputContext): Draft[] {
   const type = input.either("type", "input_type").text()?.toLowerCase() ?? "log";
   const drafts = sourcesOf(input, type, context).map((settings) => {
     const draft = new Draft({ input, sink: context.sink, schema: "filebeat", settings, lineKey: "message" });
-    draft.record.addFromSchema({ "@timestamp": {}, "@metadata": {}, "input.type": { text: type } });
+    draft.record.addFromSchema({
+      "@timestamp": {},
+      "@metadata.beat": { text: "filebeat" },
+      "@metadata.type": { text: "_doc" },
+      "@metadata.version": { text: VERSION },
+      "input.type": { text: type },
+    });
     if (type === "journald") draft.record.setIncomplete();
     else convertFile(input, type, draft);
     if (type !== "filestream" && type !== "journald") draft.record.set(["input", "type"], type);
+    for (const [name, field] of Object.entries(STATIC_OPTIONS))
+      input.at(name).attempt((option) => {
+        const value = option.text();
+        if (value?.includes("%{")) throw new Unsupported("a static field cannot contain a format string");
+        if (value) draft.record.set(pathOf(field), value);
+      });
     for (const scope of [context.root, input]) {
       addFields(scope.at("fields"), draft.record, scope.flag("fields_under_root") ? [] : ["fields"]);
       scope.at("tags").attempt((tags) => addTags(tags.list(), draft.record, ["tags"]));
@@ -50,10 +83,13 @@ export function convertInput(input: Scope, context: Context): Draft[] {
   if (!input.at("input_type").exists || !input.key.startsWith("filebeat.prospectors."))
     input.markRest("unnecessary", "Filebeat ignores it since version 6", /^document_type$/);
   input.markRest("unnecessary", REASONS.tuning, TUNING);
+  if (input.flag("keep_null"))
+    input.at("keep_null").mark("differs", "a static field without a value is omitted");
+  if (type !== "journald") claimUnknown(input, "input");
   return drafts;
 }
 
-function sourcesOf(input: Scope, type: string, { directory }: Context): Settings[] {
+function sourcesOf(input: Scope, type: string, { directory }: InputContext): Settings[] {
   if (type === "journald") {
     input.at("type").mark("differs", "some journal fields have other names: see the record format reference");
     const units = input.list("units");
@@ -79,7 +115,7 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
   const path = settings.path ?? "";
   record.addFromSchema({
     "log.offset": {},
-    "log.file.path": { text: /[*?[]/.test(path) ? FILE_PATH : path },
+    "log.file.path": /[*?[]/.test(path) ? { text: FILE_PATH, condition: PATH_FIELD } : { text: path },
     "log.flags": {},
   });
   if (input.key.startsWith("filebeat.prospectors.")) {
@@ -90,6 +126,9 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
   settings.encoding = input.at("encoding").attempt(convertEncoding);
   const ageMs = input.at("ignore_older").attempt(durationMs);
   settings.ignoreOlderThanSeconds = ageMs && Math.ceil(ageMs / 1000);
+
+  if (/^(auto|line_feed|carriage_return_line_feed)$/.test(input.peek("line_terminator") ?? ""))
+    input.text("line_terminator");
 
   const isFilestream = type === "filestream";
   const scanner = isFilestream ? input.at("prospector.scanner") : input;
@@ -109,6 +148,7 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
     messageKey = json.text("message_key") || undefined;
     if (messageKey !== undefined) messageKey = [target, messageKey].filter(Boolean).join(".");
     parseJson(json, draft, { target: pathOf(target), keepsLine: false });
+    claimUnknown(json, "json");
   };
   if (isFilestream) {
     if (input.text("ignore_inactive")) settings.from = "end";
@@ -131,11 +171,16 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
         else throw new Unsupported("the importer knows no equivalent of this parser");
       });
   } else {
+    input.markRest(
+      "unnecessary",
+      "only a filestream input has it",
+      /^(parsers|prospector|message_max_bytes)(\.|$)/,
+    );
     if (input.flag("tail_files")) settings.from = "end";
     if (type !== "log") convertContainer(type === "docker" ? input.at("containers") : input, draft);
-    if (input.at("json").exists)
+    if (!isEmpty(input.at("json")))
       draft.step(input.at("json"), (json) => convertJson(json, json.flag("keys_under_root") ? "" : "json"));
-    if (input.at("multiline").exists)
+    if (!isEmpty(input.at("multiline")))
       input.at("multiline").attempt((multiline) => convertMultiline(multiline, draft));
   }
 
@@ -189,6 +234,8 @@ function convertMultiline(options: Scope, draft: Draft): void {
     maxLines,
     timeoutMs: Math.max(100, durationMs(options.at("timeout")) ?? MULTILINE_TIMEOUT_MS_DEFAULT),
   };
+  if (!options.isOn("skip_newline")) options.text("skip_newline");
+  claimUnknown(options, "multiline");
 }
 
 /** Converts a regular expression for paths that consists of literals, `.`, `.*`, `\d`, classes and anchors. */

@@ -10,18 +10,17 @@ import {
   convertVerification,
   KEY_NOTE,
   requestTimeout,
+  requireBrokers,
   type Sink,
 } from "../target/kafka.ts";
 import { type Path, refuseSecret } from "../target/record.ts";
+import { claimUnknown } from "./unknown-options.ts";
 import { convertCondition, durationMs, pathOf } from "./values.ts";
 
 /** `%{[a.b]}`, `%{[a][b]}` or `%{[a]:default}`. Anything else in the braces is a date. */
 const REFERENCE = /%\{(?:\[([^}]*?)\](?::([^}]*))?|[^}]*)\}/g;
 const TUNING =
   /^(workers?|metadata|bulk_|broker_timeout|channel_buffer_size|keep_alive|flush_interval|queue\.|partition\.\w+\.(reachable_only|group_events))/;
-/** Often indented one level too little or too much, or copied from another output. */
-const IGNORED =
-  /^(enable|reachable_only|loadbalance|index|close_\w+|partition\.\w+\.(required_acks|compression|max_message_bytes))$/;
 
 export function convertKafka(kafka: Scope, directory: string): Sink {
   const sink: Sink = {
@@ -68,10 +67,12 @@ export function convertKafka(kafka: Scope, directory: string): Sink {
   kafka.markRest("unnecessary", REASONS.acks, /^required_acks$/);
   kafka.markRest("unnecessary", REASONS.retries, /^(max_retries|backoff\.)/);
   kafka.markRest("unnecessary", "logagent negotiates the protocol version", /^version$/);
-  kafka.markRest("unnecessary", "Filebeat ignores it here", IGNORED);
   kafka.markRest("unnecessary", REASONS.tuning, TUNING);
+  claimUnknown(kafka, "kafka");
+  claimUnknown(kafka.at("sasl"), "sasl");
+  for (const strategy of kafka.at("partition").children()) claimUnknown(strategy, "strategy");
 
-  return sink;
+  return requireBrokers(sink, kafka);
 }
 
 /** Converts the options of the output that depend on an input's fields. */
@@ -174,8 +175,13 @@ function convertPartitioner(partition: Scope, draft: Draft): void {
   strategy?.values();
   if (strategy?.name === "hash") {
     strategy.text("random");
-    if (strategy.list("hash").length > 0)
-      strategy.at("hash").mark("unsupported", "logagent partitions only by the record's key: set `key`");
+    strategy.at("hash").attempt((hash) => {
+      const [name, ...others] = hash.list();
+      if (name === undefined) return;
+      if (others.length > 0 || draft.hasKey)
+        throw new Unsupported("logagent partitions only by the record's key: set `key`");
+      if (draft.setKeyField(pathOf(name))) hash.mark("differs", `the field becomes the key, and ${KEY_NOTE}`);
+    });
   } else if (strategy !== undefined && draft.hasKey)
     strategy.mark("differs", "records with a key are partitioned by the key");
   // Without a key, all of Filebeat's strategies spread a file over the partitions.

@@ -3,7 +3,7 @@ import type { Draft } from "../target/draft.ts";
 import { addDockerMetadata, addPodMetadata, isDockerLog, isPodLog } from "../target/metadata.ts";
 import type { Path } from "../target/record.ts";
 import { escapeRegex } from "../target/wildcards.ts";
-import { hostMetadata, isCloudHost } from "./host.ts";
+import { hostMetadata, isCloudHost, utcOffset } from "./host.ts";
 import { addFields, addTags, convertCondition, pathOf } from "./values.ts";
 
 type Processor = (options: Scope, draft: Draft) => void;
@@ -37,6 +37,12 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
     dissect,
     timestamp,
     add_host_metadata: addHostMetadata,
+    add_locale: (options, { record }) => {
+      if ((options.text("format") ?? "offset") !== "offset")
+        throw new Unsupported("put the time zone's abbreviation in `fields`");
+      record.set(["event", "timezone"], utcOffset());
+      options.mark("differs", "`fields` has this host's offset as of now, without daylight saving changes");
+    },
     add_cloud_metadata: (options) => {
       if (isCloudHost())
         throw new Unsupported("logagent doesn't query cloud metadata: put the values in `fields`");
@@ -47,7 +53,8 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
         options.mark("unnecessary", "it adds nothing to a file outside Docker's directory");
         return;
       }
-      addDockerMetadata(draft);
+      if (draft.settings.docker) options.mark("differs", "the labels are in the record only once");
+      else addDockerMetadata(draft);
       options.markRest(
         "unnecessary",
         "logagent reads the metadata from the file beside the log",
@@ -59,7 +66,8 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
         options.mark("unnecessary", "it adds nothing to a file that is not a pod's log");
         return;
       }
-      addPodMetadata(draft, options, "filebeat");
+      if (draft.settings.kubernetes) options.mark("unnecessary", "the records have the metadata already");
+      else addPodMetadata(draft, options, "filebeat");
     },
     script: () => {
       throw new Unsupported(REASONS.script);
@@ -112,7 +120,7 @@ function convertItem(item: Scope, draft: Draft): void {
     if (options.name === "drop_event") {
       options.values();
       draft.drop(convertCondition(when, draft.record), options);
-    } else if (constantCondition(when, draft)) {
+    } else if (isUnlessForwarded(when, draft) || constantCondition(when, draft)) {
       const convert = PROCESSORS.get(options.name);
       if (convert === undefined) throw new Unsupported("logagent has no equivalent of this processor");
       convert(options, draft);
@@ -125,6 +133,14 @@ function convertItem(item: Scope, draft: Draft): void {
       options.markRest("unnecessary", "it only names the processor in Filebeat's log", /^(id|tag)$/);
     } else options.markRest("unnecessary", "its condition is true for no input");
   }
+}
+
+/** The stock config's condition for add_host_metadata. With JSON at the top level, the tag could come from the line. */
+function isUnlessForwarded(when: Scope, { record }: Draft): boolean {
+  const isStock = when.options.length === 1 && when.peek("not.contains.tags") === "forwarded";
+  if (!isStock || record.has(["tags"]) || record.find(["tags"])?.kind !== "parsed") return false;
+  when.mark("differs", "the processor also applies to a line that has the tag in its own JSON");
+  return true;
 }
 
 function constantCondition(condition: Scope, { record }: Draft): boolean {

@@ -15,6 +15,7 @@ type Filter = (filter: Scope, draft: Draft, root: Scope) => void;
  */
 export const TIMESTAMP: Path = ["\0time"];
 
+const EXCLUDE_ANNOTATION = "fluentbit.io/exclude";
 const KUBERNETES_CLIENT =
   /^(kube_(url|ca_|token_|tag_prefix|meta_cache|meta_namespace_cache)|tls\.|buffer_size|use_kubelet|kubelet_|dns_|cache_use_docker_id)/;
 
@@ -173,6 +174,11 @@ function nest(filter: Scope, { record }: Draft): void {
     else for (const key of record.keys([parent])) record.move({ from: [parent, key], to: [renamed(key)] });
     return;
   }
+  if (filter.list("wildcard").includes("*") && added === "" && removed === "") {
+    record.move({ from: [], to: [parent] });
+    record.move({ from: [parent, ...TIMESTAMP], to: TIMESTAMP });
+    return;
+  }
   const keys = filter
     .list("wildcard")
     .flatMap((pattern) =>
@@ -218,11 +224,17 @@ function kubernetes(filter: Scope, draft: Draft): void {
   addPodMetadata(draft, filter.at("name"), "fluent-bit");
   for (const name of ["labels", "annotations"])
     if (!filter.flag(name, true)) record.remove(["kubernetes", name]);
-  for (const name of ["k8s-logging.parser", "k8s-logging.exclude"])
-    if (filter.flag(name))
-      filter
-        .at(name)
-        .mark("unsupported", "set `kubernetes.hints`, and change the pods' annotations to logagent's");
+  if (filter.flag("k8s-logging.parser"))
+    filter
+      .at("k8s-logging.parser")
+      .mark("unsupported", "set `kubernetes.hints`, and change the pods' annotations to logagent's");
+  const exclude = filter.at("k8s-logging.exclude");
+  if (exclude.flag()) {
+    draft.settings.kubernetes = { annotations: [EXCLUDE_ANNOTATION] };
+    const name = `kubernetes.annotations.${EXCLUDE_ANNOTATION}`;
+    draft.drop({ kind: "field", name, test: { pattern: "(?i)^(true|on|yes)$" } }, exclude);
+    exclude.mark("differs", "an annotation for a single container or stream is not followed");
+  }
   filter.markRest(
     "unnecessary",
     "the agent config's `kubernetes` section defaults to the in-cluster API",

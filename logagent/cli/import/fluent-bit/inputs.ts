@@ -12,6 +12,7 @@ export function sourcesOf(input: Scope, directory: string): Settings[] {
   const name = input.required("name").toLowerCase();
   input.markRest("unnecessary", REASONS.state, /^db(\.|$)/);
   input.markRest("unnecessary", REASONS.tuning, TUNING);
+  input.markRest("unnecessary", "logagent has no tags", /^tag_regex$/);
   if (name === "systemd") return [journalSource(input)];
   if (name !== "tail") throw new Unsupported("the importer converts only tail and systemd inputs");
   const paths = input.at("path");

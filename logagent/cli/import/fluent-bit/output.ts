@@ -1,6 +1,6 @@
 import { commaList, REASONS, type Scope, Unsupported } from "../source/options.ts";
 import type { Draft, Schema } from "../target/draft.ts";
-import { convertBrokers, convertLibrdkafka, KEY_NOTE, type Sink } from "../target/kafka.ts";
+import { convertBrokers, convertLibrdkafka, KEY_NOTE, requireBrokers, type Sink } from "../target/kafka.ts";
 import { testField } from "../target/predicates.ts";
 import { TIMESTAMP } from "./filters.ts";
 
@@ -19,7 +19,8 @@ export function convertKafka(output: Scope, directory: string): Sink {
   output.markRest("unnecessary", REASONS.retries, /^(retry_limit|queue_full_retries)$/);
   output.markRest("unnecessary", REASONS.tuning, /^(workers$|storage\.|net\.)/);
   output.markRest("unnecessary", "only consumers use it", /^group_id$/);
-  return sink;
+  output.markRest("unnecessary", "the kafka output ignores it", /^(host|port)$/);
+  return requireBrokers(sink, output);
 }
 
 /** The `fluent-bit` schema writes the time as a number. For ISO 8601, the `vector` schema is reshaped instead. */

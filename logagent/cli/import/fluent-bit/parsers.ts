@@ -13,10 +13,20 @@ const TYPES: Readonly<Record<string, FieldType>> = {
 };
 const ACCESS_LOG_TIME = "%d/%b/%Y:%H:%M:%S %z";
 
+const ACCESS_LOG = { format: "regex", time_key: "time", time_format: ACCESS_LOG_TIME };
+const word = (name: string) => String.raw`(?<${name}>\S*)`;
+/** The common log format after its first two columns. */
+const REQUEST = String.raw`${word("user")} \[(?<time>[^\]]+)\] "(?<method>[^\s"]+)(?: +(?<path>[^"]+?)(?: +[^\s"]*)?)?" ${word("code")} ${word("size")}`;
+const COMBINED = ` "(?<referer>[^"]*)" "(?<agent>[^"]*)"`;
+const APACHE = { ...ACCESS_LOG, regex: String.raw`^${word("host")} \S* ${REQUEST}(?:${COMBINED})?$` };
+
 /** What the parsers of these names do in the parsers.conf that Fluent Bit installs. */
 const STOCK_PARSERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   json: { format: "json", time_key: "time", time_format: ACCESS_LOG_TIME },
   logfmt: { format: "logfmt" },
+  apache: APACHE,
+  apache2: APACHE,
+  nginx: { ...ACCESS_LOG, regex: `^${word("remote")} ${word("host")} ${REQUEST}${COMBINED}` },
   docker: { format: "json", time_key: "time", time_format: "%Y-%m-%dT%H:%M:%S.%L", time_keep: "on" },
 };
 
@@ -29,8 +39,7 @@ export function findParser(root: Scope, name: string): Scope {
   if (parser !== undefined) return parser;
   if (!Object.hasOwn(STOCK_PARSERS, name))
     throw new Unsupported("the parser is not defined: put its Parsers_File beside the config");
-  const options = Object.entries(STOCK_PARSERS[name] ?? {});
-  return new Scope(options.map(([key, value]) => ({ key, value, file: "", line: undefined })));
+  return new Scope([]).withDefaults(STOCK_PARSERS[name] ?? {});
 }
 
 /** The container format that a parser reads, if it is one of the usual definitions for that. */
@@ -84,6 +93,9 @@ export function applyParsers(
   first.at("time_format").attempt(() => convertTime(first, draft, target));
   for (const parser of parsers) {
     parser.text("name");
+    for (const decoder of parser.at("decode_field_as").each())
+      if (format === "json" && /^escaped(_utf8)?\s/.test(decoder.peek() ?? ""))
+        decoder.mark("differs", "JSON strings are unescaped once, so a backslash in the text stays");
     parser.markRest("unsupported", "logagent parses only the line itself, not its fields", /^decode_field/);
   }
 }

@@ -70,6 +70,22 @@ export class Scope {
     return this.at([first, ...others].find((name) => this.at(name).exists) ?? first);
   }
 
+  /** The same prefix, with only the options of one name. */
+  only(name: string): Scope {
+    return new Scope(this.at(name).options, this.key);
+  }
+
+  /** Adds options that the shipper implies. They are not in the report. */
+  withDefaults(values: Readonly<Record<string, unknown>>): Scope {
+    const implied = Object.entries(values).map(([name, value]) => ({
+      key: this.#keyOf(name),
+      value,
+      file: "",
+      line: undefined,
+    }));
+    return new Scope([...implied, ...this.options], this.key);
+  }
+
   children(): Scope[] {
     const names = this.options.map((option) => this.nameOf(option).split(".")[0] ?? "");
     return [...new Set(names)].filter((name) => name !== "").map((name) => this.at(name));

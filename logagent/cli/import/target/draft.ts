@@ -22,7 +22,7 @@ export interface Settings {
   encoding?: string | undefined;
   container?: "auto" | "docker" | "cri" | "none" | undefined;
   docker?: true;
-  kubernetes?: { readonly selector?: string | undefined };
+  kubernetes?: { readonly selector?: string | undefined; readonly annotations?: readonly string[] };
   maxLineBytes?: number;
   longLines?: "truncate";
   multiline?: Readonly<Record<string, string | number | undefined>>;
@@ -36,6 +36,9 @@ export interface Settings {
 
 /** The path of the file, in `fields` and `key`. */
 export const FILE_PATH = formatVariables(["file"]);
+
+/** The name of the file's path in conditions. An entry that tests it gets a static field, which it doesn't ship. */
+export const PATH_FIELD = "source_path";
 
 /** The records of one path or journal on their way to one Kafka output. It becomes an entry. */
 export class Draft {
@@ -185,12 +188,19 @@ export class Draft {
   #jsonShape(): object {
     if (this.record.restoreLine())
       this.input.mark("unsupported", "later steps remove all of the line, so the entry keeps it instead");
-    const { parse, ...rules } = this.record.rules(this.schema === "filebeat" ? ["fields"] : []);
+    const staticParent = this.schema === "filebeat" ? ["fields"] : [];
+    const { parse, ...rules } = this.record.rules(staticParent);
     const isLineField = this.#parse?.pattern === this.#wholeLine();
+    const conditions = [...this.#includeWhen, ...this.#excludeWhen, ...this.#routes.map(({ when }) => when)];
+    const testsPath = conditions.some((condition) => Object.hasOwn(condition, PATH_FIELD));
     return {
       schema: this.schema,
       parse: this.#parse && { ...this.#parse, ...(!isLineField && parse) },
       ...rules,
+      ...(testsPath && {
+        fields: { ...rules.fields, [PATH_FIELD]: FILE_PATH },
+        dropFields: [...rules.dropFields, [...staticParent, PATH_FIELD].join(".")],
+      }),
     };
   }
 

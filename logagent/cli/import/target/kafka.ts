@@ -2,7 +2,7 @@
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { isHostPort } from "../../../../conf/agent/fields.ts";
-import { commaList, REASONS, type Scope, Unsupported } from "../source/options.ts";
+import { commaList, importError, REASONS, type Scope, Unsupported } from "../source/options.ts";
 import { HOSTNAME } from "../source/variables.ts";
 
 type Text = string | undefined;
@@ -27,6 +27,12 @@ const DEFAULT_PORT = 9092;
 /** Stands in for a broker that could not be converted. The default would silently be the local host (RFC 2606). */
 const NO_BROKER = `broker.invalid:${DEFAULT_PORT}`;
 
+/** Returns the sink. The old shipper doesn't start without brokers either. */
+export function requireBrokers(sink: Sink, output: Scope): Sink {
+  if (sink.brokers?.length) return sink;
+  throw importError(`Cannot import ${output.options[0]?.file}: ${output.key} names no brokers`);
+}
+
 export function convertBrokers(scope: Scope): readonly string[] {
   const brokers = scope.attempt(() =>
     // A variable can hold a whole list, with brackets and quotes.
@@ -40,7 +46,7 @@ export function convertBrokers(scope: Scope): readonly string[] {
         return broker;
       }),
   );
-  return brokers?.length ? brokers : [NO_BROKER];
+  return brokers ?? [NO_BROKER];
 }
 
 export function convertCompression(scope: Scope): Text {
@@ -148,18 +154,19 @@ export function convertLibrdkafka(properties: Scope, base: Sink, directory: stri
   else if (base.sasl === undefined)
     properties.markRest("unnecessary", "security.protocol doesn't use SASL", /^sasl\./);
 
-  properties.markRest("unnecessary", REASONS.acks, /^(request\.required\.)?acks$/);
+  properties.markRest("unnecessary", REASONS.acks, /^(topic\.)?(request\.required\.)?acks$/);
   properties.markRest(
     "unnecessary",
     REASONS.retries,
     /^(retries|retry\.|message\.(send|timeout)|delivery\.)/,
   );
 
+  if (properties.isOn("allow.auto.create.topics")) properties.text("allow.auto.create.topics");
   properties.markRest("differs", KEY_NOTE, /^partitioner$/);
   properties.markRest(
     "unnecessary",
     "only consumers use it",
-    /^(group\.|auto\.offset|session\.|fetch\.|enable\.auto)/,
+    /^(group\.|auto\.offset|session\.|fetch\.|enable\.auto|client\.rack)/,
   );
   properties.markRest("unnecessary", REASONS.process, /^(log[._]|debug$|statistics\.)/);
   properties.markRest("unnecessary", REASONS.tuning, LIBRDKAFKA_TUNING);
@@ -167,7 +174,7 @@ export function convertLibrdkafka(properties: Scope, base: Sink, directory: stri
 }
 
 const LIBRDKAFKA_TUNING =
-  /^(queue|batch|linger|socket|(topic\.)?metadata|api\.version|broker\.(version|address)|reconnect|connections|max\.in\.flight|sticky|receive|enable\.idempotence)(\.|$)/;
+  /^(queue|batch|linger|socket|(topic\.)?metadata|api\.version|broker\.(version|address)|reconnect|connections|max\.in\.flight|sticky|receive|enable\.idempotence|client\.dns)(\.|$)/;
 
 function librdkafkaLogin(sasl: Scope, directory: string): Sink["sasl"] {
   const mechanism = sasl.either("mechanism", "mechanisms");

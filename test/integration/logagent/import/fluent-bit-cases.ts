@@ -45,7 +45,7 @@ const PARSERS = String.raw`
     Time_Format %Y-%m-%dT%H:%M:%S.%L%z
     Time_Keep   On
 [PARSER]
-    Name        docker
+    Name        docker_file
     Format      json
     Time_Key    time
     Time_Format %Y-%m-%dT%H:%M:%S.%L
@@ -60,6 +60,15 @@ const PARSERS = String.raw`
 
 const TIME = "2024-03-04T05:06:07.250000000Z";
 const SECONDS = Date.parse(TIME) / 1000;
+const ACCESS = '10.0.0.1 - ann [04/Mar/2024:06:06:07 +0100] "GET /a?b=c HTTP/1.1" 200 12';
+const REQUEST = {
+  "@timestamp": Math.floor(SECONDS),
+  user: "ann",
+  method: "GET",
+  path: "/a?b=c",
+  code: "200",
+  size: "12",
+};
 const dockerLine = (log: string) => JSON.stringify({ log, stream: "stdout", time: TIME });
 
 export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
@@ -224,7 +233,7 @@ export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
   {
     name: "docker-json",
     file: "containers/a.log",
-    input: ["Parser docker"],
+    input: ["Parser docker_file"],
     filters: [["Name parser", "Key_Name log", "Parser object", "Reserve_Data On"]],
     lines: [dockerLine('{"a":1}\n')],
     records: [{ "@timestamp": SECONDS, a: 1, stream: "stdout", time: TIME }],
@@ -235,6 +244,31 @@ export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
     lines: [`${TIME} stderr F one`],
     records: [{ "@timestamp": SECONDS, time: TIME, stream: "stderr", _p: "F", log: "one" }],
   },
+  {
+    name: "nest-all",
+    input: ["Parser object"],
+    filters: [
+      ["Name modify", "Add env prod"],
+      ["Name nest", "Operation nest", "Wildcard *", "Nest_under data"],
+    ],
+    lines: ['{"a":1}'],
+    records: [{ data: { a: 1, env: "prod" } }],
+  },
+  {
+    name: "nginx",
+    input: ["Parser nginx"],
+    lines: [`${ACCESS} "-" "curl/8 (x)" "10.0.0.9"`],
+    records: [{ ...REQUEST, remote: "10.0.0.1", host: "-", referer: "-", agent: "curl/8 (x)" }],
+  },
+  ...["apache", "apache2"].map((name) => ({
+    name,
+    input: [`Parser ${name}`],
+    lines: [ACCESS, `${ACCESS} "/from" ""`],
+    records: [
+      { ...REQUEST, host: "10.0.0.1" },
+      { ...REQUEST, host: "10.0.0.1", referer: "/from" },
+    ],
+  })),
   {
     name: "raw",
     output: ["Format raw", "Raw_Log_Key log"],

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../../support/process.ts";
 import { FLUENT_BIT_CASES, normalized, writeFluentBitConfig } from "./fluent-bit-cases.ts";
@@ -42,9 +42,10 @@ function records(folder: string, topic: string): unknown[] {
 
 function writeFiles(files: Readonly<Record<string, string>>): string {
   const folder = temporaryFolder("import");
-  mkdirSync(join(folder, "inputs.d"));
-  for (const [name, text] of Object.entries(files))
+  for (const [name, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(folder, name)), { recursive: true });
     writeFileSync(join(folder, name), text.replaceAll("DIR", folder));
+  }
   return folder;
 }
 
@@ -122,9 +123,71 @@ output.kafka:
   });
 });
 
+test("an imported Filebeat config follows modules, Docker hints and conditions on the path", async () => {
+  const container = (id: string, labels: object) => ({
+    [`var/lib/docker/containers/${id.repeat(64)}/${id.repeat(64)}-json.log`]: `${JSON.stringify({ log: `${id}\n`, stream: "stdout", time: "2024-03-04T05:06:07Z" })}\n`,
+    [`var/lib/docker/containers/${id.repeat(64)}/config.v2.json`]: JSON.stringify({
+      ID: id.repeat(64),
+      Name: `/${id}`,
+      Config: { Image: "shop", Labels: labels },
+    }),
+  });
+  const folder = writeFiles({
+    "filebeat.yml": `
+filebeat.config.modules.path: modules.d/*.yml
+filebeat.inputs: [{paths: [DIR/app/*.log], pipeline: shop}]
+filebeat.autodiscover.providers:
+  - type: docker
+    hints.enabled: true
+    hints.default_config: {type: container, paths: ['DIR/var/lib/docker/containers/\${data.container.id}/*.log']}
+processors: [{drop_fields.fields: [ecs, agent, host, input, log.offset, event.timezone]}]
+output.kafka:
+  hosts: [${BROKER}]
+  topic: '%{[event.dataset]:other}'
+  topics:
+    - {topic: docker, when.has_fields: [container]}
+    - {topic: audit, when.contains.log.file.path: audit.log}
+`,
+    "modules.d/nginx.yml": "- {module: nginx, access.var.paths: [DIR/access.log], error.enabled: false}",
+    "access.log": "GET\n",
+    "app/audit.log": "login\n",
+    "app/web.log": "paid\n",
+    ...container("a", { "co.elastic.logs/enabled": "false" }),
+    ...container("b", { "team.name": "web" }),
+  });
+  const { code, stdout } = await importInto(folder, "filebeat", join(folder, "filebeat.yml"));
+  assert.equal(code, 0, stdout);
+  await using _agent = await startAgent(folder);
+  const from = (name: string) => ({ log: { file: { path: join(folder, name) } } });
+  await eventually(() => {
+    assert.deepEqual(records(folder, "audit"), [{ message: "login", ...from("app/audit.log") }]);
+    assert.deepEqual(records(folder, "other"), [{ message: "paid", ...from("app/web.log") }]);
+    assert.equal(JSON.parse(shipped(folder, "other")[0] ?? "")["@metadata"].pipeline, "shop");
+    assert.deepEqual(records(folder, "nginx.access"), [
+      {
+        message: "GET",
+        ...from("access.log"),
+        event: { module: "nginx", dataset: "nginx.access" },
+        fileset: { name: "access" },
+        service: { type: "nginx" },
+      },
+    ]);
+    assert.deepEqual(records(folder, "docker"), [
+      {
+        message: "b",
+        stream: "stdout",
+        ...from(Object.keys(container("b", {}))[0] ?? ""),
+        container: { name: "b", image: { name: "shop" } },
+        docker: { container: { labels: { team_name: "web" } } },
+      },
+    ]);
+  });
+});
+
 test("an imported Vector config ships Vector's records", async () => {
   const folder = writeFiles({
     "vector.toml": `
+log_schema.message_key = "text"
 [sources.app]
 type = "file"
 include = ["DIR/app.log"]
@@ -140,7 +203,7 @@ encoding = { codec = "json", except_fields = ["source_type"] }
   });
   assert.equal((await importInto(folder, "vector", join(folder, "vector.toml"))).code, 0);
   await using _agent = await startAgent(folder);
-  const expected = { message: "one", host: hostname(), from: join(folder, "app.log") };
+  const expected = { text: "one", host: hostname(), from: join(folder, "app.log") };
   await eventually(() => assert.deepEqual(records(folder, "logs-file"), [expected]));
 });
 

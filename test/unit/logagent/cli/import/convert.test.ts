@@ -145,6 +145,71 @@ suite("importFilebeat()", () => {
     assert.deepEqual([entries[0].key, agent.variables], ["${key1}", { key1: "fixed" }]);
   });
 
+  test("tells the keys that Filebeat ignores from those that the importer cannot convert", () => {
+    const input = `${INPUT}  fileds.a: b\n  json:\n  multiline: {pattern: x, nagate: true, match: after, flush_pattern: y}\n`;
+    const { unsupported, unnecessary } = filebeat(
+      `${input}${OUTPUT}  retries: 3\n  use_type: true\noutput.elasticsearch:\n`,
+    );
+    assert.deepEqual(unsupported, ["filebeat.inputs.0.multiline.flush_pattern", "output.kafka.use_type"]);
+    assert.equal(unnecessary.length, 5);
+  });
+
+  test("reports a processor that it doesn't know, even one without options", () => {
+    assert.deepEqual(filebeat(`${INPUT}${OUTPUT}processors: [{add_id: ~}]`).unsupported, [
+      "processors.0.add_id",
+    ]);
+  });
+
+  test("refuses an output without brokers", () => {
+    assert.throws(
+      () => filebeat(`${INPUT}output.kafka: {host: k, topic: t}`),
+      /output\.kafka names no brokers/,
+    );
+  });
+
+  test("applies the stock processors to JSON lines", () => {
+    const processors = "processors: [{add_host_metadata.when.not.contains.tags: forwarded}]";
+    const { entries, unsupported } = filebeat(`${INPUT}  json.keys_under_root: true\n${OUTPUT}${processors}`);
+    assert.deepEqual([entries[0].fields.host.os.type, unsupported], ["linux", []]);
+  });
+
+  test("makes the field of partition.hash the key", () => {
+    const { entries, differs } = filebeat(`${INPUT}${OUTPUT}  partition.hash.hash: [host.name]\n`);
+    assert.deepEqual([entries[0].key, differs], ["${hostname}", ["output.kafka.partition.hash.hash"]]);
+  });
+
+  test("converts an autodiscover template to a filter on the container's metadata", () => {
+    const template =
+      "{condition.contains.docker.container.image: shop, config: [{type: docker, containers.ids: ['${data.docker.container.id}']}]}";
+    const { entries, unsupported } = filebeat(
+      `filebeat.autodiscover.providers: [{type: docker, templates: [${template}]}]\n${OUTPUT}`,
+    );
+    assert.deepEqual(
+      [entries[0].path, entries[0].includeWhen, unsupported],
+      ["/var/lib/docker/containers/*/*.log", [{ "docker.image": { pattern: "shop" } }], []],
+    );
+  });
+
+  test("reports the pod metadata that Kubernetes hints would have added", () => {
+    const { entries, unsupported } = filebeat(
+      `filebeat.autodiscover.providers: [{type: kubernetes, node: '\${NODE}', hints.enabled: true}]\n${OUTPUT}`,
+    );
+    assert.deepEqual(
+      [entries[0].path, unsupported],
+      ["/var/log/pods/*/*/*.log", ["filebeat.autodiscover.providers.0.type"]],
+    );
+  });
+
+  test("reports an unknown module, and a fileset's overrides", () => {
+    const modules = "filebeat.modules: [{module: mysql}, {module: system, auth.input.tags: [a]}]\n";
+    const { entries, unsupported } = filebeat(modules + OUTPUT);
+    assert.deepEqual(
+      entries.map(({ path }: { path: string }) => path),
+      ["/var/log/auth.log*", "/var/log/secure*"],
+    );
+    assert.deepEqual(unsupported, ["filebeat.modules.0.module", "filebeat.modules.1.auth.input.tags"]);
+  });
+
   test("reports that the host's metadata is a snapshot", () => {
     const { entries, differs } = filebeat(`${INPUT}${OUTPUT}processors: [{add_host_metadata: ~}]`);
     assert.deepEqual(
@@ -233,6 +298,16 @@ suite("importFluentBit()", () => {
     assert.deepEqual(
       fluentBit(`${pods}[FILTER]\n  Name modify\n  Match *\n  Remove kubernetes\n${KAFKA}`).unsupported,
       [],
+    );
+  });
+
+  test("excludes the pods that have Fluent Bit's annotation", () => {
+    const pods =
+      "[INPUT]\n  Name tail\n  Path /var/log/containers/*.log\n  Parser cri\n[FILTER]\n  Name kubernetes\n  Match *\n";
+    const [entry] = fluentBit(`${pods}  K8S-Logging.Exclude On\n${KAFKA}`).entries;
+    assert.deepEqual(
+      [entry.kubernetes.annotations, Object.keys(entry.excludeWhen[0])],
+      [["fluentbit.io/exclude"], ["kubernetes.annotations.fluentbit.io/exclude"]],
     );
   });
 
