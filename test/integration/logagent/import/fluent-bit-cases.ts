@@ -53,7 +53,7 @@ const PARSERS = String.raw`
 [MULTILINE_PARSER]
     Name          dated
     Type          regex
-    Flush_Timeout 300
+    Flush_Timeout 1000
     Rule          "start_state" "/^\d{4} /"        "more"
     Rule          "more"        "/^(?!\d{4} ).*/"  "more"
 `;
@@ -127,14 +127,15 @@ export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
     ],
   },
   {
+    // Fluent Bit reads the fraction as a double and truncates it, so this one is exact in binary.
     name: "iso-time",
     input: ["Parser stamped"],
     output: ["Timestamp_Format iso8601"],
-    lines: ['{"at":"2024-03-04T05:06:07.250001Z","host":"h","message":"m","file":"f"}'],
+    lines: ['{"at":"2024-03-04T05:06:07.015625Z","host":"h","message":"m","file":"f"}'],
     records: [
       {
-        "@timestamp": "2024-03-04T05:06:07.250001Z",
-        at: "2024-03-04T05:06:07.250001Z",
+        "@timestamp": "2024-03-04T05:06:07.015625Z",
+        at: "2024-03-04T05:06:07.015625Z",
         host: "h",
         message: "m",
         file: "f",
