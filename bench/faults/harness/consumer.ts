@@ -7,6 +7,8 @@ import { numberOf } from "./count.ts";
 export interface Source {
   readonly broker: string;
   readonly topic: string;
+  /** The records are lines as JSON strings. */
+  readonly quotesLines?: boolean | undefined;
   /** The environment for kcat. */
   readonly env: Readonly<Record<string, string>>;
 }
@@ -25,7 +27,7 @@ export class TopicFollower implements Disposable {
     killOnExit(pid);
     kcat.once("exit", () => cancelKillOnExit(pid));
     createInterface(kcat.stdout).on("line", (record) => {
-      this.seen.add(numberOf(record));
+      this.seen.add(numberOf(lineIn(record, source)));
     });
     this.#kcat = kcat;
   }
@@ -39,7 +41,15 @@ export class TopicFollower implements Disposable {
 export async function recordsOf(source: Source): Promise<string[]> {
   const { code, stdout, stderr } = await run("kcat", [...argumentsOf(source), "-e"], { env: source.env });
   if (code !== 0) throw new Error(`kcat cannot read ${source.topic}: ${stderr}`);
-  return stdout.split("\n").slice(0, -1);
+  return stdout
+    .split("\n")
+    .slice(0, -1)
+    .map((record) => lineIn(record, source));
+}
+
+/** The trials' lines have nothing that JSON escapes. */
+function lineIn(record: string, { quotesLines }: Source): string {
+  return quotesLines === true ? record.slice(1, -1) : record;
 }
 
 function argumentsOf({ broker, topic }: Source): string[] {

@@ -125,7 +125,7 @@ export const FAULTS: readonly Fault[] = [
     needs: "a small disk",
     async inject(trial) {
       const ballast = join(trial.state, "ballast");
-      assert.throws(() => writeFileSync(ballast, Buffer.alloc(SMALL_DISK_BYTES)), { code: "ENOSPC" });
+      assert.throws(() => writeFileSync(ballast, Buffer.alloc(SMALL_DISK_BYTES + 1)), { code: "ENOSPC" });
       await trial.load(10_000);
       rmSync(ballast);
     },

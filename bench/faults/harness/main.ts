@@ -11,7 +11,7 @@ import { fromDebian } from "../../shipping/peers.ts";
 import { FAULTS } from "./faults.ts";
 import { runTrials } from "./run-trials.ts";
 import { agents, fromScript, PEERS } from "./shippers.ts";
-import { countTable, differences, type Outcome, verdictTable, withTable } from "./table.ts";
+import { countTable, differences, type Outcome, verdictTable, withColumns, withTable } from "./table.ts";
 
 const RESULT = join(import.meta.dirname, "../result.json");
 const README = join(import.meta.dirname, "../../../README.md");
@@ -26,9 +26,8 @@ const command = new Command("node bench/faults/run.ts")
   )
   .option("--keep <folder>", "keep logs, configs and each shipper's output in this directory")
   .addOption(
-    new Option("--record", "write result.json and the README's table").conflicts([
+    new Option("--record", "write the columns of these shippers to result.json and the README").conflicts([
       "fault",
-      "shipper",
       "also",
     ]),
   );
@@ -69,8 +68,9 @@ function report(outcomes: readonly Outcome[]): void {
   console.error(`\n${countTable(outcomes)}`);
   process.stdout.write(verdictTable(outcomes));
   if (options.record) {
-    writeFileSync(RESULT, `${JSON.stringify(outcomes, undefined, 2)}\n`);
-    writeFileSync(README, withTable(readFileSync(README, "utf8"), verdictTable(outcomes)));
+    const all = withColumns(JSON.parse(readFileSync(RESULT, "utf8")), outcomes);
+    writeFileSync(RESULT, `${JSON.stringify(all, undefined, 2)}\n`);
+    writeFileSync(README, withTable(readFileSync(README, "utf8"), verdictTable(all)));
   }
   for (const difference of differences(outcomes, JSON.parse(readFileSync(RESULT, "utf8")))) {
     console.error(difference);

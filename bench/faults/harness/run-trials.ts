@@ -98,7 +98,12 @@ async function runTrial(fault: Fault, shipper: Shipper, context: FaultContext & 
     mustRun("mount", "-t", "tmpfs", "-o", `size=${SMALL_DISK_BYTES}`, "tmpfs", folders.state);
     mounts.defer(() => mustRun("umount", "--lazy", folders.state));
   }
-  const source = { broker: context.kafka.brokers.join(), topic, env: await fromDebian() };
+  const source = {
+    broker: context.kafka.brokers.join(),
+    topic,
+    env: await fromDebian(),
+    quotesLines: shipper.quotesLines,
+  };
   const broker = fault.needs === "a proxy" ? context.proxy.address : source.broker;
   const service = new Service(shipper, { ...folders, broker, topic });
   using follower = new TopicFollower(source);
@@ -111,6 +116,8 @@ async function runTrial(fault: Fault, shipper: Shipper, context: FaultContext & 
   await trial.waitUntilIdle();
   await fault.inject(trial, context);
   trial.write(LINES_AFTER);
+  // A shipper that skips these lines but ships later ones has lost lines. It has not stalled.
+  if (!(await trial.waitForLine())) trial.write(LINES_AFTER);
   await trial.end();
   await service.stop();
 

@@ -20,6 +20,8 @@ export interface Job {
 
 export interface Shipper {
   readonly name: string;
+  /** Its records are lines as JSON strings. */
+  readonly quotesLines?: boolean;
   /** Called once for each job, before any shipper starts. */
   prepare?(job: Pick<Job, "logs" | "topic">): Promise<void>;
   start(job: Job): Promise<RunningProcess>;
@@ -45,6 +47,9 @@ export function agents({ program, store }: { readonly program: string; readonly 
   return [agent("logagent, exactly once", { delivery: "exactly-once" }), agent("logagent", {})];
 }
 
+const { FLUENT_BIT, OTELCOL } = process.env;
+
+/** Debian 12 has neither Fluent Bit nor the OpenTelemetry Collector, so they take part only if a variable names them. */
 export const PEERS: readonly Shipper[] = [
   { name: "rsyslog", start: (job) => startRsyslog(configFor(job, "rsyslog.conf"), { logFile: job.logFile }) },
   {
@@ -55,6 +60,19 @@ export const PEERS: readonly Shipper[] = [
         { logFile: job.logFile },
       ),
   },
+  ...(FLUENT_BIT === undefined
+    ? []
+    : [supplied("Fluent Bit", { program: FLUENT_BIT, config: "fluent-bit.conf" })]),
+  ...(OTELCOL === undefined
+    ? []
+    : [{ ...supplied("OTel Collector", { program: OTELCOL, config: "otelcol.yaml" }), quotesLines: true }]),
+  {
+    name: "tail + kafkajs",
+    start: ({ logs, broker, topic, logFile }) =>
+      startProcess(process.execPath, [join(import.meta.dirname, "tail-kafkajs.ts"), logs, broker, topic], {
+        logFile,
+      }),
+  },
 ];
 
 /** Wraps a script with the `BENCH_SHIPPERS` interface, passing a glob as the file. Throws if it is not executable. */
@@ -64,6 +82,16 @@ export function fromScript(program: string): Shipper {
     name: basename(program, ".sh"),
     start: ({ logs, broker, topic, state, logFile }) =>
       startProcess(resolve(program), [`${logs}/*.log`, broker, topic, state], { logFile }),
+  };
+}
+
+function supplied(
+  name: string,
+  { program, config }: Readonly<Record<"program" | "config", string>>,
+): Shipper {
+  return {
+    name,
+    start: (job) => startProcess(program, ["--config", configFor(job, config)], { logFile: job.logFile }),
   };
 }
 

@@ -36,6 +36,20 @@ export function differences(outcomes: readonly Outcome[], recorded: readonly Out
   });
 }
 
+/** Replaces or appends the columns that were measured, and keeps those of the shippers that did not run. */
+export function withColumns(recorded: readonly Outcome[], measured: readonly Outcome[]): Outcome[] {
+  const both = [...recorded, ...measured];
+  const shippers = [...new Set(both.map(({ shipper }) => shipper))];
+  return [...new Set(measured.map(({ fault }) => fault))].flatMap((fault) =>
+    shippers.map((shipper) => {
+      const cell = both.findLast((one) => one.fault === fault && one.shipper === shipper);
+      if (cell === undefined)
+        throw new Error(`${shipper} has no result for "${fault}". Run that shipper too`);
+      return cell;
+    }),
+  );
+}
+
 /** Replaces the fault table in `text`. */
 export function withTable(text: string, table: string): string {
   const old = /^\| Fault \|.*\n(?:\|.*\n)+/m;

@@ -4,7 +4,13 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { count, lineOf, verdictOf } from "../../../bench/faults/harness/count.ts";
 import { FAULTS } from "../../../bench/faults/harness/faults.ts";
-import { differences, type Outcome, verdictTable, withTable } from "../../../bench/faults/harness/table.ts";
+import {
+  differences,
+  type Outcome,
+  verdictTable,
+  withColumns,
+  withTable,
+} from "../../../bench/faults/harness/table.ts";
 
 const read = (file: string) => readFileSync(path.join(import.meta.dirname, "../../..", file), "utf8");
 const recorded: readonly Outcome[] = JSON.parse(read("bench/faults/result.json"));
@@ -14,12 +20,35 @@ suite("the no-loss table", () => {
     assert.equal(withTable(read("README.md"), verdictTable(recorded)), read("README.md"));
   });
 
-  test("covers every fault for every shipper that the benchmark can fetch", () => {
-    const shippers = ["logagent, exactly once", "logagent", "rsyslog", "syslog-ng"];
+  test("covers every fault for every shipper", () => {
+    const shippers = [
+      "logagent, exactly once",
+      "logagent",
+      "rsyslog",
+      "syslog-ng",
+      "Fluent Bit",
+      "OTel Collector",
+      "tail + kafkajs",
+    ];
     assert.deepEqual(
       recorded.map(({ fault, shipper }) => [fault, shipper]),
       FAULTS.flatMap(({ title }) => shippers.map((shipper) => [title, shipper])),
     );
+  });
+
+  test("withColumns() keeps the shippers that did not run", () => {
+    const cell = (shipper: string, crashes: number) => ({
+      ...count([], []),
+      fault: "f",
+      shipper,
+      crashes,
+      peakMiB: 1,
+    });
+    assert.deepEqual(withColumns([cell("a", 0), cell("b", 0)], [cell("c", 1), cell("a", 1)]), [
+      cell("a", 1),
+      cell("b", 0),
+      cell("c", 1),
+    ]);
   });
 
   test("differences() reports a changed verdict, but not a changed count", () => {
