@@ -84,7 +84,10 @@ export class Locator {
     const differing = fitting.filter(({ tail }) => tail.hash !== original?.tail.hash);
     if (new Set(differing.map(({ file }) => file.logPath)).size > 1)
       return { result: "ambiguous", files: differing.map(({ file }) => file) };
-    const copy = differing.find(({ size }) => size === position.offset) ?? differing[0];
+    const copy =
+      differing.find(({ size }) => size === position.offset) ??
+      differing.find(({ file }) => !this.#isPredecessor(file, position, savedAtMs)) ??
+      differing[0];
     if (copy !== undefined) return { result: "found", ...copy };
     if (original === undefined || (await this.#wasTruncated(original, { position, copies, savedAtMs })))
       return { result: "missing", logFile };
@@ -153,6 +156,22 @@ export class Locator {
     if (archives.length === created.length) return archives;
     // With `delaycompress`, each rotation also compresses an earlier copy, which keeps its mtime.
     return created.filter((file) => !archives.includes(file) || isSince(lastWriteNs(file.stats)));
+  }
+
+  /**
+   * Whether an archive holds the file before the position's. With `delaycompress`, that file was still plain at the stop, and
+   * is the first to be compressed afterward. This needs a state that tells whether the position's file was live.
+   */
+  #isPredecessor(archive: LogFile, position: SavedPosition, savedAtMs: number): boolean {
+    if (position.isRotated !== false || msOf(lastWriteNs(archive.stats)) >= position.existedAtMs)
+      return false;
+    const rotated = this.filesOf(archive.logPath).filter(({ role }) => role === "rotated");
+    const archives = rotated.filter(({ path }) => isCompressedName(path));
+    const firstSince = archives.findIndex(
+      ({ stats }) => msOf(createdNs(stats)) >= savedAtMs - KERNEL_TICK_MS,
+    );
+    const isDelayed = firstSince > 0 && rotated.at(-1) !== archives.at(-1);
+    return isDelayed && archives[firstSince] === archive;
   }
 
   /** Whether the log has a new copy with other content, and the state has no hash that would vouch for the live file. */

@@ -11,6 +11,8 @@ interface Scenario {
   /** Default: `app.log`. */
   readonly glob?: string;
   readonly rotated?: string;
+  /** The only format whose state has enough evidence. */
+  readonly onlyFrom?: string;
   /** While the old shipper runs. Default: it ships 30 lines, and 5 more are written. */
   readonly before?: readonly Step[];
   /** Between its stop and the take-over. */
@@ -35,6 +37,14 @@ const copyTo = (name: string) => (log: Log) => {
 };
 const shift: Step = (log) => log.rename("app.log.1", "app.log.2");
 const writeMore: Step = (log) => log.write(3);
+/** One run of logrotate with `delaycompress`. `oldest` is the highest number so far. */
+const delaycompress = (oldest: number): readonly Step[] => [
+  (log) => {
+    for (let at = oldest; at >= 2; at -= 1) log.rename(`app.log.${at}.gz`, `app.log.${at + 1}.gz`);
+    log.compress("app.log.1", "app.log.2.gz");
+  },
+  rotateTo("app.log.1"),
+];
 
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
   grown: { stopped: [writeMore] },
@@ -64,6 +74,16 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "shipped-file-compressed": {
     before: [(log) => log.write(50, "app.log.1"), shipSome],
     stopped: [(log) => log.compress("app.log.1", "app.log.2.gz"), rotateTo("app.log.1")],
+  },
+  "shipped-file-and-live-file-compressed": {
+    onlyFrom: "Fluent Bit's database",
+    before: [
+      (log) => log.write(50, "app.log.2"),
+      (log) => log.compress("app.log.2"),
+      (log) => log.write(50, "app.log.1"),
+      shipSome,
+    ],
+    stopped: [...delaycompress(2), ...delaycompress(3)],
   },
   copytruncated: { stopped: [copyTo("app.log.1")] },
   "copytruncated-twice": { stopped: [copyTo("app.log.1"), shift, copyTo("app.log.1")] },
@@ -112,6 +132,7 @@ describe("take-over ships exactly the unsent lines after every kind of rotation"
       const host = new Host();
       const cases = Object.entries(SCENARIOS)
         .filter(([name]) => format !== "Vector's inodes" || !NEEDS_PATH_OR_HASH.includes(name))
+        .filter(([, { onlyFrom = format }]) => onlyFrom === format)
         .map(([name, scenario]) => ({ log: new Log(host.logs, name), before: [shipSome], ...scenario }));
       const play = async (phase: "before" | "stopped" | "later") => {
         for (let at = 0; cases.some((one) => at < (one[phase]?.length ?? 0)); at += 1) {
