@@ -18,6 +18,8 @@ const CREATE_TIMEOUT_MS = 30_000;
 const LINES_BEFORE = 1_000;
 /** Fewer than LINES_BEFORE, so that a truncated file stays smaller and its size reveals the truncation. */
 const LINES_AFTER = 100;
+/** Many writes, because a shipper may skip the first one that it notices in a new file. */
+const LINES_AFTER_SKIP = 500;
 /** Restores Kafka's default. With the tests' shorter timeout, a busy machine would cause extra faults. */
 const BROKER_SETTINGS = { "broker.session.timeout.ms": "9000" };
 
@@ -117,7 +119,7 @@ async function runTrial(fault: Fault, shipper: Shipper, context: FaultContext & 
   await fault.inject(trial, context);
   trial.write(LINES_AFTER);
   // A shipper that skips these lines but ships later ones has lost lines. It has not stalled.
-  if (!(await trial.waitForLine())) trial.write(LINES_AFTER);
+  if (!(await trial.waitForLine())) await trial.load(LINES_AFTER_SKIP);
   await trial.end();
   await service.stop();
 
