@@ -17,7 +17,15 @@ import { snapshotOf } from "../../integration/logagent/take-over/fixture.ts";
 import { ensureLogrotate } from "../../support/deps/programs.js";
 import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { type ConsumedRecord, consumeAll } from "../../support/kafka/consume.ts";
-import { eventually, run, runBin, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
+import {
+  eventually,
+  type RunningProcess,
+  run,
+  runBin,
+  spawnBin,
+  startProcess,
+  temporaryFolder,
+} from "../../support/process.ts";
 
 const FLUENT_BIT = process.env.FLUENT_BIT ?? "fluent-bit";
 const SLOW = { timeoutMs: 120_000 };
@@ -33,7 +41,7 @@ const lineOf = (number: number) => `${String(number).padStart(8, "0")} GET /sear
 const LINE_BYTES = Buffer.byteLength(`${lineOf(0)}\n`);
 
 /** Writes numbered lines without a pause, except while logrotate runs. */
-class Application implements Disposable {
+class Application {
   readonly path: string;
   written = 0;
   readonly #folder: string;
@@ -76,10 +84,6 @@ class Application implements Disposable {
   stop(): void {
     clearInterval(this.#timer);
   }
-
-  [Symbol.dispose](): void {
-    this.stop();
-  }
 }
 
 /** The consumer, as written for Fluent Bit's records. It returns the line's number. */
@@ -103,28 +107,35 @@ function firstUncommitted(database: string, app: Application): number {
   return (app.firstLines.get(ino) ?? 0) + Math.floor(Number(row?.offset) / LINE_BYTES);
 }
 
-const ROTATIONS_IN_BETWEEN = {
-  "two renames, the second with compression": [RENAME, RENAME],
-  "a copytruncate": [["copytruncate"]],
-};
+/** An application, Fluent Bit's config, and the agent's config that is imported from it. */
+class Host implements Disposable {
+  readonly folder = temporaryFolder("cut-over");
+  readonly app = new Application(this.folder);
+  readonly state = join(this.folder, "state");
+  readonly database = join(this.state, "tail.db");
+  readonly #topic = uniqueTopic("cut-over");
+  readonly #config = join(this.folder, "fluent-bit.conf");
+  readonly #agentArgs = ["--config", join(this.folder, "logagent/agent.yaml")];
+  readonly #env = {
+    LOGAGENT_DATA_DIR: join(this.folder, "data"),
+    LOGAGENT_HTTP: "off",
+    LOGAGENT_IP: "web-1",
+  };
 
-for (const [name, rotations] of Object.entries(ROTATIONS_IN_BETWEEN))
-  test(`import and take-over continue ${version.stdout.split("\n")[0]} without a gap, after ${name}`, async (t) => {
-    const folder = temporaryFolder("cut-over");
-    for (const made of ["logs", "state"]) mkdirSync(join(folder, made), { mode: 0o755 });
-    const topic = uniqueTopic("cut-over");
-    await kafka.createTopic(topic, { partitions: 3 });
-    using app = new Application(folder);
-    const [config, database] = [join(folder, "fluent-bit.conf"), join(folder, "state/tail.db")];
+  async setUp(): Promise<void> {
+    for (const made of ["logs", "state"]) mkdirSync(join(this.folder, made), { mode: 0o755 });
+    writeFileSync(this.app.path, "");
+    await kafka.createTopic(this.#topic, { partitions: 3 });
+    // Without Read_from_Head, Fluent Bit starts at the end. The imported entry does too, but must skip nothing.
     writeFileSync(
-      config,
+      this.#config,
       `[SERVICE]
     Flush 1
     Grace 10
 [INPUT]
     Name tail
-    Path ${folder}/logs/*.log
-    DB ${database}
+    Path ${this.folder}/logs/*.log
+    DB ${this.database}
     Refresh_Interval 1
 [FILTER]
     Name record_modifier
@@ -134,74 +145,169 @@ for (const [name, rotations] of Object.entries(ROTATIONS_IN_BETWEEN))
     Name kafka
     Match *
     Brokers ${kafka.brokers.join()}
-    Topics ${topic}
+    Topics ${this.#topic}
     rdkafka.request.required.acks -1
 `,
     );
-    const out = join(folder, "logagent");
-    const imported = await runBin("logagent", ["import", "fluent-bit", config, "--out", out]);
+    const imported = await runBin("logagent", [
+      "import",
+      "fluent-bit",
+      this.#config,
+      "--out",
+      join(this.folder, "logagent"),
+    ]);
     assert.equal(imported.code, 0, imported.stdout + imported.stderr);
+  }
 
-    // Without Read_from_Head, Fluent Bit starts at the end. The imported entry does too, but must skip nothing.
-    writeFileSync(app.path, "");
-    await using fluentBit = await startProcess(FLUENT_BIT, ["--config", config]);
-    // Fluent Bit never reads a file that is rotated before it has found it.
-    const isTailing = () =>
-      eventually(() => {
-        const open = readdirSync(`/proc/${fluentBit.pid}/fd`).map((fd) =>
-          readlinkSync(`/proc/${fluentBit.pid}/fd/${fd}`),
-        );
-        assert.ok(open.includes(app.path) && fluentBit.output().includes("inotify_fs_add"));
-      }, SLOW);
-    await isTailing();
+  async startFluentBit(): Promise<RunningProcess> {
+    const fluentBit = await startProcess(FLUENT_BIT, ["--config", this.#config], {
+      readyLine: "inotify_fs_add",
+    });
+    await this.waitUntilTailing(fluentBit);
+    return fluentBit;
+  }
+
+  /** Fluent Bit never reads a file that is rotated before it has found it. */
+  async waitUntilTailing({ pid }: RunningProcess): Promise<void> {
+    const openFiles = () => readdirSync(`/proc/${pid}/fd`).map((fd) => readlinkSync(`/proc/${pid}/fd/${fd}`));
+    await eventually(() => assert.ok(openFiles().includes(this.app.path)), SLOW);
+  }
+
+  /** Returns the report. */
+  async takeOver(database: string, ...flags: readonly string[]): Promise<string> {
+    const args = ["take-over", "fluent-bit", database, ...this.#agentArgs, ...flags];
+    const { code, stdout, stderr } = await runBin("logagent", args, { env: this.#env });
+    assert.equal(code, 0, stdout + stderr);
+    return stdout;
+  }
+
+  startAgent() {
+    return spawnBin("logagent", ["run", ...this.#agentArgs], { env: this.#env, readyLine: "agent is ready" });
+  }
+
+  /** The numbers of the lines in the topic. */
+  async read(): Promise<number[]> {
+    return (await consumeAll({ brokers: kafka.brokers, topic: this.#topic, ...SLOW })).map(consume);
+  }
+
+  /** Waits until the topic has every line that is written so far. */
+  async waitUntilShipped(): Promise<void> {
+    const { written } = this.app;
+    const count = async () => new Set((await this.read()).filter((number) => number < written)).size;
+    await eventually(async () => assert.equal(await count(), written), { ...SLOW, intervalMs: 1_000 });
+  }
+
+  [Symbol.dispose](): void {
+    this.app.stop();
+  }
+}
+
+function repeatedIn(numbers: readonly number[]): number[] {
+  const seen = new Set<number>();
+  return numbers.filter((number) => seen.has(number) || !seen.add(number));
+}
+
+const NAME = version.stdout.split("\n")[0];
+const ROTATIONS_IN_BETWEEN = {
+  "two renames, the second with compression": [RENAME, RENAME],
+  "a copytruncate": [["copytruncate"]],
+};
+
+for (const [name, rotations] of Object.entries(ROTATIONS_IN_BETWEEN))
+  test(`import and take-over continue ${NAME} without a gap, after ${name}`, async (t) => {
+    using host = new Host();
+    const { app } = host;
+    await host.setUp();
+    await using fluentBit = await host.startFluentBit();
     app.start();
     for (let generation = 0; generation < 2; generation += 1) {
       await app.writeGeneration();
       await app.rotate(RENAME);
-      await isTailing();
+      await host.waitUntilTailing(fluentBit);
     }
     // The offset then fits the previous generation too, because all lines have the same length and the same end.
     await app.writeGeneration(LINES_PER_GENERATION / 2);
     assert.equal((await fluentBit.stop(SLOW)).code, 0);
     assert.doesNotMatch(fluentBit.output(), /delivery failed|Failed to force flush/);
-    const state = snapshotOf(join(folder, "state"));
-    const uncommitted = firstUncommitted(database, app);
-    const byFluentBit = (await consumeAll({ brokers: kafka.brokers, topic, ...SLOW })).length;
+    const state = snapshotOf(host.state);
+    const uncommitted = firstUncommitted(host.database, app);
+    const byFluentBit = (await host.read()).length;
     for (const directives of rotations) {
       await app.writeGeneration();
       await app.rotate(directives);
     }
     await app.writeGeneration();
 
-    const agentConfig = ["--config", join(out, "agent.yaml")];
-    const env = { LOGAGENT_DATA_DIR: join(folder, "data"), LOGAGENT_HTTP: "off", LOGAGENT_IP: "web-1" };
-    const takenOver = await runBin("logagent", ["take-over", "fluent-bit", database, ...agentConfig], {
-      env,
-    });
-    t.diagnostic(takenOver.stdout + takenOver.stderr);
-    assert.equal(takenOver.code, 0);
+    t.diagnostic(await host.takeOver(host.database));
     await app.rotate(rotations[0] ?? RENAME);
-    await using agent = await spawnBin("logagent", ["run", ...agentConfig], {
-      env,
-      readyLine: "agent is ready",
-    });
+    await using agent = await host.startAgent();
     await app.writeGeneration();
     app.stop();
-
-    const read = async () => (await consumeAll({ brokers: kafka.brokers, topic, ...SLOW })).map(consume);
-    await eventually(async () => assert.equal(new Set(await read()).size, app.written), {
-      ...SLOW,
-      intervalMs: 1_000,
-    });
+    await host.waitUntilShipped();
     await agent.stop();
-    const seen = new Set<number>();
-    const repeated = (await read()).filter((number) => seen.has(number) || !seen.add(number));
+
+    const repeated = repeatedIn(await host.read());
     t.diagnostic(`${app.written} lines, ${byFluentBit} from Fluent Bit, ${repeated.length} repeated`);
     assert.ok(byFluentBit > 2 * LINES_PER_GENERATION && byFluentBit < app.written);
-    assert.deepEqual(
-      repeated.filter((number) => number < uncommitted),
-      [],
+    assert.equal(
+      repeated.find((number) => number < uncommitted),
+      undefined,
     );
     assert.ok(repeated.length <= byFluentBit - uncommitted);
-    assert.deepEqual(snapshotOf(join(folder, "state")), state);
+    assert.deepEqual(snapshotOf(host.state), state);
   });
+
+test(`take-over from a backup of the database leaves no gap if ${NAME} is killed`, async (t) => {
+  using host = new Host();
+  const { app } = host;
+  await host.setUp();
+  await using fluentBit = await host.startFluentBit();
+  app.start();
+  await app.writeGeneration();
+  const copy = join(host.folder, "backup.db");
+  {
+    using live = new DatabaseSync(host.database, { readOnly: true, timeout: SLOW.timeoutMs });
+    live.prepare("VACUUM INTO ?").run(copy);
+  }
+  const uncommitted = firstUncommitted(copy, app);
+  await host.waitUntilShipped();
+  await fluentBit.kill();
+  await app.rotate(RENAME);
+
+  await host.takeOver(copy);
+  await using agent = await host.startAgent();
+  await app.writeGeneration();
+  app.stop();
+  await host.waitUntilShipped();
+  await agent.stop();
+
+  const repeated = repeatedIn(await host.read());
+  t.diagnostic(`${app.written} lines, backup at line ${uncommitted}, ${repeated.length} repeated`);
+  assert.ok(uncommitted > 0);
+  assert.equal(
+    repeated.find((number) => number < uncommitted),
+    undefined,
+  );
+});
+
+test(`going back to ${NAME} leaves no gap if it starts before the agent stops`, async (t) => {
+  using host = new Host();
+  const { app } = host;
+  await host.setUp();
+  await using before = await host.startFluentBit();
+  app.start();
+  await host.takeOver(host.database, "--dry-run");
+  await before.stop(SLOW);
+  await host.takeOver(host.database);
+  await using agent = await host.startAgent();
+  await app.rotate(RENAME);
+  await app.writeGeneration();
+
+  await using _after = await host.startFluentBit();
+  await host.waitUntilShipped();
+  await agent.stop();
+  await app.writeGeneration();
+  app.stop();
+  await host.waitUntilShipped();
+  t.diagnostic(`${app.written} lines, ${repeatedIn(await host.read()).length} repeated`);
+});
