@@ -95,7 +95,7 @@ export function convertRecords(kafka: Scope, draft: Draft): void {
       throw new Unsupported("a record is either the line or a JSON object, not a template");
     draft.shipOnly(path);
   });
-  const json = kafka.at("codec.json");
+  const json = kafka.at("codec").at("json");
   json.values();
   for (const name of ["pretty", "escape_html"])
     if (json.flag(name))

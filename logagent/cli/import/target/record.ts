@@ -330,7 +330,7 @@ export function refuseSecret(name: string): void {
   if (SECRET_NAME.test(name)) throw new Unsupported(`${name} looks like a secret, so it is not copied`);
 }
 
-export function setAt(object: Record<string, unknown>, [key = "", ...rest]: Path, value: unknown): void {
+function setAt(object: Record<string, unknown>, [key = "", ...rest]: Path, value: unknown): void {
   if (key === "__proto__") throw new Unsupported("__proto__ is not a valid field name");
   if (rest.length === 0) {
     object[key] = value;
