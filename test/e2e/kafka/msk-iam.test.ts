@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { Certificates } from "../../support/certificates.ts";
+import { withoutAwsSettings } from "../../support/kafka/aws-env.ts";
 import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { FakeCluster } from "../../unit/logagent/outputs/kafka/fake-cluster.ts";
 
@@ -86,14 +87,7 @@ async function start(options: { readonly env?: Readonly<Record<string, string>>;
     config,
     JSON.stringify({ ip: "a", http: "off", dataDir: "data", allow: [log], sink, collect }),
   );
-  const inherited = Object.keys(process.env).filter((name) => name.startsWith("AWS_"));
-  const env = {
-    ...Object.fromEntries(inherited.map((name) => [name, undefined])),
-    AWS_EC2_METADATA_DISABLED: "true",
-    AWS_CONFIG_FILE: join(folder, "config"),
-    AWS_SHARED_CREDENTIALS_FILE: credentialsFile,
-    ...options.env,
-  };
+  const env = { ...withoutAwsSettings(folder), ...options.env };
   const agent = stack.use(await spawnBin("logagent", ["run", "--config", config], { env }));
   const owned = stack.move();
   return {

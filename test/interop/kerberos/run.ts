@@ -9,6 +9,7 @@ import { Dialer } from "../../../logagent/outputs/kafka/connection/dial.ts";
 import { openSink } from "../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../logagent/outputs/options.ts";
 import { ensureDependency } from "../../../scripts/build/dependency-cache.js";
+import { npmPackage } from "../../packaging/npm/npm-package.ts";
 import { builtPackage } from "../../support/built-package.ts";
 import { librariesIn, unpackPackages } from "../../support/deps/debian-packages.js";
 import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
@@ -135,32 +136,33 @@ test("gssapi keeps shipping after its tickets and sessions expire", async () => 
   await logIn("agent");
 });
 
-test("an agent logs in with a keytab next to its config", async () => {
-  const topic = uniqueTopic("kerberos");
-  await kafka.createTopic(topic);
-  const [config, log] = [join(folder, "agent.yaml"), join(folder, "a.log")];
-  const sink = {
-    brokers: [`localhost:${securePort}`],
-    sasl: { mechanism: "gssapi", principal: "agent", keytab: "agent.keytab" },
-  };
-  writeFileSync(log, "a line\n");
-  writeFileSync(
-    config,
-    JSON.stringify({
-      ip: "a",
-      http: "off",
-      dataDir: "data",
-      allow: [log],
-      sink,
-      collect: [{ path: log, topic }],
-    }),
-  );
-  // The packages load koffi's addon in their own way.
-  const program = join(await builtPackage(), "logagent/bin.js");
-  await using agent = await startProcess(process.execPath, [program, "run", "--config", config]);
-  await consumeAll({ brokers: kafka.brokers, topic, until: (records) => records.length === 1 });
-  assert.equal((await agent.stop()).code, 0);
-});
+// Each kind of package loads koffi's addon in its own way.
+for (const [kind, build] of Object.entries({ system: builtPackage, npm: npmPackage }))
+  test(`the ${kind} package's agent logs in with a keytab next to its config`, async () => {
+    const topic = uniqueTopic("kerberos");
+    await kafka.createTopic(topic);
+    const [config, log] = [join(folder, "agent.yaml"), join(folder, `${kind}.log`)];
+    const sink = {
+      brokers: [`localhost:${securePort}`],
+      sasl: { mechanism: "gssapi", principal: "agent", keytab: "agent.keytab" },
+    };
+    writeFileSync(log, "a line\n");
+    writeFileSync(
+      config,
+      JSON.stringify({
+        ip: "a",
+        http: "off",
+        dataDir: kind,
+        allow: [log],
+        sink,
+        collect: [{ path: log, topic }],
+      }),
+    );
+    const program = join(await build(), "logagent/bin.js");
+    await using agent = await startProcess(process.execPath, [program, "run", "--config", config]);
+    await consumeAll({ brokers: kafka.brokers, topic, until: (records) => records.length === 1 });
+    assert.equal((await agent.stop()).code, 0);
+  });
 
 test("gssapi reports a principal that is not in the keytab", () =>
   assert.rejects(logIn("agent", { principal: `other@${REALM}` }), /has no key for this principal/));

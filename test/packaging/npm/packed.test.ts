@@ -3,6 +3,7 @@ import { globSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { packageVersion } from "../../../base/version.ts";
+import { useOptionalLibraries } from "./optional-libraries.ts";
 import { typeFirstRollout, typeReadmeCommands } from "./readme-commands.ts";
 import { newUserShell, TEST_TIMEOUT_MS } from "./user-shell.ts";
 
@@ -20,6 +21,7 @@ suite("npm install --global of the packed file", () => {
     assertTestedVersions(path.join(installed, "logagent"));
     await typeReadmeCommands(shell);
     await typeFirstRollout(shell);
+    await useOptionalLibraries("logagent", shell.env);
   });
 });
 

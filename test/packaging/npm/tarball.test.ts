@@ -7,6 +7,7 @@ import { gunzipSync } from "node:zlib";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { leafFields } from "../../../conf/schema/schema-fields.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
+import { useOptionalLibraries } from "./optional-libraries.ts";
 
 const MAIN = path.resolve(import.meta.dirname, "../../../scripts/package/main.ts");
 const TIME_SECONDS = 1_700_000_000;
@@ -37,6 +38,9 @@ test("the tarball's agent runs in place, even through a symlink, and has the pac
   assert.deepEqual({ code, stdout }, { code: 0, stdout: "1.2.3-rc.1\n" });
 });
 
+test("the tarball's agent has the libraries that it loads on first use", () =>
+  useOptionalLibraries(inside("bin/logagent")));
+
 test("the tarball's files have fixed permissions and the commit's timestamp", () => {
   const modes = {
     install: 0o755,
@@ -58,7 +62,8 @@ test("a bundle does not contain the build path", () => {
 
 test("the tarball has the licences of Node and of the bundled and lazily loaded libraries", () => {
   const licences = readFileSync(inside("share/licenses/logagent/THIRD-PARTY"), "utf8");
-  for (const name of [`node-linux-${process.arch}`, "zod", "re2js", "@node-rs/crc32"])
+  const optional = ["koffi", "lz4-napi", "snappy", "smol-toml", "aws-msk-iam-sasl-signer-js"];
+  for (const name of [`node-linux-${process.arch}`, "zod", "re2js", "@node-rs/crc32", ...optional])
     assert.match(licences, new RegExp(`^${name} [\\d.]+\\n=+\\n\\nLICENSE`, "m"));
 });
 
