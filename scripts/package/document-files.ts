@@ -17,7 +17,7 @@ const MANUAL = [
   "conf/examples/*",
   "schemas/*",
   "deploy/certificates",
-  "deploy/{grafana,prometheus,systemd}/*",
+  "deploy/{ansible,grafana,prometheus,systemd}/*",
 ];
 /** A system may lack these folders. rpm removes a folder only if the package owns it and no other package does. */
 const SHARED_FOLDERS = [

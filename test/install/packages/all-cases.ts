@@ -2,6 +2,7 @@
 import { after } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { mustRun } from "../../support/namespace.ts";
+import { ansible } from "./cases/ansible.ts";
 import { npm } from "./cases/npm.ts";
 import { packageLifecycle } from "./cases/package-lifecycle.ts";
 import { rpmFrontEnds } from "./cases/rpm-front-ends.ts";
@@ -27,3 +28,4 @@ rpmFrontEnds();
 tarball(kafka);
 npm(kafka);
 units(kafka);
+ansible(kafka);

@@ -7,10 +7,13 @@ import { unpackPackages } from "../../support/deps/debian-packages.js";
 const SUITE = "bookworm";
 const recipes = path.join(import.meta.dirname, "recipes");
 
-/** A cached Debian root file system with systemd and rpm, but no Node. Copy it before making changes. */
-export async function ensureDebianRoot(): Promise<string> {
-  const recipe = path.join(recipes, "debian");
-  const folder = await ensureDependency(`debian-${SUITE}`, recipe, async (target) => {
+/** A folder of recipes/. Both have systemd but no Node, and `debian` has rpm. */
+export type RootRecipe = "debian" | "debian-ansible";
+
+/** A cached Debian root file system. Copy it before making changes. */
+export async function ensureDebianRoot(name: RootRecipe = "debian"): Promise<string> {
+  const recipe = path.join(recipes, name);
+  const folder = await ensureDependency(`${name}-${SUITE}`, recipe, async (target) => {
     const packages = (await readFile(path.join(recipe, "packages.txt"), "utf8")).trim().split("\n");
     await runWithProgress(`Debian ${SUITE}: making a root file system`, "unshare", [
       // A mount namespace discards mmdebstrap's mounts, even if it is killed.

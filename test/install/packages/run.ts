@@ -21,6 +21,7 @@ try {
       "node test/install/packages/run.ts starts Kafka in a network of its own. Install Java 17 and Maven.",
     );
   await ensureDebianRoot();
+  await ensureDebianRoot("debian-ansible");
   const packages = path.resolve(values.packages ?? temporaryFolder("packages"));
   await makePackages(packages);
   // The namespaces let the programs use their default ports, isolate them, and discard all mounts after the run.

@@ -9,7 +9,7 @@ import {
   startProcess,
   temporaryFolder,
 } from "../../support/process.ts";
-import { ensureDebianRoot } from "./debian-root.ts";
+import { ensureDebianRoot, type RootRecipe } from "./debian-root.ts";
 
 /** The timeout for a command, a boot or a condition, allowing for a busy machine. */
 export const LONG_WAIT = { timeoutMs: 120_000, intervalMs: 250 } as const;
@@ -37,9 +37,9 @@ export class System implements AsyncDisposable {
     this.root = root;
   }
 
-  static async create(): Promise<System> {
+  static async create(recipe?: RootRecipe): Promise<System> {
     const root = path.join(temporaryFolder("system"), "root");
-    const copied = await run("cp", ["--archive", await ensureDebianRoot(), root], LONG_WAIT);
+    const copied = await run("cp", ["--archive", await ensureDebianRoot(recipe), root], LONG_WAIT);
     assert.equal(copied.code, 0, copied.stderr);
     const system = new System(root);
     system.write("/etc/hosts", "127.0.0.1 localhost store1 kafka1\n::1 localhost\n");
