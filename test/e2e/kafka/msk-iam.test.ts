@@ -28,6 +28,15 @@ test("aws-msk-iam signs with the credentials in the environment", async () => {
   await fixture.ship("one");
 });
 
+// The mock broker has no Produce version that kafkajs supports, so this test ends at the token.
+test("aws-msk-iam sends a valid token with type kafkajs", async () => {
+  await using fixture = await start({
+    type: "kafkajs",
+    env: { AWS_ACCESS_KEY_ID: "ENV", AWS_SECRET_ACCESS_KEY: secretOf("ENV") },
+  });
+  await eventually(() => assert.equal(fixture.signers[0], "ENV"), LONG_WAIT);
+});
+
 test("aws-msk-iam reports missing credentials, and follows a credentials file that is rotated", async () => {
   await using fixture = await start({});
   await fixture.logged(/Cannot get a token from AWS IAM/);
@@ -64,7 +73,11 @@ test("aws-msk-iam assumes roleArn, and signs with credentials that expire within
 });
 
 /** Starts a mock broker, and an agent that sees none of this machine's AWS settings. */
-async function start(options: { readonly env?: Readonly<Record<string, string>>; readonly sasl?: object }) {
+async function start(options: {
+  readonly type?: string;
+  readonly env?: Readonly<Record<string, string>>;
+  readonly sasl?: object;
+}) {
   const folder = temporaryFolder("msk");
   const [config, log, credentialsFile] = [
     join(folder, "agent.yaml"),
@@ -75,8 +88,14 @@ async function start(options: { readonly env?: Readonly<Record<string, string>>;
   await using stack = new AsyncDisposableStack();
   const cluster = stack.use(await FakeCluster.start(1, { cert: readFileSync(cert), key: readFileSync(key) }));
   cluster.createTopic("t");
-  cluster.acceptsToken = (token) => accepted.has(signerOf(token) ?? "");
+  const signers: (string | undefined)[] = [];
+  cluster.acceptsToken = (token) => {
+    const signer = signerOf(token);
+    signers.push(signer);
+    return signer !== undefined && accepted.has(signer);
+  };
   const sink = {
+    type: options.type,
     brokers: cluster.brokers,
     tls: { enabled: true, ca: certificates.ca.cert },
     sasl: { mechanism: "aws-msk-iam", region: REGION, ...options.sasl },
@@ -93,6 +112,7 @@ async function start(options: { readonly env?: Readonly<Record<string, string>>;
   return {
     cluster,
     accepted,
+    signers,
     credentialsFile,
     logged: (pattern: RegExp) => agent.waitForLine(pattern, LONG_WAIT),
     async ship(line: string) {
