@@ -15,7 +15,6 @@ logagent:
         brokers: ["kafka1:9092"]
         # tls: {enabled: true, ca: kafka-ca.pem}
         # sasl: {mechanism: scram-sha-512, username: logagent, passwordFile: kafka-password}
-
     # The collect config. To use a store instead, remove this variable and add `store` to logagent_config.
     logagent_collect:
       - path: /var/log/app/*.log
