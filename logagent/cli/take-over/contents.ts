@@ -7,7 +7,7 @@ import { eachChunk, whyUnreadable } from "../../inputs/file/fs/decompress.ts";
 import { FINGERPRINT_BYTES } from "../../inputs/file/fs/hash.ts";
 import { openAgain } from "../../inputs/file/fs/open.ts";
 import { bytesAt } from "../../inputs/file/fs/probe.ts";
-import type { LogFile } from "./log-files.ts";
+import type { LogFile } from "../../inputs/file/log-files.ts";
 
 /** The start of a line is searched this many bytes before an offset. */
 const BEFORE_BYTES_MAX = 1024 * 1024;

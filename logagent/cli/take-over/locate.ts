@@ -6,10 +6,10 @@ import { isCompressedName, unambiguousActivePaths } from "../../../base/patterns
 import { hashOf, TAIL_BYTES } from "../../inputs/file/fs/hash.ts";
 import { realPathOf } from "../../inputs/file/fs/stat.ts";
 import { createdNs, KERNEL_TICK_MS, lastWriteNs, msOf, wasRenamed } from "../../inputs/file/fs/times.ts";
+import type { LogFile } from "../../inputs/file/log-files.ts";
 import { byAge } from "../../inputs/file/stream/age.ts";
 import type { BytesHash } from "../../state/checkpoints/checkpoint.ts";
 import type { Contents } from "./contents.ts";
-import type { LogFile } from "./log-files.ts";
 import type { FingerprintMethod, SavedPosition } from "./saved-state.ts";
 
 const NEWLINE = 10;

@@ -6,6 +6,7 @@ import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import { counted, someOf } from "../../../base/text/format.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { createdNs, msOf } from "../../inputs/file/fs/times.ts";
+import { type LogFile, listLogFiles } from "../../inputs/file/log-files.ts";
 import { neverAtPathMs } from "../../inputs/file/stream/blind-window.ts";
 import { SourceContext, type TailDeps } from "../../inputs/file/task/context.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
@@ -13,7 +14,6 @@ import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { Contents } from "./contents.ts";
 import { Locator, type Match } from "./locate.ts";
-import { type LogFile, listLogFiles } from "./log-files.ts";
 import type { SavedPosition, SavedState } from "./saved-state.ts";
 
 /** Of two positions in one file, one that has not moved for this much longer belongs to an input that was removed. */

@@ -1,15 +1,14 @@
-// Lists the files in which a saved position may be: those that the entries match, and their rotated files.
+// Lists the files that an entry matches, and their rotated files.
 import { dirname } from "node:path";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { isCompressedName, unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
-import { toListedFile } from "../../inputs/file/fs/directory-cache.ts";
-import { realPathOf } from "../../inputs/file/fs/stat.ts";
-import { fileKeyOf, type NamedFile } from "../../inputs/file/fs/times.ts";
-import { isCertainlyRotated } from "../../inputs/file/rotation/classify.ts";
-import { DirectoryView } from "../../inputs/file/rotation/directory-view.ts";
-import { GlobMatcher } from "../../inputs/file/scan/matches.ts";
-import type { SourceContext } from "../../inputs/file/task/context.ts";
-import type { SavedPosition } from "./saved-state.ts";
+import { toListedFile } from "./fs/directory-cache.ts";
+import { realPathOf } from "./fs/stat.ts";
+import { fileKeyOf, type NamedFile } from "./fs/times.ts";
+import { isCertainlyRotated } from "./rotation/classify.ts";
+import { DirectoryView } from "./rotation/directory-view.ts";
+import { GlobMatcher } from "./scan/matches.ts";
+import type { SourceContext } from "./task/context.ts";
 
 export interface LogFile extends NamedFile {
   /** The path at which it was written. */
@@ -22,10 +21,16 @@ export interface LogFile extends NamedFile {
   readonly folder: string;
 }
 
+/** A file that this agent or another shipper has read. */
+interface KnownFile {
+  readonly path?: string | undefined;
+  readonly ino?: bigint | undefined;
+}
+
 /** The files of one entry. A file that could belong to several logs is listed once. */
 export async function listLogFiles(
   context: SourceContext,
-  positions: readonly SavedPosition[],
+  positions: readonly KnownFile[],
   options: Abortable,
 ): Promise<readonly LogFile[]> {
   const view = new DirectoryView(context, options);
