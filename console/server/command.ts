@@ -1,8 +1,11 @@
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { rm, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
+import { systemClock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { createLogger, type LogLevel } from "../../base/log/logger.ts";
+import { systemRandom } from "../../base/random.ts";
 import { UsageError as BadFlag } from "../../conf/store/command-line.ts";
 import { listOf } from "../../conf/store/flag-types.ts";
 import { advertisedConsoleUrl, type ConsoleReady, consoleAddresses } from "../../conf/store/listen-urls.ts";
@@ -10,6 +13,7 @@ import { tlsOptions } from "../../ctl/cli/global-options.ts";
 import { inputOf, readAll } from "../../ctl/cli/io.ts";
 import type { Session } from "../../ctl/cli/session.ts";
 import { UsageError } from "../../ctl/errors.ts";
+import { runController } from "../../ctl/fleet/rollout/controller.ts";
 import type { StoreClientOptions } from "../../store/client/client.ts";
 import { type ConsoleOptions, startConsole } from "./console.ts";
 import type { RunningConsole } from "./http/server.ts";
@@ -47,9 +51,53 @@ export async function runConsole(session: Session, flags: ConsoleFlags): Promise
     io.out(`${JSON.stringify({ event: "ready", url: running.url } satisfies ConsoleReady)}\n`);
   if (running.url.includes("#"))
     io.err("Keep this URL secret: anyone who has it can use the console's credentials.\n");
-  // The kernel closes the store's end of the pipe however the store exits.
-  if (flags.ofStore !== undefined) await readAll(inputOf(io));
-  else if (!signal.aborted) await once(signal, "abort");
+  const stopped = new AbortController();
+  // With --logins-only, the console must not act without a user.
+  const controller = flags.loginsOnly
+    ? undefined
+    : control(session, flags, AbortSignal.any([signal, stopped.signal]));
+  try {
+    // The kernel closes the store's end of the pipe however the store exits.
+    if (flags.ofStore !== undefined) await readAll(inputOf(io));
+    else if (!signal.aborted) await once(signal, "abort");
+  } finally {
+    stopped.abort();
+    await controller;
+  }
+}
+
+/** Takes over abandoned rollouts with the console's own credentials. Never rejects. */
+async function control(
+  session: Session,
+  { prefix, ofStore }: ConsoleFlags,
+  signal: AbortSignal,
+): Promise<void> {
+  const log = createLogger({ name: "console", level: ofStore ?? "info" });
+  try {
+    const options = await session.clientOptions();
+    const client = await session.clientWith({
+      ...options,
+      tls: storeTls(session, ofStore === undefined ? [] : options.endpoints),
+    });
+    const report = (line: string) => log.info({ line }, "rollout progress");
+    await runController(
+      {
+        client,
+        prefix,
+        user: `console@${hostname()}`,
+        clock: systemClock,
+        random: systemRandom,
+        report,
+        signal,
+      },
+      {
+        onFinished: ({ id, outcome, why }) => log.info({ id, outcome, why }, "rollout finished"),
+        onError: (error) => log.info({ reason: errorMessage(error) }, "cannot check for abandoned rollouts"),
+      },
+    );
+  } catch (error) {
+    log.error({ err: error }, "stopped checking for abandoned rollouts");
+  }
 }
 
 /** Moves the secret from the returned URL into `file`. It must stay out of the store's log, which may be shipped. */

@@ -18,6 +18,7 @@ import { hasProblem, isInGroup, selectAgents } from "../fleet/agents/selection.t
 import { watchAgents } from "../fleet/agents/watch-agents.ts";
 import { changesView, type Overview, overviewView, screenView } from "../fleet/agents/watch-views.ts";
 import { LiveKeys } from "../fleet/live-keys.ts";
+import { abandonedRollout } from "../fleet/rollout/abandoned.ts";
 import { goJson } from "../format/go-json.ts";
 import { oneLine } from "../format/text.ts";
 
@@ -86,9 +87,17 @@ async function check(session: Session, request: AgentsRequest): Promise<void> {
     if (problem !== undefined) throw new CommandFailed(problem);
     const agents = selectAgents(all, request);
     const failing = failingAgents(agents);
-    if (isText) session.io.out(checkText(agents));
-    else write(failing);
-    if (failing.length > 0) session.exitCode = 1;
+    const store = {
+      client: await session.client(),
+      prefix: request.prefix,
+      clock: systemClock,
+      signal: session.signal,
+    };
+    const abandoned = request.ip === undefined ? await abandonedRollout(store) : undefined;
+    if (abandoned !== undefined) session.io[isText ? "out" : "err"](`FAILED: ${oneLine(abandoned)}\n`);
+    if (!isText) write(failing);
+    else if (abandoned === undefined || failing.length > 0) session.io.out(checkText(agents));
+    if (failing.length > 0 || abandoned !== undefined) session.exitCode = 1;
   } catch (error) {
     const isExpected = error instanceof ClientError || error instanceof CommandFailed;
     if (!isText || !isExpected || session.signal.aborted) throw error;

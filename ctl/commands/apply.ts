@@ -6,7 +6,12 @@ import { fleetHosts } from "../fleet/hosts.ts";
 import { planJson } from "../fleet/plan/plan-json.ts";
 import { planText } from "../fleet/plan/plan-text.ts";
 import { readPlan } from "../fleet/plan/read-plan.ts";
-import { cleanUpAbandonedRollout, makeChange, waitIfRequested } from "../fleet/rollout/cli/make-change.ts";
+import {
+  cleanUpAbandonedRollout,
+  detachChange,
+  makeChange,
+  waitIfRequested,
+} from "../fleet/rollout/cli/make-change.ts";
 import {
   addFileOptions,
   addMessageOption,
@@ -24,6 +29,7 @@ import { changingVerb, type Run } from "../fleet/rollout/cli/run.ts";
 interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly message: string;
   readonly force: boolean;
+  readonly detach: boolean;
   readonly dryRun?: string | true;
 }
 
@@ -34,6 +40,7 @@ export function addApply(program: Command, session: Session): void {
     .description("Apply a fleet file atomically, at once or in steps with automatic rollback");
   addFileOptions(command)
     .option("--force", "apply even if the plan has errors", false)
+    .option("--detach", "hand the rollout over to a controller or the console, and exit", false)
     .addOption(new Option("--dry-run [how]").hideHelp());
   for (const add of [addMessageOption, addWaitOptions, addPaceOptions]) add(command);
   command.action(() => {
@@ -49,6 +56,8 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   const { file, prune, message, overwrite } = flags;
   const pace = paceOf(flags);
   checkWaitFlags(flags);
+  if (flags.detach && (pace === undefined || flags.wait))
+    throw new UsageError("--detach requires --steps, and cannot be used with --wait");
   await cleanUpAbandonedRollout(context);
   // Use the shared input, because a password may precede the file on stdin.
   const read = await readPlan({ ...context, file, prune, io: { input: session.input } });
@@ -66,6 +75,7 @@ async function apply(run: Run, flags: Flags): Promise<void> {
     );
   if (obstacle !== undefined) throw new CommandFailed(printable(`nothing was changed: ${obstacle}`));
   const request = { fleet, changes, message, pace, seenRevision, overwrite };
+  if (flags.detach && changes.length > 0) return await detachChange(run, request);
   const { revision } = changes.length > 0 ? await makeChange(run, request) : fleet;
   const written = pace === undefined ? { before: fleet, revision } : undefined;
   const hosts = changes.length === 0 ? fleetHosts(fleet) : plan.affected;

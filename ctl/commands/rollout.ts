@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { printable } from "../../base/text/printable.ts";
 import { addPrefixOption, countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
-import { CommandFailed, UsageError } from "../errors.ts";
+import { CommandFailed, printedError, UsageError } from "../errors.ts";
 import { readFleetKeys } from "../fleet/fleet-keys.ts";
 import {
   cleanUpAbandonedRollout,
@@ -25,6 +25,7 @@ import {
 import { expectKnown, expectRolloutOf, rolloutOf, runningText } from "../fleet/rollout/cli/owners.ts";
 import { changingVerb, fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
 import { readRolloutStatus, statusJson, statusText } from "../fleet/rollout/cli/status.ts";
+import { runController } from "../fleet/rollout/controller.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../fleet/rollout/engine.ts";
 import { readHistory } from "../fleet/rollout/history/history.ts";
 import {
@@ -51,7 +52,7 @@ interface Flags extends WaitFlags, PaceFlags {
 
 type Verb = (run: Run, flags: Flags) => Promise<void>;
 
-/** `rollout status|pause|resume|undo|history|diff` */
+/** `rollout status|pause|resume|undo|history|diff|controller` */
 export function addRollout(program: Command, session: Session): void {
   const rollout = program
     .command("rollout")
@@ -97,6 +98,20 @@ export function addRollout(program: Command, session: Session): void {
     "compare the current state with this revision from the history",
     countOption,
   );
+  addPrefixOption(rollout.command("controller"))
+    .description("Keep running, and finish or roll back every rollout that no other process drives")
+    .action((flags: Pick<Flags, "prefix">) => fleetVerb(session, flags, controller));
+}
+
+async function controller({ session, context, io }: Run): Promise<void> {
+  session.runsUntilStopped = true;
+  // Fail at once if the store's address or the login is wrong.
+  await readRolloutStatus(context);
+  context.report(`Watching for abandoned rollouts of ${context.prefix}/`);
+  await runController(context, {
+    onFinished: (finished) => context.report(outcomeLine(finished)),
+    onError: (error) => io.err(`Warning: ${printable(printedError(error))}\n`),
+  });
 }
 
 async function status({ session, context }: Run, { owner }: Flags): Promise<void> {

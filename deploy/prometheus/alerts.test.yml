@@ -272,6 +272,19 @@ tests:
           - { labels: '{alertname="LogagentGroupsDisagree"}', value: 1 }
           - { labels: '{alertname="LogagentRolloutUnfinished"}', value: 1 }
 
+  - name: an abandoned rollout fires once for all members, and a hand-over does not fire
+    interval: 1m
+    input_series:
+      - { series: 'logstore_abandoned_rollouts{job="logstore",instance="a"}', values: 0 1 0 0 1x10 }
+      - { series: 'logstore_abandoned_rollouts{job="logstore",instance="b"}', values: 0 1 0 0 1x10 }
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="LogagentRolloutAbandoned",alertstate="firing"})
+        eval_time: 3m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="LogagentRolloutAbandoned",alertstate="firing"})
+        eval_time: 8m
+        exp_samples: [{ labels: "{}", value: 1 }]
+
   - name: a problem fires once with its code, and a note does not fire
     interval: 1m
     input_series:

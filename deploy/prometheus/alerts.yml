@@ -243,6 +243,17 @@ groups:
             entries identical, or remove one.
           runbook: docs/guides/check-agents.md
 
+      - alert: LogagentRolloutAbandoned
+        expr: max by (job) (logstore_abandoned_rollouts) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A rollout in the store of job {{ $labels.job }} is abandoned, so nothing checks its gates."
+          description: >-
+            The process that drove it has exited. Run "logctl rollout resume" or "logctl rollout undo". To have this done
+            automatically, keep "logctl rollout controller" or the console running.
+          runbook: docs/guides/rollouts.md
+
       - alert: LogagentRolloutUnfinished
         expr: count by (job) (logagent_config_staged_lists > 0)
         for: 6h

@@ -4,6 +4,7 @@ import type { Random } from "../../base/random.ts";
 import type { StateMachine } from "../apply/types.ts";
 import type { MemberAttributes } from "../membership/types.ts";
 import { StoreError } from "../proto/errors.ts";
+import { KeyValue } from "../proto/gen/kv.ts";
 import { MemberPromoteRequest, RangeRequest } from "../proto/gen/rpc.ts";
 import { requirePermissions } from "./auth/access-rules.ts";
 import { authService } from "./auth/auth-service.ts";
@@ -25,6 +26,7 @@ import { LeaseExpiry } from "./lease/lease-expiry.ts";
 import { LeaseRenewals } from "./lease/lease-renewals.ts";
 import { leaseService } from "./lease/lease-service.ts";
 import { maintenanceService } from "./maintenance/maintenance-service.ts";
+import { countAbandoned, ROLLOUTS_PREFIX } from "./metrics/abandoned-rollouts.ts";
 import { createCallLeader, createQueryLeader } from "./peers/call-leader.ts";
 import type { CallMember } from "./peers/call-member.ts";
 import { PeerCalls, PROMOTE_CALL } from "./peers/peer-calls.ts";
@@ -182,9 +184,24 @@ export class MemberServices implements AsyncDisposable {
    */
   async countKeys(): Promise<number | undefined> {
     const request = RangeRequest.fromPartial({ key: FIRST_KEY, rangeEnd: FIRST_KEY, countOnly: true });
+    return (await this.#rangeUnlessRejected(request))?.count;
+  }
+
+  /** Undefined while reads are rejected. */
+  async countAbandonedRollouts(): Promise<number | undefined> {
+    const key = Buffer.from(ROLLOUTS_PREFIX);
+    // "0" follows "/".
+    const rangeEnd = Buffer.from(`${ROLLOUTS_PREFIX.slice(0, -1)}0`);
+    const found = await this.#rangeUnlessRejected(
+      RangeRequest.fromPartial({ key, rangeEnd, keysOnly: true }),
+    );
+    return found && countAbandoned(found.kvs.map((kv) => Buffer.from(KeyValue.decode(kv).key).toString()));
+  }
+
+  async #rangeUnlessRejected(request: RangeRequest) {
     const { signal } = new AbortController();
     try {
-      return (await this.#slicer.run(this.#state.range(request), { signal })).count;
+      return await this.#slicer.run(this.#state.range(request), { signal });
     } catch (error) {
       if (error instanceof StoreError) return undefined;
       throw error;

@@ -98,6 +98,7 @@ export class StoreServer implements AsyncDisposable {
       ...member,
       pendingProposals: () => proposals.pending,
       countKeys: () => this.#services.countKeys(),
+      countAbandonedRollouts: () => this.#services.countAbandonedRollouts(),
     });
     this.#clients = createFrontend({
       ...options,

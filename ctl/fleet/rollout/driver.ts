@@ -68,6 +68,13 @@ export async function driveRollout(drive: Drive): Promise<FinishedChange> {
   }
 }
 
+/** Runs the staging phase only, which no other process can continue. */
+export async function stageRollout(drive: Drive): Promise<void> {
+  const { lock } = drive;
+  for (let state = await lock.refresh(); state?.phase === "staging"; state = await lock.refresh())
+    await stage(drive, state);
+}
+
 /** Returns when the phase ends or a write fails. The caller then reads the state again. */
 function advance(drive: Drive, state: RolloutState): Promise<unknown> {
   const { context, lock } = drive;

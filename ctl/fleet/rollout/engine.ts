@@ -3,6 +3,7 @@
  *
  * - {@link finishAbandonedRollout}: call it before reading the keys for a new change.
  * - {@link applyChanges}: starts a change and drives it to its end.
+ * - {@link detachChanges}: starts a rollout, and hands it over to a controller (controller.ts).
  * - {@link resumeRollout}, {@link pauseRollout}, {@link undoRollout}: control the active rollout from any process.
  *
  * The process that holds the lock (storage/lock.ts) is the driver, and runs these phases (driver.ts).
@@ -18,7 +19,7 @@
  */
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import type { FleetKeys } from "../fleet-keys.ts";
-import { driveRollout } from "./driver.ts";
+import { driveRollout, stageRollout } from "./driver.ts";
 import { type FinishedChange, newChange, readRecord, recordKey } from "./history/history.ts";
 import { refuseOverwriting } from "./history/overwrite-check.ts";
 import { applyDirectly, ensureNotBlocked, inOneTransaction } from "./single-transaction.ts";
@@ -34,11 +35,14 @@ import {
   readRolloutSnapshot,
   TRIES_MAX,
 } from "./storage/lock.ts";
-import { type Pace, type RolloutState, rolloutKeys } from "./storage/schema.ts";
+import { type Driver, type Pace, type RolloutState, rolloutKeys } from "./storage/schema.ts";
 import { beginRollback, setSwitch, stagingWrites } from "./storage/staging.ts";
 
 /** Longer than the TTL, because the store expires a lease with some delay. */
 const LOCK_WAIT_MS = (LOCK_TTL_SECONDS + 3) * 1000;
+
+/** How long a detached rollout waits for a controller. */
+const HAND_OVER_MS = 15_000;
 
 export interface ChangeRequest {
   /** The snapshot that the changes are based on. */
@@ -65,7 +69,46 @@ export async function finishAbandonedRollout(given: RolloutContext): Promise<Fin
   return takeOver(context, { seen, id: seen.state.change.id });
 }
 
-export async function applyChanges(given: RolloutContext, request: ChangeRequest): Promise<FinishedChange> {
+export function applyChanges(given: RolloutContext, request: ChangeRequest): Promise<FinishedChange> {
+  return startChange(given, request, driveRollout);
+}
+
+/** A rollout that another process drives. */
+export interface HandedOver {
+  readonly id: string;
+  readonly driver: Driver;
+}
+
+/** Stages a rollout with steps, and releases the lock before the first one. If no controller takes it, it is rolled back. */
+export function detachChanges(
+  given: RolloutContext,
+  request: ChangeRequest,
+): Promise<FinishedChange | HandedOver> {
+  return startChange(given, request, async (drive) => {
+    const { context, lock, id } = drive;
+    await stageRollout(drive);
+    if ((await lock.refresh())?.phase !== "stepping") return await driveRollout(drive);
+    await lock.release();
+    const endsAtMs = context.clock.monotonicMs() + HAND_OVER_MS;
+    for (;;) {
+      const { state, driver } = await readRolloutSnapshot(context);
+      if (state?.change.id !== id) return await readFinished(context, id);
+      if (driver !== undefined) return { id, driver };
+      const own = context.clock.monotonicMs() < endsAtMs ? undefined : await lock.refresh();
+      const why =
+        "no controller took it over. Run logctl rollout controller or the console, or omit --detach";
+      if (own !== undefined && (await lock.write(beginRollback(context.prefix, own, why))))
+        return await driveRollout(drive);
+      await context.clock.sleep(LOCK_POLL_MS, context);
+    }
+  });
+}
+
+async function startChange<Result>(
+  given: RolloutContext,
+  request: ChangeRequest,
+  drive: (started: Parameters<typeof driveRollout>[0]) => Promise<Result>,
+): Promise<FinishedChange | Result> {
   const context = withRetries(given);
   const { prefix } = context;
   const { pace, message } = request;
@@ -82,7 +125,7 @@ export async function applyChanges(given: RolloutContext, request: ChangeRequest
   const begun = await lock.write({ state, compare: [unchanged(recordKey(prefix, id), 0)] });
   if (begun) context.report(`Rollout ${id} started: ${change.what}`);
   const batches = [...inBatches([...parts.map(unguarded), ...stagingWrites(id, edits)])];
-  return await driveRollout({ context, lock, id, staging: { edits, batches } });
+  return await drive({ context, lock, id, staging: { edits, batches } });
 }
 
 /** Unpauses the rollout and drives it to its end. Returns undefined if its current driver is alive and continues. */
@@ -175,6 +218,14 @@ async function waitForLock(context: RolloutContext, first: RolloutSnapshot): Pro
       );
     await clock.sleep(LOCK_POLL_MS, context);
   }
+}
+
+/** Drives a rollout whose lock is free in `seen`. A paused one stays paused, and its gates are checked. */
+export function takeOverRollout(
+  given: RolloutContext,
+  place: { readonly seen: RolloutSnapshot; readonly id: string },
+): Promise<FinishedChange> {
+  return takeOver(withRetries(given), place);
 }
 
 async function takeOver(

@@ -135,6 +135,7 @@ export class StoreMetrics {
     readonly watchHub: WatchHub;
     readonly pendingProposals: () => number;
     readonly countKeys: () => Promise<number | undefined>;
+    readonly countAbandonedRollouts: () => Promise<number | undefined>;
     readonly transport: MeasuredTransport;
     readonly loopDelay: LoopDelay;
   }): void {
@@ -211,6 +212,11 @@ export class StoreMetrics {
       "etcd_debugging_mvcc_keys_total",
       "Number of keys. Omitted while a snapshot is being installed, or if the store is corrupt.",
       member.countKeys,
+    );
+    this.#read(
+      "logstore_abandoned_rollouts",
+      "Running rollouts that no process drives, so that nothing checks their gates.",
+      member.countAbandonedRollouts,
     );
     this.#read("etcd_debugging_mvcc_watcher_total", "Number of watchers.", () => {
       const { synced, unsynced, slow } = watchHub.counts;

@@ -5,7 +5,7 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { startLogctl } from "../../support/ctl/in-background.ts";
 import { type HarnessAgent, startAgent, startLogstore } from "../../support/harness.ts";
-import { eventually, spawnBin, temporaryFolder } from "../../support/process.ts";
+import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { LONG_TIMEOUT } from "../../unit/ctl/fleet/rollout/fixture.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 
@@ -129,4 +129,50 @@ test("a second operator sees who is driving the rollout, and rolls it back after
   assert.match(await ok("rollout status"), /Paused by.*1 host applied.*No process is driving/s);
   assert.match(await ok("rollout undo --wait"), /rolled back.*3 of 3 hosts applied/s);
   await allRun("second");
+});
+
+const abandonedMetric = async () =>
+  /^logstore_abandoned_rollouts (\d+)$/m.exec(await (await fetch(`${endpoint}/metrics`)).text())?.[1];
+
+test("an abandoned rollout is reported, and a controller rolls it back when its gate fails", async () => {
+  await using laptop = startLogctl(
+    ["apply", "-f", fileWith("blocked"), "--steps=0.001%", "--bake=1h"],
+    endpoint,
+  );
+  await eventually(() => assert.match(laptop.output(), /baking/), LONG_TIMEOUT);
+  assert.equal(await abandonedMetric(), "0");
+  await laptop.stop();
+  assert.equal(await abandonedMetric(), "1");
+  const check = await run("agents --check");
+  assert.equal(check.code, 1);
+  assert.match(check.text, /^FAILED: rollout \w+ .* is abandoned/);
+
+  await using controller = startLogctl(["rollout", "controller"], endpoint);
+  await eventually(() => assert.match(controller.output(), /Taking over.*baking/s), LONG_TIMEOUT);
+  assert.match(await ok("agents --check"), /^OK/);
+  appendFileSync(LOG, "a line for the blocked topic\n");
+  await eventually(() => assert.match(controller.output(), /rolled back.*cannot deliver/), LONG_TIMEOUT);
+  await allRun("second");
+  assert.equal(await abandonedMetric(), "0");
+});
+
+test("--detach hands a rollout over to the console, which finishes it", async () => {
+  const args = ["console", "--listen", `http://127.0.0.1:${await freePort()}`, "--endpoints", endpoint];
+  await using console = await spawnBin("logctl", args, { readyLine: "The console is at" });
+  const { stdout } = await logctl(
+    ["apply", "-f", fileWith("fourth"), "--steps=50%", "--bake=1s", "--detach", "-w", "json"],
+    { endpoint },
+  );
+  assert.partialDeepStrictEqual(JSON.parse(String(stdout)), { outcome: "detached", error: null });
+  await console.waitForLine("rollout finished", LONG_TIMEOUT);
+  await allRun("fourth");
+});
+
+test("--detach without a controller changes no host", async () => {
+  const { code, text } = await run(`apply -f ${fileWith("fifth")} --steps=50% --detach`);
+  assert.equal(code, 1);
+  assert.match(text, /rolled back.*no controller/);
+  assert.ok(NAMES.every((name) => !servers[name].running().output().includes("fifth")));
+  await allRun("fourth");
+  assert.equal((await run(`apply -f ${fileWith("fifth")} --detach`)).code, 2);
 });

@@ -8,7 +8,7 @@ import { isReadOnly } from "../../../../store/client/encode-operations.ts";
 import { CommandFailed } from "../../../errors.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { LiveKeys } from "../../live-keys.ts";
-import { applyChanges, type ChangeRequest, finishAbandonedRollout } from "../engine.ts";
+import { applyChanges, type ChangeRequest, detachChanges, finishAbandonedRollout } from "../engine.ts";
 import { hostsChangedBy } from "../gates/change-impact.ts";
 import { bakeWarning } from "../gates/pace.ts";
 import { type FinishedChange, readEdits } from "../history/history.ts";
@@ -57,7 +57,8 @@ export async function trackWrites<Value>(
   }
 }
 
-const INTERRUPTED_HELP = `Interrupted. A rollout that has started stays at its current step, and its gates are not checked.
+const INTERRUPTED_HELP = `Interrupted. A rollout that has started continues if a controller or the console is running.
+Otherwise it stays at its current step, and its gates are not checked.
   logctl rollout status    show its progress or its outcome
   logctl rollout resume    continue it
   logctl rollout undo      roll it back
@@ -72,9 +73,24 @@ export async function cleanUpAbandonedRollout(context: RolloutContext): Promise<
 
 /** Throws CommandFailed unless the change is applied. */
 export async function makeChange(run: Run, request: ChangeRequest): Promise<FinishedChange> {
-  const warning = request.pace && bakeWarning(request.pace.bakeMs);
-  if (warning !== undefined) run.io.err(`Warning: ${warning}\n`);
+  warnOfShortBake(run, request);
   return expectApplied(run, await trackWrites(run, (context) => applyChanges(context, request)));
+}
+
+/** Throws CommandFailed if the rollout is rolled back, as it is if no controller takes it over. */
+export async function detachChange(run: Run, request: ChangeRequest): Promise<void> {
+  warnOfShortBake(run, request);
+  const started = await trackWrites(run, (context) => detachChanges(context, request));
+  if (!("driver" in started)) return void expectApplied(run, started);
+  Object.assign(run.result, { outcome: "detached", id: started.id });
+  run.context.report(
+    `${started.driver.user} now drives rollout ${started.id}. To follow it, run logctl rollout status`,
+  );
+}
+
+function warnOfShortBake({ io }: Run, { pace }: ChangeRequest): void {
+  const warning = pace && bakeWarning(pace.bakeMs);
+  if (warning !== undefined) io.err(`Warning: ${warning}\n`);
 }
 
 /** Reports the outcome. Throws CommandFailed unless the change was applied. */

@@ -152,7 +152,7 @@ function limitOption(text: string): HostLimit {
   return { percent };
 }
 
-function durationOption(text: string): number {
+export function durationOption(text: string): number {
   const ms = readDuration(text);
   if (ms === undefined) throw new InvalidArgumentError(EXPECTED_DURATION);
   return ms;

@@ -26,7 +26,7 @@ export interface Run {
 /** The `-w json` output of a mutating verb. docs/reference/keys.md lists the fields. */
 interface Result {
   /** "unknown" means that the command was interrupted after a write. */
-  outcome: ChangeRecord["outcome"] | "unchanged" | "paused" | "resumed" | "unknown";
+  outcome: ChangeRecord["outcome"] | "unchanged" | "paused" | "resumed" | "detached" | "unknown";
   revision: number | null;
   id: string | null;
   why: string | null;

@@ -35,7 +35,7 @@ export async function readRolloutSnapshot({
   client,
   prefix,
   signal,
-}: RolloutContext): Promise<RolloutSnapshot> {
+}: Pick<RolloutContext, "client" | "prefix" | "signal">): Promise<RolloutSnapshot> {
   const keys = rolloutKeys(prefix);
   const success = [keys.state, keys.lock].map((key) => ({ kind: "range" as const, key }));
   const { header, responses } = await client.txn({ success }, { signal });
@@ -130,6 +130,11 @@ export class RolloutLock implements AsyncDisposable {
     this.#note = note;
     await this.write({});
     return true;
+  }
+
+  /** Lets another process take over. {@link refresh} acquires the lock again if none has. */
+  release(): Promise<void> {
+    return this.#release();
   }
 
   /** Releases the lock, and leaves the rollout in its current phase. */

@@ -57,6 +57,7 @@ test("StoreMetrics omits a gauge only from the scrapes in which it is unavailabl
     ...fixture.member,
     pendingProposals: () => 0,
     countKeys: async () => counts.shift(),
+    countAbandonedRollouts: async () => 0,
   });
   for (const expected of [["7"], [], ["8"]]) {
     const text = await metrics.registry.metrics();
