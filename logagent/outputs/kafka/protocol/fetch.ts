@@ -7,10 +7,13 @@ const READ_UNCOMMITTED = 0;
 const READ_COMMITTED = 1;
 const EDGES = { start: -2n, end: -1n };
 
-/** Gets a partition's log start offset or high watermark. The high watermark includes open transactions. */
+/**
+ * Gets a partition's log start offset, its high watermark, which includes open transactions, or the first record whose
+ * timestamp is at or after a time in milliseconds. If there is no such record, both results are -1.
+ */
 export const LIST_OFFSETS: Api<
-  SendTarget & { readonly edge: keyof typeof EDGES },
-  { readonly errorCode: number; readonly offset: number }
+  SendTarget & { readonly edge: keyof typeof EDGES | number },
+  { readonly errorCode: number; readonly offset: number; readonly timestampMs: number }
 > = {
   name: "ListOffsets",
   key: 2,
@@ -19,7 +22,7 @@ export const LIST_OFFSETS: Api<
     writer.int32(CONSUMER).int8(READ_UNCOMMITTED);
     writer.int32(1).string(topic).int32(1).int32(partition);
     if (version >= 4) writer.int32(NO_LEADER_EPOCH);
-    writer.int64(EDGES[edge]);
+    writer.int64(typeof edge === "number" ? BigInt(edge) : EDGES[edge]);
   },
   read(reader) {
     reader.throttleTime();
@@ -27,8 +30,7 @@ export const LIST_OFFSETS: Api<
     reader.string(); // name
     reader.skip(8); // partition count, partition index
     const errorCode = reader.int16();
-    reader.int64(); // timestamp
-    return { errorCode, offset: Number(reader.int64()) };
+    return { errorCode, timestampMs: Number(reader.int64()), offset: Number(reader.int64()) };
   },
 };
 

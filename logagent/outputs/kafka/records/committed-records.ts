@@ -27,12 +27,24 @@ const ABORT_MARKER = 0;
 export async function committedRecords(
   fetched: Fetched,
 ): Promise<{ readonly changes: readonly PositionWrite[]; readonly nextOffset: number | undefined }> {
-  const ahead = fetched.aborted.toSorted((a, b) => b.firstOffset - a.firstOffset);
-  const aborting = new Set<bigint>();
   const changes: PositionWrite[] = [];
   let nextOffset: number | undefined;
+  for await (const one of committedBatches(fetched)) {
+    nextOffset = one.nextOffset;
+    for (const { key, value } of one.isVisible ? await recordsOf(one.batch) : [])
+      if (key !== undefined) changes.push({ key, value });
+  }
+  return { changes, nextOffset };
+}
+
+/** Yields the complete batches of a Fetch response. Control batches and aborted ones are not visible. */
+export async function* committedBatches(
+  fetched: Fetched,
+): AsyncGenerator<{ readonly batch: Buffer; readonly isVisible: boolean; readonly nextOffset: number }> {
+  const ahead = fetched.aborted.toSorted((a, b) => b.firstOffset - a.firstOffset);
+  const aborting = new Set<bigint>();
   for (const batch of wholeBatches(fetched.batches)) {
-    nextOffset = Number(batch.readBigInt64BE(0)) + batch.readInt32BE(AT.lastOffsetDelta) + 1;
+    const nextOffset = Number(batch.readBigInt64BE(0)) + batch.readInt32BE(AT.lastOffsetDelta) + 1;
     for (let next = ahead.at(-1); next !== undefined && next.firstOffset < nextOffset; next = ahead.at(-1)) {
       aborting.add(next.producerId);
       ahead.pop();
@@ -40,16 +52,12 @@ export async function committedRecords(
     const attributes = batch.readInt16BE(ATTRIBUTES_OFFSET);
     const producerId = batch.readBigInt64BE(AT.producerId);
     const isAborted = (attributes & TRANSACTIONAL_BIT) !== 0 && aborting.has(producerId);
-    if ((attributes & CONTROL_BIT) !== 0) {
-      // Compaction can leave a control batch empty.
-      const [marker] = isAborted ? await recordsOf(batch) : [];
-      if (marker?.key?.readInt16BE(2) === ABORT_MARKER) aborting.delete(producerId);
-    } else if (!isAborted) {
-      for (const { key, value } of await recordsOf(batch))
-        if (key !== undefined) changes.push({ key, value });
-    }
+    const isControl = (attributes & CONTROL_BIT) !== 0;
+    // Compaction can leave a control batch empty.
+    const [marker] = isControl && isAborted ? await recordsOf(batch) : [];
+    if (marker?.key?.readInt16BE(2) === ABORT_MARKER) aborting.delete(producerId);
+    yield { batch, isVisible: !isControl && !isAborted, nextOffset };
   }
-  return { changes, nextOffset };
 }
 
 function* wholeBatches(bytes: Buffer): Generator<Buffer> {
@@ -68,14 +76,18 @@ function* wholeBatches(bytes: Buffer): Generator<Buffer> {
 }
 
 async function recordsOf(batch: Buffer): Promise<ReturnType<typeof keyAndValueOf>[]> {
+  return readRecords(await uncompressedRecords(batch)).map(keyAndValueOf);
+}
+
+export async function uncompressedRecords(batch: Buffer): Promise<Buffer> {
   const bytes = batch.subarray(BATCH_HEADER_BYTES);
   const code = batch.readInt16BE(ATTRIBUTES_OFFSET) & CODEC_BITS;
-  if (code === COMPRESSION_CODES.none || bytes.length === 0) return readRecords(bytes).map(keyAndValueOf);
+  if (code === COMPRESSION_CODES.none || bytes.length === 0) return bytes;
   const compression = (["gzip", "snappy", "lz4", "zstd"] as const).find(
     (name) => COMPRESSION_CODES[name] === code,
   );
   if (compression === undefined) throw unreadable(batch, `has the unknown compression type ${code}`);
-  return readRecords(await decompress(bytes, compression)).map(keyAndValueOf);
+  return await decompress(bytes, compression);
 }
 
 function unreadable(batch: Buffer, why: string): CodedError {

@@ -3,6 +3,7 @@ import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { Position } from "../../output.ts";
 import type { Cluster } from "../cluster/cluster.ts";
+import { requestLeader } from "../cluster/leader-request.ts";
 import { CODES } from "../error-codes.ts";
 import { protocolError } from "../kafka-errors.ts";
 import type { Api } from "../protocol/api.ts";
@@ -83,25 +84,13 @@ export class PositionsReader {
     }
   }
 
-  #requestLeader<Request, Response extends HasErrorCode>(
+  #requestLeader<Request extends SendTarget, Response extends HasErrorCode>(
     api: Api<Request, Response>,
     request: Request,
   ): Promise<Response> {
-    let isStale = false;
-    return new Retrier(this.#deps, RETRY_TIMEOUT_MS).retry(async () => {
-      if (isStale) {
-        this.#cluster.invalidateLeader(this.#target);
-        await this.#cluster.metadata(this.#target.topic);
-      }
-      isStale = true;
-      const address = this.#cluster.leaderOf(this.#target)?.address;
-      if (address === undefined) throw protocolError(CODES.LEADER_NOT_AVAILABLE, this.#what);
-      return await this.#cluster.request(async (connection) => {
-        const response = await connection.request(api, request);
-        if (response.errorCode === CODES.NONE) return response;
-        throw this.#refusal(response.errorCode);
-      }, address);
-    }, this.#signal);
+    const retrier = new Retrier(this.#deps, RETRY_TIMEOUT_MS);
+    const errorOf = (code: number) => this.#refusal(code);
+    return requestLeader(api, request, { cluster: this.#cluster, retrier, signal: this.#signal, errorOf });
   }
 
   #refusal(code: number): DeliveryError {

@@ -1,0 +1,185 @@
+import { systemClock } from "../../../../base/async/clock.ts";
+import { CodedError, errorCode } from "../../../../base/errors.ts";
+import { createLogger } from "../../../../base/log/logger.ts";
+import { systemRandom } from "../../../../base/random.ts";
+import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
+import type { SinkDeps } from "../../options.ts";
+import { Cluster } from "../cluster/cluster.ts";
+import { ClusterPin } from "../cluster/cluster-pin.ts";
+import { requestLeader } from "../cluster/leader-request.ts";
+import { Dialer } from "../connection/dial.ts";
+import { CODES } from "../error-codes.ts";
+import { protocolError } from "../kafka-errors.ts";
+import type { KafkaOptions } from "../producer-settings.ts";
+import type { Api } from "../protocol/api.ts";
+import { FETCH, LIST_OFFSETS } from "../protocol/fetch.ts";
+import { METADATA } from "../protocol/metadata.ts";
+import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
+import type { HasErrorCode } from "../protocol/transactions.ts";
+import { committedBatches, uncompressedRecords } from "../records/committed-records.ts";
+import { Retrier } from "../transactions/retrier.ts";
+import { eachPosition, type PositionVisitor } from "./scan-positions.ts";
+
+const FETCH_BYTES_MAX = 1024 * 1024;
+const FETCH_WAIT_MS = 200;
+/** Allows for a leader election. */
+const RETRY_MS = 15_000;
+/** Longer than the default timeout of an agent's transaction, after which the brokers abort it. */
+const STALLED_MS = 90_000;
+
+/** The offsets [from, to) of a partition. */
+export interface PartitionRange extends SendTarget {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** How a topic removes records. */
+export interface Retention {
+  /** Records with a timestamp up to this may have been deleted by retention. */
+  readonly horizonMs: number;
+  readonly isCompacted: boolean;
+}
+
+/** A `read_committed` consumer without a group, which reads only the `pos` headers. Methods reject with DeliveryError. */
+export class TopicReader implements Disposable {
+  readonly #cluster: Cluster;
+  readonly #deps: SinkDeps;
+  readonly #signal: AbortSignal;
+
+  constructor(
+    sink: KafkaOptions,
+    { signal, variables }: { readonly signal: AbortSignal } & Pick<SinkDeps, "variables">,
+  ) {
+    const logger = createLogger({ name: "consumer", level: "fatal" });
+    const options = { ...sink, clusterId: "any" };
+    const deps = { clock: systemClock, random: systemRandom, logger, variables };
+    const pin = new ClusterPin(options, { logger, onReplaced: () => undefined });
+    this.#cluster = new Cluster(sink.brokers, { deps, pin, dialer: new Dialer(options, deps) });
+    this.#deps = deps;
+    this.#signal = signal;
+    signal.addEventListener("abort", () => this[Symbol.dispose](), { once: true });
+  }
+
+  clusterId(): Promise<string> {
+    return this.#cluster.request(async (connection) => (await connection.request(METADATA, [])).clusterId);
+  }
+
+  /**
+   * For each partition, from the first record at or after `sinceMs` to the first at or after `untilMs`, or else to the
+   * end. Empty if the topic doesn't exist.
+   */
+  async rangesOf(
+    topic: string,
+    times: { readonly sinceMs: number; readonly untilMs?: number },
+  ): Promise<PartitionRange[]> {
+    const ranges = (await this.#partitionsOf(topic)).map(async (target) => {
+      const offsetAt = async (ms: number | undefined) =>
+        ms === undefined
+          ? -1
+          : (await this.#request(LIST_OFFSETS, { ...target, edge: Math.max(0, Math.floor(ms)) })).offset;
+      const { offset: end } = await this.#request(LIST_OFFSETS, { ...target, edge: "end" });
+      const [from, to] = [await offsetAt(times.sinceMs), await offsetAt(times.untilMs)];
+      return { ...target, from: from < 0 ? end : from, to: to < 0 ? end : to };
+    });
+    return await Promise.all(ranges);
+  }
+
+  async retentionOf(topic: string): Promise<Retention> {
+    const keys = ["retention.ms", "retention.bytes", "cleanup.policy"];
+    // Some hosted clusters don't support DescribeConfigs, and a consumer needs no permission for it.
+    const configs = await this.#cluster
+      .request((connection) => connection.request(DESCRIBE_CONFIGS, { topics: [topic], keys }))
+      .catch(() => undefined);
+    const [retentionMs, retentionBytes, policy = ""] = keys.map((key) => configs?.get(topic)?.get(key));
+    let horizonMs = Number(retentionMs) > 0 ? this.#deps.clock.wallMs() - Number(retentionMs) : 0;
+    // With a size limit, only the oldest remaining record shows how far retention has come.
+    for (const target of retentionBytes === "-1" ? [] : await this.#partitionsOf(topic)) {
+      if ((await this.#request(LIST_OFFSETS, { ...target, edge: "start" })).offset === 0) continue;
+      horizonMs = Math.max(
+        horizonMs,
+        (await this.#request(LIST_OFFSETS, { ...target, edge: 0 })).timestampMs,
+      );
+    }
+    return { horizonMs, isCompacted: policy.includes("compact") };
+  }
+
+  /** Visits the records of whole batches, so some may be outside the range. Returns the number of records. */
+  async read(
+    range: PartitionRange,
+    visitor: PositionVisitor & { onBatch(from: number, to: number): void },
+  ): Promise<number> {
+    const { topic, partition, to } = range;
+    const { clock } = this.#deps;
+    let [records, advancedAtMs] = [0, clock.monotonicMs()];
+    for (let offset = range.from; offset < to; ) {
+      const before = offset;
+      try {
+        const request = { topic, partition, offset, bytesMax: FETCH_BYTES_MAX, waitMs: FETCH_WAIT_MS };
+        for await (const { batch, isVisible, nextOffset } of committedBatches(
+          await this.#request(FETCH, request),
+        )) {
+          if (offset >= to) break;
+          visitor.onBatch(offset, nextOffset);
+          if (isVisible) records += eachPosition(await uncompressedRecords(batch), visitor);
+          offset = Math.max(offset, nextOffset);
+        }
+      } catch (error) {
+        if (errorCode(error) !== "OFFSET_OUT_OF_RANGE") throw error;
+        // Retention has overtaken the read, or the log was truncated.
+        const { offset: start } = await this.#request(LIST_OFFSETS, { topic, partition, edge: "start" });
+        offset = start > offset ? start : to;
+      }
+      if (offset > before) advancedAtMs = clock.monotonicMs();
+      else if (clock.monotonicMs() - advancedAtMs >= STALLED_MS) {
+        const why = `a transaction stays open at offset ${offset}. Run kafka-transactions.sh find-hanging`;
+        throw new DeliveryError("OPEN_TRANSACTION", `Cannot read ${topic}-${partition}: ${why}`, {
+          remedy: "wait",
+        });
+      }
+    }
+    return records;
+  }
+
+  [Symbol.dispose](): void {
+    this.#cluster.close(new CodedError("ESINKCLOSED", "the consumer is closed"));
+  }
+
+  async #partitionsOf(topic: string): Promise<readonly SendTarget[]> {
+    const lookUp = async () => {
+      try {
+        return (await this.#cluster.metadata(topic)).partitions;
+      } catch (error) {
+        if (errorCode(error) === "UNKNOWN_TOPIC_OR_PARTITION") return 0;
+        throw error;
+      }
+    };
+    const length = await new Retrier(this.#deps, RETRY_MS).retry(lookUp, this.#signal);
+    return Array.from({ length }, (_, partition) => ({ topic, partition }));
+  }
+
+  #request<Request extends SendTarget, Response extends HasErrorCode>(
+    api: Api<Request, Response>,
+    request: NoInfer<Request>,
+  ): Promise<Response> {
+    const what = `Cannot read ${request.topic}-${request.partition}`;
+    const errorOf = (code: number) => {
+      if (code === CODES.OFFSET_NOT_AVAILABLE)
+        return new DeliveryError("OFFSET_NOT_AVAILABLE", `${what}: its leader has just changed`, {
+          remedy: "retry",
+        });
+      if (code === CODES.OFFSET_OUT_OF_RANGE)
+        return new DeliveryError("OFFSET_OUT_OF_RANGE", `${what}: the offset is out of range`, {
+          remedy: "wait",
+        });
+      if (code === CODES.TOPIC_AUTHORIZATION_FAILED)
+        return new DeliveryError(
+          "TOPIC_AUTHORIZATION_FAILED",
+          `${what}: this login needs the Read permission`,
+          { remedy: "wait" },
+        );
+      return protocolError(code, what);
+    };
+    const retrier = new Retrier(this.#deps, RETRY_MS);
+    return requestLeader(api, request, { cluster: this.#cluster, retrier, signal: this.#signal, errorOf });
+  }
+}
