@@ -101,6 +101,11 @@ export async function runAgent(
     ...sinks.controls,
     buildStatus: () => buildStatus(view),
     queryHandlerFor: (ip) => lazyQueryHandler(config, { ip, own, sinks, taps, log }),
+    replaysFor: async (keys, closing) => {
+      const { Replays } = await import("./history/replays.ts");
+      const signal = AbortSignal.any([closing, signals.stop]);
+      return new Replays({ keys, store, sinks: sinks.all, clock, signal, log });
+    },
     disk,
     clock,
     random,
@@ -198,6 +203,12 @@ function lazyQueryHandler(
 ): QueryHandler {
   const parts = { ...rest, supervisor: sinks, sink: sinks, checkpoints: sinks };
   return async (query, signal) => {
+    const { readHistoryQuery } = await import("../conf/fleet/history-query.ts");
+    const history = readHistoryQuery(query);
+    if (history !== undefined) {
+      const { respondToHistoryQuery } = await import("./history/respond.ts");
+      return respondToHistoryQuery(history, { sinks: sinks.all, clock, log: rest.log });
+    }
     const { handleQuery } = await import("./control/queries/handle-query.ts");
     return handleQuery(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });
   };

@@ -2,7 +2,7 @@ import { systemClock as clock } from "../base/async/clock.ts";
 import { nodeDisk as disk } from "../base/fs/node-disk.ts";
 import type { Logger } from "../base/log/logger.ts";
 import { systemRandom as random } from "../base/random.ts";
-import type { AgentConfig } from "../conf/agent/config.ts";
+import { type AgentConfig, isStandalone } from "../conf/agent/config.ts";
 import { isFileEntry } from "../conf/collect/entry.ts";
 import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../conf/collect/sink-names.ts";
 import type { Taps } from "./control/queries/taps.ts";
@@ -13,6 +13,7 @@ import { MountTable } from "./inputs/file/fs/mounts.ts";
 import { compileAllowList } from "./inputs/file/fs/open.ts";
 import { startPruning } from "./inputs/file/registry/pruner.ts";
 import { FileRegistry } from "./inputs/file/registry/registry.ts";
+import type { SourceContext } from "./inputs/file/task/context.ts";
 import type { InputDeps } from "./inputs/input.ts";
 import { openInputs } from "./inputs/kinds.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/shared/chunk-pool.ts";
@@ -31,6 +32,7 @@ import type { TailDeps } from "./runtime/task.ts";
 import { startRuleWorker } from "./start-rule-worker.ts";
 import { CheckpointStore } from "./state/checkpoints/checkpoint-store.ts";
 import { dataPath } from "./state/data-files.ts";
+import { DeliveryLog } from "./state/deliveries/delivery-log.ts";
 
 /**
  * A sink, and the tasks that ship to it. Sinks share no queue, checkpoint or memory budget, so one that is down can't
@@ -38,10 +40,15 @@ import { dataPath } from "./state/data-files.ts";
  */
 export interface SinkRuntime extends AsyncDisposable {
   readonly name: string;
+  /** That of an agent with only this sink. */
+  readonly config: AgentConfig;
   readonly sink: BatchedSink;
   readonly exactlyOnce: LazyExactlyOnce;
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;
+  readonly deliveries: DeliveryLog | undefined;
+  /** See `TailDeps`. */
+  readonly scanned: ReadonlyMap<string, SourceContext>;
   /** Transaction errors are shown only for topics of exactly-once tasks. */
   topic(name: string): TopicStatus;
   /** Changes the memory for lines that are read and not yet acknowledged. */
@@ -65,6 +72,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
   const folder = dataPath(config.dataDir, "checkpoints");
   const checkpoints = resources.use(await CheckpointStore.open({ ...common, folder, disk }));
+  const deliveries = await openDeliveryLog(config, checkpoints, log);
+  const scanned = new Map<string, SourceContext>();
   const options = sinkOptionsOf(config);
   const sink = resources.use(openSink(options, { ...common, observer, variables }));
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
@@ -76,10 +85,13 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   };
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
   const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, log };
-  const supervisor = openSupervisor(config, { ...parts, sink });
+  const supervisor = openSupervisor(config, { ...parts, sink, deliveries, scanned });
   const opened = resources.move();
   return {
     name,
+    config,
+    deliveries,
+    scanned,
     sink,
     exactlyOnce,
     supervisor,
@@ -113,7 +125,7 @@ export function openSupervisor(
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
     readonly log: Logger;
-  },
+  } & Pick<TailDeps, "deliveries" | "scanned">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, ...rest } = parts;
   const { checkpoints, owners, scans } = parts;
@@ -162,6 +174,20 @@ export function openSupervisor(
     log: logger,
   });
   return supervisor;
+}
+
+/** Only `logctl verify` reads it, which needs a store and Kafka. */
+async function openDeliveryLog(
+  config: AgentConfig,
+  checkpoints: CheckpointStore,
+  logger: Logger,
+): Promise<DeliveryLog | undefined> {
+  if (isStandalone(config) || (config.sink.type !== "kafka" && config.sink.type !== "kafkajs"))
+    return undefined;
+  const hasCheckpoints = Iterator.from(checkpoints.all()).some(({ account }) => account.acked > 0);
+  const deliveries = await DeliveryLog.open({ folder: checkpoints.folder, hasCheckpoints, clock, logger });
+  checkpoints.onSnapshot = () => deliveries.flush();
+  return deliveries;
 }
 
 function sinkOptionsOf({ sink, memory, dataDir }: AgentConfig): SinkOptions {

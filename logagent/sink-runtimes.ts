@@ -44,6 +44,10 @@ export class SinkRuntimes implements AsyncDisposable {
     return new SinkRuntimes(all, resources.move());
   }
 
+  get all(): readonly SinkRuntime[] {
+    return this.#all;
+  }
+
   /** What a fleet member controls. */
   get controls(): Pick<MemberDeps, "supervisor" | "checkpoints"> {
     const supervisors = this.#all.map(({ supervisor }) => supervisor);

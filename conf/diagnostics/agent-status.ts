@@ -158,6 +158,8 @@ export const agentStatusSchema = z.object({
   parseFailures: z.array(z.object({ path: z.string(), failures: count, records: count })).optional(),
   /** The collect config fields that this agent supports. */
   knownFields: z.array(z.string()),
+  /** Its capabilities besides the collect config. Absent for older agents. */
+  features: z.array(z.string()).optional(),
   /** Absent for older agents, or if larger than {@link STATUS_ACCEPTS_BYTES_MAX}. */
   accepts: statusAcceptsSchema.optional(),
   /** Agent-wide problems, as codes from problems.ts ("identity-conflict", "topic-waiting:web"). */
@@ -165,6 +167,9 @@ export const agentStatusSchema = z.object({
   /** Messages for some of the flags, keyed by flag. */
   details: z.record(z.string(), z.string()).optional(),
 });
+
+/** The agent runs replays, and responds to the queries of `logctl verify`. */
+export const HISTORY_FEATURE = "history";
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
 export type ConfigFailure = z.output<typeof configFailureSchema>;

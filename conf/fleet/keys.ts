@@ -31,6 +31,15 @@ export function hostKeys(prefix: string, ip: string, list = `${prefix}/${ip}/${C
   return { prefix, list, groups: `${prefix}/${ip}/${GROUPS_NAME}`, queries: `${prefix}/${ip}/questions/` };
 }
 
+/** Replay requests start with the key of the host's collect config, so the permission for one covers the other. */
+export function replayRequestsPrefix({ list }: HostKeys): string {
+  return `${list}.replays/`;
+}
+
+export function replayProgressKey({ queries }: HostKeys, id: string): string {
+  return `${queries}replay-${id}`;
+}
+
 /** The fleet prefix in an agent's `store.key`. Undefined if the key has no `/%s/`, which rules out groups. */
 export function prefixOfTemplate(template: string): string | undefined {
   const at = template.indexOf("/%s/");

@@ -4,8 +4,9 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
-import { hostKeys, prefixOfTemplate } from "../../../conf/fleet/keys.ts";
+import { type HostKeys, hostKeys, prefixOfTemplate } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
+import type { KeyValue } from "../../../store/client/types.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { Sender } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
@@ -35,10 +36,19 @@ export interface MemberDeps {
   readonly buildStatus: () => AgentStatus;
   /** Creates the query handler for an identity. If absent, queries are ignored. */
   readonly queryHandlerFor?: (ip: string) => QueryHandler;
+  /** Creates what runs an identity's replays, until the signal is aborted. If absent, they are ignored. */
+  readonly replaysFor?: (keys: HostKeys, signal: AbortSignal) => Promise<ReplayRunner>;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
+}
+
+export interface ReplayRunner {
+  /** Takes the host's current keys. */
+  update(keys: ReadonlyMap<string, KeyValue>): void;
+  /** Resolves when no replay is running. */
+  settled(): Promise<void>;
 }
 
 /** What a session needs to validate, apply and save its collect config, wherever that comes from. */

@@ -1,9 +1,10 @@
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
+import { replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
 import { untilAlignedMs } from "../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
-import type { ConnectionState } from "../../../store/client/types.ts";
+import type { ConnectionState, KeyValue } from "../../../store/client/types.ts";
 import type { Sender } from "../../runtime/task.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { KeyFollower } from "../config/key-follower.ts";
@@ -13,7 +14,7 @@ import type { Condition } from "../status/agent-view.ts";
 import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
-import { configDeps, hostOf, type MemberDeps } from "./member-deps.ts";
+import { configDeps, hostOf, type MemberDeps, type ReplayRunner } from "./member-deps.ts";
 
 /** The default TTL. `store.leaseSeconds` or the store may override it. */
 const LEASE_SECONDS = 30;
@@ -43,6 +44,8 @@ export class Session {
   readonly #rivals: KeyFollower;
   readonly #responder: QueryResponder | undefined;
   readonly #closing = new AbortController();
+  /** Loaded with the first replay. */
+  #replays: Promise<ReplayRunner> | undefined;
   #running: Promise<unknown> | undefined;
   #hasRivals = false;
   #isConnected = true;
@@ -113,7 +116,12 @@ export class Session {
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
     await this.#lease.close({ signal: AbortSignal.any([limit.signal, force]) });
     limit.abort();
-    await Promise.allSettled([timer, this.#running, this.#responder?.settled()]);
+    await Promise.allSettled([
+      timer,
+      this.#running,
+      this.#responder?.settled(),
+      this.#replays?.then((one) => one.settled()),
+    ]);
   }
 
   async #resyncPeriodically(signal: AbortSignal): Promise<void> {
@@ -143,9 +151,22 @@ export class Session {
         if (this.config.keyState !== reportedState) onChange();
         reportedState = this.config.keyState;
       },
-      onRead: ({ keys }) => this.#responder?.update(keys),
+      onRead: ({ keys }) => {
+        this.#responder?.update(keys);
+        this.#updateReplays(keys);
+      },
       random,
     });
+  }
+
+  #updateReplays(keys: ReadonlyMap<string, KeyValue>): void {
+    const { replaysFor, log } = this.#deps;
+    const host = hostOf(this.ip, this.#deps).keys;
+    if (keys.keys().some((key) => key.startsWith(replayRequestsPrefix(host))))
+      this.#replays ??= replaysFor?.(host, this.#closing.signal);
+    this.#replays
+      ?.then((replays) => replays.update(keys))
+      .catch((err) => log.error({ err }, "cannot run replays"));
   }
 
   #newResponder(): QueryResponder | undefined {

@@ -2,6 +2,7 @@ import type { ListRules } from "../../../conf/collect/list-checks.ts";
 import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import {
   type AgentStatus,
+  HISTORY_FEATURE,
   STATUS_ACCEPTS_BYTES_MAX,
   STATUS_BYTES_MAX,
   STATUS_CONFLICTS_MAX,
@@ -58,6 +59,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     losses: newestLosses(view, tasks),
     ...parseFailuresOf(tasks),
     knownFields: [...LIST_FIELDS],
+    features: [HISTORY_FEATURE],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
     ...detailsOf(view),

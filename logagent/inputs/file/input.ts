@@ -116,7 +116,10 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
       this.#context.scanFailed("task", error);
     }
     this.#isStarting = false;
-    if (this.#stopped === undefined) this.#scheduler.hints.watch(this, this.#source.folders);
+    if (this.#stopped === undefined) {
+      this.#scheduler.hints.watch(this, this.#source.folders);
+      this.#context.deps.scanned?.set(this.entry.path, this.#context);
+    }
     return this.#source.dueMs;
   }
 
@@ -124,6 +127,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     this.#scheduler.remove(this);
     this.#scheduler.hints.forget(this);
     const { logger, deps } = this.#context;
+    if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
     await this.#source.stop();
     await this.#lastTick;
     await this.#context.metadata?.close?.();

@@ -152,6 +152,16 @@ interface Run {
   readonly parts: readonly PartMark[];
 }
 
+/** The lines [first, end), with their keys and part marks. */
+export function someLines(spans: LineSpans, first: number, end: number): LineSpans {
+  const { keys, parts = [] } = spans;
+  const marks = parts.filter(({ record }) => record >= first && record < end);
+  const slice = sliceSpans(spans, { first, end, key: undefined, parts: marks });
+  return keys === undefined
+    ? slice
+    : { ...slice, keys: keys instanceof Uint8Array ? keys : keys.slice(first, end) };
+}
+
 function sliceSpans(spans: LineSpans, { first, end, key, parts }: Run): LineSpans {
   const { bytes, base, count, starts, ends, positions, stamps, routes } = spans;
   const lineStarts = positions ?? starts;

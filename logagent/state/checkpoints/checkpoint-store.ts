@@ -45,6 +45,8 @@ export class CheckpointStore implements AsyncDisposable {
   onChange: ((changed: Checkpoint | string) => void) | undefined;
   /** Runs before each write, which includes its changes. */
   beforeWrite: (() => Promise<void>) | undefined;
+  /** Called at the instant that a write captures the checkpoints. The write waits for it, and it must not reject. */
+  onSnapshot: (() => Promise<void>) | undefined;
   readonly tombstones: Tombstones;
   readonly #options: CheckpointStoreOptions;
   readonly #index = new CheckpointIndex();
@@ -252,6 +254,7 @@ export class CheckpointStore implements AsyncDisposable {
       losses: this.#losses.state.last,
       isClosed: how.isLast,
     });
+    if (this.onSnapshot !== undefined) await this.onSnapshot();
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content));
     // The folder may have been deleted while the agent was running.
     if (how.isRetry) await disk.makeFolder(folder);

@@ -5,7 +5,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
-import { NO_TOPIC } from "../../../outputs/output.ts";
+import { type Delivery, NO_TOPIC } from "../../../outputs/output.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
@@ -13,12 +13,13 @@ import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../runtime/rules/rule-scheduler.ts";
 import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import { segmentOf } from "../../../state/deliveries/segment-of.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { hashOf, TAIL_BYTES } from "../fs/hash.ts";
 import { findHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../fs/holes.ts";
 import { withoutZeros } from "../fs/zero-padding.ts";
 import type { SourceContext } from "../task/context.ts";
-import type { FileSettings } from "../task/file-settings.ts";
+import type { ReadyFileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
@@ -239,16 +240,13 @@ function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: B
   const from = shipment.cursor.offset;
   const spans = { ...NO_RECORDS, base: from, from, to };
   const readAtMs = shipping.context.deps.clock.wallMs();
-  return deliver(shipment, shipping, { spans, position: LINE_START }, { tail, readAtMs });
+  return deliver(shipment, shipping, { spans, position: LINE_START, droppedRecords: 0 }, { tail, readAtMs });
 }
 
 const NO_RECORDS = { bytes: Buffer.alloc(0), count: 0, starts: new Uint32Array(0), ends: new Uint32Array(0) };
 
 /** The file must have a topic. */
-function settingsOf(
-  { checkpoint }: Shipment,
-  { context }: Shipping,
-): Extract<FileSettings, { kind: "ready" }> {
+function settingsOf({ checkpoint }: Shipment, { context }: Shipping): ReadyFileSettings {
   const settings = context.settings.of(checkpoint);
   invariant(settings.kind === "ready", "a file without a topic does not ship");
   return settings;
@@ -282,34 +280,20 @@ function roomFor(
 async function deliver(
   shipment: Shipment,
   shipping: Shipping,
-  { spans, position }: Pick<PipelineOutput, "spans" | "position">,
+  { spans, position, droppedRecords }: Pick<PipelineOutput, "spans" | "position" | "droppedRecords">,
   { tail, readAtMs }: { readonly tail: BytesHash; readonly readAtMs: number },
 ): Promise<void> {
-  const { clock, sink } = shipping.context.deps;
-  const { texts, rules } = settingsOf(shipment, shipping);
-  const { headers, compression, routes, partitioner } = rules;
-  const { topic, customHeaders } = texts;
+  const { clock, sink, deliveries } = shipping.context.deps;
   const { cursor } = shipment;
+  const delivery = deliveryOf(settingsOf(shipment, shipping), { file: cursor.acks, spans, readAtMs });
+  const segment = deliveries && segmentOf(delivery, droppedRecords);
   const nowMs = clock.monotonicMs();
   // Register it first: acknowledgements may arrive before the delivery resolves.
-  cursor.acks.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs });
+  cursor.acks.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs, segment });
   cursor.sentTo = Math.max(cursor.sentTo, spans.to);
   shipment.deliveringSinceMs = nowMs;
   try {
-    await sink.deliver(
-      {
-        topic,
-        ...(routes && { topics: topicsOfEntry({ topic, routes }) }),
-        file: cursor.acks,
-        spans,
-        readAtMs,
-        headers,
-        customHeaders,
-        stripeSize: partitioner === "round-robin" ? STRIPE_BYTES : undefined,
-        compression,
-      },
-      { signal: shipment.abort.signal },
-    );
+    await sink.deliver(delivery, { signal: shipment.abort.signal });
   } catch (error) {
     cursor.acks.withdraw();
     throw error;
@@ -319,6 +303,26 @@ async function deliver(
   shipping.topicTurns.took(shipment);
   cursor.advance(spans.to, tail, position);
   shipment.file.recheck();
+}
+
+/** Addresses records as the settings of their file say. */
+export function deliveryOf(
+  { texts, rules }: ReadyFileSettings,
+  { file, spans, readAtMs }: Pick<Delivery, "file" | "spans" | "readAtMs">,
+): Delivery {
+  const { headers, compression, routes, partitioner } = rules;
+  const { topic, customHeaders } = texts;
+  return {
+    topic,
+    ...(routes && { topics: topicsOfEntry({ topic, routes }) }),
+    file,
+    spans,
+    readAtMs,
+    headers,
+    customHeaders,
+    stripeSize: partitioner === "round-robin" ? STRIPE_BYTES : undefined,
+    compression,
+  };
 }
 
 /** The read buffers that one entry with rules may hold. Files that wait for their rules must not exhaust the pool of all entries. */

@@ -2,6 +2,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import type { Rejection, ShippedFile } from "../../../outputs/output.ts";
 import type { LinePosition } from "../../../pipeline/framing/types.ts";
 import { applyChanges, type BytesHash, type Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { FileSegment } from "../../../state/deliveries/segment-codec.ts";
 import { AckedRanges } from "../../shared/acked-ranges.ts";
 import type { RefusedRange } from "../../shared/refused-lines.ts";
 import type { TailTotals } from "../../shared/totals.ts";
@@ -17,6 +18,8 @@ interface Pending {
   readonly position: LinePosition;
   /** Monotonic milliseconds. */
   readonly readAtMs: number;
+  /** Absent if there is no delivery log. */
+  segment?: FileSegment | undefined;
 }
 
 export interface AckTrackerOptions {
@@ -24,6 +27,8 @@ export interface AckTrackerOptions {
   readonly partitionBy?: string | undefined;
   readonly dispatch: (checkpoint: Checkpoint, event: StreamEvent) => void;
   readonly totals: TailTotals;
+  /** Called for each delivery that the checkpoint moves over. */
+  readonly onDelivered?: ((segment: FileSegment) => void) | undefined;
   /** Called for lines that the destination refused permanently. */
   readonly onRejected: (checkpoint: Checkpoint, rejected: RefusedRange) => void;
 }
@@ -117,6 +122,7 @@ export class AckTracker implements ShippedFile {
   rejected(from: number, to: number, lines: number, error: Rejection): void {
     this.#options.totals.linesRejected += lines;
     if (!this.#detached) this.checkpoint.account.bytesRefused += to - from;
+    this.#countRejected(from, to, lines);
     this.#options.onRejected(this.checkpoint, { from, to, lines, error });
     this.#settle(from, to);
   }
@@ -137,12 +143,27 @@ export class AckTracker implements ShippedFile {
     let reached: Pending | undefined;
     while ((this.#pending[0]?.to ?? Number.POSITIVE_INFINITY) <= this.#acked.contiguousTo) {
       reached = this.#pending.shift();
+      if (reached?.segment !== undefined && !this.#detached) this.#options.onDelivered?.(reached.segment);
     }
     if (reached !== undefined && !this.#detached) {
       const { to, tail, position } = reached;
       this.#options.dispatch(this.checkpoint, { kind: "acknowledged", to, tail, position });
     }
     this.#wakeWhenSettled();
+  }
+
+  /** A rejected range may span several deliveries. Those that lie wholly in it have lost all their records. */
+  #countRejected(from: number, to: number, lines: number): void {
+    const overlapping = this.#pending.filter((pending) => pending.from < to && pending.to > from);
+    const isWhole = (pending: Pending) => pending.from >= from && pending.to <= to;
+    let left = lines;
+    for (const pending of overlapping.sort((a, b) => Number(isWhole(b)) - Number(isWhole(a)))) {
+      const { segment } = pending;
+      if (segment === undefined) continue;
+      const rejected = Math.min(left, segment.records - segment.rejected);
+      pending.segment = { ...segment, rejected: segment.rejected + rejected };
+      left -= rejected;
+    }
   }
 
   #wakeWhenSettled(): void {

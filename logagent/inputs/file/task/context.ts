@@ -8,6 +8,7 @@ import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { RuleWorkers } from "../../../runtime/rules/rule-workers.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import type { DeliveryLog } from "../../../state/deliveries/delivery-log.ts";
 import type { ChunkPool } from "../../shared/chunk-pool.ts";
 import { Problems } from "../../shared/problems.ts";
 import { RefusedLines } from "../../shared/refused-lines.ts";
@@ -31,6 +32,10 @@ export interface TailDeps {
   readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon">;
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
+  /** Absent if nothing can verify the deliveries: the agent has no store, or the sink is not Kafka. */
+  readonly deliveries?: Pick<DeliveryLog, "add"> | undefined;
+  /** By entry path: the running tasks that have finished their first scan. Replays use their rules and metadata. */
+  readonly scanned?: Map<string, SourceContext>;
   /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */
   readonly owners: PathOwners;
   readonly registry: FileRegistry;

@@ -24,8 +24,10 @@ export interface MetadataSource {
   close?(): Promise<void>;
 }
 
+export type ReadyFileSettings = { readonly kind: "ready"; readonly texts: FileTexts } & FileMetadata;
+
 export type FileSettings =
-  | ({ readonly kind: "ready"; readonly texts: FileTexts } & FileMetadata)
+  | ReadyFileSettings
   /** For its metadata, or for its lines in flight. The wait ends by itself. */
   | { readonly kind: "waiting" }
   | { readonly kind: "invalid"; readonly problem: string };
@@ -58,6 +60,11 @@ export class FileSettingsTable {
 
   of(checkpoint: Checkpoint): FileSettings {
     return this.#common ?? this.#settings.get(checkpoint) ?? this.#find(checkpoint.path);
+  }
+
+  /** The current settings of any file of the entry, without waiting for metadata. */
+  ofPath(path: string): FileSettings {
+    return this.#common ?? this.#find(path, false);
   }
 
   /** The entry, with the rules that apply to this file. */

@@ -47,6 +47,7 @@ export class Streams {
       partitionBy: deps.partitionBy,
       totals,
       dispatch: (checkpoint, event) => this.dispatch(checkpoint, event),
+      onDelivered: (segment) => deps.deliveries?.add(segment),
       onRejected: (checkpoint, refused) => refusedLines.add(checkpoint, refused),
     };
   }

@@ -1,0 +1,79 @@
+/**
+ * The request and the progress of a replay on one host. `logctl` creates both keys with one lease. The agent can only read the
+ * request, and overwrites the progress, from which it also resumes after a restart.
+ */
+import { z } from "zod";
+import { tryParseJson } from "../../base/text/json.ts";
+import { expectedOfTopic } from "../collect/topic.ts";
+
+/** The header that names the replay of a record. */
+export const REPLAY_HEADER = "replay";
+/** Per host. The progress lists the finished files. */
+export const REPLAY_FILES_MAX = 1_000;
+const REQUEST_BYTES_MAX = 512 * 1024;
+
+const count = z.int().min(0);
+const topic = z.string().refine((name) => expectedOfTopic(name) === undefined);
+
+/** The lines of a time range. */
+export const selectionSchema = z.object({
+  sink: z.string(),
+  /** A glob for the paths at which the files were written. If absent, all files. */
+  path: z.string().optional(),
+  /** Milliseconds since the Unix epoch. `untilMs` is exclusive. */
+  sinceMs: z.number(),
+  untilMs: z.number(),
+});
+
+const fileRangesSchema = z.object({
+  id: z.string(),
+  path: z.string(),
+  topic: topic.optional(),
+  /** Ascending. A record is sent if its offset is in one of them. */
+  ranges: z.array(z.tuple([count, count])).min(1),
+});
+
+const requestSchema = selectionSchema.extend({
+  /** For a repair: sent in place of the time range. */
+  files: z.array(fileRangesSchema).max(REPLAY_FILES_MAX).optional(),
+  /** Replaces the entries' topics and routes. */
+  topic: topic.optional(),
+  /** This host's share of the rate limit. */
+  bytesPerSecond: z.number().positive().optional(),
+  deadlineMs: z.number(),
+});
+
+export const replayProgressSchema = z.object({
+  state: z.enum(["waiting", "running", "done", "failed"]),
+  /** File bytes. The total is an estimate, and absent until the agent has searched its files. */
+  bytes: count,
+  totalBytes: count.optional(),
+  records: count,
+  /** What the agent is waiting for. */
+  blockedBy: z.string().optional(),
+  /** What could not be sent. */
+  problems: z.array(z.string()),
+  /** Facts about the selection, such as a part of the range that is no longer on disk. */
+  notes: z.array(z.string()),
+  /** While it runs: the IDs of the finished files, and the acknowledged offset in the current one. */
+  finished: z.array(z.string()).optional(),
+  cursor: z.object({ file: z.string(), offset: count, isInRange: z.boolean() }).optional(),
+});
+
+export type Selection = Readonly<z.output<typeof selectionSchema>>;
+export type FileRanges = Readonly<z.output<typeof fileRangesSchema>>;
+export type ReplayRequest = Readonly<z.output<typeof requestSchema>>;
+export type ReplayProgress = z.output<typeof replayProgressSchema>;
+
+export const NOT_STARTED: ReplayProgress = {
+  state: "waiting",
+  bytes: 0,
+  records: 0,
+  problems: [],
+  notes: [],
+};
+
+/** Undefined if the value is invalid. */
+export function readReplayRequest(value: Uint8Array): ReplayRequest | undefined {
+  return value.length > REQUEST_BYTES_MAX ? undefined : requestSchema.safeParse(tryParseJson(value)).data;
+}

@@ -1,0 +1,45 @@
+import type { Abortable } from "../../base/async/abort.ts";
+import { counted } from "../../base/text/format.ts";
+import { isFileEntry } from "../../conf/collect/entry.ts";
+import { msOf } from "../inputs/file/fs/times.ts";
+import { listLogFiles } from "../inputs/file/log-files.ts";
+import type { SourceContext } from "../inputs/file/task/context.ts";
+import { isIgnoredByAge } from "../pipeline/rules/ignore-older.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+import { isWrittenUnseen } from "../state/checkpoints/checkpoint.ts";
+import { startingEntries } from "./scope.ts";
+
+/** Why deleting this machine would lose lines. It stats the files, because an idle one is polled only every few seconds. */
+export async function backlogOf(runtime: SinkRuntime, options: Abortable): Promise<readonly string[]> {
+  const reasons = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
+  for (const context of [...runtime.scanned.values()]) reasons.push(...(await unseenFiles(context, options)));
+  const entries = new Map(runtime.supervisor.tasks.map(({ entry }) => [entry.path, entry]));
+  for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems, state } of runtime.supervisor
+    .statuses) {
+    const entry = entries.get(path);
+    const why = problems[0] === undefined ? "" : ` (${problems[0].message})`;
+    const messages = Math.ceil(inputStats?.entriesBehind ?? 0);
+    if (bytesBehind > 0) reasons.push(`${path}: ${counted(bytesBehind, "byte")} not acknowledged${why}`);
+    else if (messages > 0 || oldestUnackedAgeMs > 0)
+      reasons.push(`${path}: messages are not acknowledged${why}`);
+    else if (state === "starting" && entry !== undefined && !isFileEntry(entry))
+      reasons.push(`${path}: its task is not running yet`);
+  }
+  return reasons;
+}
+
+async function unseenFiles(context: SourceContext, options: Abortable): Promise<readonly string[]> {
+  const { checkpoints, clock } = context.deps;
+  const files = await listLogFiles(context, [], options);
+  return files.flatMap(({ path, stats, role }) => {
+    const [checkpoint] = checkpoints.find(stats);
+    const [size, mtimeMs] = [Number(stats.size), msOf(stats.mtimeNs)];
+    const isUnseen =
+      checkpoint === undefined
+        ? role === "live" &&
+          size > 0 &&
+          !isIgnoredByAge(context.entry, { mtimeMs, nowMs: clock.wallMs(), isKnown: false })
+        : checkpoint.isPacked !== true && size !== checkpoint.seen && isWrittenUnseen(checkpoint, mtimeMs);
+    return isUnseen ? `${path}: it has bytes that the agent has not read` : [];
+  });
+}

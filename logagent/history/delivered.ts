@@ -1,0 +1,135 @@
+/** Tells `logctl verify` what the agent has delivered, from the delivery log, the checkpoints and the loss journal. */
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
+import type { Abortable } from "../../base/async/abort.ts";
+import { CodedError, errorCode } from "../../base/errors.ts";
+import { getOrCompute } from "../../base/memoize.ts";
+import { topicsOfEntry } from "../../conf/collect/topic.ts";
+import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
+import type { Selection } from "../../conf/fleet/replay.ts";
+import { addToChecksum, canMerge, merged, type Segment } from "../../conf/fleet/segment.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+import type { FileSegment } from "../state/deliveries/segment-codec.ts";
+import { decodeLosses, type JournaledLoss } from "../state/losses/loss-codec.ts";
+import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../state/losses/loss-journal.ts";
+import { RecordReader, recordOffsets } from "./read-records.ts";
+import { GAP, type Progress, reconciled } from "./reconcile.ts";
+import { pathMatcher } from "./scope.ts";
+import { findStored } from "./stored-files.ts";
+
+/** A longer gap in the delivery log is not counted from the file. */
+const GAP_BYTES_MAX = 256 * 1024 * 1024;
+
+export interface Delivered {
+  /** In the order of their IDs. A segment may still be a {@link GAP}. */
+  readonly files: readonly DeliveredFile[];
+  readonly coveredSinceMs: number;
+}
+
+/** What was read in a time range, for the files whose IDs sort after `after`. Throws CodedError "ENOLOG" if the sink is not Kafka. */
+export async function deliveredFiles(
+  runtime: SinkRuntime,
+  selection: Selection & { readonly after?: string },
+  options: Abortable,
+): Promise<Delivered> {
+  const { sinceMs, untilMs, after = "" } = selection;
+  const isWanted = pathMatcher(selection.path);
+  const files = new Map<string, DeliveredFile>();
+  const fileOf = (id: string, path: string) =>
+    getOrCompute(files, id, () => ({ id, path, segments: [], losses: [] }));
+  const { progress, coveredSinceMs } = await eachSegment(
+    runtime,
+    { ...options, isWanted: (id) => id > after },
+    (one) => {
+      const { file, path, ...segment } = one;
+      if (segment.lastMs < sinceMs || segment.firstMs >= untilMs || !isWanted(path)) return;
+      const { segments } = fileOf(file, path);
+      const last = segments.at(-1);
+      const isNext = last !== undefined && canMerge(last, segment) && last.unknown !== GAP;
+      if (isNext) segments[segments.length - 1] = merged(last, segment);
+      else segments.push(segment);
+    },
+  );
+  for (const [id, { path, offset, seen }] of progress)
+    if (seen > offset && isWanted(path)) fileOf(id, path).pending = { from: offset, to: seen };
+  for (const { file, path, from, to, reason, noticedAtMs } of await readLosses(runtime.checkpoints.folder))
+    if (file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(path))
+      fileOf(file, path).losses.push({ from, to, reason });
+  return { files: [...files.values()].sort((a, b) => (a.id < b.id ? -1 : 1)), coveredSinceMs };
+}
+
+/** The unmerged segments of a byte range. A segment may still be a {@link GAP}. */
+export async function segmentsIn(
+  runtime: SinkRuntime,
+  range: { readonly file: string; readonly from: number; readonly to: number },
+  options: Abortable,
+): Promise<readonly Segment[]> {
+  const segments: Segment[] = [];
+  await eachSegment(
+    runtime,
+    { ...options, isWanted: (id) => id === range.file },
+    ({ file: _, path: __, ...segment }) => {
+      if (segment.to > range.from && segment.from < range.to) segments.push(segment);
+    },
+  );
+  return segments;
+}
+
+/** Counts the records of each {@link GAP} from the file, if that is still on disk. */
+export async function withGapsCounted(
+  runtime: SinkRuntime,
+  {
+    segments,
+    ...wanted
+  }: { readonly id: string; readonly path: string; readonly segments: readonly Segment[] },
+  options: Abortable,
+): Promise<Segment[]> {
+  const isCountable = ({ unknown, from, to }: Segment) => unknown === GAP && to - from <= GAP_BYTES_MAX;
+  using file = segments.some(isCountable) ? await findStored(runtime.scanned, wanted, options) : undefined;
+  if (file === undefined) return [...segments];
+  const { rules, texts } = new RecordReader(file).settings;
+  const topics = [...new Set(topicsOfEntry({ ...rules, topic: texts.topic }))];
+  const counted: Segment[] = [];
+  for (const segment of segments) {
+    const offsets =
+      isCountable(segment) && rules.headers ? await recordOffsets(file, segment, options) : undefined;
+    const checksum = offsets?.reduce(addToChecksum, 0) ?? 0;
+    counted.push(
+      offsets ? { ...segment, topics, records: offsets.length, checksum, unknown: undefined } : segment,
+    );
+  }
+  return counted;
+}
+
+async function eachSegment(
+  { deliveries, checkpoints, config }: SinkRuntime,
+  { isWanted, signal }: Abortable & { readonly isWanted: (file: string) => boolean },
+  take: (segment: FileSegment) => void,
+): Promise<{ readonly progress: ReadonlyMap<string, Progress>; readonly coveredSinceMs: number }> {
+  if (deliveries === undefined) throw new CodedError("ENOLOG", `its sink is ${config.sink.type}, not Kafka`);
+  const progress = new Map<string, Progress>();
+  using log = await deliveries.read(() => {
+    for (const { id, path, offset, seen, account, foundAtMs, seenAtMs } of checkpoints.all())
+      if (isWanted(id) && path.startsWith("/"))
+        progress.set(id, { path, offset, seen, ackedBytes: account.acked, foundAtMs, seenAtMs });
+  });
+  const { coveredSinceMs } = log;
+  for await (const segment of reconciled(log.segments(isWanted), { progress, coveredSinceMs })) {
+    signal.throwIfAborted();
+    take(segment);
+  }
+  return { progress, coveredSinceMs };
+}
+
+async function readLosses(folder: string): Promise<readonly JournaledLoss[]> {
+  const losses = new Map<number, JournaledLoss>();
+  // The current file comes first, because it may be rotated in between.
+  for (const path of [join(folder, LOSSES_FILE), join(folder, LOSSES_PREVIOUS_FILE)]) {
+    try {
+      for (const loss of decodeLosses(await readFile(path), path).losses) losses.set(loss.number, loss);
+    } catch (error) {
+      if (errorCode(error) !== "ENOENT") throw error;
+    }
+  }
+  return [...losses.values()];
+}

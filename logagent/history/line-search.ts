@@ -1,0 +1,117 @@
+/** Finds line starts and timestamps in a log, without reading all of it. */
+import { containerFormat } from "../../conf/collect/containers.ts";
+import type { FileEntry } from "../../conf/collect/entry.ts";
+import { encodingOfFile, HEAD_BYTES } from "../pipeline/framing/file-encoding.ts";
+import { type LineCoding, lineCoding } from "../pipeline/framing/line-coding.ts";
+import { JsonLine } from "../pipeline/rules/json-line.ts";
+import { LineTimes } from "../pipeline/rules/time/line-times.ts";
+
+const BLOCK_BYTES = 64 * 1024;
+/** A search for a timestamp gives up after this many bytes. */
+const SEARCH_BYTES_MAX = 16 * BLOCK_BYTES;
+/** A probe takes the median of this many timestamps, so that a date in a message can't mislead it. */
+const PROBE_LINES = 5;
+/** Only this much of a line is searched. Docker writes its timestamp after up to 16 KiB of escaped text. */
+const LINE_BYTES_MAX = 128 * 1024;
+
+export interface SearchedFile {
+  /** Returns fewer bytes at the end of the file. */
+  readonly read: (position: number, length: number) => Buffer;
+  readonly size: number;
+  readonly logPath: string;
+  readonly mtimeMs: number;
+}
+
+export class LineSearch {
+  /** The file's encoding, by the entry or its byte order mark. */
+  readonly encoding: string;
+  readonly #file: SearchedFile;
+  readonly #coding: LineCoding;
+  readonly #decoder: InstanceType<typeof TextDecoder>;
+  readonly #times: LineTimes;
+  readonly #nowMs: number;
+
+  constructor(file: SearchedFile, entry: FileEntry, nowMs: number) {
+    this.#file = file;
+    this.#nowMs = nowMs;
+    this.encoding = encodingOfFile(entry.encoding, file.read(0, HEAD_BYTES));
+    this.#coding = lineCoding(this.encoding);
+    this.#decoder = new TextDecoder(this.encoding);
+    // A container runtime's timestamp is exact, and the entry's time rules are for the text inside.
+    this.#times = new LineTimes(containerFormat(entry.container, file.logPath) === "none" ? entry : {});
+  }
+
+  /** The time of the first lines. Undefined if they have none. */
+  firstMs(): number | undefined {
+    return this.#timedLines(0).next().value?.ms;
+  }
+
+  /** The time of the line that starts at `bytes[start]`. */
+  timeAt(bytes: Buffer, start: number): number | undefined {
+    const limit = Math.min(bytes.length, start + LINE_BYTES_MAX);
+    const newline = this.#coding.newline(bytes, start, limit);
+    const text = this.#decoder.decode(bytes.subarray(start, newline === -1 ? limit : newline));
+    const instant = this.#times.of(text, JsonLine.parse(text), this.#nowMs, this.#file.mtimeMs);
+    return instant && instant.seconds * 1000 + Number(instant.fraction.padEnd(3, "0").slice(0, 3));
+  }
+
+  /**
+   * Bisects for the first line at or after a time. Where long stretches have no timestamp, the result errs to the side
+   * that `bias` names.
+   */
+  offsetOf(timeMs: number, bias: "early" | "late"): number {
+    const { size } = this.#file;
+    let [low, high] = [0, size];
+    // The result is not after this offset, which a probe can find far behind `high`.
+    let latest = size;
+    while (high - low > BLOCK_BYTES) {
+      const middle = Math.floor((low + high) / 2);
+      const lines = [...this.#timedLines(middle).take(PROBE_LINES)].sort((a, b) => a.ms - b.ms);
+      const median = lines[lines.length >> 1];
+      if (median === undefined ? bias === "late" : median.ms < timeMs) low = middle;
+      else [high, latest] = [middle, median?.offset ?? latest];
+    }
+    const found = this.#timedLines(low).find(({ ms }) => ms >= timeMs);
+    return (
+      found?.offset ?? (bias === "late" || low + SEARCH_BYTES_MAX >= size ? latest : this.lineStart(low))
+    );
+  }
+
+  /** The start of the line that contains `offset`. */
+  lineStart(offset: number): number {
+    const { unitBytes } = this.#coding;
+    for (let to = offset - (offset % unitBytes); to > 0; to -= BLOCK_BYTES) {
+      const from = Math.max(0, to - BLOCK_BYTES);
+      const bytes = this.#file.read(from, to - from);
+      // A hole ends a line.
+      if (bytes.length === BLOCK_BYTES && !bytes.some(Boolean)) return to;
+      const last = [...this.#lineStarts(bytes)].at(-1);
+      if (last !== undefined) return from + last;
+    }
+    return 0;
+  }
+
+  /** The lines with a timestamp that start in the SEARCH_BYTES_MAX from `offset` on. */
+  *#timedLines(offset: number): Generator<{ readonly offset: number; readonly ms: number }, undefined> {
+    const first = offset - (offset % this.#coding.unitBytes);
+    const end = Math.min(this.#file.size, first + SEARCH_BYTES_MAX);
+    for (let base = first; base < end; base += BLOCK_BYTES) {
+      const bytes = this.#file.read(base, BLOCK_BYTES + LINE_BYTES_MAX);
+      for (const start of [...(base === 0 ? [0] : []), ...this.#lineStarts(bytes.subarray(0, BLOCK_BYTES))]) {
+        const ms = this.timeAt(bytes, start);
+        if (ms !== undefined) yield { offset: base + start, ms };
+      }
+    }
+  }
+
+  /** The positions after the newlines. */
+  *#lineStarts(bytes: Buffer): Generator<number> {
+    const { newline, unitBytes } = this.#coding;
+    for (
+      let at = newline(bytes, 0, bytes.length);
+      at !== -1;
+      at = newline(bytes, at + unitBytes, bytes.length)
+    )
+      yield at + unitBytes;
+  }
+}

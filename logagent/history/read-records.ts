@@ -1,0 +1,152 @@
+/** Applies an entry's current rules to a part of a stored file. It shares no state with live shipping. */
+import { hostname } from "node:os";
+import type { Abortable } from "../../base/async/abort.ts";
+import { CodedError } from "../../base/errors.ts";
+import { invariant } from "../../base/invariant.ts";
+import { containerFormat } from "../../conf/collect/containers.ts";
+import { findHole, HOLE_BYTES_MIN } from "../inputs/file/fs/holes.ts";
+import { bytesAt } from "../inputs/file/fs/probe.ts";
+import { withoutZeros } from "../inputs/file/fs/zero-padding.ts";
+import type { ReadyFileSettings } from "../inputs/file/task/file-settings.ts";
+import { readInPool } from "../pipeline/encode/read-bytes.ts";
+import { FINAL_FLUSH, LINE_START, type LineSpans, NO_FLUSH } from "../pipeline/framing/types.ts";
+import { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
+import { msToRfc3339 } from "../pipeline/rules/time/instant.ts";
+import { RuleScheduler } from "../runtime/rules/rule-scheduler.ts";
+import { LineSearch } from "./line-search.ts";
+import type { StoredFile } from "./stored-files.ts";
+
+const CHUNK_BYTES = 512 * 1024;
+/** One run blocks the event loop, and so delays live lines. */
+const RUN_LINES_MAX = 2048;
+/** A container runtime splits a long line into rows, so a record can start this far before one of them. */
+const ROWS_LEAD_BYTES = 1024 * 1024;
+
+/** The records of one pipeline run. The buffers are reused for the next. */
+export interface RecordRun {
+  readonly spans: LineSpans;
+  /** The file's bytes from `spans.base` on. */
+  readonly chunk: Buffer;
+  readonly readAtMs: number;
+}
+
+export class RecordReader {
+  readonly settings: ReadyFileSettings;
+  readonly search: LineSearch;
+  readonly #file: StoredFile;
+  readonly #scheduler: RuleScheduler;
+  readonly #pipeline: LinePipeline;
+
+  /** Throws CodedError "EUNREADABLE" if the entry has no topic for the file. */
+  constructor(file: StoredFile) {
+    const { context, fd, logPath } = file;
+    const settings = context.settings.ofPath(logPath);
+    invariant(settings.kind !== "waiting", "the settings of a path don't wait");
+    if (settings.kind === "invalid") throw new CodedError("EUNREADABLE", settings.problem);
+    const read = (position: number, length: number) => bytesAt(fd, position, length);
+    this.settings = settings;
+    this.search = new LineSearch({ ...file, read }, settings.rules, context.deps.clock.wallMs());
+    this.#file = file;
+    this.#scheduler = new RuleScheduler(context.deps);
+    this.#pipeline = new LinePipeline(
+      { ...settings.rules, encoding: this.search.encoding },
+      this.#scheduler.budget,
+    );
+  }
+
+  /**
+   * Yields at least the records that start in [from, to). It starts early enough to frame them as live shipping does,
+   * because redaction and filters only work on whole records. The caller must drop the records before `from`.
+   */
+  async *runs(
+    {
+      from,
+      to,
+      linesMax = RUN_LINES_MAX,
+    }: { readonly from: number; readonly to: number; readonly linesMax?: number },
+    { signal }: Abortable,
+  ): AsyncGenerator<RecordRun> {
+    const pipeline = this.#pipeline;
+    const { context, fd, size, isLive, id: fileId, logPath: path, mtimeMs: modifiedAtMs } = this.#file;
+    const { clock, ip, machineName: host = hostname() } = context.deps;
+    const { texts, metadata } = this.settings;
+    const buffer = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, pipeline.chunkBytesMin + 2 * HOLE_BYTES_MIN));
+    const lines = Math.max(
+      pipeline.capacityMin,
+      Math.min(linesMax, RUN_LINES_MAX, pipeline.linesPerRun(path)),
+    );
+    const [starts, ends] = [new Uint32Array(lines), new Uint32Array(lines)];
+    const lastFlush = isLive ? { ...NO_FLUSH, group: true } : FINAL_FLUSH;
+    let offset = this.search.lineStart(Math.max(0, from - this.#leadBytes));
+    let position = LINE_START;
+    while (offset < Math.min(to, size)) {
+      const base = offset;
+      const chunk = buffer.subarray(0, await readInPool(fd, buffer.subarray(0, size - base), base));
+      const isAtEnd = base + chunk.length >= size;
+      const readAtMs = clock.wallMs();
+      const origin = {
+        ip,
+        host,
+        fileId,
+        path,
+        readAt: msToRfc3339(readAtMs),
+        modifiedAtMs,
+        fields: texts.fields,
+        metadata,
+      };
+      const hole = alignedHole(chunk, pipeline.unitBytes);
+      const end = hole?.from ?? (isAtEnd ? chunk.length : textEnd(chunk));
+      const flush = hole !== undefined ? FINAL_FLUSH : isAtEnd ? lastFlush : NO_FLUSH;
+      while (offset < Math.min(to, base + end)) {
+        const input = { bytes: chunk, base, from: offset - base, position, end, flush, starts, ends, origin };
+        await this.#scheduler.nextSlice({ signal });
+        const run = { inline: () => pipeline.run(input), job: () => pipeline.job(input) };
+        const output = await this.#scheduler.run(run, { signal });
+        if (output.spans.to === offset) break;
+        [offset, position] = [output.spans.to, output.position];
+        yield { spans: output.spans, chunk, readAtMs };
+      }
+      signal.throwIfAborted();
+      if (hole !== undefined && offset === base + hole.from)
+        [offset, position] = [base + hole.to, LINE_START];
+      else if (isAtEnd) return;
+      else if (offset === base) throw new CodedError("EMOVED", `${path} was truncated while it was read`);
+    }
+  }
+
+  get #leadBytes(): number {
+    const { multiline, container } = this.settings.rules;
+    const rowBytes = containerFormat(container, this.#file.logPath) === "none" ? 0 : ROWS_LEAD_BYTES;
+    return rowBytes + (multiline === undefined ? 0 : this.#pipeline.chunkBytesMin);
+  }
+}
+
+/** The offsets of the records that start in a range. */
+export async function recordOffsets(
+  file: StoredFile,
+  range: { readonly from: number; readonly to: number },
+  options: Abortable,
+): Promise<number[]> {
+  const offsets: number[] = [];
+  for await (const { spans } of new RecordReader(file).runs(range, options))
+    for (const position of (spans.positions ?? spans.starts).subarray(0, spans.count)) {
+      const offset = spans.base + position;
+      if (offset >= range.from && offset < range.to) offsets.push(offset);
+    }
+  return offsets;
+}
+
+/** The first hole, without zeros that are half of a UTF-16 code unit. A chunk starts at a code unit. */
+function alignedHole(chunk: Buffer, unitBytes: number): { from: number; to: number } | undefined {
+  const hole = findHole(chunk, 0);
+  return hole && { from: hole.from + (hole.from % unitBytes), to: hole.to - (hole.to % unitBytes) };
+}
+
+/** Zeros at the end of a chunk may be the start of a hole, so they are left for the next chunk. */
+function textEnd(chunk: Buffer): number {
+  return (
+    chunk.length -
+    Math.min(chunk.length, HOLE_BYTES_MIN) +
+    withoutZeros(chunk.subarray(-HOLE_BYTES_MIN)).length
+  );
+}

@@ -1,0 +1,239 @@
+/** Chooses the files and byte ranges of a replay. */
+import type { Abortable } from "../../base/async/abort.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
+import { counted, someOf } from "../../base/text/format.ts";
+import type { PlannedFile } from "../../conf/fleet/history-query.ts";
+import type { FileRanges, Selection } from "../../conf/fleet/replay.ts";
+import { fileKeyOf, msOf } from "../inputs/file/fs/times.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+import { deliveredFiles } from "./delivered.ts";
+import { LineSearch } from "./line-search.ts";
+import { RecordReader } from "./read-records.ts";
+import { messageEntries, pathMatcher } from "./scope.ts";
+import {
+  type Candidate,
+  findStored,
+  listCandidates,
+  openStored,
+  readHead,
+  type StoredFile,
+} from "./stored-files.ts";
+
+/** A line is found even if it is this much out of order in its file. */
+const DISORDER_MS = 5 * 60_000;
+/** A file up to this size is read whole, so its order doesn't matter. */
+const WHOLE_BYTES_MAX = 1024 * 1024;
+/** How far a line's time may be ahead of its file's mtime, if the entry has the wrong zone. */
+const ZONE_SPAN_MS = 26 * 3_600_000;
+/** The files are listed again until nothing new appears, because rotation may rename them in between. */
+const LISTINGS_MAX = 20;
+const RELIST_MS = 500;
+
+/** The part of one file that a replay sends. It is valid until the next one is requested. */
+export interface ReplaySource extends PlannedFile {
+  readonly file: StoredFile;
+  readonly reader: RecordReader;
+  /** Ascending. Records that start in them are sent. */
+  readonly ranges: readonly (readonly [from: number, to: number])[];
+  /** If set, only those of them with a time in this range. `startsInRange` is for lines before the first timestamp. */
+  readonly times?: Pick<Selection, "sinceMs" | "untilMs"> & { readonly startsInRange: boolean };
+  readonly topic?: string | undefined;
+}
+
+/** Complete once the sources are exhausted. */
+export interface Findings {
+  readonly problems: string[];
+  readonly notes: string[];
+}
+
+interface Search extends Abortable {
+  readonly runtime: SinkRuntime;
+  /** The IDs of the files to skip. */
+  readonly finished: ReadonlySet<string>;
+  readonly findings: Findings;
+}
+
+/** The files of a repair. */
+export async function* rangeSources(
+  files: readonly FileRanges[],
+  search: Search,
+): AsyncGenerator<ReplaySource> {
+  for (const { id, path, ranges, topic } of files.filter((one) => !search.finished.has(one.id))) {
+    const bytes = ranges.reduce((sum, [from, to]) => sum + to - from, 0);
+    using file = await findStored(search.runtime.scanned, { id, path }, search);
+    if (file !== undefined)
+      yield { file, reader: new RecordReader(file), path, bytes, ranges, topic, chosenBy: "file times" };
+    else
+      search.findings.problems.push(
+        `${path} (file ${id}) is no longer on disk, so ${counted(bytes, "byte")} cannot be sent`,
+      );
+  }
+}
+
+/** The files with lines of a time range, oldest first within each log. */
+export async function* timeSources(selection: Selection, search: Search): AsyncGenerator<ReplaySource> {
+  const { runtime, findings } = search;
+  const ids = new Set(search.finished);
+  /** By {@link fileKeyOf}: the files that have been dealt with, and the time at which each begins. */
+  const handled = new Map<string, number>();
+  const oldestMs = new Map<string, number>();
+  let errors: string[] = [];
+  for (let listings = 1, isSettled = false; !isSettled; listings += 1) {
+    const before = handled.size;
+    let hasMoved = false;
+    errors = [];
+    const failed = (error: unknown) => {
+      search.signal.throwIfAborted();
+      if (errorCode(error) === undefined) throw error;
+      hasMoved ||= errorCode(error) === "EMOVED";
+      errors.push(errorMessage(error));
+    };
+    for (const [logPath, files] of await logsOf(selection, { ...search, handled, failed })) {
+      oldestMs.set(
+        logPath,
+        Math.min(oldestMs.get(logPath) ?? Number.POSITIVE_INFINITY, files[0]?.firstMs ?? 0),
+      );
+      for (const [index, dated] of files.entries()) {
+        const key = fileKeyOf(dated.candidate.stats);
+        if (handled.has(key)) continue;
+        let file: StoredFile | undefined;
+        try {
+          if (mayOverlap(dated, files[index + 1], selection))
+            file = await openStored(dated.candidate, search);
+        } catch (error) {
+          failed(error);
+          continue;
+        }
+        using _ = file;
+        handled.set(key, dated.firstMs);
+        if (file === undefined || ids.has(file.id) || file.size === 0) continue;
+        ids.add(file.id);
+        yield sourceOf(file, dated, selection);
+      }
+    }
+    isSettled = listings >= LISTINGS_MAX || (listings > 1 && !hasMoved && handled.size === before);
+    // An archive may be unreadable because it is still being written.
+    if (!isSettled && errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, search);
+  }
+  findings.problems.push(...errors);
+  findings.notes.push(...(await notesOn(selection, { ...search, ids, oldestMs })));
+}
+
+/** A file, and when its first line was written. */
+interface Dated {
+  readonly candidate: Candidate;
+  readonly firstMs: number;
+  readonly hasLineTimes: boolean;
+}
+
+/** The files of each log, oldest first. */
+async function logsOf(
+  { path, sinceMs }: Selection,
+  search: Search & {
+    readonly handled: ReadonlyMap<string, number>;
+    readonly failed: (error: unknown) => void;
+  },
+): Promise<ReadonlyMap<string, readonly Dated[]>> {
+  const logs = new Map<string, Dated[]>();
+  for (const context of [...search.runtime.scanned.values()]) {
+    const candidates = await listCandidates(context, pathMatcher(path), search);
+    for (const [logPath, files] of Map.groupBy(candidates, (one) => one.logPath)) {
+      const dated: Dated[] = [];
+      let previousMs: number | undefined;
+      for (const candidate of files.toSorted((a, b) => Number(a.stats.mtimeNs - b.stats.mtimeNs))) {
+        const mtimeMs = msOf(candidate.stats.mtimeNs);
+        const knownMs = search.handled.get(fileKeyOf(candidate.stats));
+        try {
+          const isOld = mtimeMs < sinceMs - ZONE_SPAN_MS;
+          const lineMs = knownMs ?? (isOld ? undefined : await firstLineMs(candidate, search));
+          const firstMs = lineMs ?? Math.min(mtimeMs, startByFileTimes(candidate, previousMs));
+          dated.push({ candidate, firstMs, hasLineTimes: lineMs !== undefined });
+        } catch (error) {
+          // Another program's file may be unreadable.
+          if (candidate.role !== "candidate" || errorCode(error) !== "EUNREADABLE") search.failed(error);
+        }
+        previousMs = mtimeMs;
+      }
+      logs.set(
+        logPath,
+        dated.sort((a, b) => a.firstMs - b.firstMs),
+      );
+    }
+  }
+  return logs;
+}
+
+async function firstLineMs(candidate: Candidate, options: Abortable): Promise<number | undefined> {
+  const { context, logPath, stats } = candidate;
+  const head = await readHead(candidate, options);
+  const read = (position: number, length: number) => head.subarray(position, position + length);
+  const file = { read, size: head.length, logPath, mtimeMs: msOf(stats.mtimeNs) };
+  return new LineSearch(file, context.entry, context.deps.clock.wallMs()).firstMs();
+}
+
+/** A file begins when the previous one ends. The btime of a copy or an archive is later than its mtime, and is useless. */
+function startByFileTimes(
+  { stats: { birthtimeNs, mtimeNs }, role }: Candidate,
+  previousMs: number | undefined,
+): number {
+  return previousMs ?? (role === "live" && birthtimeNs <= mtimeNs ? msOf(birthtimeNs) : 0);
+}
+
+function mayOverlap(
+  { candidate, firstMs, hasLineTimes }: Dated,
+  next: Dated | undefined,
+  range: Selection,
+): boolean {
+  const mtimeMs = msOf(candidate.stats.mtimeNs);
+  if (!hasLineTimes) return firstMs < range.untilMs && mtimeMs >= range.sinceMs;
+  const earliestMs = range.sinceMs - DISORDER_MS;
+  const hasEnded = mtimeMs < earliestMs && next?.hasLineTimes === true && next.firstMs < earliestMs;
+  return firstMs < range.untilMs + DISORDER_MS && !hasEnded;
+}
+
+function sourceOf(
+  file: StoredFile,
+  { candidate, firstMs, hasLineTimes }: Dated,
+  range: Selection,
+): ReplaySource {
+  const { sinceMs, untilMs } = range;
+  const reader = new RecordReader(file);
+  const common = { file, reader, path: candidate.path };
+  if (!hasLineTimes) return { ...common, bytes: file.size, ranges: [[0, file.size]], chosenBy: "file times" };
+  const { search } = reader;
+  const [from, to] =
+    file.size <= WHOLE_BYTES_MAX
+      ? [0, file.size]
+      : [search.offsetOf(sinceMs - DISORDER_MS, "early"), search.offsetOf(untilMs + DISORDER_MS, "late")];
+  return {
+    ...common,
+    bytes: Math.max(0, search.offsetOf(untilMs, "late") - search.offsetOf(sinceMs, "early")),
+    ranges: [[from, to]],
+    times: { sinceMs, untilMs, startsInRange: from === 0 && firstMs >= sinceMs && firstMs < untilMs },
+    chosenBy: "line times",
+  };
+}
+
+/** What is not on disk. Only the delivery log knows the files that were deleted from the middle of a log. */
+async function notesOn(
+  selection: Selection,
+  search: Search & { readonly ids: ReadonlySet<string>; readonly oldestMs: ReadonlyMap<string, number> },
+): Promise<readonly string[]> {
+  const { runtime, ids, oldestMs } = search;
+  const timeText = (ms: number) => new Date(ms).toISOString().replace(/\.\d+/, "");
+  const notes = [...oldestMs].flatMap(([path, ms]) =>
+    ms > selection.sinceMs ? `${path}: nothing before ${timeText(ms)} is on disk` : [],
+  );
+  const delivered = runtime.deliveries && (await deliveredFiles(runtime, selection, search));
+  for (const { id, path, segments } of delivered?.files ?? []) {
+    const [first, last] = [segments[0], segments.at(-1)];
+    if (ids.has(id) || first === undefined || last === undefined) continue;
+    using file = await findStored(runtime.scanned, { id, path }, search);
+    if (file === undefined)
+      notes.push(
+        `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
+      );
+  }
+  const others = selection.path === undefined ? messageEntries(runtime) : [];
+  return others.length === 0 ? notes : [...notes, `only files are replayed, not ${someOf(others)}`];
+}

@@ -1,0 +1,135 @@
+/** Responds to the queries of `logctl verify` and `logctl replay --dry-run`. */
+import type { Abortable } from "../../base/async/abort.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import { encodeOffsets } from "../../base/offset-list.ts";
+import { someOf } from "../../base/text/format.ts";
+import {
+  type DeliveredFile,
+  type HistoryKind,
+  type HistoryQuery,
+  PAGE_BYTES,
+  pageOf,
+  type QueryOf,
+  type ResultOf,
+  WORKING,
+} from "../../conf/fleet/history-query.ts";
+import { UNTRUSTED_CHARACTERS_MAX } from "../../conf/fleet/untrusted-json.ts";
+import type { LongRunningResponse } from "../control/queries/responder.ts";
+import { pinFile, pinnedId } from "../outputs/kafka/cluster/cluster-pin.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+import { dataPath } from "../state/data-files.ts";
+import { backlogOf } from "./backlog.ts";
+import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
+import { recordOffsets } from "./read-records.ts";
+import { planReplay } from "./run-replay.ts";
+import { messageEntries, sinkNamed, startingEntries } from "./scope.ts";
+import { findStored } from "./stored-files.ts";
+
+/** For a list of messages in a response. */
+const MESSAGES_BYTES_MAX = 3 * 1024;
+/** How long a query waits for tasks that are starting. */
+const START = { waitMs: 10_000, pollMs: 100 } as const;
+/** The share of a response that segments fill before their gaps are counted, which makes them longer. */
+const GROWTH_SHARE = 0.8;
+
+export interface HistoryDeps {
+  readonly sinks: readonly SinkRuntime[];
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** These queries read files, so they run one at a time. */
+let queue: Promise<unknown> = Promise.resolve();
+
+export function respondToHistoryQuery(query: HistoryQuery, deps: HistoryDeps): LongRunningResponse {
+  const respond = async (signal: AbortSignal) => {
+    try {
+      signal.throwIfAborted();
+      return JSON.stringify({ result: await resultOf(query, { ...deps, signal }) });
+    } catch (error) {
+      if (signal.aborted) return undefined;
+      if (errorCode(error) === undefined) deps.log.error({ err: error }, "cannot respond to a query");
+      return JSON.stringify({ error: errorMessage(error) });
+    }
+  };
+  const run = (signal: AbortSignal) => {
+    const response = queue.then(() => respond(signal));
+    queue = response;
+    return response;
+  };
+  return { text: WORKING, run };
+}
+
+/** The first messages that fit into a response, and the number of the others. */
+export function shortened(messages: readonly string[]): string[] {
+  const shown = pageOf(messages, MESSAGES_BYTES_MAX);
+  return shown.length === messages.length ? shown : [...shown, `and ${messages.length - shown.length} more`];
+}
+
+async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Promise<ResultOf<HistoryKind>> {
+  if (query.kind === "backlog") {
+    const reasons: string[] = [];
+    for (const runtime of deps.sinks) reasons.push(...(await backlogOf(runtime, deps)));
+    return { reasons: shortened(reasons) };
+  }
+  const runtime = sinkNamed(deps.sinks, query.sink);
+  for (let ms = 0; ms < START.waitMs && startingEntries(runtime).length > 0; ms += START.pollMs)
+    await deps.clock.sleep(START.pollMs, deps);
+  switch (query.kind) {
+    case "deliveries":
+      return await deliveries(runtime, query, deps);
+    case "segments": {
+      const all = await segmentsIn(runtime, query, deps);
+      const page = { id: query.file, path: query.path, segments: pageOf(all, PAGE_BYTES * GROWTH_SHARE) };
+      const segments = pageOf(await withGapsCounted(runtime, page, deps));
+      return { segments, hasMore: segments.length < all.length };
+    }
+    case "offsets": {
+      using file = await findStored(runtime.scanned, { id: query.file, path: query.path }, deps);
+      const encoded = file && encodeOffsets(await recordOffsets(file, query, deps), UNTRUSTED_CHARACTERS_MAX);
+      return encoded !== undefined && pageOf(encoded).length === encoded.length ? { encoded } : {};
+    }
+    case "plan": {
+      const plan = await planReplay(runtime, query, deps);
+      const starting = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
+      const problems = shortened([...starting, ...plan.problems]);
+      return { ...plan, files: pageOf(plan.files), problems, notes: shortened(plan.notes) };
+    }
+    default:
+      return query satisfies never;
+  }
+}
+
+async function deliveries(
+  runtime: SinkRuntime,
+  query: QueryOf<"deliveries">,
+  deps: HistoryDeps & Abortable,
+): Promise<ResultOf<"deliveries">> {
+  const { files: all, coveredSinceMs } = await deliveredFiles(runtime, query, deps);
+  const counted: DeliveredFile[] = [];
+  for (const file of pageOf(all, PAGE_BYTES * GROWTH_SHARE))
+    counted.push({ ...file, segments: await withGapsCounted(runtime, file, deps) });
+  const files = pageOf(counted);
+  if (files.length === 0 && all[0] !== undefined)
+    throw new CodedError(
+      "ETOOMANY",
+      `${all[0].path} has too many gaps or losses to report: use a shorter range`,
+    );
+  const others = query.path === undefined ? messageEntries(runtime) : [];
+  return {
+    nowMs: deps.clock.wallMs(),
+    coveredSinceMs,
+    clusterId: await clusterIdOf(runtime),
+    files,
+    hasMore: files.length < all.length,
+    notes: others.length === 0 ? [] : [`only files are verified, not ${someOf(others)}`],
+  };
+}
+
+async function clusterIdOf({ config: { sink, dataDir } }: SinkRuntime): Promise<string | undefined> {
+  if (sink.type !== "kafka" || sink.clusterId === "any") return undefined;
+  if (sink.clusterId !== "auto") return sink.clusterId;
+  return pinnedId(await pinFile(dataPath(dataDir, "kafkaCluster")).read(), sink.brokers);
+}

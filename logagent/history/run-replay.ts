@@ -1,0 +1,87 @@
+import { CodedError, errorCode } from "../../base/errors.ts";
+import { someOf } from "../../base/text/format.ts";
+import type { PlannedFile, ResultOf } from "../../conf/fleet/history-query.ts";
+import { REPLAY_FILES_MAX, type Selection } from "../../conf/fleet/replay.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+import { type Findings, rangeSources, timeSources } from "./replay-sources.ts";
+import { startingEntries } from "./scope.ts";
+import { type Sending, sendSource } from "./send-source.ts";
+
+const WAIT_MS = 250;
+/** How often a replay starts over from its cursor, because a file or an entry changed under it. */
+const RESTARTS_MAX = 20;
+
+/** What a replay would send. Throws CodedError "ETOOMANY". */
+export async function planReplay(
+  runtime: SinkRuntime,
+  selection: Selection,
+  { signal }: { readonly signal: AbortSignal },
+): Promise<ResultOf<"plan">> {
+  const findings: Findings = { problems: [], notes: [] };
+  const files: PlannedFile[] = [];
+  for await (const { path, bytes, chosenBy } of timeSources(selection, {
+    runtime,
+    finished: new Set(),
+    findings,
+    signal,
+  })) {
+    if (bytes > 0) files.push({ path, bytes, chosenBy });
+    if (files.length > REPLAY_FILES_MAX)
+      throw new CodedError(
+        "ETOOMANY",
+        `more than ${REPLAY_FILES_MAX} files have such lines: use --path or a shorter range`,
+      );
+  }
+  const untimed = files.flatMap(({ path, chosenBy }) => (chosenBy === "file times" ? path : []));
+  if (untimed.length > 0)
+    findings.notes.unshift(
+      `chosen by file times and sent whole, because their lines have no timestamps: ${someOf(untimed)}`,
+    );
+  return {
+    ...findings,
+    files,
+    fileCount: files.length,
+    bytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
+  };
+}
+
+/** Runs a replay from its progress to its end, and updates the progress. Throws CodedError, or the signal's reason. */
+export async function runReplay(sending: Sending): Promise<void> {
+  const { request, runtime, progress, signal } = sending;
+  await tasksStarted(sending);
+  if (progress.totalBytes === undefined) {
+    const ranges = request.files?.flatMap((file) => file.ranges);
+    const plan = ranges === undefined ? await planReplay(runtime, request, sending) : undefined;
+    progress.totalBytes = plan?.bytes ?? ranges?.reduce((sum, [from, to]) => sum + to - from, 0) ?? 0;
+    progress.notes = plan?.notes ?? [];
+  }
+  const finished = new Set(progress.finished);
+  for (let restarts = 0; ; restarts += 1) {
+    const search = { runtime, finished, findings: { problems: [], notes: [] }, signal };
+    try {
+      for await (const source of request.files
+        ? rangeSources(request.files, search)
+        : timeSources(request, search)) {
+        const before = progress.records;
+        const isResumed = progress.cursor?.file === source.file.id;
+        await sendSource(source, sending);
+        // A file that gave no record costs little to read again, and there can be many.
+        if (progress.records > before || isResumed) progress.finished = [...finished.add(source.file.id)];
+      }
+      // An entry that was being replaced may have been left out.
+      if (startingEntries(runtime).length === 0)
+        return void progress.problems.push(...search.findings.problems);
+    } catch (error) {
+      if (errorCode(error) !== "EMOVED" || restarts >= RESTARTS_MAX) throw error;
+    }
+    await tasksStarted(sending);
+  }
+}
+
+async function tasksStarted({ runtime, progress, clock, signal }: Sending): Promise<void> {
+  for (let paths = startingEntries(runtime); paths.length > 0; paths = startingEntries(runtime)) {
+    progress.blockedBy = `the tasks of ${someOf(paths)} are not running yet`;
+    await clock.sleep(WAIT_MS, { signal });
+  }
+  progress.blockedBy = undefined;
+}

@@ -1,0 +1,31 @@
+/** The sink, entries and paths that a request names. */
+import { CodedError } from "../../base/errors.ts";
+import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
+import { isFileEntry } from "../../conf/collect/entry.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+
+/** Throws CodedError "ENOSINK". */
+export function sinkNamed(sinks: readonly SinkRuntime[], name: string): SinkRuntime {
+  const runtime = sinks.find((one) => one.name === name);
+  if (runtime === undefined) throw new CodedError("ENOSINK", `it has no sink named ${name}`);
+  return runtime;
+}
+
+/** Throws CodedError "EGLOB". */
+export function pathMatcher(glob: string | undefined): (path: string) => boolean {
+  if (glob === undefined) return () => true;
+  const globs = compileGlob(glob, { dot: true });
+  return (path) => path === glob || matchesAny(globs, path);
+}
+
+/** The paths of the file entries whose tasks have not scanned yet. Until they have, their checkpoints may be outdated. */
+export function startingEntries({ supervisor, scanned }: SinkRuntime): readonly string[] {
+  return supervisor.tasks.flatMap(({ entry }) =>
+    isFileEntry(entry) && !scanned.has(entry.path) ? entry.path : [],
+  );
+}
+
+/** The paths of the journal and syslog entries, which have no files to read again. */
+export function messageEntries({ supervisor }: SinkRuntime): readonly string[] {
+  return supervisor.tasks.flatMap(({ entry }) => (isFileEntry(entry) ? [] : entry.path));
+}

@@ -1,0 +1,193 @@
+/** Sends the records of one file of a replay. */
+import type { Abortable } from "../../base/async/abort.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import { Wakeable } from "../../base/async/wakeable.ts";
+import { CodedError } from "../../base/errors.ts";
+import { REPLAY_HEADER, type ReplayProgress, type ReplayRequest } from "../../conf/fleet/replay.ts";
+import { deliveryOf } from "../inputs/file/reader/ship.ts";
+import { someLines } from "../outputs/batching/partitioner.ts";
+import type { ShippedFile } from "../outputs/output.ts";
+import type { LineSpans } from "../pipeline/framing/types.ts";
+import type { SinkRuntime } from "../sink-runtime.ts";
+import type { RecordRun } from "./read-records.ts";
+import type { ReplaySource } from "./replay-sources.ts";
+
+/** While live lines take more than this share of the sink's memory, a replay pauses before each run. */
+const LIVE_SHARE_MAX = 1 / 8;
+const YIELD_MS = 250;
+/** A rate limit allows runs of about this length, for lines of a typical size. */
+const RUN = { ms: 250, lineBytes: 200 } as const;
+/** Ranges that are closer are read in one go. */
+const SKIP_BYTES_MIN = 1024 * 1024;
+const ACK_POLL_MS = 1_000;
+
+export interface Sending extends Abortable {
+  readonly id: string;
+  readonly request: ReplayRequest;
+  readonly runtime: SinkRuntime;
+  readonly clock: Clock;
+  /** Updated whenever records are acknowledged. */
+  readonly progress: ReplayProgress;
+  /** Called with the topics that the next records wait for. */
+  readonly onTopics: (topics: readonly string[]) => void;
+}
+
+/**
+ * Only one run is in flight at a time, which leaves the sink to live lines and makes the cursor exact. Throws CodedError
+ * "EMOVED" if the entry or the file changes meanwhile. The cursor then says where to continue.
+ */
+export async function sendSource(source: ReplaySource, sending: Sending): Promise<void> {
+  const { id, request, runtime, clock, progress, signal } = sending;
+  const { file, reader } = source;
+  const { rules, texts } = reader.settings;
+  const topic = request.topic ?? source.topic;
+  const settings = {
+    ...reader.settings,
+    rules: topic === undefined ? rules : { ...rules, routes: undefined },
+    texts: {
+      ...texts,
+      topic: topic ?? texts.topic,
+      customHeaders: { ...texts.customHeaders, [REPLAY_HEADER]: id },
+    },
+  };
+  const topics = [settings.texts.topic, ...(settings.rules.routes ?? []).map((route) => route.topic)];
+  const acks = new ReplayAcks(source, sending);
+  const selector = new RecordSelector(
+    source,
+    progress.cursor?.file === file.id ? progress.cursor : undefined,
+  );
+  const { bytesPerSecond = Number.POSITIVE_INFINITY } = request;
+  const linesMax = Math.ceil((bytesPerSecond * RUN.ms) / 1000 / RUN.lineBytes);
+  let dueMs = clock.monotonicMs();
+  sending.onTopics(topics);
+  try {
+    for (const range of readRanges(source.ranges, selector.offset))
+      for await (const run of reader.runs({ ...range, linesMax }, sending)) {
+        if (runtime.scanned.get(file.context.entry.path) !== file.context)
+          throw new CodedError("EMOVED", `the entry ${file.context.entry.path} has changed`);
+        const selected = selector.select(run);
+        const bytes = selected.reduce((sum, { from, to }) => sum + to - from, 0);
+        const { heldBytes, limitBytes } = runtime.sink;
+        dueMs = Math.max(dueMs + (bytes / bytesPerSecond) * 1000, clock.monotonicMs());
+        if (bytes > 0 && heldBytes > limitBytes * LIVE_SHARE_MAX) dueMs += YIELD_MS;
+        const waitMs = Math.floor(dueMs - clock.monotonicMs());
+        if (waitMs > 0) await clock.sleep(waitMs, { signal });
+        for (const one of selected) {
+          const { routes: _, ...unrouted } = one;
+          const spans = topic === undefined ? one : unrouted;
+          await runtime.sink.deliver(deliveryOf(settings, { file: acks, spans, readAtMs: run.readAtMs }), {
+            signal,
+          });
+        }
+        await acks.settled(bytes);
+        progress.bytes += bytes;
+        progress.records += selected.reduce((sum, { count }) => sum + count, 0);
+        // A file without selected records must not replace the cursor of one that is still to be resumed.
+        if (bytes === 0 && progress.cursor?.file !== file.id) continue;
+        progress.cursor = { file: file.id, offset: selector.offset, isInRange: selector.isInRange };
+      }
+  } finally {
+    runtime.sink.abandon({ topics, files: [acks] });
+    sending.onTopics([]);
+  }
+}
+
+/** Picks the records of a source from consecutive runs. */
+class RecordSelector {
+  /** The records before it have been dealt with. */
+  offset: number;
+  /** Whether the last timestamp was in the time range. Records without one follow it. */
+  isInRange: boolean;
+  readonly #source: ReplaySource;
+  #range = 0;
+
+  constructor(source: ReplaySource, cursor: ReplayProgress["cursor"]) {
+    this.#source = source;
+    this.offset = cursor?.offset ?? 0;
+    this.isInRange = cursor?.isInRange ?? source.times?.startsInRange ?? true;
+  }
+
+  /** Returns each stretch of consecutive selected records. */
+  select({ spans, chunk }: RecordRun): readonly LineSpans[] {
+    const { ranges, times, reader } = this.#source;
+    const { base, count, starts, positions = starts, parts = [] } = spans;
+    const continued = new Set(parts.flatMap(({ record, part }) => (part > 1 ? record : [])));
+    const isSelected = (record: number): boolean => {
+      const offset = base + positions[record]!;
+      while (offset >= (ranges[this.#range]?.[1] ?? Number.POSITIVE_INFINITY)) this.#range += 1;
+      if (offset < Math.max(this.offset, ranges[this.#range]?.[0] ?? Number.POSITIVE_INFINITY)) return false;
+      const ms =
+        times === undefined || continued.has(record)
+          ? undefined
+          : reader.search.timeAt(chunk, positions[record]!);
+      if (times !== undefined && ms !== undefined) this.isInRange = ms >= times.sinceMs && ms < times.untilMs;
+      return this.isInRange;
+    };
+    const selected: LineSpans[] = [];
+    let first: number | undefined;
+    for (let record = 0; record <= count; record++) {
+      if (record < count && isSelected(record)) first ??= record;
+      else if (first !== undefined) {
+        selected.push(someLines(spans, first, record));
+        first = undefined;
+      }
+    }
+    this.offset = Math.max(this.offset, spans.to);
+    return selected;
+  }
+}
+
+/** The sink's view of a replayed file. It has no checkpoint. */
+class ReplayAcks implements ShippedFile {
+  readonly id: string;
+  readonly ip: string;
+  readonly partitionBy: string | undefined;
+  readonly path: string;
+  readonly entry: string;
+  readonly #sending: Sending;
+  readonly #changed: Wakeable;
+  #settledBytes = 0;
+
+  constructor({ file: { id, logPath, context } }: ReplaySource, sending: Sending) {
+    this.id = id;
+    this.ip = context.deps.ip;
+    this.partitionBy = context.deps.partitionBy;
+    this.path = logPath;
+    this.entry = context.entry.path;
+    this.#sending = sending;
+    this.#changed = new Wakeable(sending.clock);
+  }
+
+  acked(from: number, to: number): void {
+    this.#settledBytes += to - from;
+    this.#changed.wake();
+  }
+
+  rejected(from: number, to: number, _lines: number, error: { readonly message: string }): void {
+    const { problems } = this.#sending.progress;
+    const problem = `${this.path}: the sink rejected records: ${error.message}`;
+    if (!problems.includes(problem)) problems.push(problem);
+    this.acked(from, to);
+  }
+
+  /** Resolves when this many more bytes are acknowledged or rejected. */
+  async settled(bytes: number): Promise<void> {
+    const { signal } = this.#sending;
+    while (this.#settledBytes < bytes) {
+      await this.#changed.pause(ACK_POLL_MS, signal);
+      signal.throwIfAborted();
+    }
+    this.#settledBytes -= bytes;
+  }
+}
+
+/** The stretches to read for these ranges, from `offset` on. */
+function readRanges(ranges: ReplaySource["ranges"], offset: number): readonly { from: number; to: number }[] {
+  const stretches: { from: number; to: number }[] = [];
+  for (const [from, to] of ranges.filter(([, end]) => end > offset)) {
+    const last = stretches.at(-1);
+    if (last !== undefined && from - last.to < SKIP_BYTES_MIN) last.to = Math.max(last.to, to);
+    else stretches.push({ from: Math.max(from, offset), to });
+  }
+  return stretches;
+}

@@ -1,0 +1,184 @@
+/** Finds an entry's files on disk, including rotated and compressed ones, and gives each the ID that its records have. */
+import { hash, randomUUID } from "node:crypto";
+import { closeSync, fstatSync } from "node:fs";
+import type { Abortable } from "../../base/async/abort.ts";
+import { CodedError } from "../../base/errors.ts";
+import { decompress, eachChunk, isCompressed, whyUnreadable } from "../inputs/file/fs/decompress.ts";
+import { FINGERPRINT_BYTES, holdsBefore, isSameBytes } from "../inputs/file/fs/hash.ts";
+import { openAgain } from "../inputs/file/fs/open.ts";
+import { bytesAt } from "../inputs/file/fs/probe.ts";
+import { msOf } from "../inputs/file/fs/times.ts";
+import { writtenSize } from "../inputs/file/fs/zero-padding.ts";
+import { type LogFile, listLogFiles } from "../inputs/file/log-files.ts";
+import type { SourceContext } from "../inputs/file/task/context.ts";
+import {
+  type Checkpoint,
+  hasSeenPastHeader,
+  isDetached,
+  stableKeyOf,
+} from "../state/checkpoints/checkpoint.ts";
+
+/** Enough to find a timestamp after a banner. */
+const HEAD_BYTES = 64 * 1024;
+/** A listing is repeated this often while rotation renames its files. */
+const LISTINGS_MAX = 5;
+
+/** A listed file, and the checkpoints of its log. */
+export interface Candidate extends LogFile {
+  readonly checkpoints: readonly Checkpoint[];
+}
+
+/** An open file. For an archive, the descriptor is that of a temporary file with its content. */
+export interface StoredFile extends Disposable {
+  /** The part of `pos` before the colon. */
+  readonly id: string;
+  /** The `path` header. */
+  readonly logPath: string;
+  readonly fd: number;
+  readonly size: number;
+  readonly mtimeMs: number;
+  /** It may still grow, so an unterminated last line is not complete. */
+  readonly isLive: boolean;
+  readonly checkpoint: Checkpoint | undefined;
+  readonly context: SourceContext;
+}
+
+/** The files of the logs whose paths are wanted. */
+export async function listCandidates(
+  context: SourceContext,
+  isWanted: (logPath: string) => boolean,
+  options: Abortable,
+): Promise<readonly Candidate[]> {
+  const known = [...context.deps.checkpoints.ofEntry(context.entry.path)].filter(({ path }) =>
+    isWanted(path),
+  );
+  const byPath = Map.groupBy(known, ({ path }) => path);
+  return (await listLogFiles(context, known, options)).flatMap((file) => {
+    const own = context.deps.checkpoints.find(file.stats).filter(({ entry }) => entry === context.entry.path);
+    const checkpoints = [...own, ...(byPath.get(file.logPath) ?? [])];
+    return isWanted(own[0]?.path ?? file.logPath) ? { ...file, checkpoints } : [];
+  });
+}
+
+/** The start of a file's content. Throws like {@link openStored}. */
+export async function readHead(candidate: Candidate, options: Abortable): Promise<Buffer> {
+  using file = openRaw(candidate);
+  if (!isCompressed(file.fd)) return bytesAt(file.fd, 0, HEAD_BYTES);
+  let head = Buffer.alloc(0);
+  const isIntact = await eachChunk(file.fd, options, (chunk) => {
+    head = Buffer.concat([head, chunk]);
+    return head.length < HEAD_BYTES;
+  });
+  if (!isIntact) throw unreadable(candidate, file.fd);
+  return head;
+}
+
+/**
+ * Undefined if the file is not known to belong to the entry. Throws CodedError "EMOVED" if it was renamed or deleted
+ * since it was listed, "EUNREADABLE" if it is damaged or not allowed, and disk errors.
+ */
+export async function openStored(candidate: Candidate, options: Abortable): Promise<StoredFile | undefined> {
+  using files = new DisposableStack();
+  const { context, stats, role } = candidate;
+  let { fd } = files.use(openRaw(candidate));
+  const isArchive = isCompressed(fd);
+  if (isArchive) {
+    const temporary = { folder: context.deps.checkpoints.folder, name: `replay-${randomUUID()}.tmp` };
+    const content = await decompress(fd, { ...options, ...temporary, endedAtNs: stats.mtimeNs });
+    if (content === undefined) throw unreadable(candidate, fd);
+    fd = files.adopt(content, closeSync);
+  }
+  const { size: fileSize, mtimeMs } = fstatSync(fd);
+  const size = writtenSize(fd, fileSize);
+  const checkpoint = checkpointOf(candidate, { fd, size });
+  if (checkpoint === undefined && role === "candidate") return undefined;
+  const opened = files.move();
+  return {
+    id: checkpoint?.id ?? derivedId(candidate, fd),
+    logPath: checkpoint?.path ?? candidate.logPath,
+    fd,
+    size,
+    mtimeMs,
+    isLive: role === "live" && !isArchive,
+    checkpoint,
+    context,
+    [Symbol.dispose]: () => opened.dispose(),
+  };
+}
+
+/** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. */
+export async function findStored(
+  contexts: ReadonlyMap<string, SourceContext>,
+  wanted: { readonly id: string; readonly path: string },
+  options: Abortable,
+): Promise<StoredFile | undefined> {
+  const context = contexts.values().find((one) => one.matches(wanted.path));
+  const checkpoint = context?.deps.checkpoints.get(wanted.id);
+  if (context === undefined || checkpoint === undefined) return undefined;
+  const { fingerprint } = checkpoint;
+  // A file that is renamed during a listing can be missing from it, so the first miss proves nothing.
+  for (let listings = 1, misses = 0; misses < 2 && listings <= LISTINGS_MAX; listings += 1) {
+    const candidates = await listCandidates(context, (path) => path === checkpoint.path, options);
+    const isLikely = (one: Candidate) => Number(isFileOf(checkpoint, one));
+    let isComplete = true;
+    for (const candidate of candidates.toSorted((a, b) => isLikely(b) - isLikely(a))) {
+      try {
+        const head = await readHead(candidate, options);
+        if (!isSameBytes(fingerprint, head.subarray(0, fingerprint.length))) continue;
+        const file = await openStored(candidate, options);
+        if (file?.id === wanted.id) return file;
+        file?.[Symbol.dispose]();
+      } catch (error) {
+        if (!(error instanceof CodedError)) throw error;
+        isComplete &&= error.code !== "EMOVED";
+      }
+    }
+    if (isComplete) misses += 1;
+  }
+  return undefined;
+}
+
+function openRaw(candidate: Candidate): Disposable & { readonly fd: number } {
+  const opened = openAgain(candidate, candidate.context.openLimits);
+  if (opened.kind === "gone") throw new CodedError("EMOVED", `${candidate.path} was renamed or deleted`);
+  if (opened.kind === "refused") throw new CodedError("EUNREADABLE", opened.problem.message);
+  return { fd: opened.fd, [Symbol.dispose]: () => closeSync(opened.fd) };
+}
+
+function unreadable({ path }: Candidate, fd: number): CodedError {
+  return new CodedError("EUNREADABLE", `Cannot read ${path}: it is ${whyUnreadable(fd)}`);
+}
+
+/** The checkpoint whose bytes the file has. A copy must have more in common with it than a banner. */
+function checkpointOf(
+  candidate: Candidate,
+  { fd, size }: { readonly fd: number; readonly size: number },
+): Checkpoint | undefined {
+  const fitting = candidate.checkpoints.filter(
+    ({ fingerprint, tail, offset }) =>
+      offset <= size && holdsBefore(fd, fingerprint, fingerprint.length) && holdsBefore(fd, tail, offset),
+  );
+  const isCopy = (one: Checkpoint) =>
+    one.fingerprint.length > 0 && (hasSeenPastHeader(one) || one.seen === size);
+  // A job may write the same lines every night. Then only the modification times tell its logs apart.
+  const distanceMs = ({ writtenAtMs = 0 }: Checkpoint) =>
+    Math.abs(writtenAtMs - msOf(candidate.stats.mtimeNs));
+  return (
+    fitting.find((one) => isFileOf(one, candidate)) ??
+    fitting.filter(isCopy).sort((a, b) => b.offset - a.offset || distanceMs(a) - distanceMs(b))[0]
+  );
+}
+
+function isFileOf(checkpoint: Checkpoint, { stats }: Candidate): boolean {
+  const key = stableKeyOf(stats);
+  return checkpoint.packedAs === key || (!isDetached(checkpoint) && stableKeyOf(checkpoint) === key);
+}
+
+/** For a file that the agent has never shipped. The ID is the same in every replay, even after a compression. */
+function derivedId({ context, logPath, stats }: Candidate, fd: number): string {
+  const name = JSON.stringify([context.deps.ip, logPath, Math.floor(msOf(stats.mtimeNs) / 1000)]);
+  const digest = hash("sha256", Buffer.concat([Buffer.from(name), bytesAt(fd, 0, FINGERPRINT_BYTES)]));
+  return BigInt(`0x${digest.slice(0, 18)}`)
+    .toString(36)
+    .padStart(14, "0");
+}

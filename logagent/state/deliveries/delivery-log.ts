@@ -1,0 +1,235 @@
+import { createReadStream } from "node:fs";
+import { appendFile, open, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import type { Clock } from "../../../base/async/clock.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import { canMerge, merged } from "../../../conf/fleet/segment.ts";
+import {
+  decodeHeader,
+  decodeSegment,
+  encodeHeader,
+  encodeSegment,
+  type FileSegment,
+} from "./segment-codec.ts";
+
+const CURRENT = "deliveries.jsonl";
+const PREVIOUS = "deliveries.previous.jsonl";
+/** The segments that are not in the log yet. */
+const RECENT = "deliveries.recent.jsonl";
+/** The log is rotated at this size, and one previous file is kept. */
+const FILE_BYTES_MAX = 16 * 1024 * 1024;
+const HEADER_BYTES_MAX = 128;
+/** The limits of a segment. They set the resolution of `logctl verify`, and the size of its queries. */
+const SEGMENT = { msMax: 60_000, recordsMax: 16 * 1024 } as const;
+/** With more open segments, all are closed, so that a flush doesn't rewrite them. */
+const OPEN_MAX = 2_000;
+/** While writes fail, older closed segments are dropped. */
+const CLOSED_MAX = 100_000;
+const SEGMENTS_PER_WRITE = 2_000;
+
+export interface DeliveryLogOptions {
+  readonly folder: string;
+  /** Whether the agent has shipped anything before. If so, a new log is incomplete up to now. */
+  readonly hasCheckpoints: boolean;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly fileBytesMax?: number;
+}
+
+/** The log at one instant. It is not rotated until this is disposed. */
+export interface DeliveryLogReader extends Disposable {
+  /** The log lacks what was read before this time. */
+  readonly coveredSinceMs: number;
+  /** Oldest first. After a crash, those of a file may repeat, overlap or have gaps. */
+  segments(isWanted?: (file: string) => boolean): AsyncGenerator<FileSegment>;
+}
+
+/**
+ * What the sink has acknowledged, for `logctl verify`. It is written with the checkpoints, but is not synced, and its
+ * errors never affect shipping: a reader detects what is missing by comparing it with the checkpoints.
+ */
+export class DeliveryLog {
+  readonly #options: DeliveryLogOptions;
+  /** By file ID: the segment that can still grow. */
+  readonly #open = new Map<string, FileSegment>();
+  #closed: FileSegment[];
+  /** When each file begins. Undefined if it doesn't exist. */
+  #previousSinceMs: number | undefined;
+  #sinceMs: number;
+  /** The length of the current file, without a write that is in progress. */
+  #bytes: number;
+  #isDirty = false;
+  #isFailing = false;
+  #readers = 0;
+  #rotating: Promise<void> | undefined;
+
+  private constructor(
+    options: DeliveryLogOptions,
+    found: {
+      readonly previous: LogFile | undefined;
+      readonly current: LogFile | undefined;
+      recent: FileSegment[];
+    },
+  ) {
+    this.#options = options;
+    this.#closed = found.recent;
+    this.#previousSinceMs = found.current && found.previous?.sinceMs;
+    this.#sinceMs = found.current?.sinceMs ?? (options.hasCheckpoints ? options.clock.wallMs() : 0);
+    this.#bytes = found.current?.bytes ?? 0;
+  }
+
+  /** A file that is unreadable or has another version counts as missing, and is replaced. */
+  static async open(options: DeliveryLogOptions): Promise<DeliveryLog> {
+    const { folder } = options;
+    const [previous, current, recent] = await Promise.all([
+      inspect(join(folder, PREVIOUS)),
+      inspect(join(folder, CURRENT)),
+      readFile(join(folder, RECENT), "utf8").catch(() => ""),
+    ]);
+    const lines = current === undefined ? [] : recent.split("\n");
+    return new DeliveryLog(options, {
+      previous,
+      current,
+      recent: lines.flatMap((line) => decodeSegment(line) ?? []),
+    });
+  }
+
+  /** Call this for the deliveries of a file in order, as its checkpoint moves over them. */
+  add(segment: FileSegment): void {
+    this.#isDirty = true;
+    const last = this.#open.get(segment.file);
+    if (last !== undefined && fitsInto(last, segment)) {
+      this.#open.set(segment.file, merged(last, segment));
+      return;
+    }
+    if (last !== undefined) this.#closed.push(last);
+    this.#open.set(segment.file, segment);
+  }
+
+  /** Writes what was added before the call. Calls must not overlap. Never rejects. */
+  async flush(): Promise<void> {
+    if (!this.#isDirty) return;
+    this.#isDirty = false;
+    const { folder, clock, logger } = this.#options;
+    const closesAll = this.#open.size > OPEN_MAX;
+    const oldestMs = clock.wallMs() - SEGMENT.msMax;
+    for (const segment of this.#open.values()) {
+      if (!closesAll && segment.firstMs > oldestMs) continue;
+      this.#open.delete(segment.file);
+      this.#closed.push(segment);
+    }
+    const recent = [...this.#open.values()];
+    try {
+      await this.#append(this.#closed.length);
+      await writeFile(join(folder, `${RECENT}.tmp`), recent.map(encodeSegment).join(""), { mode: 0o600 });
+      await rename(join(folder, `${RECENT}.tmp`), join(folder, RECENT));
+      this.#isFailing = false;
+    } catch (error) {
+      if (!this.#isFailing)
+        logger.warn(
+          { folder, reason: errorMessage(error) },
+          "cannot write the delivery log; shipping continues",
+        );
+      this.#isFailing = this.#isDirty = true;
+      if (this.#closed.length > CLOSED_MAX) {
+        this.#closed = this.#closed.slice(-CLOSED_MAX / 2);
+        this.#previousSinceMs = undefined;
+        this.#sinceMs = clock.wallMs();
+      }
+      // The checkpoints need the space more.
+      if (errorCode(error) === "ENOSPC" && this.#readers === 0) await this.#dropPrevious();
+    }
+  }
+
+  /** `snapshot` is called at the instant that the reader shows. */
+  async read(snapshot: () => void): Promise<DeliveryLogReader> {
+    while (this.#rotating !== undefined) await this.#rotating.catch(() => undefined);
+    snapshot();
+    this.#readers += 1;
+    const { folder } = this.#options;
+    const files = [
+      ...(this.#previousSinceMs === undefined ? [] : [{ name: PREVIOUS, bytes: Number.POSITIVE_INFINITY }]),
+      ...(this.#bytes === 0 ? [] : [{ name: CURRENT, bytes: this.#bytes }]),
+    ];
+    const inMemory = [...this.#closed, ...this.#open.values()];
+    return {
+      coveredSinceMs: this.#previousSinceMs ?? this.#sinceMs,
+      async *segments(isWanted = () => true) {
+        for (const { name, bytes } of files) {
+          await using input = createReadStream(join(folder, name), { end: bytes - 1 });
+          for await (const line of createInterface({ input })) {
+            const segment = decodeSegment(line, isWanted);
+            if (segment !== undefined) yield segment;
+          }
+        }
+        yield* inMemory.filter(({ file }) => isWanted(file));
+      },
+      [Symbol.dispose]: () => {
+        this.#readers -= 1;
+      },
+    };
+  }
+
+  /** Moves the first `count` closed segments to the log. */
+  async #append(count: number): Promise<void> {
+    const { folder, fileBytesMax = FILE_BYTES_MAX } = this.#options;
+    if (this.#bytes >= fileBytesMax && this.#readers === 0) {
+      this.#rotating = this.#rotate().finally(() => {
+        this.#rotating = undefined;
+      });
+      await this.#rotating;
+    }
+    if (this.#bytes === 0) {
+      const header = encodeHeader(this.#sinceMs);
+      await writeFile(join(folder, CURRENT), header, { mode: 0o600 });
+      this.#bytes = header.length;
+    }
+    for (let left = count; left > 0; left -= SEGMENTS_PER_WRITE) {
+      const segments = this.#closed.slice(0, Math.min(left, SEGMENTS_PER_WRITE));
+      await using file = await open(join(folder, CURRENT), "a", 0o600);
+      // The first newline ends the torn line that a failed write may have left.
+      await appendFile(file, `\n${segments.map(encodeSegment).join("")}`.trimEnd());
+      const { size } = await file.stat();
+      this.#bytes = size;
+      this.#closed.splice(0, segments.length);
+    }
+  }
+
+  async #rotate(): Promise<void> {
+    const { folder, clock } = this.#options;
+    await rename(join(folder, CURRENT), join(folder, PREVIOUS));
+    [this.#previousSinceMs, this.#sinceMs, this.#bytes] = [this.#sinceMs, clock.wallMs(), 0];
+  }
+
+  async #dropPrevious(): Promise<void> {
+    this.#previousSinceMs = undefined;
+    await rm(join(this.#options.folder, PREVIOUS), { force: true }).catch(() => undefined);
+  }
+}
+
+interface LogFile {
+  readonly sinceMs: number;
+  readonly bytes: number;
+}
+
+async function inspect(path: string): Promise<LogFile | undefined> {
+  try {
+    await using file = await open(path);
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(HEADER_BYTES_MAX), { position: 0 });
+    const sinceMs = decodeHeader(buffer.toString("utf8", 0, bytesRead).split("\n")[0] ?? "");
+    return sinceMs === undefined ? undefined : { sinceMs, bytes: (await file.stat()).size };
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    return undefined;
+  }
+}
+
+function fitsInto(last: FileSegment, next: FileSegment): boolean {
+  return (
+    canMerge(last, next) &&
+    last.records + next.records <= SEGMENT.recordsMax &&
+    Math.abs(next.lastMs - last.firstMs) < SEGMENT.msMax
+  );
+}

@@ -1,0 +1,44 @@
+/** The lines of the delivery log. See docs/internals/file-formats.md. */
+import { z } from "zod";
+import { tryParseJson } from "../../../base/text/json.ts";
+import type { Segment } from "../../../conf/fleet/segment.ts";
+
+const VERSION = 1;
+
+export interface FileSegment extends Segment {
+  /** The file's ID. */
+  readonly file: string;
+  readonly path: string;
+}
+
+const count = z.int().min(0);
+const headerSchema = z.object({ version: z.literal(VERSION), sinceMs: z.number() });
+const numbers = z.tuple([count, count, z.number(), z.number(), count, count, count, count]);
+const lineSchema = z.tuple([z.string(), z.string(), z.array(z.string()), numbers, z.string().optional()]);
+
+export function encodeHeader(sinceMs: number): string {
+  return JSON.stringify({ version: VERSION, sinceMs });
+}
+
+/** Returns the time at which the file begins. */
+export function decodeHeader(line: string): number | undefined {
+  return headerSchema.safeParse(tryParseJson(line)).data?.sinceMs;
+}
+
+export function encodeSegment(segment: FileSegment): string {
+  const { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, unknown } =
+    segment;
+  const values = [from, to, firstMs, lastMs - firstMs, records, checksum, filtered, rejected];
+  return `${JSON.stringify([file, path, topics, values, ...(unknown === undefined ? [] : [unknown])])}\n`;
+}
+
+/** Undefined for a header, a damaged line or an unwanted file, which is skipped without parsing. */
+export function decodeSegment(line: string, isWanted?: (file: string) => boolean): FileSegment | undefined {
+  if (!line.startsWith('["') || isWanted?.(line.slice(2, line.indexOf('"', 2))) === false) return undefined;
+  const { data } = lineSchema.safeParse(tryParseJson(line));
+  if (data === undefined) return undefined;
+  const [file, path, topics, [from, to, firstMs, forMs, records, checksum, filtered, rejected], unknown] =
+    data;
+  const lastMs = firstMs + forMs;
+  return { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, unknown };
+}

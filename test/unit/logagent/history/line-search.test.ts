@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseEntry } from "../../../../conf/collect/parse-entry.ts";
+import { LineSearch } from "../../../../logagent/history/line-search.ts";
+
+const START_MS = Date.UTC(2026, 0, 1);
+const lineAt = (second: number) => `${new Date(START_MS + second * 1000).toISOString()} ${"x".repeat(74)}\n`;
+
+function searchOf(bytes: Buffer, fields = {}) {
+  const parsed = parseEntry({ path: "/a.log", topic: "t", ...fields });
+  assert.ok(parsed.kind !== "invalid");
+  const counter = { bytes: 0 };
+  const read = (position: number, length: number) => {
+    counter.bytes += length;
+    return bytes.subarray(position, position + length);
+  };
+  const nowMs = START_MS + 30 * 86_400_000;
+  const file = { read, size: bytes.length, logPath: "/a.log", mtimeMs: nowMs };
+  return { counter, search: new LineSearch(file, parsed.value as never, nowMs) };
+}
+
+test("bisection finds the first line of a time in a tenth of the bytes, despite old dates in messages", () => {
+  const lines = Array.from({ length: 300_000 }, (_, second) => lineAt(second % 7 === 3 ? -1e6 : second));
+  const { search, counter } = searchOf(Buffer.from(lines.join("")));
+  assert.equal(search.offsetOf(START_MS + 123_456_000, "early"), 123_456 * 100);
+  assert.ok(counter.bytes < 3_000_000, `${counter.bytes}`);
+  assert.deepEqual([search.offsetOf(0, "early"), search.offsetOf(START_MS * 2, "early")], [0, 30_000_000]);
+});
+
+test("bisection errs to the requested side where megabytes have no timestamp", () => {
+  const { search } = searchOf(Buffer.from(lineAt(0) + "no time\n".repeat(500_000) + lineAt(10) + lineAt(20)));
+  assert.ok(search.offsetOf(START_MS + 5_000, "early") <= 4_000_100);
+  assert.equal(search.offsetOf(START_MS + 15_000, "late"), 4_000_200);
+});
+
+test("lines and times are found in UTF-16", () => {
+  const text = `\ufeff${Array.from({ length: 2_000 }, (_, second) => lineAt(second)).join("")}`;
+  const { search } = searchOf(Buffer.from(text, "utf16le"), { encoding: "utf-16" });
+  assert.equal(search.firstMs(), START_MS);
+  assert.equal(search.offsetOf(START_MS + 1_500_000, "early"), 2 + 1_500 * 200);
+  assert.equal(search.lineStart(2 + 1_500 * 200 + 33), 2 + 1_500 * 200);
+});
