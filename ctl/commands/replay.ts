@@ -1,0 +1,177 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { counted, someOf } from "../../base/text/format.ts";
+import { printable } from "../../base/text/printable.ts";
+import { expectedOfTopic } from "../../conf/collect/topic.ts";
+import type { Selection } from "../../conf/fleet/replay.ts";
+import type { Session } from "../cli/session.ts";
+import { CommandFailed, UsageError } from "../errors.ts";
+import { agentQueries, noResponseReason } from "../fleet/queries/ask-agent.ts";
+import {
+  addTargetOptions,
+  readTargets,
+  selectionOf,
+  type Target,
+  type TargetFlags,
+  UNAVAILABLE,
+} from "../fleet/queries/targets.ts";
+import { rangeText } from "../fleet/queries/time-range.ts";
+import { rateOption } from "../fleet/replay/rate-option.ts";
+import type { ReplayStatus } from "../fleet/replay/replay-status.ts";
+import { cancelReplay, type ReplayRecord, readReplays, startReplay } from "../fleet/replay/replay-store.ts";
+import { type HostPlan, historyText, planText, statusText } from "../fleet/replay/replay-text.ts";
+import { readStatus, waitForReplay } from "../fleet/replay/wait-for-replay.ts";
+import { durationOption } from "../fleet/rollout/cli/options.ts";
+import { fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
+
+const DEADLINE_MS = { default: 24 * 3_600_000, max: 30 * 24 * 3_600_000 } as const;
+/** A dry run decompresses the archives that overlap the range. */
+const DRY_RUN_TIMEOUT_MS = 10 * 60_000;
+
+interface Flags extends TargetFlags {
+  readonly topic?: string;
+  readonly rate?: number;
+  readonly deadline?: number;
+  readonly dryRun: boolean;
+  readonly wait: boolean;
+  readonly id?: string | undefined;
+}
+
+/** `replay [status|cancel|history]` */
+export function addReplay(program: Command, session: Session): void {
+  const replay = program
+    .command("replay")
+    .description("Send the lines of a time range again, from the files on the hosts");
+  addTargetOptions(replay)
+    .option("--topic <name>", "send to this topic instead of the entries' topics", topicOption)
+    .option(
+      "--rate <bytes>",
+      "bytes per second for all hosts together, such as 20MB (default: no limit)",
+      rateOption,
+    )
+    .option(
+      "--deadline <duration>",
+      "how long the hosts have, including those that are offline now (default: 24h0m0s)",
+      durationOption,
+    )
+    .option("--dry-run", "show what each host would send, and what is no longer on its disk", false)
+    .option(
+      "--wait",
+      "show the progress until the replay ends; exit with 1 unless every host has sent everything",
+      false,
+    )
+    .action(() => fleetVerb(session, replay.opts<Flags>(), start));
+  const add = (usage: string, description: string, verb: (run: Run, flags: Flags) => Promise<void>) => {
+    const command = replay.command(usage).description(description);
+    command.action(() => fleetVerb(session, { ...replay.opts<Flags>(), id: command.args[0] }, verb));
+  };
+  add(
+    "status [id]",
+    "Show the progress of a replay, by default the newest; with --wait, until it ends",
+    status,
+  );
+  add("cancel <id>", "Stop a replay on all hosts", cancel);
+  add("history", "List the replays and repairs of the last week", history);
+}
+
+async function start(run: Run, flags: Flags): Promise<void> {
+  const { context, io } = run;
+  const nowMs = context.clock.wallMs();
+  const selection = selectionOf(flags, nowMs);
+  const { topic, rate: bytesPerSecond, deadline = DEADLINE_MS.default } = flags;
+  if (deadline <= 0 || deadline > DEADLINE_MS.max)
+    throw new UsageError("--deadline must be between 1s and 720h");
+  const targets = await readTargets(context, flags);
+  if (flags.dryRun) return await dryRun(run, targets, selection);
+  const agents = (state: Target["state"]) => targets.flatMap((one) => (one.state === state ? one.agent : []));
+  const warn = (text: string, some: readonly string[]) =>
+    some.length > 0 && io.err(printable(`Warning: ${text}: ${someOf(some)}`).concat("\n"));
+  if (agents("too old").length === targets.length)
+    throw new CommandFailed(
+      printable(`these agents are too old to replay, so upgrade them: ${someOf(agents("too old"))}`),
+    );
+  warn("these agents are too old to replay, and are left out", agents("too old"));
+  warn("these agents are offline, and join if they return before the deadline", agents("offline"));
+  const record = await startReplay(context, {
+    ...selection,
+    targets,
+    topic,
+    bytesPerSecond,
+    deadlineMs: nowMs + deadline,
+  });
+  context.report(
+    `Replay ${record.id} started on ${counted(record.agents.length, "host")}: ${rangeText(selection)}`,
+  );
+  if (flags.wait || run.session.formatName === "json") await show(run, record, flags);
+  else context.report(`To follow it, run logctl replay status ${record.id} --wait`);
+}
+
+async function dryRun(
+  { session, context }: Run,
+  targets: readonly Target[],
+  selection: Selection,
+): Promise<void> {
+  const ask = agentQueries(context, DRY_RUN_TIMEOUT_MS);
+  const planOf = async ({ agent, state }: Target): Promise<HostPlan> => {
+    if (state !== "online") return { agent, unknown: UNAVAILABLE[state] };
+    const plan = await ask(agent, { kind: "plan", ...selection }).catch((error) => ({
+      unknown: noResponseReason(error),
+    }));
+    return { agent, ...plan };
+  };
+  const plans = await Promise.all(targets.map(planOf));
+  if (session.formatName === "json") session.io.out(`${JSON.stringify(plans)}\n`);
+  else session.io.out(`A replay of ${rangeText(selection)} would send:\n${planText(plans)}`);
+}
+
+async function status(run: Run, flags: Flags): Promise<void> {
+  await show(run, await findReplay(run, flags.id), flags);
+}
+
+async function cancel(run: Run, { id }: Flags): Promise<void> {
+  const record = await findReplay(run, id);
+  const { state } = await readStatus(run.context, record);
+  if (state !== "running" && state !== "canceled")
+    throw new CommandFailed(`replay ${record.id} has already ended`);
+  await show(run, await cancelReplay(run.context, record), { wait: false });
+}
+
+async function history({ session, context }: Run): Promise<void> {
+  const replays: ReplayStatus[] = [];
+  for (const { record } of await readReplays(context)) replays.push(await readStatus(context, record));
+  if (session.formatName === "json") session.io.out(`${JSON.stringify(replays)}\n`);
+  else session.io.out(replays.length === 0 ? "There are no replays\n" : historyText(replays));
+}
+
+async function show(
+  { session, context, io }: Run,
+  record: ReplayRecord,
+  { wait }: Pick<Flags, "wait">,
+): Promise<void> {
+  const found = wait ? await waitForReplay(context, record, io) : await readStatus(context, record);
+  session.io.out(session.formatName === "json" ? `${JSON.stringify(found)}\n` : statusText(found));
+  if (found.state === "done" && found.records === 0)
+    io.err("Warning: no host had a matching line in this range\n");
+  if (wait && found.state !== "done") session.exitCode = 1;
+}
+
+/** `id` may be abbreviated. Without one, finds the newest replay. */
+async function findReplay({ context }: Run, id: string | undefined): Promise<ReplayRecord> {
+  if (id === "") throw new UsageError("the replay ID is empty");
+  const matching = (await readReplays(context)).filter(({ record }) => record.id.startsWith(id ?? ""));
+  const last = matching.at(-1);
+  if (id !== undefined && matching.length > 1)
+    throw new CommandFailed(printable(`several replays start with ${id}`));
+  if (last === undefined)
+    throw new CommandFailed(
+      id === undefined
+        ? "there are no replays"
+        : printable(`there is no replay ${id}: see logctl replay history`),
+    );
+  return last.record;
+}
+
+function topicOption(text: string): string {
+  const expected = expectedOfTopic(text);
+  if (expected !== undefined) throw new InvalidArgumentError(`expected ${expected}`);
+  return text;
+}

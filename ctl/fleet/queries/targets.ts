@@ -1,0 +1,114 @@
+/** The flags with which `replay` and `verify` select hosts and lines. */
+import { type Command, InvalidArgumentError } from "commander";
+import { errorMessage } from "../../../base/errors.ts";
+import { compileGlob } from "../../../base/patterns/glob.ts";
+import { printable } from "../../../base/text/printable.ts";
+import { DEFAULT_SINK } from "../../../conf/collect/sink-names.ts";
+import { HISTORY_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
+import type { Selection } from "../../../conf/fleet/replay.ts";
+import { splitList } from "../../../conf/schema/coerce.ts";
+import { addPrefixOption } from "../../cli/flags.ts";
+import { CommandFailed, UsageError } from "../../errors.ts";
+import { byName } from "../../format/text.ts";
+import { groupHint } from "../agents/group-findings.ts";
+import { type FleetSource, readFleet, readIdentity } from "../agents/read-fleet.ts";
+import type { AgentReport } from "../agents/report.ts";
+import { isInGroup } from "../agents/selection.ts";
+import { timeRangeOf } from "./time-range.ts";
+
+export interface TargetFlags {
+  readonly prefix: string;
+  readonly group?: readonly string[];
+  readonly host?: readonly string[];
+  readonly path?: string;
+  readonly since?: string;
+  readonly until?: string;
+  readonly sink: string;
+}
+
+export interface Target {
+  readonly agent: string;
+  readonly state: "online" | "offline" | "too old";
+}
+
+/** Why a host can't be asked, as a clause. */
+export const UNAVAILABLE = {
+  offline: "its agent is offline",
+  "too old": "its agent is too old: upgrade it",
+} as const;
+
+export function addTargetOptions(command: Command): Command {
+  return addPrefixOption(command)
+    .option("--group <names>", "select the hosts of these groups; all selects every host", namesOption)
+    .option("--host <agent-ids>", "select these hosts", namesOption)
+    .option(
+      "--path <glob>",
+      "only the logs at these paths, including their rotated files (default: all)",
+      globOption,
+    )
+    .option(
+      "--since <time>",
+      'start of the range: a local time such as 09:00 or "2026-03-01 09:00", RFC 3339, or an age such as 2h',
+    )
+    .option("--until <time>", "end of the range, exclusive (default: now)")
+    .option("--sink <name>", "the agents' sink, if they have several", DEFAULT_SINK);
+}
+
+/** Throws UsageError. */
+export function selectionOf({ since, until, path, sink }: TargetFlags, nowMs: number): Selection {
+  if (since === undefined) throw new UsageError("--since is required, for example --since 2h");
+  return { sink, path, ...timeRangeOf({ since, until }, nowMs) };
+}
+
+/** By name. A named host without keys counts as offline. Throws UsageError, or CommandFailed for a group without hosts. */
+export async function readTargets(
+  store: Omit<FleetSource, "nowMs">,
+  { group: groups = [], host: hosts = [] }: Pick<TargetFlags, "group" | "host">,
+): Promise<readonly Target[]> {
+  if (groups.length + hosts.length === 0)
+    throw new UsageError("select hosts with --group or --host, or use --group all");
+  const source = { ...store, nowMs: Date.now() };
+  // A host's own login may read only its own keys.
+  const reports = groups.length > 0 ? await readFleet(source) : [];
+  const named = groups.length > 0 ? [] : await Promise.all(hosts.map((id) => readIdentity(source, id)));
+  const byId = Map.groupBy([...reports, ...named.flatMap((one) => one.reports)], ({ id }) => id);
+  const ids = new Set(hosts);
+  for (const group of groups) {
+    const members = reports.filter((report) => isInGroup(report, group) && !isFormerAddress(report));
+    const known = members.length > 0 ? [] : [...new Set(reports.flatMap((report) => report.groups))];
+    if (members.length === 0)
+      throw new CommandFailed(printable(`no agent is in group ${group}${groupHint(group, known)}`));
+    for (const { id } of members) ids.add(id);
+  }
+  return [...ids].sort(byName).map((agent) => ({ agent, state: stateOf(byId.get(agent) ?? []) }));
+}
+
+function stateOf(reports: readonly AgentReport[]): Target["state"] {
+  const status = reports.find(({ state }) => state === "alive")?.status;
+  if (status === undefined) return "offline";
+  return status.features?.includes(HISTORY_FEATURE) ? "online" : "too old";
+}
+
+/** A machine that runs under another ID has a second row for its address. */
+function isFormerAddress({ status, configState }: AgentReport): boolean {
+  return status === undefined && configState === "none";
+}
+
+function namesOption(text: string, earlier: readonly string[] = []): readonly string[] {
+  const names = splitList(text);
+  if (names.length === 0 || names.some((name) => name.includes("/")))
+    throw new InvalidArgumentError("expected names without slashes, separated by commas");
+  return [...earlier, ...names];
+}
+
+function globOption(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined)
+    throw new InvalidArgumentError("expected one glob: use braces for several, as in /var/log/{a,b}.log");
+  if (!text.startsWith("/")) throw new InvalidArgumentError("expected an absolute path or glob");
+  try {
+    compileGlob(text);
+  } catch (error) {
+    throw new InvalidArgumentError(errorMessage(error));
+  }
+  return text;
+}

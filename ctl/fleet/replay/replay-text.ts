@@ -1,0 +1,73 @@
+import { counted } from "../../../base/text/format.ts";
+import { printable } from "../../../base/text/printable.ts";
+import type { ResultOf } from "../../../conf/fleet/history-query.ts";
+import { formatBytes } from "../../format/go-text.ts";
+import { drawTextTable } from "../../format/table.ts";
+import { isActive, type ReplayStatus } from "./replay-status.ts";
+
+const BAR_COLUMNS = 30;
+
+/** One host's part of a dry run. */
+export type HostPlan = { readonly agent: string } & (ResultOf<"plan"> | { readonly unknown: string });
+
+export function progressLine({ bytes, totalBytes, records, hosts }: ReplayStatus): string {
+  const ended = hosts.filter((host) => !isActive(host)).length;
+  const share = totalBytes === 0 ? ended / Math.max(1, hosts.length) : bytes / totalBytes;
+  const bar = "#".repeat(Math.floor(share * BAR_COLUMNS)).padEnd(BAR_COLUMNS, "-");
+  const sent = `${formatBytes(bytes)} of ${formatBytes(totalBytes)}, ${counted(records, "record")}`;
+  return `[${bar}] ${Math.floor(share * 100)}%  ${sent}, ${ended} of ${counted(hosts.length, "host")} finished`;
+}
+
+export function statusText(status: ReplayStatus): string {
+  const { id, kind, state, user, at, since, until, path, topic, hosts, deadline } = status;
+  const rows = hosts.map((host) => [host.agent, host.state, String(host.records), formatBytes(host.bytes)]);
+  const details = hosts.flatMap(({ agent, blockedBy, problems, notes }) => [
+    ...(blockedBy === null ? [] : [`${agent}: waiting: ${blockedBy}`]),
+    ...problems.map((problem) => `${agent}: not sent: ${problem}`),
+    ...notes.map((note) => `${agent}: ${note}`),
+  ]);
+  const head = [
+    `${kind === "repair" ? "Repair" : "Replay"} ${id} is ${state}. ${user} started it at ${short(at)}.`,
+    `${path ?? "All files"}, ${short(since)} to ${short(until)}${topic === null ? "" : `, to topic ${topic}`}`,
+    ...(state === "running" ? [progressLine(status), `Offline hosts join until ${short(deadline)}.`] : []),
+  ];
+  return (
+    lines(head) +
+    drawTextTable({ header: ["host", "state", "records", "sent"], rows }, ["records", "sent"]) +
+    lines(details)
+  );
+}
+
+export function historyText(replays: readonly ReplayStatus[]): string {
+  const header = ["id", "started", "user", "kind", "since", "until", "path", "hosts", "records", "state"];
+  const rows = replays.map(({ id, at, user, kind, since, until, path, hosts, records, state }) =>
+    [id, short(at), user, kind, short(since), short(until), path ?? "", hosts.length, records, state].map(
+      String,
+    ),
+  );
+  return drawTextTable({ header, rows }, ["hosts", "records"]);
+}
+
+export function planText(plans: readonly HostPlan[]): string {
+  return lines(
+    plans.flatMap((plan) => {
+      if ("unknown" in plan) return [`${plan.agent}: unknown, because ${plan.unknown}`];
+      const { agent, fileCount, bytes, files, problems, notes } = plan;
+      return [
+        `${agent}: ${fileCount === 0 ? "nothing to send" : `${formatBytes(bytes)} in ${counted(fileCount, "file")}`}`,
+        ...files.map((file) => `  ${file.path}: ${formatBytes(file.bytes)}, by ${file.chosenBy}`),
+        ...(fileCount > files.length ? [`  and ${fileCount - files.length} more`] : []),
+        ...problems.map((problem) => `  Cannot send: ${problem}`),
+        ...notes.map((note) => `  Note: ${note}`),
+      ];
+    }),
+  );
+}
+
+function short(time: string): string {
+  return time.replace(/\.\d+Z$/, "Z");
+}
+
+function lines(texts: readonly string[]): string {
+  return texts.map((text) => `${printable(text)}\n`).join("");
+}

@@ -1,0 +1,39 @@
+import type { StoreClient } from "../../../store/client/client.ts";
+import { type AskAgent, noResponseReason } from "../queries/ask-agent.ts";
+import { readTargets, type Target, type TargetFlags, UNAVAILABLE } from "../queries/targets.ts";
+import type { RolloutContext } from "../rollout/storage/context.ts";
+
+const POLL_MS = 1_000;
+
+export interface DrainState {
+  readonly agent: string;
+  readonly result: "drained" | "pending" | "unknown";
+  readonly reasons: readonly string[];
+}
+
+/** Asks until every host has had all its lines acknowledged, or `waitMs` has passed. */
+export async function waitUntilDrained(
+  context: RolloutContext & { readonly client: StoreClient },
+  { flags, ask, waitMs }: { readonly flags: TargetFlags; readonly ask: AskAgent; readonly waitMs: number },
+): Promise<readonly DrainState[]> {
+  const { clock } = context;
+  const endsAtMs = clock.monotonicMs() + waitMs;
+  for (;;) {
+    const states = await Promise.all(
+      (await readTargets(context, flags)).map((target) => drainState(target, ask)),
+    );
+    if (states.every(({ result }) => result === "drained") || clock.monotonicMs() + POLL_MS > endsAtMs)
+      return states;
+    await clock.sleep(POLL_MS, context);
+  }
+}
+
+async function drainState({ agent, state }: Target, ask: AskAgent): Promise<DrainState> {
+  if (state !== "online") return { agent, result: "unknown", reasons: [UNAVAILABLE[state]] };
+  try {
+    const { reasons } = await ask(agent, { kind: "backlog" });
+    return { agent, result: reasons.length === 0 ? "drained" : "pending", reasons };
+  } catch (error) {
+    return { agent, result: "unknown", reasons: [noResponseReason(error)] };
+  }
+}

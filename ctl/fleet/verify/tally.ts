@@ -1,0 +1,110 @@
+/** Counts the records of segments while partitions are read. It keeps nothing per record, unless a count is exact. */
+import { addToChecksum, type Segment } from "../../../conf/fleet/segment.ts";
+
+/** What one partition has of one segment. */
+interface Share {
+  readonly topic: string;
+  readonly partition: number;
+  /** The Kafka offsets [from, to) of its batches. */
+  readonly from: number;
+  to: number;
+  /** The highest file offset so far. */
+  highest: number;
+}
+
+/** What Kafka has of one segment. */
+export class Tally {
+  readonly file: string;
+  readonly segment: Segment;
+  /** Distinct records. Unless the count is exact, a record that arrives after a later one counts as a duplicate. */
+  records = 0;
+  checksum = 0;
+  duplicates = 0;
+  readonly shares: Share[] = [];
+  /** For an exact count: the offsets that were found, relative to the segment. */
+  readonly found: Set<number> | undefined;
+
+  constructor(file: string, segment: Segment, { isExact = false } = {}) {
+    this.file = file;
+    this.segment = segment;
+    this.found = isExact ? new Set() : undefined;
+  }
+
+  /** Whether the count alone proves that every record is there. */
+  get matches(): boolean {
+    const { records, checksum, rejected } = this.segment;
+    return rejected === 0 && this.records === records && this.checksum === checksum;
+  }
+
+  /**
+   * A file's lines reach a partition in order, and a line that is sent again goes to the same partition. So an offset
+   * above the partition's highest is new.
+   */
+  add(offset: number, share: Share): void {
+    const relative = offset - this.segment.from;
+    const isNew = this.found === undefined ? offset > share.highest : !this.found.has(relative);
+    if (isNew) {
+      this.found?.add(relative);
+      share.highest = offset;
+      this.records += 1;
+      this.checksum = addToChecksum(this.checksum, offset);
+    } else this.duplicates += 1;
+  }
+}
+
+/** Assigns the records of one partition to their tallies. */
+export class PartitionCounter {
+  readonly #byFile: ReadonlyMap<string, readonly Tally[]>;
+  readonly #topic: string;
+  readonly #partition: number;
+  #batch = { from: 0, to: 0 };
+  #ofFile: readonly Tally[] = [];
+  #current: { readonly tally: Tally; readonly share: Share } | undefined;
+
+  /** Each file's tallies are sorted, and don't overlap. */
+  constructor(
+    byFile: ReadonlyMap<string, readonly Tally[]>,
+    place: { readonly topic: string; readonly partition: number },
+  ) {
+    this.#byFile = byFile;
+    this.#topic = place.topic;
+    this.#partition = place.partition;
+  }
+
+  onBatch(from: number, to: number): void {
+    this.#batch = { from, to };
+    this.#current = undefined;
+  }
+
+  onFile(id: string): void {
+    this.#ofFile = this.#byFile.get(id) ?? [];
+    this.#current = undefined;
+  }
+
+  onOffset(offset: number): void {
+    const segment = this.#current?.tally.segment;
+    if (segment === undefined || offset < segment.from || offset >= segment.to)
+      this.#current = this.#find(offset);
+    this.#current?.tally.add(offset, this.#current.share);
+  }
+
+  #find(offset: number): { readonly tally: Tally; readonly share: Share } | undefined {
+    const [tallies, topic, partition] = [this.#ofFile, this.#topic, this.#partition];
+    let [low, high] = [0, tallies.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (tallies[middle]!.segment.to <= offset) low = middle + 1;
+      else high = middle;
+    }
+    const tally = tallies[low];
+    if (tally === undefined || offset < tally.segment.from || !tally.segment.topics.includes(topic))
+      return undefined;
+    let share = tally.shares.findLast((one) => one.partition === partition && one.topic === topic);
+    if (share === undefined) {
+      share = { topic, partition, ...this.#batch, highest: -1 };
+      tally.shares.push(share);
+    }
+    share.to = this.#batch.to;
+    return { tally, share };
+  }
+}

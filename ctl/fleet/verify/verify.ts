@@ -1,0 +1,299 @@
+/**
+ * Compares what the agents have delivered with what Kafka has. Each pass looks closer at what the previous one could not
+ * confirm, so memory grows with the files and the gaps, and not with the lines:
+ *
+ * 1. One count for each file, over the part of the topics that has the range's timestamps. Usually this is the only pass.
+ * 2. One count for each segment of the files that differ, up to the end of the topics, where late records and repairs are.
+ * 3. The set of offsets of each segment that still differs. The agent's offsets for it then give the exact ranges.
+ */
+import { getOrCompute } from "../../../base/memoize.ts";
+import { decodeOffsets } from "../../../base/offset-list.ts";
+import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
+import type { Selection } from "../../../conf/fleet/replay.ts";
+import { addToChecksum, type Segment } from "../../../conf/fleet/segment.ts";
+import type { Retention } from "../../../logagent/outputs/kafka/consumer/topic-reader.ts";
+import { type AskAgent, noResponseReason } from "../queries/ask-agent.ts";
+import { type Target, UNAVAILABLE } from "../queries/targets.ts";
+import { timeText } from "../queries/time-range.ts";
+import { countRecords, rangesByTime, rangesFound, type Topics } from "./count-records.ts";
+import { type AbsentRange, type FileReport, type HostReport, joinRanges, newFileReport } from "./report.ts";
+import { Tally } from "./tally.ts";
+
+/** A record's timestamp is its read time, unless the topic uses LogAppendTime or has rejected the timestamp. */
+const MARGIN_MS = { first: 60_000, second: 3_600_000 } as const;
+/** The offsets that the third pass keeps at a time. It is repeated for more. */
+const EXACT_RECORDS_MAX = 500_000;
+/** Per host. Beyond these, whole segments are reported, and the ranges still fit into a repair's request. */
+const REFINED = { segmentsMax: 500, rangesMax: 10_000 } as const;
+/** Bounds what one agent's responses can make `logctl` hold. */
+const PAGES_MAX = 1_000;
+
+export interface VerifyDeps {
+  readonly ask: AskAgent;
+  readonly topics: Topics;
+  readonly nowMs: () => number;
+}
+
+export interface Verification {
+  readonly hosts: readonly HostReport[];
+  /** In all passes. */
+  readonly recordsRead: number;
+}
+
+/** A segment under examination. */
+interface Check {
+  readonly host: HostReport;
+  readonly file: FileReport;
+  readonly tally: Tally;
+}
+
+/** Rejects if Kafka or the store fails. An agent that fails is reported as unknown. */
+export function verify(
+  targets: readonly Target[],
+  selection: Selection,
+  deps: VerifyDeps,
+): Promise<Verification> {
+  return new Verifier(selection, deps).run(targets);
+}
+
+class Verifier {
+  readonly #selection: Selection;
+  readonly #deps: VerifyDeps;
+  readonly #retentions = new Map<string, Promise<Retention>>();
+  readonly #refined = new Map<HostReport, { segments: number; ranges: number }>();
+  /** The hosts that have stopped responding, with the reason. They are not asked again. */
+  readonly #silent = new Map<HostReport, string>();
+  /** The largest difference between an agent's clock and ours. */
+  #skewMs = 0;
+  #recordsRead = 0;
+
+  constructor(selection: Selection, deps: VerifyDeps) {
+    this.#selection = selection;
+    this.#deps = deps;
+  }
+
+  async run(targets: readonly Target[]): Promise<Verification> {
+    const { topics } = this.#deps;
+    const clusterId = await topics.clusterId();
+    // The agents are asked first, so everything that they report is in Kafka before it is read.
+    const asked = await Promise.all(targets.map((target) => this.#askDeliveries(target, clusterId)));
+    const files = asked.flatMap(({ checks }) => checks);
+    await this.#count(
+      files,
+      rangesByTime(topics, talliesOf(files), { marginMs: MARGIN_MS.first, toEnd: false }),
+    );
+
+    const segments = await perHost(withoutConfirmed(files), (check) => this.#split(check));
+    const marginMs = MARGIN_MS.second + this.#skewMs;
+    await this.#count(segments, rangesByTime(topics, talliesOf(segments), { marginMs, toEnd: true }));
+
+    for (const batch of inExactBatches(withoutConfirmed(segments))) {
+      const exact = batch.map((one) => ({
+        ...one,
+        tally: new Tally(one.file.id, one.tally.segment, { isExact: true }),
+      }));
+      await this.#count(exact, Promise.resolve(rangesFound(talliesOf(batch))));
+      await perHost(withoutConfirmed(exact), (check) => this.#explain(check));
+    }
+    const hosts = asked.map(({ host }) => host);
+    for (const { missing, expired } of hosts.flatMap((host) => host.files))
+      [missing, expired].forEach(joinRanges);
+    return { hosts, recordsRead: this.#recordsRead };
+  }
+
+  async #count(checks: readonly Check[], ranges: ReturnType<typeof rangesByTime>): Promise<void> {
+    this.#recordsRead += await countRecords(this.#deps.topics, talliesOf(checks), await ranges);
+  }
+
+  async #askDeliveries(
+    { agent, state }: Target,
+    clusterId: string,
+  ): Promise<{ host: HostReport; checks: Check[] }> {
+    const { ask, nowMs } = this.#deps;
+    const host: HostReport = { agent, unknown: [], notes: [], files: [] };
+    const failed = (reason: string) => ({ host: { ...host, unknown: [reason] }, checks: [] });
+    if (state !== "online") return failed(UNAVAILABLE[state]);
+    const delivered: DeliveredFile[] = [];
+    try {
+      for (let pages = 1; ; pages += 1) {
+        const page = await ask(agent, {
+          kind: "deliveries",
+          ...this.#selection,
+          after: delivered.at(-1)?.id ?? "",
+        });
+        if ((page.clusterId ?? clusterId) !== clusterId)
+          return failed(
+            `it ships to the Kafka cluster ${page.clusterId}, but these brokers belong to ${clusterId}`,
+          );
+        if (pages > PAGES_MAX) return failed("it has too many files: use --path or a shorter range");
+        delivered.push(...page.files);
+        if (page.hasMore) continue;
+        this.#skewMs = Math.max(this.#skewMs, Math.abs(page.nowMs - nowMs()));
+        host.notes.push(...page.notes);
+        if (page.coveredSinceMs > this.#selection.sinceMs)
+          host.unknown.push(
+            `its delivery log begins at ${timeText(page.coveredSinceMs)}, so only the time after that is verified`,
+          );
+        break;
+      }
+    } catch (error) {
+      return failed(noResponseReason(error));
+    }
+    const checks = delivered.flatMap((one) => {
+      const file = newFileReport(one);
+      host.files.push(file);
+      return checksOf({ host, file }, one.segments);
+    });
+    return { host, checks };
+  }
+
+  /** Replaces a merged segment by those of the delivery log. */
+  async #split({ host, file, tally: { segment } }: Check): Promise<readonly Check[]> {
+    const segments: Segment[] = [];
+    const range = { sink: this.#selection.sink, file: file.id, path: file.path, to: segment.to };
+    try {
+      for (
+        let hasMore = true, pages = 0;
+        hasMore && pages < PAGES_MAX && !this.#silent.has(host);
+        pages += 1
+      ) {
+        const page = await this.#deps.ask(host.agent, {
+          kind: "segments",
+          ...range,
+          from: segments.at(-1)?.to ?? segment.from,
+        });
+        segments.push(...page.segments);
+        hasMore = page.hasMore;
+      }
+    } catch (error) {
+      this.#silent.set(host, noResponseReason(error));
+    }
+    // The agent may also have rotated its delivery log in the meantime.
+    const isCovered = segments.every((one, index) => one.from === (segments[index - 1]?.to ?? segment.from));
+    if (isCovered && (segments.at(-1)?.to ?? 0) >= segment.to) return checksOf({ host, file }, segments);
+    const reason = `Kafka's records differ from the agent's count, and ${this.#silent.get(host) ?? "its delivery log has changed"}`;
+    file.unknown.push({ from: segment.from, to: segment.to, reason });
+    return [];
+  }
+
+  /** Reports a segment whose exact count differs from the agent's. */
+  async #explain(check: Check): Promise<readonly never[]> {
+    const { file, tally } = check;
+    const { from, to, topics, firstMs, records, rejected } = tally.segment;
+    addCounts(check);
+    // With more records, or with others, the file was also shipped under different rules.
+    const absent = records - rejected - tally.records;
+    const exact = tally.records === 0 || rejected > 0 ? undefined : await this.#exactRanges(check);
+    const whole = { from, to, records: absent, isExact: tally.records === 0, topics };
+    const ranges = exact ?? (absent > 0 ? [whole] : []);
+    if (ranges.length === 0) return [];
+    const retentions = await Promise.all(topics.map((topic) => this.#retentionOf(topic)));
+    if (retentions.some(({ horizonMs }) => firstMs <= horizonMs)) file.expired.push(...ranges);
+    else if (retentions.some(({ isCompacted }) => isCompacted))
+      file.unknown.push({ from, to, reason: "the topic is compacted" });
+    else file.missing.push(...ranges);
+    return [];
+  }
+
+  /** Undefined if the agent can't reproduce the segment's records: its file is gone, or the rules have changed. */
+  async #exactRanges({
+    host,
+    file,
+    tally: { segment, found },
+  }: Check): Promise<readonly AbsentRange[] | undefined> {
+    const used = getOrCompute(this.#refined, host, () => ({ segments: 0, ranges: 0 }));
+    if (used.segments >= REFINED.segmentsMax || this.#silent.has(host)) return undefined;
+    used.segments += 1;
+    const { from, to, topics } = segment;
+    const query = {
+      kind: "offsets",
+      sink: this.#selection.sink,
+      file: file.id,
+      path: file.path,
+      from,
+      to,
+    } as const;
+    const response = await this.#deps.ask(host.agent, query).catch((error) => {
+      this.#silent.set(host, noResponseReason(error));
+      return undefined;
+    });
+    const offsets = response?.encoded && decodeOffsets(response.encoded);
+    if (offsets?.length !== segment.records || offsets.reduce(addToChecksum, 0) !== segment.checksum)
+      return undefined;
+    const ranges = offsets.flatMap((offset, index) =>
+      found?.has(offset - from)
+        ? []
+        : {
+            from: index === 0 ? from : offset,
+            to: offsets[index + 1] ?? to,
+            records: 1,
+            isExact: true,
+            topics,
+          },
+    );
+    joinRanges(ranges);
+    if (used.ranges + ranges.length <= REFINED.rangesMax) {
+      used.ranges += ranges.length;
+      return ranges;
+    }
+    used.segments = REFINED.segmentsMax;
+    return undefined;
+  }
+
+  #retentionOf(topic: string): Promise<Retention> {
+    return getOrCompute(this.#retentions, topic, () => this.#deps.topics.retentionOf(topic));
+  }
+}
+
+/** The checks for the segments that can be counted. The others are reported. */
+function checksOf(owner: Omit<Check, "tally">, segments: readonly Segment[]): Check[] {
+  return segments.flatMap((segment) => {
+    const { from, to, unknown } = segment;
+    if (unknown === undefined) return { ...owner, tally: new Tally(owner.file.id, segment) };
+    owner.file.unknown.push({ from, to, reason: unknown });
+    return [];
+  });
+}
+
+/** Reports the segments whose counts match, and returns the others. */
+function withoutConfirmed(checks: readonly Check[]): readonly Check[] {
+  for (const check of checks) if (check.tally.matches) addCounts(check);
+  return checks.filter(({ tally }) => !tally.matches);
+}
+
+function addCounts({ file, tally: { records, duplicates, segment } }: Check): void {
+  file.records += records;
+  file.duplicates += duplicates;
+  file.filtered += segment.filtered;
+  file.rejected += segment.rejected;
+}
+
+function talliesOf(checks: readonly Check[]): readonly Tally[] {
+  return checks.map(({ tally }) => tally);
+}
+
+/** Hosts run in parallel, and each one's checks in turn. */
+async function perHost(
+  checks: readonly Check[],
+  run: (check: Check) => Promise<readonly Check[]>,
+): Promise<readonly Check[]> {
+  const ofHosts = [...Map.groupBy(checks, ({ host }) => host).values()].map(async (own) => {
+    const results: (readonly Check[])[] = [];
+    for (const check of own) results.push(await run(check));
+    return results.flat();
+  });
+  return (await Promise.all(ofHosts)).flat();
+}
+
+/** Oldest first, so that each batch is close together in Kafka. */
+function* inExactBatches(checks: readonly Check[]): Generator<readonly Check[]> {
+  let [batch, records]: [Check[], number] = [[], 0];
+  for (const check of checks.toSorted((a, b) => a.tally.segment.firstMs - b.tally.segment.firstMs)) {
+    batch.push(check);
+    records += check.tally.records + check.tally.duplicates;
+    if (records < EXACT_RECORDS_MAX) continue;
+    yield batch;
+    [batch, records] = [[], 0];
+  }
+  if (batch.length > 0) yield batch;
+}

@@ -1,0 +1,139 @@
+import assert from "node:assert/strict";
+import { appendFileSync, utimesSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { after, test } from "node:test";
+import { consumeAll } from "../../support/kafka/consume.ts";
+import { eventually } from "../../support/process.ts";
+import { numbered, PATIENT, rotate, startFleet, textOf, writeLines } from "./fixture.ts";
+
+const fleet = await startFleet();
+after(() => fleet[Symbol.asyncDispose]());
+
+const DAY_START_MS = Math.floor(Date.now() / 86_400_000 - 2) * 86_400_000;
+const timeAt = (second: number) => new Date(DAY_START_MS + second * 1000).toISOString();
+const between = (from: number, to: number) => ["--since", timeAt(from), "--until", timeAt(to)];
+const lineAt = (second: number) => `${timeAt(second)} request ${second} ${"x".repeat(80)}`;
+const everything = (topic: string) => consumeAll({ brokers: fleet.brokers, topic });
+
+test("sends exactly one hour of a day's rotated and compressed logs, although the agent and the store are killed", async () => {
+  await using host = await fleet.host();
+  const [topic, again, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "app.log")];
+  await host.collect({ path: log, topic });
+  const FILE_SECONDS = 4 * 3600;
+  for (let file = 0; file < 6; file++) {
+    writeLines(log, numbered(file * FILE_SECONDS, (file + 1) * FILE_SECONDS, lineAt));
+    await host.drained();
+    if (file < 5) rotate(log, `${log}-2026010${file + 1}${file < 3 ? ".gz" : ""}`);
+  }
+  // Half of the hour is in an archive, and half in a plain file.
+  const [from, to] = [3 * FILE_SECONDS - 1800, 3 * FILE_SECONDS + 1800];
+  const args = ["replay", "--group", host.ip, "--path", `${host.logs}/*.log`, ...between(from, to)];
+  const [plan] = JSON.parse((await fleet.ctl(...args, "--dry-run", "-w", "json")).stdout);
+  assert.deepEqual(
+    plan.files.map((file: { path: string }) => path.basename(file.path)),
+    ["app.log-20260103.gz", "app.log-20260104"],
+  );
+  assert.equal(plan.bytes, numbered(from, to, lineAt).join("\n").length + 1);
+
+  const { id } = await fleet.json(...args, "--topic", again, "--rate", "80kB");
+  await eventually(async () => assert.ok((await fleet.json("replay", "status", id)).records > 0), PATIENT);
+  await host.kill();
+  assert.ok((await everything(again)).length < 3600, "the agent was killed in the middle");
+  await fleet.store.restart();
+  rotate(`${log}-20260104`, `${log}-20260104.gz`);
+  await host.restart();
+  writeLines(log, ["a live line"]);
+  assert.partialDeepStrictEqual(await fleet.json("replay", "status", "--wait"), {
+    code: 0,
+    id,
+    state: "done",
+    records: 3600,
+  });
+
+  const [replayed, live] = [await everything(again), await fleet.records(topic, 86_401)];
+  const posOf = new Map(live.map((record) => [textOf(record), record.headers.pos]));
+  assert.deepEqual([...new Set(replayed.map(textOf))], numbered(from, to, lineAt));
+  assert.ok(
+    replayed.every(
+      (record) => record.headers.pos === posOf.get(textOf(record)) && record.headers.replay === id,
+    ),
+  );
+  assert.equal(textOf(live.at(-1)!), "a live line");
+  assert.match((await fleet.ctl("replay", "history")).stdout, new RegExp(`${id}.* 3600 .*done`));
+});
+
+test("applies the current rules to whole records, even to lines that are out of order or were never shipped", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  const trace = `${timeAt(25)} failed, token=abc\n  since ${timeAt(5)}\n  at main`;
+  writeLines(log, [
+    `${timeAt(9)} early\n  at ${timeAt(20)}`,
+    `${timeAt(10)} first`,
+    `${timeAt(31)} late`,
+    trace,
+  ]);
+  appendFileSync(log, Buffer.alloc(5_000));
+  writeLines(log, [`${timeAt(26)} debug`, `${timeAt(29)} last`, `${timeAt(30)} after`]);
+  rotate(log, `${log}.1.gz`);
+  writeFileSync(`${log}.private`, `${timeAt(20)} another program's line\n`);
+  appendFileSync(log, `${timeAt(20)} unfinished`);
+  const rules = {
+    multiline: { start: "^\\d" },
+    exclude: ["debug"],
+    redact: [{ pattern: "token=\\w+", replacement: "***" }],
+  };
+  await host.collect({ path: log, topic, from: "end", ...rules });
+  const status = await fleet.json("replay", "--host", host.ip, ...between(10, 30), "--wait");
+  assert.partialDeepStrictEqual(status, { code: 0, state: "done" });
+  assert.deepEqual((await everything(topic)).map(textOf), [
+    `${timeAt(10)} first`,
+    trace.replace("token=abc", "***"),
+    `${timeAt(29)} last`,
+  ]);
+});
+
+test("chooses files without line times by their file times, and says what is gone", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  for (const [number, second] of [
+    [3, 100],
+    [2, 200],
+    [1, 300],
+  ] as const) {
+    writeLines(`${log}.${number}`, [`until ${second}`]);
+    utimesSync(`${log}.${number}`, new Date(timeAt(second)), new Date(timeAt(second)));
+  }
+  writeLines(log, ["now"]);
+  writeLines(`${host.logs}/timed.log`, [lineAt(150)]);
+  await host.collect({ path: `${host.logs}/*.log`, topic, from: "end" });
+  const { code, text } = await fleet.ctl("replay", "--host", host.ip, ...between(120, 180), "--wait");
+  assert.equal(code, 0, text);
+  assert.match(text, /chosen by file times.*app\.log\.2\n/);
+  assert.match(text, /timed\.log: nothing before \S+T00:02:30Z is on disk/);
+  assert.deepEqual((await everything(topic)).map(textOf).sort(), [lineAt(150), "until 200"]);
+});
+
+test("an offline host joins before the deadline, and not after it or after a cancel", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  writeLines(log, numbered(0, 10, lineAt));
+  await host.collect({ path: log, topic, from: "end" });
+  await host.running().stop();
+  const start = (from: number, ...args: string[]) =>
+    fleet.json("replay", "--host", host.ip, ...between(from, from + 1), ...args);
+  const [late, canceled, joined] = [await start(1, "--deadline", "1s"), await start(2), await start(3)];
+  assert.partialDeepStrictEqual(await fleet.json("replay", "cancel", canceled.id.slice(0, 8)), {
+    code: 0,
+    state: "canceled",
+  });
+  assert.partialDeepStrictEqual(await fleet.json("replay", "status", late.id, "--wait"), {
+    code: 1,
+    hosts: [{ state: "expired" }],
+  });
+  await host.restart();
+  assert.partialDeepStrictEqual(await fleet.json("replay", "status", joined.id, "--wait"), {
+    code: 0,
+    records: 1,
+  });
+  assert.deepEqual((await everything(topic)).map(textOf), [lineAt(3)]);
+});

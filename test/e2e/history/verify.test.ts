@@ -1,0 +1,148 @@
+import assert from "node:assert/strict";
+import { appendFileSync, rmSync } from "node:fs";
+import path from "node:path";
+import { after, test } from "node:test";
+import { uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { eventually } from "../../support/process.ts";
+import { numbered, offsetOf, PATIENT, rotate, startFleet, textOf, writeLines } from "./fixture.ts";
+
+const fleet = await startFleet();
+after(() => fleet[Symbol.asyncDispose]());
+
+type Range = { from: number; to: number; records: number; isExact: boolean };
+const rangesOf = (report: { hosts: { files: { missing: Range[] }[] }[] }) =>
+  report.hosts
+    .flatMap(({ files }) => files.flatMap(({ missing }) => missing))
+    .map(({ from, to, records, isExact }) => ({ from, to, records, isExact }))
+    .sort((a, b) => a.records - b.records);
+
+test("names exactly the ranges that a broker lost, and repairs them from a compressed file", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  await host.collect({ path: log, topic, exclude: ["7$"], format: "json" });
+  writeLines(log, numbered(0, 40_000));
+  await host.drained();
+  rotate(log, `${log}.1.gz`);
+  writeLines(log, numbered(40_000, 40_100));
+  await host.drained();
+  const all = await fleet.records(topic, 36_090);
+  const first = await host.verify();
+  assert.partialDeepStrictEqual(first, { code: 0, result: "complete", recordsRead: 36_090 });
+  const counts = first.hosts[0].files.map((file: Record<string, number>) => [file.records, file.filtered]);
+  assert.deepEqual(counts.sort(), [
+    [36_000, 4_000],
+    [90, 10],
+  ]);
+
+  // The duplicates make up for the number of missing records.
+  const kept = [...all.slice(0, 100), ...all.slice(103, 5_000), ...all.slice(25_000), ...all.slice(-20_003)];
+  await fleet.keepOnly(topic, kept);
+  const at = (index: number) => offsetOf(all[index]!);
+  const broken = await host.verify();
+  assert.partialDeepStrictEqual(broken, { code: 1, result: "missing" });
+  assert.deepEqual(rangesOf(broken), [
+    { from: at(100), to: at(103), records: 3, isExact: true },
+    { from: at(5_000), to: at(16_087), records: 11_087, isExact: true },
+  ]);
+
+  const repaired = await host.verify("--repair");
+  assert.partialDeepStrictEqual(repaired, {
+    code: 0,
+    result: "complete",
+    repair: { state: "done", records: 11_090 },
+  });
+  const sent = (await fleet.records(topic, kept.length + 11_090)).slice(kept.length);
+  const missing = [...all.slice(100, 103), ...all.slice(5_000, 16_087)];
+  assert.deepEqual(
+    sent.map(({ headers }) => headers.pos),
+    missing.map(({ headers }) => headers.pos),
+  );
+  assert.ok(sent.every(({ headers }) => headers.replay === repaired.repair.id));
+  assert.partialDeepStrictEqual(await host.verify(), { code: 0, result: "complete" });
+});
+
+test("finds the records of one lost partition of keyed lines, with exactly-once delivery", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic({ partitions: 3 }), path.join(host.logs, "app.log")];
+  await host.collect({ path: log, topic, key: "field:n", delivery: "exactly-once" });
+  writeLines(
+    log,
+    numbered(0, 900, (n) => JSON.stringify({ n })),
+  );
+  await host.drained();
+  assert.partialDeepStrictEqual(await host.verify(), { code: 0, result: "complete" });
+  const all = await fleet.records(topic, 900);
+  const kept = all.filter(({ partition }) => partition !== 1);
+  await fleet.keepOnly(topic, kept, { partitions: 3 });
+  const { code, repair } = await host.verify("--repair");
+  assert.deepEqual([code, repair.records], [0, 900 - kept.length]);
+  assert.deepEqual((await fleet.records(topic, 900)).map(textOf).sort(), all.map(textOf).sort());
+});
+
+test("knows what a deleted file had, after a crash too, and says that it cannot be repaired", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  await host.collect({ path: log, topic });
+  writeLines(log, numbered(0, 100));
+  await host.drained();
+  await host.kill();
+  writeLines(log, numbered(100, 200));
+  await host.restart();
+  await host.drained();
+  rmSync(log);
+  assert.partialDeepStrictEqual(await host.verify(), { code: 0, hosts: [{ files: [{ records: 200 }] }] });
+  await fleet.keepOnly(
+    topic,
+    (await fleet.records(topic, 200)).filter((one) => textOf(one) !== "line 150"),
+  );
+  const report = await host.verify("--repair");
+  assert.partialDeepStrictEqual(report, { code: 1, result: "missing", repair: { state: "incomplete" } });
+  assert.partialDeepStrictEqual(rangesOf(report), [{ records: 1, isExact: false }]);
+  assert.match(report.repair.hosts[0].problems[0], /no longer on disk/);
+});
+
+test("records that retention has deleted are expired, not missing", async () => {
+  await using host = await fleet.host();
+  const topic = await fleet.topic({ configs: { "retention.ms": "1" } });
+  const log = path.join(host.logs, "app.log");
+  await host.collect({ path: log, topic });
+  writeLines(log, numbered(0, 100));
+  await host.drained();
+  await withAdmin(fleet.brokers, async (admin) => {
+    const partitions = await admin.fetchTopicOffsets(topic);
+    await admin.deleteTopicRecords({ topic, partitions });
+  });
+  assert.partialDeepStrictEqual(await host.verify(), {
+    code: 0,
+    result: "expired",
+    hosts: [{ files: [{ expired: [{ records: 100 }] }] }],
+  });
+});
+
+test("a host is never complete or drained unless it has said so", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  const drained = () => fleet.json("verify", "--host", host.ip, "--drained", "--timeout", "1s");
+  await host.collect({ path: log, topic, headers: false }, { path: `${log}2`, topic: uniqueTopic("absent") });
+  writeLines(log, ["one"]);
+  await host.drained();
+  assert.partialDeepStrictEqual(await host.verify(), { code: 3, result: "unknown" });
+
+  appendFileSync(`${log}2`, "waits for its topic\n");
+  assert.partialDeepStrictEqual(await drained(), { code: 1, result: "pending" });
+  await eventually(async () => {
+    const { hosts } = await host.verify("--path", `${log}2`);
+    assert.partialDeepStrictEqual(hosts, [{ files: [{ pending: { from: 0, to: 20 } }] }]);
+  }, PATIENT);
+
+  process.kill(host.running().pid, "SIGSTOP");
+  assert.partialDeepStrictEqual(await host.verify("--timeout", "1s"), {
+    code: 3,
+    hosts: [{ result: "unknown", files: [] }],
+  });
+  await host.kill();
+  assert.partialDeepStrictEqual(
+    await fleet.json("verify", "--host", "nobody", "--drained", "--timeout", "1s"),
+    { code: 3 },
+  );
+});
