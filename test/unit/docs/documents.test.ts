@@ -12,9 +12,9 @@ const root = path.resolve(import.meta.dirname, "../../..");
 const read = (file: string) => readFileSync(path.join(root, file), "utf8");
 
 /** The concatenated sources of a folder. */
-function sourcesOf(folder: string): string {
+function sourcesOf(folder: string, except: readonly string[] = []): string {
   return readdirSync(path.join(root, folder), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts"))
+    .filter((name) => name.endsWith(".ts") && !except.some((one) => name.startsWith(one)))
     .map((name) => read(path.join(folder, name)))
     .join("\n");
 }
@@ -94,7 +94,9 @@ suite("docs/reference/", () => {
 
 suite("docs/internals/file-formats.md", () => {
   test("has every file of an agent's data directory", () => {
-    const names = [...sourcesOf("logagent").matchAll(/"([a-z-]+\.json|checkpoints(?:\.previous)?)"/g)];
+    // These commands name the files of other shippers, and the configs that the importer writes.
+    const sources = sourcesOf("logagent", ["cli/import/", "cli/take-over/"]);
+    const names = [...sources.matchAll(/"([a-z-]+\.json|checkpoints(?:\.previous)?)"/g)];
     assert.ok(names.length >= 5, `${names.length} files`);
     const text = read("docs/internals/file-formats.md");
     for (const [, name = ""] of names) assert.match(text, new RegExp(`[\`/]${name.replace(".", "\\.")}\``));

@@ -38,10 +38,11 @@ for (const { page, examples } of pages)
       agents.flatMap(({ warnings }) => warnings),
       [],
     );
-    // An example may read any path, and use the variables that its page defines.
+    // An example may read any path, and use the variables and sinks that its page defines.
     const agent = {
       ...agentConfigSchema.parse({ allow: ["/**"] }),
       variables: Object.assign({}, ...agents.map(({ config }) => config.variables)),
+      sinks: Object.assign({}, ...agents.map(({ config }) => config.sinks)),
     };
     for (const { kind, text } of examples) {
       assert.equal(schemaError(kind, text), undefined, text);
