@@ -28,7 +28,8 @@ export type AskAgent = <Query extends HistoryQuery>(
 
 export function agentQueries(context: RolloutContext, timeoutMs: number): AskAgent {
   const queue = new PQueue({ concurrency: CONCURRENCY });
-  return (agent, query) => queue.add(() => ask(context, { agent, query, timeoutMs }));
+  return <Query extends HistoryQuery>(agent: string, query: Query) =>
+    queue.add(() => ask<Query["kind"]>(context, { agent, query, timeoutMs }));
 }
 
 /** For `catch`: turns the failure of one agent into its reason, and rethrows any other error. */
