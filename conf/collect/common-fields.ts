@@ -3,15 +3,17 @@ import { compileGroups, patternProblem } from "../../base/patterns/linear-patter
 import { customHeadersField } from "./custom-headers.ts";
 import { checkFieldRules, fieldRules } from "./field-rules.ts";
 import { type MetadataFields, metadataKind } from "./metadata-fields.ts";
-import { DEFAULT_SINK, sinkNameField } from "./sink-names.ts";
-import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-fields.ts";
-import { topicField } from "./topic.ts";
-import { variablesIn } from "./variables.ts";
-
 /**
  * JSON and double-quoted YAML turn `\b` into a backspace, which no line contains, so a redaction would silently fail.
  * Other escapes (`\t`, `\n`, `\f`) mean the same in a string and in a regex.
  */
+import { fieldNameField } from "./parse/parse-field.ts";
+import { DEFAULT_SINK, sinkNameField } from "./sink-names.ts";
+import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-fields.ts";
+import { templateField } from "./text-template.ts";
+import { topicField } from "./topic.ts";
+import { variablesIn } from "./variables.ts";
+
 const NO_BACKSPACE =
   'a regular expression without a backspace character ("\\b" in JSON): write "\\\\b" for a word boundary, or "\\\\x08" to match a backspace';
 
@@ -194,6 +196,16 @@ export const recordFields = {
     .describe(
       "If a line is a JSON object, embed it as an object under this field name instead of as a string. Implies the `json` format.",
     ),
+  template: templateField
+    .optional()
+    .describe(
+      "Ship this text instead of the JSON record, with each `{{name}}` replaced by that field of the record, as in `{{host}} {{message}}`. Implies the `json` format, whose options still determine the fields.",
+    ),
+  containerTimeField: fieldNameField
+    .optional()
+    .describe(
+      "Add the container runtime's timestamp, exactly as the runtime wrote it, under this field name. Requires the `json` format.",
+    ),
   lineTime: z.boolean().optional().meta({
     description:
       "Parse the timestamp in each line and add it to the JSON record. `false` saves CPU. Applies only to the `json` format.",
@@ -266,13 +278,13 @@ type Shape = z.output<z.ZodObject<typeof recordFields>> &
     readonly key: string;
   };
 
-/** `schema` and `jsonField` imply `"format": "json"`. So do `parse` and metadata, but raw lines can use those just to be routed. */
+/** `schema`, `jsonField` and `template` imply `"format": "json"`. So do `parse` and metadata, but raw lines can use those just to be routed. */
 export function isJson(
-  entry: Pick<Shape, "format" | "schema" | "jsonField" | "parse"> & MetadataFields,
+  entry: Pick<Shape, "format" | "schema" | "jsonField" | "template" | "parse"> & MetadataFields,
 ): boolean {
-  const { format, schema, jsonField, parse } = entry;
+  const { format, schema, jsonField, template, parse } = entry;
   if (format === undefined && (parse !== undefined || metadataKind(entry) !== undefined)) return true;
-  return format === "json" || schema !== undefined || jsonField !== undefined;
+  return format === "json" || schema !== undefined || jsonField !== undefined || template !== undefined;
 }
 
 /** Applies the default of `format`. Runs after the checks, which must distinguish an explicit `raw` from none. */
@@ -285,7 +297,7 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
   const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
   checkFieldRules(entry, context);
 
-  const makesJson = (["schema", "jsonField"] as const).find((name) => entry[name] !== undefined);
+  const makesJson = (["schema", "jsonField", "template"] as const).find((name) => entry[name] !== undefined);
   if (entry.format === "raw" && makesJson !== undefined)
     refuse(["format"], `"json", because "${makesJson}" implies JSON records: remove one of the two fields`);
 
@@ -297,13 +309,18 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
     ...(statics.length > 0 ? ["fields"] : []),
     ...(entry.lineTime === true ? ["lineTime"] : []),
     ...ofTime,
-    ...(["keepFields", "dropFields", "renameFields"] as const).filter((name) => entry[name] !== undefined),
+    ...(["keepFields", "dropFields", "renameFields", "containerTimeField"] as const).filter(
+      (name) => entry[name] !== undefined,
+    ),
     ...(["target", "keepLine"] as const).flatMap((name) => (entry.parse?.[name] ? [`parse.${name}`] : [])),
   ];
   if (!isJson(entry))
     for (const name of needJson) refuse(name.split("."), '"format": "json" to be set with it');
   else if (entry.lineTime === false)
     for (const name of ofTime) refuse([name], 'it to be omitted when "lineTime" is false');
+
+  if (entry.template !== undefined && entry.schema === "otel")
+    refuse(["template"], 'it to be omitted with the schema "otel"');
 
   if (entry.partitioner === "round-robin" && hasKeyForAll(entry))
     refuse(["partitioner"], '"hash", because "key" gives every record a key, which selects its partition');

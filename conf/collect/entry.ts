@@ -4,6 +4,7 @@ import { z } from "zod";
 import type { EntryFields } from "./inputs/file.ts";
 import type { ConflictCheck, InputSchema, MessageSchema } from "./inputs/input-schema.ts";
 import { INPUT_SCHEMAS, KINDS, type Kind, MESSAGE_SOURCES, type MessageSource } from "./inputs/kinds.ts";
+import { ALL_ANNOTATIONS } from "./metadata-fields.ts";
 
 export { entrySchema } from "./inputs/file.ts";
 
@@ -93,6 +94,15 @@ export function unsupportedValue(written: unknown, knownFields: readonly string[
   const { schema, fields, compression } = written;
   if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))
     return `the compression "${compression}"`;
+  if (!knownFields.includes("template")) {
+    const { parse, kubernetes } = written;
+    if (isSection(parse) && "decode" in parse) return '"parse.decode"';
+    if (isSection(kubernetes)) {
+      const option = ["status", "parsers"].find((name) => name in kubernetes);
+      if (option !== undefined) return `"kubernetes.${option}"`;
+      if ([kubernetes.annotations].flat().includes(ALL_ANNOTATIONS)) return '"*" in "kubernetes.annotations"';
+    }
+  }
   if (knownFields.includes("parse")) return undefined;
   if (schema === "filebeat" || schema === "fluent-bit" || schema === "vector")
     return `the schema "${schema}"`;

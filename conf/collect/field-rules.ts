@@ -3,7 +3,7 @@ import { z } from "zod";
 import { isOneEditAway, nearestHint } from "../schema/suggestions.ts";
 import { ATTRIBUTES_PREFIX, conditionField } from "./conditions.ts";
 import { type ContainerFormat, mayMatchContainers } from "./containers.ts";
-import { METADATA_NAMES, type MetadataFields, metadataKind } from "./metadata-fields.ts";
+import { hasAnnotation, METADATA_NAMES, type MetadataFields, metadataKind } from "./metadata-fields.ts";
 import {
   FIELD_NAME_EXPECTED,
   fieldNameField,
@@ -142,7 +142,7 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
       );
   for (const { name, path } of testedFields(entry)) {
     const annotation = name.replace(/^kubernetes\.annotations\./, "");
-    if (annotation !== name && entry.kubernetes?.annotations.includes(annotation) === false)
+    if (annotation !== name && entry.kubernetes !== undefined && !hasAnnotation(entry.kubernetes, annotation))
       refuse(path, `"${annotation}" to be listed in "kubernetes.annotations"`);
   }
   const parsed = parse === undefined ? [] : parsedNames(parse);

@@ -1,10 +1,14 @@
 // The options that add the metadata of a pod or a Docker container to its records.
 import { z } from "zod";
 import { compileSelector } from "./label-selector.ts";
+import { parseField } from "./parse/parse-field.ts";
 
+const PARSERS_MAX = 64;
 const POD_LOG_FOLDER = "/var/log/pods/";
 /** `${labels.app}` is the label `app` of the file's pod or container. */
 export const LABEL_VARIABLE_PREFIX = "labels.";
+/** In `kubernetes.annotations`. No annotation can have this name. */
+export const ALL_ANNOTATIONS = "*";
 
 /** What conditions can test. A name that ends in `labels` or `annotations` is an object. */
 export const METADATA_NAMES = {
@@ -29,7 +33,24 @@ const kubernetesField = z.strictObject({
     .array(z.string().min(1).max(317))
     .max(64)
     .default([])
-    .describe("The annotations to add to each record."),
+    .describe("The annotations to add to each record, or `*` for all."),
+  status: z.boolean().optional().meta({
+    description:
+      "Add the pod's IP address, and the container's ID and image ID. A container's first lines wait until the kubelet has reported them.",
+    default: false,
+  }),
+  parsers: z
+    .strictObject({
+      annotation: z.string().min(1).max(317).describe("The annotation whose value is the name of a parser."),
+      byName: z
+        .record(z.string(), parseField)
+        .refine((parsers) => Object.keys(parsers).length <= PARSERS_MAX, `at most ${PARSERS_MAX} parsers`)
+        .describe(
+          "The parsers, each written like `parse`. `target` and `keepLine` come from the entry's `parse`.",
+        ),
+    })
+    .optional()
+    .describe("Parsers that a pod can choose instead of the entry's `parse`."),
   hints: z
     .boolean()
     .default(false)
@@ -67,13 +88,22 @@ export function metadataKind({ kubernetes, docker }: MetadataFields): keyof Meta
   return kubernetes !== undefined ? "kubernetes" : docker === true ? "docker" : undefined;
 }
 
+export function hasAnnotation(
+  { annotations }: { readonly annotations: readonly string[] },
+  name: string,
+): boolean {
+  return annotations.includes(name) || annotations.includes(ALL_ANNOTATIONS);
+}
+
 export function checkMetadataFields(
-  entry: MetadataFields & { readonly path: string },
+  entry: MetadataFields & { readonly path: string; readonly parse?: unknown },
   context: z.RefinementCtx,
 ): void {
   if (entry.kubernetes === undefined) return;
   const refuse = (name: string, message: string) =>
     context.addIssue({ code: "custom", path: [name], message });
+  if (entry.kubernetes.parsers !== undefined && entry.parse === undefined)
+    refuse("parse", 'a parser for the other pods, because "kubernetes.parsers" is set');
   if (entry.docker === true) refuse("docker", 'it to be omitted with "kubernetes"');
   // Only these paths have the pod's UID. Its name can be reused.
   if (!entry.path.includes(POD_LOG_FOLDER))

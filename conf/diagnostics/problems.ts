@@ -524,7 +524,8 @@ const FILES = {
     summary: "A pod's annotation names an unknown preset, and is ignored.",
     message: ({ pod, preset }: { pod: string; preset: string }) =>
       `An annotation of pod ${pod} names the unknown preset ${JSON.stringify(preset)}`,
-    advice: "correct the pod's logagent/multiline or logagent/parser annotation",
+    advice:
+      "correct the pod's logagent/multiline or logagent/parser annotation, or add the parser to kubernetes.parsers",
   },
   "docker-config-unreadable": {
     severity: "warning",

@@ -31,6 +31,24 @@ const expressionsField = z
   })
   .optional();
 
+const decodeRule = z.strictObject({
+  field: fieldNameField.describe(
+    "A field whose string may contain a JSON object. Any other value is left as it is.",
+  ),
+  target: z
+    .string()
+    .refine((name) => name === "" || isFieldName(name), FIELD_NAME_EXPECTED)
+    .optional()
+    .describe(
+      "Where to put the object. An empty name puts its members beside the line's own. By default, it replaces the string.",
+    ),
+  overwrite: z.boolean().optional().meta({
+    description:
+      "Replace the line's fields of the same name. Otherwise, the new field gets a leading underscore.",
+    default: false,
+  }),
+});
+
 const parseFields = z.strictObject({
   preset: z.enum(PRESETS).optional().describe("A built-in log format."),
   pattern: expressionsField.describe(
@@ -64,6 +82,14 @@ const parseFields = z.strictObject({
         "The character that encloses a column with a delimiter in it. Inside, it is written twice. An empty string disables quoting.",
       default: '"',
     }),
+  decode: z
+    .array(decodeRule)
+    .min(1)
+    .max(EXPRESSIONS_MAX)
+    .optional()
+    .describe(
+      'Fields that contain JSON as a string, such as `[{"field": "payload"}]`. Requires the `json` preset.',
+    ),
   types: z
     .record(z.string(), z.enum(FIELD_TYPES))
     .optional()
@@ -97,6 +123,8 @@ export const parseField = parseFields.superRefine((parse, context) => {
     if (parse[option] !== undefined && parse[owner] === undefined)
       refuse([option], `"${owner}" to be set with it`);
   }
+  if (parse.decode !== undefined && parse.preset !== "json")
+    refuse(["decode"], 'the preset "json" to be set with it');
   const { delimiter = ",", quote = '"' } = parse;
   if (quote !== "" && delimiter.includes(quote))
     refuse(["delimiter"], "a delimiter without the quote character");

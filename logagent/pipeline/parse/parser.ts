@@ -1,6 +1,7 @@
 import { expressionsOf, type Parse } from "../../../conf/collect/parse/parse-field.ts";
 import { convertTypes } from "./convert.ts";
 import { delimitedParser } from "./delimited.ts";
+import { withEmbeddedJson } from "./embedded-json.ts";
 import type { Parser } from "./fields.ts";
 import { jsonParser } from "./json.ts";
 import { logfmtParser } from "./logfmt.ts";
@@ -22,6 +23,7 @@ export function compileParser(parse: Parse, usedNames: readonly string[]): Parse
 }
 
 function parserOf(parse: Parse, naming: Omit<FieldNaming, "pathOf">): Parser {
+  if (parse.decode !== undefined) return withEmbeddedJson(jsonParser(naming), parse.decode);
   if (parse.preset === "json") return jsonParser(naming);
   if (parse.preset === "logfmt") return logfmtParser(naming);
   if (parse.columns !== undefined) return delimitedParser(parse, naming);

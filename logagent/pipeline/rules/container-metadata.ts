@@ -21,6 +21,11 @@ interface PodMetadata {
   readonly owner?: { readonly kind: string; readonly name: string } | undefined;
   readonly labels?: Labels | undefined;
   readonly annotations?: Labels | undefined;
+  // With `kubernetes.status`.
+  readonly ip?: string | undefined;
+  /** RUNTIME://ID. */
+  readonly containerId?: string | undefined;
+  readonly imageId?: string | undefined;
 }
 
 interface DockerMetadata {

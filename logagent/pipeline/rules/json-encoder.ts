@@ -1,5 +1,6 @@
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { type Entry, isOfKind } from "../../../conf/collect/entry.ts";
+import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { ByteWriter } from "../encode/byte-writer.ts";
 import { JSON_DEPTH_MAX } from "../parse/json.ts";
 import type { Shape } from "../parse/shapes.ts";
@@ -9,13 +10,14 @@ import type { Attributes } from "./schemas/attributes.ts";
 import { ecsSchema } from "./schemas/ecs.ts";
 import { filebeatSchema } from "./schemas/filebeat.ts";
 import { fluentBitSchema } from "./schemas/fluent-bit.ts";
-import { jsonObject, type Member, reshape } from "./schemas/layout.ts";
+import { jsonObject, type Member, member, reshape } from "./schemas/layout.ts";
 import { logagentSchema } from "./schemas/logagent.ts";
 import { MetadataNames } from "./schemas/metadata-names.ts";
 import { otelSchema } from "./schemas/otel.ts";
 import type { Contents, NamedAttributes, Schema } from "./schemas/schema.ts";
 import { type Derived, type Piece, Template } from "./schemas/template.ts";
-import { computed, LINE, OBJECT, PARSE_ERROR, PART, parsedField } from "./schemas/values.ts";
+import { textRecord } from "./schemas/text-record.ts";
+import { computed, LINE, OBJECT, PARSE_ERROR, PART, parsedField, STAMP } from "./schemas/values.ts";
 import { vectorSchema } from "./schemas/vector.ts";
 import { fromRfc3339, type Instant } from "./time/instant.ts";
 import { RecordTimes, readSourceTime, timeFieldNames } from "./time/record-times.ts";
@@ -87,17 +89,16 @@ export class JsonEncoder {
 
   /** The parsed fields that the encoder may read, reshape or merge with the schema's own. */
   usedNames(): readonly string[] {
-    const { parse, keepFields = [], dropFields = [], renameFields = {} } = this.#entry;
+    const { parse, template, keepFields = [], dropFields = [], renameFields = {} } = this.#entry;
     const own = [this.#contents(HAS_STAMP, NO_ATTRIBUTES), this.#contents(IS_MESSAGE, this.#attributesOf({}))]
       .flatMap((contents) => this.#schema.members(contents))
       .map(({ path }) => path.join("."));
     // A rename to the top level needs the members of its object.
     const renamed = Object.entries(renameFields).flatMap(([from, to]) => [to === "" ? `${from}.` : from, to]);
     const prefix = parse?.target === undefined ? "" : `${parse.target}.`;
-    const inRecord = [...own, ...keepFields, ...dropFields, ...renamed].flatMap((name) => [
-      name,
-      name.replace(/(^|\.)_/g, "$1"),
-    ]);
+    const inRecord = [...own, ...keepFields, ...dropFields, ...renamed, ...templateNames(template)].flatMap(
+      (name) => [name, name.replace(/(^|\.)_/g, "$1")],
+    );
     return [
       ...timeFieldNames(this.#entry),
       ...inRecord.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : [])),
@@ -184,7 +185,11 @@ export class JsonEncoder {
       .members(contents)
       .filter(({ value }) => value !== LINE || contents.hasLine)
       .map((one) => ({ ...one, isRequired: required.some((value) => value === one.value) }));
-    const { parse, keepFields } = this.#entry;
+    const { parse, keepFields, template, containerTimeField } = this.#entry;
+    const stamp =
+      containerTimeField === undefined
+        ? []
+        : [member(containerTimeField, contents.hasStamp ? STAMP : undefined)];
     // After a partial match, only the line has the rest of the text.
     const line = variant & IS_PARTIAL_MATCH ? own.filter(({ value }) => value === LINE) : [];
     const rules = { ...this.#entry, keepFields: keepFields?.concat(line.map(({ path }) => path.join("."))) };
@@ -195,7 +200,9 @@ export class JsonEncoder {
         ? { ...one, path: one.path.with(0, `_${one.path[0]}`) }
         : one,
     );
-    const members = reshape([...own, ...parsed], rules);
+    const members = reshape([...own, ...stamp, ...parsed], rules);
+    if (template !== undefined)
+      return textRecord(template, members, (variant & (HAS_PARSE_ERROR | IS_PARTIAL_MATCH)) !== 0);
     return this.#schema.serialize?.(members, contents) ?? jsonObject(members);
   }
 

@@ -2,10 +2,11 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
 import { compileSelector } from "../../../../conf/collect/label-selector.ts";
+import { hasAnnotation } from "../../../../conf/collect/metadata-fields.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
-import type { Pod } from "./pod.ts";
+import { instanceOf, type Pod } from "./pod.ts";
 import type { PodCache } from "./pod-cache.ts";
 import { type PodPath, parsePodPath } from "./pod-path.ts";
 
@@ -27,9 +28,9 @@ export class PodSource implements MetadataSource {
   readonly #isSelected: (labels: Pod["labels"]) => boolean;
   readonly #release: (() => Promise<void>) | undefined;
   readonly #unfiltered: FileEntry;
-  /** By the names of the presets. */
+  /** By the names of the presets and parsers. */
   readonly #hinted = new Map<string, FileEntry>();
-  /** By container name. */
+  /** By container name and restart count. */
   readonly #known = new WeakMap<Pod, Map<string, FileMetadata | "excluded">>();
   /** When each pod without current metadata was first looked up, by `logId`. */
   readonly #askedAtMs = new Map<string, number>();
@@ -73,7 +74,10 @@ export class PodSource implements MetadataSource {
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
     const byContainer = this.#known.get(pod) ?? new Map<string, FileMetadata | "excluded">();
     this.#known.set(pod, byContainer);
-    return getOrCompute(byContainer, container, () => this.#describe(pod, where));
+    const instance = `${container}/${where.restartCount}`;
+    const found = getOrCompute(byContainer, instance, () => this.#describe(pod, where));
+    const lacksStatus = this.#options.status && found !== "excluded" && instanceOf(pod, where) === "pending";
+    return lacksStatus && this.#isWithinTimeout(`${logId}/${instance}`) && mayWait ? "waiting" : found;
   }
 
   async close(): Promise<void> {
@@ -97,11 +101,13 @@ export class PodSource implements MetadataSource {
         ? (pod.annotations[`${HINT_PREFIX}${option}.${container}`] ?? pod.annotations[HINT_PREFIX + option])
         : undefined;
     if (!this.#isSelected(labels) || hint("exclude")?.toLowerCase() === "true") return "excluded";
-    const chosen = Object.entries(pod.annotations).filter(([key]) => this.#options.annotations.includes(key));
+    const chosen = Object.entries(pod.annotations).filter(([key]) => hasAnnotation(this.#options, key));
     const annotations = chosen.length === 0 ? undefined : Object.fromEntries(chosen);
     const image = Object.hasOwn(images, container) ? images[container] : undefined;
+    const ids = instanceOf(pod, where);
+    const hinted = this.#withPresets({ multiline: hint("multiline"), parse: hint("parser") }, where);
     return {
-      rules: this.#withPresets({ multiline: hint("multiline"), parse: hint("parser") }, where),
+      rules: this.#withChosenParser(hinted, pod, where),
       metadata: {
         kubernetes: {
           namespace,
@@ -113,9 +119,28 @@ export class PodSource implements MetadataSource {
           owner,
           labels,
           annotations,
+          ...(this.#options.status && { ip: pod.ip, ...(ids !== "pending" && ids) }),
         },
       },
     };
+  }
+
+  #withChosenParser(rules: FileEntry, { annotations }: Pod, where: PodPath): FileEntry {
+    const { parsers } = this.#options;
+    if (parsers === undefined || !Object.hasOwn(annotations, parsers.annotation)) return rules;
+    const name = annotations[parsers.annotation] ?? "";
+    if (!Object.hasOwn(parsers.byName, name)) {
+      this.#warn(
+        where.logId,
+        problem("invalid-pod-hint", { pod: `${where.namespace}/${where.pod}`, preset: name }),
+      );
+      return rules;
+    }
+    const { target, keepLine } = this.#entry.parse ?? {};
+    return getOrCompute(this.#hinted, JSON.stringify({ name, multiline: rules.multiline }), () => ({
+      ...rules,
+      parse: { ...parsers.byName[name], target, keepLine },
+    }));
   }
 
   /** Pods with the same presets share their rules, and so their pipeline. */

@@ -1,11 +1,21 @@
 // The part of a Kubernetes Pod that the agent keeps.
 import { z } from "zod";
+import type { PodPath } from "./pod-path.ts";
 
 /** Longer values are not kept. They are documents, such as the whole manifest that `kubectl apply` stores. */
 const ANNOTATION_CHARACTERS_MAX = 1024;
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 const strings = z.record(z.string(), z.string());
+
+const containerStatusSchema = z.object({
+  restartCount: z.number(),
+  /** RUNTIME://ID. */
+  id: z.string(),
+  /** Of the instance before the last restart. */
+  previousId: z.string().optional(),
+  imageId: z.string(),
+});
 
 export const podSchema = z.object({
   /** The name of its log directory: NAMESPACE_NAME_UID. A static pod has the hash of its manifest in place of the UID. */
@@ -16,11 +26,26 @@ export const podSchema = z.object({
   owner: z.object({ kind: z.string(), name: z.string() }).optional(),
   /** By container name. */
   images: strings,
+  ip: z.string().optional(),
+  /** By container name, for the containers that have started. */
+  statuses: z.record(z.string(), containerStatusSchema).optional(),
 });
 
 export type Pod = z.output<typeof podSchema>;
 
 const containers = z.array(z.object({ name: z.string(), image: z.string().default("") })).default([]);
+
+const withId = z.object({ containerID: z.string().optional() });
+const containerStatuses = z
+  .array(
+    withId.extend({
+      name: z.string(),
+      restartCount: z.number().default(0),
+      imageID: z.string().default(""),
+      lastState: z.object({ terminated: withId.optional() }).optional(),
+    }),
+  )
+  .default([]);
 
 const apiPodSchema = z.object({
   metadata: z.object({
@@ -34,16 +59,34 @@ const apiPodSchema = z.object({
       .default([]),
   }),
   spec: z.object({ containers, initContainers: containers, ephemeralContainers: containers }),
+  status: z
+    .object({
+      podIP: z.string().optional(),
+      containerStatuses,
+      initContainerStatuses: containerStatuses,
+      ephemeralContainerStatuses: containerStatuses,
+    })
+    .prefault({}),
 });
 
 /** Throws if the value is not a Pod of the API. */
 export function podOf(value: unknown): Pod {
-  const { metadata, spec } = apiPodSchema.parse(value);
+  const { metadata, spec, status } = apiPodSchema.parse(value);
   const { uid, labels, annotations, ownerReferences } = metadata;
   const isKept = ([name, text]: [string, string]) =>
     name !== LAST_APPLIED && text.length <= ANNOTATION_CHARACTERS_MAX;
   const controller = ownerReferences.find((one) => one.controller && one.kind !== "Node");
   const all = [...spec.containers, ...spec.initContainers, ...spec.ephemeralContainers];
+  const started = [
+    ...status.containerStatuses,
+    ...status.initContainerStatuses,
+    ...status.ephemeralContainerStatuses,
+  ].flatMap(({ name, restartCount, containerID: id, imageID: imageId, lastState }) => {
+    if (!id) return [];
+    // While a container waits for its restart, its last state is that of the current instance.
+    const previousId = lastState?.terminated?.containerID ?? id;
+    return [[name, { restartCount, id, imageId, ...(previousId !== id && { previousId }) }] as const];
+  });
   return {
     logId: [metadata.namespace, metadata.name, annotations["kubernetes.io/config.mirror"] ?? uid].join("_"),
     uid,
@@ -51,7 +94,22 @@ export function podOf(value: unknown): Pod {
     annotations: Object.fromEntries(Object.entries(annotations).filter(isKept)),
     ...(controller && { owner: workloadOf(controller, labels) }),
     images: Object.fromEntries(all.map(({ name, image }) => [name, image])),
+    ...(status.podIP && { ip: status.podIP }),
+    ...(started.length > 0 && { statuses: Object.fromEntries(started) }),
   };
+}
+
+/** The IDs of one instance of a container. "pending" if the kubelet has not reported it yet. */
+export function instanceOf(
+  { statuses = {} }: Pod,
+  { container, restartCount }: Pick<PodPath, "container" | "restartCount">,
+): { readonly containerId?: string | undefined; readonly imageId?: string | undefined } | "pending" {
+  const status = Object.hasOwn(statuses, container) ? statuses[container] : undefined;
+  if (status === undefined || status.restartCount < restartCount) return "pending";
+  if (status.restartCount === restartCount)
+    return { containerId: status.id, imageId: status.imageId || undefined };
+  // The API has no image ID for the previous instance, and nothing about earlier ones.
+  return status.restartCount === restartCount + 1 ? { containerId: status.previousId } : {};
 }
 
 /** A Deployment names its ReplicaSets after itself and the template's hash, so this needs no access to them. */

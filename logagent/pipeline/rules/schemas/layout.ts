@@ -106,7 +106,7 @@ function alternative(key: string, attempt: number): string {
 }
 
 /** The rest of `path` below a dotted name, which is empty if they are equal. Undefined if the path is elsewhere. */
-function pathBelow(path: readonly string[], name: string): readonly string[] | undefined {
+export function pathBelow(path: readonly string[], name: string): readonly string[] | undefined {
   let joined = "";
   for (const [depth, key] of path.entries()) {
     joined += depth === 0 ? key : `.${key}`;

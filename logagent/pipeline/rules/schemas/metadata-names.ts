@@ -13,7 +13,7 @@ type Naming = (metadata: ContainerMetadata) => object;
 const elastic: Naming = ({ kubernetes: pod, docker }) => ({
   kubernetes: pod && {
     namespace: pod.namespace,
-    pod: { name: pod.pod, uid: pod.uid },
+    pod: { name: pod.pod, uid: pod.uid, ip: pod.ip },
     container: { name: pod.container },
     node: { name: pod.node },
     ...(pod.owner && { [pod.owner.kind.toLowerCase()]: { name: pod.owner.name } }),
@@ -21,7 +21,8 @@ const elastic: Naming = ({ kubernetes: pod, docker }) => ({
     annotations: renamed(pod.annotations, withoutDots),
   },
   container: {
-    id: docker?.id,
+    id: docker?.id ?? withoutScheme(pod?.containerId),
+    runtime: pod?.containerId?.split("://")[0],
     name: docker?.name,
     image: { name: (pod ?? docker)?.image },
     labels: renamed(docker?.labels, withoutDots),
@@ -35,12 +36,14 @@ const otel: Naming = ({ kubernetes: pod, docker }) => {
     "k8s.namespace.name": pod?.namespace,
     "k8s.pod.name": pod?.pod,
     "k8s.pod.uid": pod?.uid,
+    "k8s.pod.ip": pod?.ip,
     "k8s.container.name": pod?.container,
     "k8s.node.name": pod?.node,
     ...(pod?.owner && { [`k8s.${pod.owner.kind.toLowerCase()}.name`]: pod.owner.name }),
     ...renamed(pod?.labels, (key) => `k8s.pod.label.${key}`),
     ...renamed(pod?.annotations, (key) => `k8s.pod.annotation.${key}`),
-    "container.id": docker?.id,
+    "container.id": docker?.id ?? withoutScheme(pod?.containerId),
+    "container.image.id": pod?.imageId,
     "container.name": docker?.name,
     "container.image.name": name || undefined,
     "container.image.tag": tag,
@@ -57,7 +60,10 @@ const fluentBit: Naming = ({ kubernetes: pod, docker }) => ({
     labels: pod.labels,
     annotations: pod.annotations,
     host: pod.node,
+    pod_ip: pod.ip,
     container_name: pod.container,
+    docker_id: withoutScheme(pod.containerId),
+    container_hash: withoutScheme(pod.imageId),
     container_image: pod.image,
     owner: pod.owner,
   },
@@ -70,12 +76,15 @@ const vector: Naming = ({ kubernetes: pod, docker }) => ({
     pod_name: pod.pod,
     pod_namespace: pod.namespace,
     pod_uid: pod.uid,
+    pod_ip: pod.ip,
     pod_node_name: pod.node,
     pod_owner: pod.owner && `${pod.owner.kind}/${pod.owner.name}`,
     pod_labels: pod.labels,
     pod_annotations: pod.annotations,
     container_name: pod.container,
     container_image: pod.image,
+    container_id: pod.containerId,
+    container_image_id: pod.imageId,
   },
   container_id: docker?.id,
   container_name: docker?.name,
@@ -145,6 +154,10 @@ function leavesOf(
 
 function renamed(labels: Labels | undefined, rename: (key: string) => string): Labels {
   return Object.fromEntries(Object.entries(labels ?? {}).map(([key, value]) => [rename(key), value]));
+}
+
+function withoutScheme(id: string | undefined): string | undefined {
+  return id?.replace(/^[\w-]+:\/\//, "");
 }
 
 /** Elasticsearch can't map both `app` and `app.kubernetes.io/name`. */

@@ -121,6 +121,70 @@ suite("pod metadata", () => {
     assert.deepEqual(node.records()[1].kubernetes.labels, { app: "new" });
   });
 
+  test("with status, the lines of each instance of a container wait for its own ID", async () => {
+    await using node = await startNode({
+      schema: "fluent-bit",
+      kubernetes: { status: true, annotations: ["*"] },
+    });
+    const report = (container: object) => {
+      const containerStatuses = [{ name: "app", imageID: "docker-pullable://web@sha256:1", ...container }];
+      node
+        .cache()
+        .changed(podOf({ ...apiPod("a", WEB), status: { podIP: "10.0.0.7", containerStatuses } }), false);
+    };
+    report({ restartCount: 0, containerID: "containerd://c0" });
+    node.write(podLog("a"), criLines("one"));
+    node.write(podLog("a").replace("0.log", "1.log"), criLines("restarted"));
+    await node.run();
+    assert.equal(node.records().length, 1);
+    assert.partialDeepStrictEqual(node.records()[0].kubernetes, {
+      pod_ip: "10.0.0.7",
+      container_hash: "web@sha256:1",
+      annotations: WEB.annotations,
+    });
+    report({
+      restartCount: 1,
+      containerID: "containerd://c1",
+      lastState: { terminated: { containerID: "containerd://c0" } },
+    });
+    await node.run();
+    node.write(podLog("a"), criLines("late"));
+    await node.run();
+    assert.deepEqual(
+      node.records().map(({ log, kubernetes }) => `${log} ${kubernetes.docker_id}`),
+      ["one c0", "restarted c1", "late c0"],
+    );
+  });
+
+  test("lines are shipped without a status that doesn't arrive in time", async () => {
+    await using node = await startNode({ kubernetes: { status: true, timeoutMs: 1000 } });
+    node.add("a");
+    node.write(podLog("a"), criLines("one"));
+    await node.run(5000);
+    assert.deepEqual(
+      node.records().map(({ kubernetes }) => [kubernetes.uid, kubernetes.containerId]),
+      [["uid-a", undefined]],
+    );
+  });
+
+  test("a pod chooses one of the entry's parsers by name", async () => {
+    const parsers = { annotation: "p", byName: { words: { pattern: "^(?P<first>.) (?P<second>.)$" } } };
+    await using node = await startNode({ parse: { preset: "json", target: "app" }, kubernetes: { parsers } });
+    for (const [name, p, line] of [
+      ["a", "words", "x y"],
+      ["b", "constructor", '{"n":1}'],
+    ] as const) {
+      node.add(name, { annotations: { p } });
+      node.write(podLog(name), criLines(line));
+      await node.run();
+    }
+    assert.deepEqual(
+      node.records().map(({ app }) => app),
+      [{ first: "x", second: "y" }, { n: 1 }],
+    );
+    assert.deepEqual(node.problems(), ["invalid-pod-hint"]);
+  });
+
   test("a recreated pod and a static pod get their own metadata", async () => {
     await using node = await startNode({ kubernetes: {} });
     node.add("db-0", { uid: "old", labels: { v: "1" } });
