@@ -187,6 +187,7 @@ function convertPods(source: Scope, draft: Draft): Draft {
   draft.record.remove(["host"]);
   addPodMetadata(draft, source.at("type"), "vector");
   draft.settings.kubernetes = {
+    ...draft.settings.kubernetes,
     selector: [source.text("extra_label_selector"), "vector.dev/exclude!=true"].filter(Boolean).join(","),
   };
   if (source.text("read_from") === "end") draft.settings.from = "end";

@@ -65,7 +65,7 @@ function convertHints(hints: Scope, provider: Scope, context: InputContext): Dra
   const drafts = convertEnabledInput(input, context);
   for (const draft of drafts) {
     addMetadata(draft, provider);
-    if (!isDocker) draft.settings.kubernetes = { annotations: [ENABLED_HINT] };
+    if (!isDocker) draft.settings.kubernetes = { ...draft.settings.kubernetes, annotations: [ENABLED_HINT] };
     const name = `${isDocker ? "docker.labels" : "kubernetes.annotations"}.${ENABLED_HINT}`;
     const hintIs = (equals: string): Predicate => ({ kind: "field", name, test: { equals } });
     draft.drop(isOptIn ? not(hintIs("true")) : hintIs("false"), hints.at("enabled"));

@@ -125,7 +125,7 @@ function addBeatFields(root: Scope, { input, record }: Draft): void {
   // Only Filebeat 5 and 6 accept `prospectors`, and their consumers know the fields by other names.
   const note = "the records have the layout of Filebeat 6, without `beat.version` and `log.file.path`";
   input.at("paths").mark("differs", note);
-  for (const field of ["agent", "ecs"]) record.remove([field]);
+  for (const field of ["agent", "ecs"]) record.removeUnparsed([field]);
   record.set([], { beat: { name: name ?? ofHost.text, hostname: ofHost.text }, prospector: { type: "log" } });
   const type = input.at("document_type");
   if (input.at("input_type").exists) record.set([], { input_type: "log", type: type.text() ?? "log" });

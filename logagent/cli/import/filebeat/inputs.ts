@@ -121,6 +121,8 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
   if (input.key.startsWith("filebeat.prospectors.")) {
     record.move({ from: ["log", "offset"], to: ["offset"] });
     record.move({ from: ["log", "file", "path"], to: ["source"] });
+    // Only joined lines have flags. Without them, the name `log` is free for a key of a JSON line.
+    if (isEmpty(input.at("multiline"))) record.remove(["log", "flags"]);
   }
   settings.container = "none";
   settings.encoding = input.at("encoding").attempt(convertEncoding);

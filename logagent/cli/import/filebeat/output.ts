@@ -91,15 +91,34 @@ export function convertRecords(kafka: Scope, draft: Draft): void {
   kafka.at("codec.format").attempt((format) => {
     if (!format.exists) return;
     const path = onlyField(format.required("string"));
-    if (path === undefined)
-      throw new Unsupported("a record is either the line or a JSON object, not a template");
-    draft.shipOnly(path);
+    if (path !== undefined && draft.record.find(path)?.kind === "line") draft.shipOnly(path);
+    else draft.settings.template = convertTemplate(format, draft);
   });
   const json = kafka.at("codec").at("json");
   json.values();
   for (const name of ["pretty", "escape_html"])
     if (json.flag(name))
       json.at(name).mark("differs", "the JSON has the same values, but is compact and not HTML-escaped");
+}
+
+function convertTemplate(format: Scope, { record }: Draft): string {
+  const text = format.required("string");
+  if (/\{\{.*\}\}/s.test(text.replace(REFERENCE, "")))
+    throw new Unsupported("a `template` cannot contain double braces as text");
+  return text.replace(REFERENCE, (_, name?: string, fallback?: string) => {
+    if (name === undefined) throw new Unsupported("a `template` cannot format a date");
+    const path = fieldPath(name);
+    const origin = record.find(path);
+    if (origin === undefined) {
+      if (fallback !== undefined) return fallback;
+      throw new Unsupported(`the records have no field ${path.join(".")}, so Filebeat drops them`);
+    }
+    if (origin.kind === "parsed" && fallback)
+      throw new Unsupported("a `template` has no defaults for parsed fields");
+    if (origin.kind === "parsed")
+      format.mark("differs", "a missing field is empty, and a line that fails to parse is shipped as it is");
+    return `{{${path.join(".")}}}`;
+  });
 }
 
 function convertKerberos(kerberos: Scope): Sink["sasl"] {

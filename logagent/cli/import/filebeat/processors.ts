@@ -1,6 +1,8 @@
+import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { REASONS, type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import { addDockerMetadata, addPodMetadata, isDockerLog, isPodLog } from "../target/metadata.ts";
+import { matchesPattern } from "../target/predicates.ts";
 import type { Path } from "../target/record.ts";
 import { escapeRegex } from "../target/wildcards.ts";
 import { hostMetadata, isCloudHost, utcOffset } from "./host.ts";
@@ -10,6 +12,8 @@ type Processor = (options: Scope, draft: Draft) => void;
 
 /** Filebeat adds these when it encodes an event, so no processor removes them. */
 const PROTECTED = ["@timestamp", "@metadata", "type"];
+/** Regular expressions such as `^{` and `^\s*\{.*\}$`. */
+const JSON_START = /^\^(\\s\*)?\\?\{(\.\*(\\?\}\$?)?)?$/;
 const DISSECT_TYPES: Readonly<Record<string, string>> = {
   "": "",
   string: "",
@@ -101,8 +105,7 @@ export function parseJson(
   }
   if (keepsLine && overwrites)
     options.mark("differs", "a JSON line without `message` gives a record without it");
-  if (options.flag("expand_keys")) options.at("expand_keys").mark("differs", "keys with dots are not nested");
-  options.at("document_id").mark("unsupported", "logagent doesn't set `@metadata._id`");
+  claimDecoderOptions(options);
 }
 
 function convertItem(item: Scope, draft: Draft): void {
@@ -120,7 +123,11 @@ function convertItem(item: Scope, draft: Draft): void {
     if (options.name === "drop_event") {
       options.values();
       draft.drop(convertCondition(when, draft.record), options);
-    } else if (isUnlessForwarded(when, draft) || constantCondition(when, draft)) {
+    } else if (
+      isUnlessForwarded(when, draft) ||
+      isJsonGuard(options, draft) ||
+      constantCondition(when, draft)
+    ) {
       const convert = PROCESSORS.get(options.name);
       if (convert === undefined) throw new Unsupported("logagent has no equivalent of this processor");
       convert(options, draft);
@@ -140,6 +147,18 @@ function isUnlessForwarded(when: Scope, { record }: Draft): boolean {
   const isStock = when.options.length === 1 && when.peek("not.contains.tags") === "forwarded";
   if (!isStock || record.has(["tags"]) || record.find(["tags"])?.kind !== "parsed") return false;
   when.mark("differs", "the processor also applies to a line that has the tag in its own JSON");
+  return true;
+}
+
+/** A condition that limits a step to JSON lines. logagent ships the other lines whole anyway. */
+function isJsonGuard(options: Scope, draft: Draft): boolean {
+  const when = options.at("when");
+  const isGuard = when.options.length === 1 && JSON_START.test(when.peek("regexp.message") ?? "");
+  if (!isGuard || options.peek("fields") !== "message" || draft.record.find(["message"])?.kind !== "line")
+    return false;
+  const dropsDecoded = options.name === "drop_fields" && draft.record.parsedRoot !== undefined;
+  if (options.name !== "decode_json_fields" && !dropsDecoded) return false;
+  when.mark("differs", "it applies to each line that is a JSON object, and the others keep `message`");
   return true;
 }
 
@@ -190,26 +209,74 @@ function copyFields(options: Scope, draft: Draft): void {
 }
 
 function decodeJsonFields(options: Scope, draft: Draft): void {
-  const [name, ...others] = options
-    .list("fields")
-    .filter((one) => draft.record.find(pathOf(one)) !== undefined);
-  if (name === undefined) {
+  const { record } = draft;
+  const names = options.list("fields").filter((one) => record.find(pathOf(one)) !== undefined);
+  if (names.length === 0) {
     options.markRest("unnecessary", "the records have none of these fields");
     return;
   }
-  if (name !== "message" || others.length > 0)
-    throw new Unsupported("logagent parses only the line itself, and only once");
-  const target = options.text("target") ?? name;
-  parseJson(options, draft, { target: pathOf(target), keepsLine: target !== name });
+  for (const name of names) {
+    const target = options.text("target") ?? name;
+    if (record.find(pathOf(name))?.kind === "line" && name === "message")
+      parseJson(options, draft, { target: pathOf(target), keepsLine: target !== name });
+    else decodeField(options, draft, { path: pathOf(name), target: pathOf(target) });
+  }
   if ((options.integer("max_depth") ?? 1) > 1)
     options.at("max_depth").mark("differs", "a string that contains JSON stays a string");
   if (options.flag("process_array"))
     options.at("process_array").mark("differs", "a line that is a JSON list is not parsed");
 }
 
+function decodeField(options: Scope, draft: Draft, { path, target }: Record<"path" | "target", Path>): void {
+  const overwritesKeys = options.flag("overwrite_keys");
+  draft.decode(path, { target, overwrite: overwritesKeys || target.length > 0 });
+  if (target.length === 0) {
+    if (overwritesKeys) draft.settings.timeField = "@timestamp";
+    for (const name of ["@timestamp", "@metadata"]) draft.record.removeParsed([name]);
+    options.mark("differs", "a key that the record has already gets a leading underscore");
+  }
+  options.mark("differs", "a string that is not a JSON object stays as it is, without `error`");
+  claimDecoderOptions(options);
+}
+
+function claimDecoderOptions(options: Scope): void {
+  if (options.flag("expand_keys")) options.at("expand_keys").mark("differs", "keys with dots are not nested");
+  options.at("document_id").mark("unsupported", "logagent doesn't set `@metadata._id`");
+}
+
+/** The keys become static fields, whose values are the groups of the entry's `pathPattern`. */
+function dissectPath(options: Scope, draft: Draft, tokens: readonly string[]): void {
+  const target = pathOf(options.text("target_prefix") ?? "dissect");
+  const keys = new Map<string, Path>();
+  const parts = tokens.map((token, index) => {
+    if (index % 2 === 0) return escapeRegex(token);
+    if (!/^\??[\w.@-]*$/.test(token)) throw new Unsupported("a key in a path can have no type or modifier");
+    if (token === "" || token.startsWith("?")) return ".*?";
+    const variable = `path${keys.size + 1}`;
+    keys.set(variable, [...target, ...pathOf(token)]);
+    return `(?P<${variable}>.*?)`;
+  });
+  const pattern = parts.join("") + (tokens.at(-1) === "" ? "" : ".*");
+  // No delimiter matches a NUL, so a tokenizer that matches this text matches every path of the glob.
+  const anyPath = (draft.settings.path ?? "").replace(/\*\*\/|[*?]|\[[^\]]*\]|\$\{\w+\}/g, "\0");
+  if (!matchesPattern(`^${pattern}$`, anyPath))
+    throw new Unsupported("the tokenizer may not match all paths of the input: make its glob more specific");
+  if (!options.flag("overwrite_keys") && [...keys.values()].some((path) => draft.record.has(path)))
+    throw new Unsupported("a key exists already, so it fails in Filebeat without overwrite_keys");
+  draft.capturePath(pattern);
+  for (const [variable, path] of keys) draft.record.set(path, formatVariables([variable]));
+}
+
 function dissect(options: Scope, draft: Draft): void {
-  draft.requireUnparsedLine(pathOf(options.text("field") ?? "message"));
+  const field = pathOf(options.text("field") ?? "message");
   const tokens = options.required("tokenizer").split(/%\{([^}]*)\}/);
+  if (options.peek("trim_values") === "none") options.text("trim_values");
+  const origin = draft.record.find(field);
+  if (origin?.kind === "schema" && origin.name === "log.file.path" && origin.text !== undefined) {
+    dissectPath(options, draft, tokens);
+    return;
+  }
+  draft.requireUnparsedLine(field);
   const definitions = { VALUE: ".*?" };
   const parts = tokens.map((token, index) => {
     if (index % 2 === 0) {
@@ -233,7 +300,6 @@ function dissect(options: Scope, draft: Draft): void {
   options
     .at("tokenizer")
     .mark("differs", "a line that doesn't match gets `logagent.parse_error`, not a flag");
-  if (options.peek("trim_values") === "none") options.text("trim_values");
 }
 
 function timestamp(options: Scope, draft: Draft): void {

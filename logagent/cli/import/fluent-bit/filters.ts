@@ -4,7 +4,7 @@ import { addPodMetadata } from "../target/metadata.ts";
 import { allOf, anyOf, matchesPattern, not, type Predicate, testField } from "../target/predicates.ts";
 import type { Path, RecordModel } from "../target/record.ts";
 import { matchesWildcard } from "../target/wildcards.ts";
-import { applyMultiline, applyParsers, findParser, parserNames } from "./parsers.ts";
+import { applyMultiline, applyParsers, decodeField, findParser, parserNames, podParsers } from "./parsers.ts";
 import { convertRegex } from "./regex.ts";
 
 type Filter = (filter: Scope, draft: Draft, root: Scope) => void;
@@ -15,6 +15,7 @@ type Filter = (filter: Scope, draft: Draft, root: Scope) => void;
  */
 export const TIMESTAMP: Path = ["\0time"];
 
+const PARSER_ANNOTATION = "fluentbit.io/parser";
 const EXCLUDE_ANNOTATION = "fluentbit.io/exclude";
 const KUBERNETES_CLIENT =
   /^(kube_(url|ca_|token_|tag_prefix|meta_cache|meta_namespace_cache)|tls\.|buffer_size|use_kubelet|kubelet_|dns_|cache_use_docker_id)/;
@@ -198,14 +199,18 @@ function parse(filter: Scope, draft: Draft, root: Scope): void {
     filter.markRest("unnecessary", "the records have no such field");
     return;
   }
-  draft.requireUnparsedLine(path);
   const parsers = filter.list("parser").map((name) => findParser(root, name));
   const [reserves, preserves] = [filter.flag("reserve_data"), filter.flag("preserve_key")];
+  filter.markRest("unnecessary", "Fluent Bit ignores it", /^unescape_key$/);
+  if (draft.isParsed && reserves && preserves) {
+    decodeField(parsers, draft, { path, use: filter.at("parser") });
+    return;
+  }
+  draft.requireUnparsedLine(path);
   const others = record.keys([]).filter((key) => key !== TIMESTAMP[0] && key !== path[0]);
   applyParsers(parsers, draft, { use: filter.at("parser") });
   if (!preserves) record.removeLine();
   if (!reserves) for (const key of others) record.removeUnparsed([key]);
-  filter.markRest("unnecessary", "Fluent Bit ignores it", /^unescape_key$/);
 }
 
 function multiline(filter: Scope, draft: Draft, root: Scope): void {
@@ -218,19 +223,14 @@ function multiline(filter: Scope, draft: Draft, root: Scope): void {
   filter.markRest("unnecessary", REASONS.tuning, /^(buffer|flush_ms|emitter_|debug_flush)/);
 }
 
-function kubernetes(filter: Scope, draft: Draft): void {
+function kubernetes(filter: Scope, draft: Draft, root: Scope): void {
   const { record } = draft;
   if (draft.settings.journal !== undefined) throw new Unsupported("logagent adds pod metadata only to files");
   addPodMetadata(draft, filter.at("name"), "fluent-bit");
   for (const name of ["labels", "annotations"])
     if (!filter.flag(name, true)) record.remove(["kubernetes", name]);
-  if (filter.flag("k8s-logging.parser"))
-    filter
-      .at("k8s-logging.parser")
-      .mark("unsupported", "set `kubernetes.hints`, and change the pods' annotations to logagent's");
   const exclude = filter.at("k8s-logging.exclude");
   if (exclude.flag()) {
-    draft.settings.kubernetes = { annotations: [EXCLUDE_ANNOTATION] };
     const name = `kubernetes.annotations.${EXCLUDE_ANNOTATION}`;
     draft.drop({ kind: "field", name, test: { pattern: "(?i)^(true|on|yes)$" } }, exclude);
     exclude.mark("differs", "an annotation for a single container or stream is not followed");
@@ -243,13 +243,24 @@ function kubernetes(filter: Scope, draft: Draft): void {
 
   const merge = filter.at("merge_log");
   if (!merge.flag() || record.find(["log"]) === undefined) {
-    filter.markRest("unnecessary", "no log is merged", /^(merge_|keep_log)/);
+    filter.markRest("unnecessary", "no log is merged", /^(merge_|keep_log|k8s-logging\.parser)/);
     return;
   }
   draft.step(merge, () => {
     draft.requireUnparsedLine(["log"]);
     const key = filter.text("merge_log_key");
-    draft.parse({ preset: "json" }, key === undefined ? [] : [key]);
+    const target = key === undefined ? [] : [key];
+    const use = filter.at("merge_parser");
+    if (use.exists) applyParsers([findParser(root, use.required())], draft, { use, target });
+    else draft.parse({ preset: "json" }, target);
+    filter.at("k8s-logging.parser").attempt((option) => {
+      if (!option.flag()) return;
+      if (record.parsedRoot === undefined)
+        throw new Unsupported("it can't be combined with this Merge_Parser");
+      const parsers = { annotation: PARSER_ANNOTATION, byName: podParsers(root, draft, option) };
+      draft.settings.kubernetes = { ...draft.settings.kubernetes, parsers };
+      option.mark("differs", "an annotation for a single container or stream is not followed");
+    });
     if (!filter.flag("keep_log", true)) record.removeLine();
     merge.mark("differs", "a line that is not JSON also gets `parse_error`");
     filter.at("merge_log_trim").mark("differs", "trailing newlines in values are kept");

@@ -98,7 +98,7 @@ function convertParser(input: Scope, use: Scope, draft: Draft, { root, needsUnwr
     .children()
     .find((one) => one.peek("name") === name);
   parser?.markRest("converted", "logagent's container decoder replaces it", /^(name|format|regex|time_)/);
-  parser?.markRest("unnecessary", "the container decoder unescapes the line", /^decode_field/);
+  if (parser !== undefined) convertLogDecoders(parser, draft);
   const { record } = draft;
   if (parser !== undefined && !parser.isOn("time_keep")) record.remove(["time"]);
   if (format === "docker") return;
@@ -111,6 +111,24 @@ function convertParser(input: Scope, use: Scope, draft: Draft, { root, needsUnwr
   if (line !== "log") record.move({ from: ["log"], to: [line] });
 }
 
+/** Converts the decoders of a parser that the container decoder replaces. */
+function convertLogDecoders(parser: Scope, draft: Draft): void {
+  for (const decoder of parser.each().filter(({ name }) => name.startsWith("decode_field")))
+    for (const rule of decoder.options.flatMap(({ value }) => value).map(String))
+      if (/^escaped(_utf8)?\s/.test(rule))
+        decoder.mark("unnecessary", "the container decoder unescapes the line");
+      else
+        decoder.attempt(() => {
+          if (!/^json\s+log\b/.test(rule))
+            throw new Unsupported("logagent decodes only `log`, and only as JSON");
+          draft.requireUnparsedLine(["log"]);
+          const replacesLine = decoder.name === "decode_field_as";
+          if (replacesLine) draft.record.removeLine();
+          draft.parse({ preset: "json" }, replacesLine ? ["log"] : []);
+          decoder.mark("differs", "a line that is not JSON also gets `parse_error`");
+        });
+}
+
 /** Uses logagent's container decoder. */
 function unwrap(draft: Draft, format: Settings["container"], use: Scope): void {
   const { record, schema } = draft;
@@ -120,7 +138,8 @@ function unwrap(draft: Draft, format: Settings["container"], use: Scope): void {
     record.addFromSchema({ time: {}, _p: {} });
     if (format === "docker") record.remove(["_p"]);
   } else {
-    record.add(["time"], { kind: "missing", addedBy: use });
+    draft.settings.containerTimeField = "time";
+    record.addFromSchema({ time: {} });
     record.add(undefined, { kind: "schema", name: "kubernetes" });
   }
   if (format !== "cri") use.mark("differs", "a line from Docker loses its trailing newline, and its `attrs`");

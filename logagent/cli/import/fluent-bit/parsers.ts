@@ -13,6 +13,7 @@ const TYPES: Readonly<Record<string, FieldType>> = {
 };
 const ACCESS_LOG_TIME = "%d/%b/%Y:%H:%M:%S %z";
 
+const SECONDARY_TIME_NOTE = "the parser's time field stays in the record, and doesn't set the timestamp";
 const ACCESS_LOG = { format: "regex", time_key: "time", time_format: ACCESS_LOG_TIME };
 const word = (name: string) => String.raw`(?<${name}>\S*)`;
 /** The common log format after its first two columns. */
@@ -64,12 +65,8 @@ export function applyParsers(
   draft: Draft,
   { use, target = [], isFirstLine = false }: ParserUse,
 ): void {
-  const formats = parsers.map((parser) => parser.required("format").toLowerCase());
-  const [format] = formats;
   const [first] = parsers;
   if (first === undefined) throw new Unsupported("it names no parser");
-  if (parsers.length > 1 && formats.some((one) => one !== "regex"))
-    throw new Unsupported("logagent tries several parsers only if all are regular expressions");
   const times = new Set(
     parsers.map((parser) =>
       ["time_key", "time_format", "time_keep", "time_offset"].map((name) => parser.text(name)).join(),
@@ -77,6 +74,62 @@ export function applyParsers(
   );
   if (times.size > 1) throw new Unsupported("the parsers have different time options");
 
+  const parse = convertParsers(parsers, draft, isFirstLine);
+  draft.parse(parse, target);
+  use.mark("differs", "a line that fails to parse also gets `parse_error`");
+  if (parse.pattern === undefined)
+    use.mark("differs", "a key that the record has already gets a leading underscore");
+  for (const decoder of [...first.at("decode_field").each(), ...first.at("decode_field_as").each()])
+    decoder.attempt(() => {
+      for (const [backend, key = "", action] of decoder.list().map((rule) => rule.split(/\s+/))) {
+        if (backend !== "json") continue;
+        if (action === "try_next") throw new Unsupported("logagent has no fallback between decoders");
+        const path = [...target, key];
+        draft.decode(path, { target: decoder.name === "decode_field" ? target : path, overwrite: false });
+      }
+    });
+  first.at("time_format").attempt(() => convertTime(first, draft, target));
+  for (const parser of parsers) claimDecoders(parser, parse, parser === first);
+}
+
+/** Converts a parser filter on a field of a JSON line. */
+export function decodeField(
+  parsers: readonly Scope[],
+  draft: Draft,
+  { path, use }: { readonly path: Path; readonly use: Scope },
+): void {
+  const parse = convertParsers(parsers, draft, false);
+  if (parse.preset !== "json") throw new Unsupported("logagent parses a field again only as JSON");
+  draft.decode(path, { target: [], overwrite: false });
+  use.mark("differs", "a key that the record has already gets a leading underscore");
+  for (const parser of parsers) claimSecondary(parser, parse);
+}
+
+/** The parsers that a pod's annotation can name: those of the config, or else the stock ones. */
+export function podParsers(root: Scope, draft: Draft, use: Scope): Record<string, Parse> {
+  const defined = root
+    .at("parser")
+    .children()
+    .map((parser) => parser.required("name"));
+  if (defined.length === 0)
+    use.mark("differs", `pods can choose only ${Object.keys(STOCK_PARSERS).join(", ")}`);
+  use.mark("differs", SECONDARY_TIME_NOTE);
+  const pairs = (defined.length > 0 ? defined : Object.keys(STOCK_PARSERS)).flatMap((name) => {
+    const converted = findParser(root, name).attempt((parser) => {
+      const parse = convertParsers([parser], draft, false);
+      claimSecondary(parser, parse);
+      return parse;
+    });
+    return converted === undefined ? [] : [[name, converted] as const];
+  });
+  return Object.fromEntries(pairs);
+}
+
+function convertParsers(parsers: readonly Scope[], draft: Draft, isFirstLine: boolean): Parse {
+  const formats = parsers.map((parser) => parser.required("format").toLowerCase());
+  const [format] = formats;
+  if (parsers.length > 1 && formats.some((one) => one !== "regex"))
+    throw new Unsupported("logagent tries several parsers only if all are regular expressions");
   let parse: Parse;
   if (format === "json" || format === "logfmt") parse = { preset: format };
   else if (format === "regex") {
@@ -86,18 +139,27 @@ export function applyParsers(
   } else throw new Unsupported("logagent has no parser for this format");
 
   const types = parsers.flatMap((parser) => (format === "json" ? [] : typesOf(parser.at("types"))));
-  if (format === "json") first.at("types").mark("unnecessary", "Fluent Bit ignores it for JSON");
-  draft.parse(types.length > 0 ? { ...parse, types: Object.fromEntries(types) } : parse, target);
-  use.mark("differs", "a line that fails to parse also gets `parse_error`");
-  if (format !== "regex") use.mark("differs", "a key that the record has already gets a leading underscore");
-  first.at("time_format").attempt(() => convertTime(first, draft, target));
   for (const parser of parsers) {
     parser.text("name");
-    for (const decoder of parser.at("decode_field_as").each())
-      if (format === "json" && /^escaped(_utf8)?\s/.test(decoder.peek() ?? ""))
-        decoder.mark("differs", "JSON strings are unescaped once, so a backslash in the text stays");
-    parser.markRest("unsupported", "logagent parses only the line itself, not its fields", /^decode_field/);
+    if (format === "json") parser.at("types").mark("unnecessary", "Fluent Bit ignores it for JSON");
   }
+  return types.length > 0 ? { ...parse, types: Object.fromEntries(types) } : parse;
+}
+
+/** Claims the options of a parser that is not the entry's main one. */
+function claimSecondary(parser: Scope, parse: Parse): void {
+  parser.markRest("differs", SECONDARY_TIME_NOTE, /^time_/);
+  claimDecoders(parser, parse, false);
+}
+
+/** `hasJsonDecoders` says that the caller has converted those. */
+function claimDecoders(parser: Scope, { preset }: Parse, hasJsonDecoders: boolean): void {
+  for (const decoder of parser.each().filter(({ name }) => name.startsWith("decode_field")))
+    for (const rule of decoder.options.flatMap(({ value }) => value).map(String))
+      if (preset === "json" && decoder.name === "decode_field_as" && /^escaped(_utf8)?\s/.test(rule))
+        decoder.mark("differs", "JSON strings are unescaped once, so a backslash in the text stays");
+      else if (!hasJsonDecoders || !rule.startsWith("json"))
+        decoder.mark("unsupported", "logagent decodes only JSON, and only in the line's own parser");
 }
 
 /** Converts `multiline.parser` names, other than docker and cri. */

@@ -1,4 +1,5 @@
 import { isAbsolute, resolve } from "node:path";
+import { overlaps } from "../../../../conf/collect/common-fields.ts";
 import type { Condition } from "../../../../conf/collect/conditions.ts";
 import { encodingNamed } from "../../../../conf/collect/encodings.ts";
 import { type Parse, parsedNames } from "../../../../conf/collect/parse/parse-field.ts";
@@ -7,7 +8,7 @@ import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
 import type { Sink } from "./kafka.ts";
 import { conditionsOf, not, operandsOf, type Predicate } from "./predicates.ts";
-import { type Path, RecordModel } from "./record.ts";
+import { type Path, RecordModel, startsWith } from "./record.ts";
 
 export type Schema = "filebeat" | "fluent-bit" | "vector";
 
@@ -22,7 +23,14 @@ export interface Settings {
   encoding?: string | undefined;
   container?: "auto" | "docker" | "cri" | "none" | undefined;
   docker?: true;
-  kubernetes?: { readonly selector?: string | undefined; readonly annotations?: readonly string[] };
+  containerTimeField?: string;
+  kubernetes?: {
+    readonly selector?: string | undefined;
+    readonly annotations?: readonly string[];
+    readonly status?: true;
+    readonly parsers?: { readonly annotation: string; readonly byName: Readonly<Record<string, Parse>> };
+  };
+  template?: string;
   maxLineBytes?: number;
   longLines?: "truncate";
   multiline?: Readonly<Record<string, string | number | undefined>>;
@@ -40,6 +48,9 @@ export const FILE_PATH = formatVariables(["file"]);
 /** The name of the file's path in conditions. An entry that tests it gets a static field, which it doesn't ship. */
 export const PATH_FIELD = "source_path";
 
+/** The names in filters and rules that never refer to a field from embedded JSON. */
+const OWN_NAMES = new RegExp(`^(@timestamp|@metadata|stream|${PATH_FIELD}|(docker|kubernetes)\\..*)$`);
+
 /** The records of one path or journal on their way to one Kafka output. It becomes an entry. */
 export class Draft {
   /** Gets the verdict if the finished entry is invalid. */
@@ -54,6 +65,8 @@ export class Draft {
   readonly #lineName: string;
   #format: "json" | "raw" | "nothing" = "json";
   #parse: Parse | undefined;
+  /** A regular expression for the whole path, whose groups are variables. */
+  #pathPattern: string | undefined;
   readonly #exclude: string[] = [];
   #include: readonly string[] = [];
   readonly #excludeWhen: Condition[] = [];
@@ -105,6 +118,35 @@ export class Draft {
       if (this.record.has(path)) this.record.remove(path);
       this.record.add(path, { kind: "parsed", name });
     }
+  }
+
+  /** Parses a string field of a JSON line as JSON too. Its object goes to `target`. */
+  decode(path: Path, { target, overwrite }: { readonly target: Path; readonly overwrite: boolean }): void {
+    const origin = this.record.find(path);
+    const root = this.record.parsedRoot;
+    if (
+      this.#parse?.preset !== "json" ||
+      origin?.kind !== "parsed" ||
+      root === undefined ||
+      !startsWith(target, root)
+    )
+      throw new Unsupported("logagent decodes JSON only from and to the fields of a JSON line");
+    const rule = { field: origin.name, target: target.slice(root.length).join("."), overwrite };
+    // The agent decodes before all other steps, so the earlier ones must not have used what it may add or replace.
+    const isAffected = (name: string) =>
+      rule.target === "" ? name !== rule.field && !OWN_NAMES.test(name) : overlaps(name, rule.target);
+    const tested = [...this.#includeWhen, ...this.#excludeWhen].flatMap(Object.keys);
+    if ([...this.record.parsedNames, ...tested].some(isAffected))
+      throw new Unsupported(
+        "logagent decodes JSON before it filters or reshapes the parsed fields, not after",
+      );
+    this.#parse = { ...this.#parse, decode: [...(this.#parse.decode ?? []), rule] };
+  }
+
+  /** `pattern` must match the whole path of every file. Its named groups become variables. */
+  capturePath(pattern: string): void {
+    if (this.#pathPattern !== undefined) throw new Unsupported("an entry has only one `pathPattern`");
+    this.#pathPattern = pattern;
   }
 
   /** Drops the records that match. `scope` has the options that ask for it. */
@@ -163,18 +205,20 @@ export class Draft {
 
   /** The entry without its `sinks`, or undefined if it would ship nothing. */
   entry(): Record<string, unknown> | undefined {
-    const { path, journal, topic, timeField, timePattern, timeZone, ...settings } = this.settings;
+    const { path, journal, topic, timeField, timePattern, timeZone, containerTimeField, ...settings } =
+      this.settings;
     if (this.#format === "nothing" || topic === undefined) return undefined;
     const shape =
       this.#format === "json"
         ? {
             ...this.#jsonShape(),
+            containerTimeField,
             ...(timeField ? { timeField, timePattern, timeZone } : { lineTime: false }),
           }
         : { format: "raw", parse: this.#parse };
     const usesPath = stringsIn([shape, settings.key]).some((text) => text.includes(FILE_PATH));
     const optional = {
-      pathPattern: usesPath ? "^(?P<file>.*)$" : undefined,
+      pathPattern: usesPath || this.#pathPattern ? `^(?P<file>${this.#pathPattern ?? ".*"})$` : undefined,
       include: this.#include,
       exclude: this.#exclude,
       includeWhen: this.#includeWhen,

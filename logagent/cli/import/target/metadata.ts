@@ -1,4 +1,5 @@
 // Container metadata, under the names of pipeline/rules/schemas/metadata-names.ts.
+import { ALL_ANNOTATIONS } from "../../../../conf/collect/metadata-fields.ts";
 import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
 import type { Draft, Schema } from "./draft.ts";
@@ -37,17 +38,23 @@ const POD_NAMES: Readonly<Record<Schema, Readonly<Record<string, string>>>> = {
   },
 };
 
+/** The members of `kubernetes` that need `status` or all annotations, in Fluent Bit's and Vector's records. */
+const POD_DETAILS: Readonly<Record<Schema, Readonly<Record<string, string>>>> = {
+  filebeat: {},
+  "fluent-bit": {
+    ip: "pod_ip",
+    annotations: "annotations",
+    bareId: "docker_id",
+    bareImageId: "container_hash",
+  },
+  vector: { ip: "pod_ip", annotations: "pod_annotations", id: "container_id", imageId: "container_image_id" },
+};
+
 /** What each shipper adds by default, and logagent doesn't. */
 const POD_MISSING: Readonly<Record<Schema, readonly string[]>> = {
-  filebeat: [
-    "container.id",
-    "container.runtime",
-    ...inPod("pod.ip namespace_uid namespace_labels node.uid node.hostname node.labels"),
-  ],
-  "fluent-bit": inPod("docker_id container_hash pod_ip annotations"),
-  vector: inPod(
-    "container_id container_image_id pod_ip pod_ips pod_annotations namespace_labels node_labels",
-  ),
+  filebeat: inPod("namespace_uid namespace_labels node.uid node.hostname node.labels"),
+  "fluent-bit": [],
+  vector: inPod("pod_ips namespace_labels node_labels"),
 };
 
 export function isDockerLog({ settings }: Draft): boolean {
@@ -78,7 +85,13 @@ export function addPodMetadata(draft: Draft, addedBy: Scope, shipper: Schema): v
   );
   if (path !== settings.path)
     addedBy.mark("differs", "the entry reads /var/log/pods, so the files' paths differ");
-  Object.assign(settings, { path, excludePaths, kubernetes: {} });
+  const annotations = shipper === "filebeat" ? [] : [ALL_ANNOTATIONS];
+  Object.assign(settings, { path, excludePaths, kubernetes: { status: true, annotations } });
+  if (annotations.length > 0)
+    addedBy.mark(
+      "differs",
+      "kubectl's last-applied-configuration and annotations above 1,024 characters are omitted",
+    );
 
   const own = POD_NAMES[draft.schema];
   for (const [member, name] of Object.entries(POD_NAMES[shipper]))
@@ -89,8 +102,24 @@ export function addPodMetadata(draft: Draft, addedBy: Scope, shipper: Schema): v
       text: ["namespace", "pod", "container"].includes(member) ? formatVariables([member]) : undefined,
       isOpen: member === "labels",
     });
+  const [provided, wanted] = [POD_DETAILS[draft.schema], POD_DETAILS[shipper]];
+  for (const member of Object.keys({ ...provided, ...wanted })) {
+    const [from, to] = [provided[member], wanted[member]];
+    record.add(
+      to === undefined ? undefined : ["kubernetes", to],
+      from === undefined
+        ? { kind: "missing", addedBy }
+        : { kind: "schema", name: `kubernetes.${from}`, isOpen: member === "annotations" },
+    );
+  }
   if (shipper === "filebeat")
-    record.addFromSchema({ kubernetes: { isOpen: true }, "container.image.name": {} });
+    record.addFromSchema({
+      kubernetes: { isOpen: true },
+      "kubernetes.pod.ip": {},
+      "container.id": {},
+      "container.runtime": {},
+      "container.image.name": {},
+    });
   else {
     const owner = `kubernetes.${draft.schema === "vector" ? "pod_owner" : "owner"}`;
     record.add(shipper === "vector" ? owner.split(".") : undefined, { kind: "schema", name: owner });

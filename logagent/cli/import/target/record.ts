@@ -109,6 +109,16 @@ export class RecordModel {
     return member;
   }
 
+  /** The parsed fields that a step has moved or removed, or that are known by name. */
+  get parsedNames(): readonly string[] {
+    return this.#provided.flatMap(({ kind, name }) => (kind === "parsed" && name !== "" ? name : []));
+  }
+
+  /** Where the parsed object is, if its members depend on the line. */
+  get parsedRoot(): Path | undefined {
+    return this.#fields.find(({ origin }) => origin.kind === "parsed" && origin.name === "")?.path;
+  }
+
   /** Whether every record has the field. */
   has(path: Path): boolean {
     return this.#fields.some((field) => startsWith(field.path, path));
@@ -350,7 +360,7 @@ function head(name: string): string {
   return name.split(".")[0] ?? "";
 }
 
-function startsWith(path: Path, prefix: Path): boolean {
+export function startsWith(path: Path, prefix: Path): boolean {
   return prefix.length <= path.length && prefix.every((key, depth) => path[depth] === key);
 }
 

@@ -10,7 +10,9 @@ import { verdictOf } from "../../../../../logagent/cli/import/source/options.ts"
 import type { Environment } from "../../../../../logagent/cli/import/source/variables.ts";
 import { makePlan } from "../../../../../logagent/cli/import/target/plan.ts";
 import { importVector } from "../../../../../logagent/cli/import/vector.ts";
+import { textsOfFile } from "../../../../../logagent/pipeline/rules/path-variables.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
+import { shippedTexts } from "../../pipeline/parse/parse-fixture.ts";
 
 /** The first file is the main one. */
 function convert(
@@ -37,6 +39,9 @@ function convert(
 const filebeat = (text: string, environment?: Environment) =>
   convert(importFilebeat, { "filebeat.yml": text }, environment);
 const fluentBit = (text: string, others = {}) => convert(importFluentBit, { "main.conf": text, ...others });
+
+const recordOf = (entry: Record<string, unknown>, line: object) =>
+  JSON.parse(shippedTexts(entry, JSON.stringify(line))[0] ?? "");
 
 const INPUT = "filebeat.inputs:\n- paths: [/var/log/a.log]\n";
 const OUTPUT = "output.kafka:\n  hosts: [k]\n  topic: t\n";
@@ -65,6 +70,60 @@ suite("importFilebeat()", () => {
     assert.deepEqual(agent.sink.brokers, ["a:1", "b:9092"]);
     assert.deepEqual(entries[0].fields, { a: "one", c: "${hostname}", input: { type: "log" } });
     assert.deepEqual(unsupported, ["filebeat.inputs.0.fields.b"]);
+  });
+
+  test("converts a format string to a template, unless Filebeat would drop the records", () => {
+    const withFormat = (text: string) =>
+      filebeat(`${INPUT}  fields: {env: prod}\n${OUTPUT}  codec.format.string: '${text}'\n`);
+    const { entries, unsupported } = withFormat("%{[fields][env]} %{[nothing]:-} %{[message]}");
+    assert.deepEqual(unsupported, []);
+    assert.deepEqual(shippedTexts(entries[0], 'a "b"'), ['prod - a "b"']);
+    for (const text of ["%{[nothing]}", "%{+yyyy} %{[message]}"])
+      assert.deepEqual(withFormat(text).unsupported, ["output.kafka.codec.format.string"]);
+  });
+
+  test("decodes a field of a JSON line, unless an earlier step has used the parsed fields", () => {
+    const decode = "- decode_json_fields: {fields: [body], target: '', overwrite_keys: true}\n";
+    const config = (first: string) =>
+      filebeat(`${INPUT}  json.keys_under_root: true\n${OUTPUT}processors:\n${first}${decode}`);
+    const { entries, unsupported } = config("");
+    assert.deepEqual([recordOf(entries[0], { a: 1, body: '{"a":2}' }).a, unsupported], [2, []]);
+    assert.equal(config("- drop_fields: {fields: [a]}\n").unsupported.length, 3);
+  });
+
+  test("decodes the `log` of Docker's lines for Filebeat 6", () => {
+    const { entries, unsupported } = filebeat(
+      `filebeat.prospectors:\n- {paths: [/d/*.log], json.keys_under_root: true}\n${OUTPUT}processors:\n- decode_json_fields: {fields: [log], target: ''}`,
+    );
+    assert.partialDeepStrictEqual(recordOf(entries[0], { log: '{"a":2}', agent: "curl" }), {
+      log: '{"a":2}',
+      a: 2,
+      agent: "curl",
+    });
+    assert.deepEqual(unsupported, []);
+  });
+
+  test("accepts a condition that only limits decoding to JSON lines", () => {
+    const when = "when.regexp.message: '^{'";
+    const { entries, unsupported } = filebeat(
+      `${INPUT}${OUTPUT}processors:\n- decode_json_fields: {${when}, fields: [message], target: ''}\n- drop_fields: {${when}, fields: [message]}`,
+    );
+    const { a, message } = recordOf(entries[0], { a: 1 });
+    const plain = JSON.parse(shippedTexts(entries[0], "plain")[0] ?? "");
+    assert.deepEqual([a, message, plain.message, unsupported], [1, undefined, "plain", []]);
+  });
+
+  test("dissects the path, if the tokenizer matches every file", () => {
+    const withGlob = (glob: string) =>
+      filebeat(
+        `filebeat.inputs:\n- paths: ['${glob}']\noutput.kafka: {hosts: [k], topic: 'l-%{[dissect.app]}'}\nprocessors:\n- dissect: {field: log.file.path, tokenizer: '/srv/%{app}/%{name}.log'}`,
+      );
+    const { entries, unsupported } = withGlob("/srv/*/*.log");
+    assert.partialDeepStrictEqual(textsOfFile(entries[0], "/srv/shop/a.log"), {
+      texts: { topic: "l-shop", fields: { dissect: { app: "shop", name: "a" } } },
+    });
+    assert.deepEqual(unsupported, []);
+    assert.ok(withGlob("/srv/*/*").unsupported.includes("processors.0.dissect.tokenizer"));
   });
 
   test("copies no secret to the files or the report", () => {
@@ -287,16 +346,18 @@ suite("importFluentBit()", () => {
     assert.ok(unsupported.includes("filter.0.parser"));
   });
 
-  test("reports missing pod metadata, unless a later filter removes it", () => {
+  test("adds the pod's status, and reports the fields that ISO 8601 records lack", () => {
     const pods =
       "[INPUT]\n  Name tail\n  Path /var/log/containers/*_shop_*.log\n  multiline.parser cri\n[FILTER]\n  Name kubernetes\n  Match *\n";
     const { entries, unsupported } = fluentBit(pods + KAFKA);
     assert.deepEqual(
       [entries[0].path, entries[0].kubernetes, unsupported],
-      ["/var/log/pods/shop_*_*/*/*.log", {}, ["filter.0.name"]],
+      ["/var/log/pods/shop_*_*/*/*.log", { status: true, annotations: ["*"] }, []],
     );
+    const iso = `${KAFKA}  Timestamp_Format iso8601\n`;
+    assert.deepEqual(fluentBit(pods + iso).unsupported, ["filter.0.name"]);
     assert.deepEqual(
-      fluentBit(`${pods}[FILTER]\n  Name modify\n  Match *\n  Remove kubernetes\n${KAFKA}`).unsupported,
+      fluentBit(`${pods}[FILTER]\n  Name modify\n  Match *\n  Remove kubernetes\n${iso}`).unsupported,
       [],
     );
   });
@@ -307,8 +368,46 @@ suite("importFluentBit()", () => {
     const [entry] = fluentBit(`${pods}  K8S-Logging.Exclude On\n${KAFKA}`).entries;
     assert.deepEqual(
       [entry.kubernetes.annotations, Object.keys(entry.excludeWhen[0])],
-      [["fluentbit.io/exclude"], ["kubernetes.annotations.fluentbit.io/exclude"]],
+      [["*"], ["kubernetes.annotations.fluentbit.io/exclude"]],
     );
+  });
+
+  test("lets pods choose the config's parsers, and reports one that it cannot convert", () => {
+    const pods =
+      "[INPUT]\n  Name tail\n  Path /var/log/containers/*.log\n  multiline.parser cri\n[FILTER]\n  Name kubernetes\n  Match *\n  Merge_Log On\n  K8S-Logging.Parser On\n";
+    const parsers = "[PARSER]\n  Name kv\n  Format logfmt\n[PARSER]\n  Name tabs\n  Format ltsv\n";
+    const { entries, unsupported } = fluentBit(pods + KAFKA + parsers);
+    assert.deepEqual(entries[0].kubernetes.parsers, {
+      annotation: "fluentbit.io/parser",
+      byName: { kv: { preset: "logfmt" } },
+    });
+    assert.deepEqual(unsupported, ["parser.1.name", "parser.1.format"]);
+  });
+
+  test("decodes JSON in a field", () => {
+    const parser = "[PARSER]\n  Name p\n  Format json\n  Decode_Field_As json body\n";
+    const { entries, unsupported } = fluentBit(`${TAIL}  Parser p\n${KAFKA}${parser}`);
+    assert.deepEqual([recordOf(entries[0], { body: '{"a":1}' }).body, unsupported], [{ a: 1 }, []]);
+  });
+
+  test("applies a JSON decoder of the docker parser to the unwrapped line", () => {
+    const input =
+      "[INPUT]\n  Name tail\n  Path /var/lib/docker/containers/*/*.log\n  Parser docker\n  Docker_Mode On\n";
+    const parser =
+      "[PARSER]\n  Name docker\n  Format json\n  Decode_Field_As escaped log do_next\n  Decode_Field_As json log\n";
+    const { entries, unsupported } = fluentBit(input + KAFKA + parser);
+    const logOf = (log: string) =>
+      recordOf(entries[0], { log, stream: "stdout", time: "2026-12-01T09:04:05Z" }).log;
+    assert.deepEqual([logOf('{"a":1}\n'), logOf("plain\n"), unsupported], [{ a: 1 }, "plain", []]);
+  });
+
+  test("keeps Docker's time in ISO 8601 records", () => {
+    const input =
+      "[INPUT]\n  Name tail\n  Path /var/lib/docker/containers/*/*.log\n  multiline.parser docker\n";
+    const { entries, unsupported } = fluentBit(`${input}${KAFKA}  Timestamp_Format iso8601\n`);
+    const line = { log: "hi\n", stream: "stdout", time: "2026-12-01T09:04:05.1Z" };
+    assert.partialDeepStrictEqual(recordOf(entries[0], line), { ...line, log: "hi" });
+    assert.deepEqual(unsupported, []);
   });
 
   test("routes by Topic_Key", () => {
