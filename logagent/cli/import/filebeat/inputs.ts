@@ -243,7 +243,7 @@ function convertMultiline(options: Scope, draft: Draft): void {
 /** Converts a regular expression for paths that consists of literals, `.`, `.*`, `\d`, classes and anchors. */
 function globsOfPattern(pattern: string): string[] {
   const [, prefix = "", choices, suffix = ""] =
-    /^([^(]*)\((?:\?:)?([^()]*)\)([^()?*+{]?[^()]*)$/.exec(pattern) ?? [];
+    /^([^(]*)(?<!\\)\((?:\?:)?([^()]*)\)([^()?*+{]?[^()]*)$/.exec(pattern) ?? [];
   if (choices !== undefined)
     return choices.split("|").flatMap((choice) => globsOfPattern(prefix + choice + suffix));
   if (pattern.includes("|") && !pattern.includes("(")) return pattern.split("|").flatMap(globsOfPattern);

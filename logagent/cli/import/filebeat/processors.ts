@@ -14,6 +14,9 @@ type Processor = (options: Scope, draft: Draft) => void;
 const PROTECTED = ["@timestamp", "@metadata", "type"];
 /** Regular expressions such as `^{` and `^\s*\{.*\}$`. */
 const JSON_START = /^\^(\\s\*)?\\?\{(\.\*(\\?\}\$?)?)?$/;
+/** The options of add_kubernetes_metadata that only say how to find a line's pod. */
+const POD_LOOKUP =
+  /^(|host|node|scope|in_cluster|kube_config|kube_client_options\..*|sync_period|cleanup_timeout|matchers\.\d+\.logs_path.*|indexers\.\d+\.(container|pod_uid))$/;
 const DISSECT_TYPES: Readonly<Record<string, string>> = {
   "": "",
   string: "",
@@ -71,7 +74,7 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
         return;
       }
       if (draft.settings.kubernetes) options.mark("unnecessary", "the records have the metadata already");
-      else addPodMetadata(draft, options, "filebeat");
+      else addKubernetesMetadata(options, draft);
     },
     script: () => {
       throw new Unsupported(REASONS.script);
@@ -318,6 +321,18 @@ function timestamp(options: Scope, draft: Draft): void {
   draft.settings.timeField = origin.name;
   draft.settings.timeZone = zone === "Local" ? undefined : zone;
   options.at("test").mark("unnecessary", "it only tests the layouts");
+}
+
+function addKubernetesMetadata(options: Scope, draft: Draft): void {
+  for (const option of options.each()) {
+    const name = option.key.slice(options.key.length + 1);
+    const isDefault =
+      /^(default_(indexers|matchers)\.enabled|(labels|annotations)\.dedot)$/.test(name) && option.isOn();
+    if (isDefault || POD_LOOKUP.test(name))
+      option.markRest("converted", "logagent finds the pod by the file's path");
+    else option.markRest("unsupported", "logagent adds only the default metadata");
+  }
+  addPodMetadata(draft, options, "filebeat");
 }
 
 function addHostMetadata(options: Scope, { record }: Draft): void {

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { parse } from "yaml";
+import { escapeGlob } from "../../../../../base/patterns/glob.ts";
 import { importFilebeat } from "../../../../../logagent/cli/import/filebeat/import.ts";
 import { importFluentBit } from "../../../../../logagent/cli/import/fluent-bit/import.ts";
 import { reportLines } from "../../../../../logagent/cli/import/report.ts";
@@ -124,6 +125,23 @@ suite("importFilebeat()", () => {
     });
     assert.deepEqual(unsupported, []);
     assert.ok(withGlob("/srv/*/*").unsupported.includes("processors.0.dissect.tokenizer"));
+  });
+
+  test("converts add_kubernetes_metadata if the missing fields are dropped, but not its other options", () => {
+    const missing = "namespace_uid namespace_labels node".split(" ").map((name) => `kubernetes.${name}`);
+    const config = (more: string) =>
+      filebeat(
+        `filebeat.inputs:\n- {type: container, paths: [/var/log/containers/*.log]}\n${OUTPUT}processors:\n- add_kubernetes_metadata: {host: '\${NODE_NAME}', matchers: [logs_path.logs_path: /var/log/containers/]${more}}\n- drop_fields.fields: [${missing}]`,
+      );
+    assert.deepEqual([config("").entries[0].kubernetes.status, config("").unsupported], [true, []]);
+    assert.deepEqual(config(", include_annotations: [team]").unsupported, [
+      "processors.0.add_kubernetes_metadata.include_annotations",
+    ]);
+  });
+
+  test("doesn't take escaped parentheses in exclude_files for a group", () => {
+    const [entry] = filebeat(String.raw`${INPUT}  exclude_files: ['a\(b.*\)\.log$']${"\n"}${OUTPUT}`).entries;
+    assert.deepEqual(entry.excludePaths, [`/**/*a${escapeGlob("(")}b*${escapeGlob(")")}.log`]);
   });
 
   test("copies no secret to the files or the report", () => {
