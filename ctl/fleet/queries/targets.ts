@@ -5,15 +5,21 @@ import { compileGlob } from "../../../base/patterns/glob.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { DEFAULT_SINK } from "../../../conf/collect/sink-names.ts";
 import { HISTORY_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
+import { hostKeys } from "../../../conf/fleet/keys.ts";
 import type { Selection } from "../../../conf/fleet/replay.ts";
 import { splitList } from "../../../conf/schema/coerce.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import type { KeyValue } from "../../../store/client/types.ts";
 import { addPrefixOption } from "../../cli/flags.ts";
 import { CommandFailed, UsageError } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
 import { groupHint } from "../agents/group-findings.ts";
-import { type FleetSource, readFleet, readIdentity } from "../agents/read-fleet.ts";
-import type { AgentReport } from "../agents/report.ts";
+import { type FleetSource, readFleet } from "../agents/read-fleet.ts";
+import { type AgentReport, fleetReport } from "../agents/report.ts";
 import { isInGroup } from "../agents/selection.ts";
+import { statusKeyOf } from "../key-names.ts";
+import { inBatches, unguarded } from "../rollout/storage/batches.ts";
 import { timeRangeOf } from "./time-range.ts";
 
 export interface TargetFlags {
@@ -30,6 +36,8 @@ export interface Target {
   readonly agent: string;
   readonly state: "online" | "offline" | "too old";
 }
+
+type Source = FleetSource & { readonly client: Pick<StoreClient, "txn"> };
 
 /** Why a host can't be asked, as a clause. */
 export const UNAVAILABLE = {
@@ -62,16 +70,14 @@ export function selectionOf({ since, until, path, sink }: TargetFlags, nowMs: nu
 
 /** By name. A named host without keys counts as offline. Throws UsageError, or CommandFailed for a group without hosts. */
 export async function readTargets(
-  store: Omit<FleetSource, "nowMs">,
+  store: Omit<Source, "nowMs">,
   { group: groups = [], host: hosts = [] }: Pick<TargetFlags, "group" | "host">,
 ): Promise<readonly Target[]> {
   if (groups.length + hosts.length === 0)
     throw new UsageError("select hosts with --group or --host, or use --group all");
   const source = { ...store, nowMs: Date.now() };
-  // A host's own login may read only its own keys.
-  const reports = groups.length > 0 ? await readFleet(source) : [];
-  const named = groups.length > 0 ? [] : await Promise.all(hosts.map((id) => readIdentity(source, id)));
-  const byId = Map.groupBy([...reports, ...named.flatMap((one) => one.reports)], ({ id }) => id);
+  const reports = groups.length > 0 ? await readFleet(source) : await readStatuses(source, hosts);
+  const byId = Map.groupBy(reports, ({ id }) => id);
   const ids = new Set(hosts);
   for (const group of groups) {
     const members = reports.filter((report) => isInGroup(report, group) && !isFormerAddress(report));
@@ -81,6 +87,26 @@ export async function readTargets(
     for (const { id } of members) ids.add(id);
   }
   return [...ids].sort(byName).map((agent) => ({ agent, state: stateOf(byId.get(agent) ?? []) }));
+}
+
+/** Reads only the status keys, because an agent's own login may not read its whole folder. */
+async function readStatuses(
+  { client, prefix, nowMs, signal }: Source,
+  hosts: readonly string[],
+): Promise<readonly AgentReport[]> {
+  const reads = hosts.map((id) => unguarded({ kind: "range", key: statusKeyOf(hostKeys(prefix, id).list) }));
+  const kvs: KeyValue[] = [];
+  try {
+    for (const { success } of inBatches(reads))
+      for (const response of (await client.txn({ success }, { signal })).responses)
+        if (response.kind === "range") kvs.push(...response.kvs);
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    throw new CommandFailed(
+      `permission denied: --host requires read permission on ${prefix}/<agent-id>/status`,
+    );
+  }
+  return fleetReport(prefix, kvs, nowMs);
 }
 
 function stateOf(reports: readonly AgentReport[]): Target["state"] {
