@@ -3,6 +3,7 @@ import { counted, someOf } from "../../base/text/format.ts";
 import { printable } from "../../base/text/printable.ts";
 import { expectedOfTopic } from "../../conf/collect/topic.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
+import { isDenied } from "../../store/client/client-error.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { agentQueries, noResponseReason } from "../fleet/queries/ask-agent.ts";
@@ -17,7 +18,14 @@ import {
 import { rangeText } from "../fleet/queries/time-range.ts";
 import { rateOption } from "../fleet/replay/rate-option.ts";
 import type { ReplayStatus } from "../fleet/replay/replay-status.ts";
-import { cancelReplay, type ReplayRecord, readReplays, startReplay } from "../fleet/replay/replay-store.ts";
+import {
+  cancelReplay,
+  type ReplayRecord,
+  readReplays,
+  replaysPrefix,
+  requiredPermission,
+  startReplay,
+} from "../fleet/replay/replay-store.ts";
 import { type HostPlan, historyText, planText, statusText } from "../fleet/replay/replay-text.ts";
 import { readStatus, waitForReplay } from "../fleet/replay/wait-for-replay.ts";
 import { durationOption } from "../fleet/rollout/cli/options.ts";
@@ -62,7 +70,15 @@ export function addReplay(program: Command, session: Session): void {
     .action(() => fleetVerb(session, replay.opts<Flags>(), start));
   const add = (usage: string, description: string, verb: (run: Run, flags: Flags) => Promise<void>) => {
     const command = replay.command(usage).description(description);
-    command.action(() => fleetVerb(session, { ...replay.opts<Flags>(), id: command.args[0] }, verb));
+    const explained = (run: Run, flags: Flags) =>
+      verb(run, flags).catch((error) => {
+        if (!isDenied(error)) throw error;
+        const { prefix } = run.context;
+        throw new CommandFailed(
+          `permission denied: viewing replays requires read permission on ${replaysPrefix(prefix)} and ${prefix}/<agent-id>/questions/`,
+        );
+      });
+    command.action(() => fleetVerb(session, { ...replay.opts<Flags>(), id: command.args[0] }, explained));
   };
   add(
     "status [id]",
@@ -132,7 +148,13 @@ async function cancel(run: Run, { id }: Flags): Promise<void> {
   const { state } = await readStatus(run.context, record);
   if (state !== "running" && state !== "canceled")
     throw new CommandFailed(`replay ${record.id} has already ended`);
-  await show(run, await cancelReplay(run.context, record), { wait: false });
+  const canceled = await cancelReplay(run.context, record).catch((error) => {
+    if (!isDenied(error)) throw error;
+    throw new CommandFailed(
+      `permission denied: canceling a replay requires ${requiredPermission(run.context.prefix)}`,
+    );
+  });
+  await show(run, canceled, { wait: false });
 }
 
 async function history({ session, context }: Run): Promise<void> {

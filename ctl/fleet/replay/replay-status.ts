@@ -67,6 +67,14 @@ export function isActive({ state }: HostReplay): boolean {
   return state === "waiting" || state === "running";
 }
 
+/** From 0 to 1. A host that hasn't searched its files yet counts as a host of average size that has sent nothing. */
+export function shareSent({ bytes, totalBytes, hosts }: ReplayStatus): number {
+  const requested = hosts.filter(({ state }) => state !== "too old");
+  const searched =
+    requested.filter((host) => host.totalBytes !== null).length / Math.max(1, requested.length);
+  return searched * (totalBytes === 0 ? 1 : Math.min(1, bytes / totalBytes));
+}
+
 function hostReplay(
   agent: string,
   progress: ReplayProgress | undefined,

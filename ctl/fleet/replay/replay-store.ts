@@ -19,7 +19,7 @@ import type { KeyValue, Operation } from "../../../store/client/types.ts";
 import { CommandFailed } from "../../errors.ts";
 import { readFolder } from "../fleet-keys.ts";
 import type { Target } from "../queries/targets.ts";
-import { inBatches, setKey, unguarded } from "../rollout/storage/batches.ts";
+import { inBatches, setKey, unguarded, type Writes } from "../rollout/storage/batches.ts";
 import { type RolloutContext, timeNow } from "../rollout/storage/context.ts";
 
 /** A replay stays in the history this long after its deadline. */
@@ -61,7 +61,7 @@ export interface NewReplay extends Selection {
 
 type Context = Pick<RolloutContext, "client" | "prefix" | "signal">;
 
-function replaysPrefix(prefix: string): string {
+export function replaysPrefix(prefix: string): string {
   return `/.logagent/replays${prefix}/`;
 }
 
@@ -99,17 +99,12 @@ export async function startReplay(context: RolloutContext, replay: NewReplay): P
       success: [put(replayRequestsPrefix(keys) + id, request), put(replayProgressKey(keys, id), NOT_STARTED)],
     };
   });
-  const batches = inBatches([unguarded(put(replaysPrefix(prefix) + id, record)), ...ofHosts]);
   try {
-    // The store authorizes both branches of a transaction, so this checks every permission without writing.
-    for (const { success } of batches) await client.txn({ failure: success }, { signal });
-    for (const { success } of batches) await client.txn({ success }, { signal });
+    await writeIfPermitted(context, [unguarded(put(replaysPrefix(prefix) + id, record)), ...ofHosts]);
   } catch (error) {
     await revoke({ client, signal: AbortSignal.timeout(2_000) }, lease);
     if (!isDenied(error)) throw error;
-    throw new CommandFailed(
-      `permission denied: a replay requires write permission on ${prefix}/<agent-id>/ for each host, and on ${replaysPrefix(prefix)}`,
-    );
+    throw new CommandFailed(`permission denied: a replay requires ${requiredPermission(prefix)}`);
   }
   const old = (await readReplays(context)).slice(0, -HISTORY_MAX);
   for (const one of old) if (one.record.deadlineMs < clock.wallMs()) await revoke(context, one.lease);
@@ -118,8 +113,13 @@ export async function startReplay(context: RolloutContext, replay: NewReplay): P
 
 /** Oldest first. */
 export async function readReplays(context: Context): Promise<readonly StoredReplay[]> {
-  const folder = replaysPrefix(context.prefix);
-  const { kvs } = await readFolder(context, folder);
+  const { kvs } = await readFolder(context, replaysPrefix(context.prefix));
+  return replaysIn(context.prefix, kvs);
+}
+
+/** Parses the keys under {@link replaysPrefix}. Oldest first. */
+export function replaysIn(prefix: string, kvs: readonly KeyValue[]): readonly StoredReplay[] {
+  const folder = replaysPrefix(prefix);
   return kvs
     .toSorted((a, b) => a.createRevision - b.createRevision)
     .flatMap(({ key, value, lease }) => {
@@ -149,11 +149,9 @@ export async function readProgress(
   );
 }
 
-/** Deletes the requests. It can be repeated if it is interrupted. */
-export async function cancelReplay(
-  { client, prefix, user, signal }: RolloutContext,
-  record: ReplayRecord,
-): Promise<ReplayRecord> {
+/** Deletes the requests. It can be repeated if it is interrupted. If the user lacks a permission, it deletes none. */
+export async function cancelReplay(context: RolloutContext, record: ReplayRecord): Promise<ReplayRecord> {
+  const { prefix, user } = context;
   const canceled = { ...record, canceledBy: user };
   const deletions = record.agents.map((agent) =>
     setKey(replayRequestsPrefix(hostKeys(prefix, agent)) + record.id, null),
@@ -164,9 +162,21 @@ export async function cancelReplay(
     value: JSON.stringify(canceled),
     ignoreLease: true,
   };
-  for (const { success } of inBatches([...deletions, mark].map(unguarded)))
-    await client.txn({ success }, { signal });
+  await writeIfPermitted(context, [...deletions, mark].map(unguarded));
   return canceled;
+}
+
+/** What a user needs to start or cancel a replay, as a noun phrase. */
+export function requiredPermission(prefix: string): string {
+  return `write permission on ${prefix}/<agent-id>/ for each host, and on ${replaysPrefix(prefix)}`;
+}
+
+/** Throws the store's error before the first write if any of the writes is forbidden. */
+async function writeIfPermitted({ client, signal }: Context, writes: readonly Writes[]): Promise<void> {
+  const batches = inBatches(writes);
+  // The store authorizes both branches of a transaction, so this checks every permission without writing.
+  for (const { success } of batches) await client.txn({ failure: success }, { signal });
+  for (const { success } of batches) await client.txn({ success }, { signal });
 }
 
 /** If this fails, as it does for another user's replay, the lease expires later. */

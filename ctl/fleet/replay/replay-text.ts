@@ -3,16 +3,17 @@ import { printable } from "../../../base/text/printable.ts";
 import type { ResultOf } from "../../../conf/fleet/history-query.ts";
 import { formatBytes } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
-import { isActive, type ReplayStatus } from "./replay-status.ts";
+import { isActive, type ReplayStatus, shareSent } from "./replay-status.ts";
 
 const BAR_COLUMNS = 30;
 
 /** One host's part of a dry run. */
 export type HostPlan = { readonly agent: string } & (ResultOf<"plan"> | { readonly unknown: string });
 
-export function progressLine({ bytes, totalBytes, records, hosts }: ReplayStatus): string {
+export function progressLine(status: ReplayStatus): string {
+  const { bytes, totalBytes, records, hosts } = status;
   const ended = hosts.filter((host) => !isActive(host)).length;
-  const share = totalBytes === 0 ? ended / Math.max(1, hosts.length) : bytes / totalBytes;
+  const share = shareSent(status);
   const bar = "#".repeat(Math.floor(share * BAR_COLUMNS)).padEnd(BAR_COLUMNS, "-");
   const sent = `${formatBytes(bytes)} of ${formatBytes(totalBytes)}, ${counted(records, "record")}`;
   return `[${bar}] ${Math.floor(share * 100)}%  ${sent}, ${ended} of ${counted(hosts.length, "host")} finished`;
