@@ -7,6 +7,7 @@ import { hostModule } from "./host/host-module.ts";
 import { builtPage } from "./http/built-page.ts";
 import type { ConsoleModule } from "./http/module.ts";
 import { type RunningConsole, type ServerOptions, startServer } from "./http/server.ts";
+import { replayModule } from "./replay/replay-module.ts";
 import { storeModule } from "./store/store-module.ts";
 
 type Defaulted = "page" | "modules" | "clock" | "random";
@@ -26,5 +27,5 @@ export async function startConsole(options: ConsoleOptions): Promise<RunningCons
 /** Modules have state, so each console gets its own instances. */
 function consoleModules(): ConsoleModule[] {
   const caches = new FleetCaches();
-  return [hostModule(caches), changeModule(), fleetModule(caches), storeModule()];
+  return [hostModule(caches), changeModule(), fleetModule(caches), replayModule(), storeModule()];
 }

@@ -2,6 +2,7 @@ import { ChangeView } from "./change/change-view.tsx";
 import { FleetView } from "./fleet/fleet-view.tsx";
 import { Host } from "./host/host-view.tsx";
 import { Tail } from "./host/tail-view.tsx";
+import { ReplayView } from "./replay/replay-view.tsx";
 import type { View } from "./shell/app.tsx";
 import { StoreView } from "./store/store-view.tsx";
 
@@ -11,5 +12,6 @@ export const VIEWS = new Map<string, View>([
   ["tail", { component: Tail, tab: "fleet" }],
   ["change", { component: ChangeView, tab: "change" }],
   ["fleet", { component: FleetView, tab: "fleet" }],
+  ["replay", { component: ReplayView, tab: "replay" }],
   ["store", { component: StoreView, tab: "store" }],
 ]);

@@ -102,7 +102,7 @@ export default {
       "verify",
     ]),
     ...layers("ctl/fleet/rollout/", ["storage", "history", "gates", "*", "cli"]),
-    ...layers("console/server/", ["http", "fleet host change store"]),
+    ...layers("console/server/", ["http", "fleet host change replay store"]),
 
     usedOnlyBy("logagent/outputs/", "kafkajs|@platformatic/kafka"),
     usedOnlyBy("store/(server|client)/", "@grpc/grpc-js"),

@@ -1,0 +1,73 @@
+/** Turns a replay's status into messages whose size doesn't depend on the number of hosts. */
+import {
+  type HostReplay,
+  isActive,
+  type ReplayStatus,
+  shareSent,
+} from "../../../ctl/fleet/replay/replay-status.ts";
+import type { ReplayRecord } from "../../../ctl/fleet/replay/replay-store.ts";
+import {
+  HOST_STATES,
+  HOSTS_PER_PAGE,
+  type HostState,
+  type ReplayHost,
+  type ReplayMessage,
+  type ReplaySummary,
+} from "../../protocol/replay.ts";
+
+/** For the problems of one host, and for its notes. */
+const TEXTS_MAX = 10;
+const CHARACTERS_MAX = 1_000;
+
+export function summaryOf(status: ReplayStatus, { canceledBy }: ReplayRecord): ReplaySummary {
+  const { hosts, ...rest } = status;
+  const counts: Partial<Record<HostState, number>> = {};
+  for (const state of hosts.map(stateOf)) counts[state] = (counts[state] ?? 0) + 1;
+  return { ...rest, canceledBy: canceledBy ?? null, share: shareSent(status), counts };
+}
+
+/** Worst first. A page number that is out of range selects the nearest page. */
+export function hostPage({ hosts }: ReplayStatus, query: URLSearchParams): Omit<ReplayMessage, "replay"> {
+  const state = HOST_STATES.find((one) => one === query.get("state"));
+  const search = (query.get("search") ?? "").trim().toLowerCase();
+  const matching = hosts
+    .filter(
+      (host) => (state === undefined || stateOf(host) === state) && host.agent.toLowerCase().includes(search),
+    )
+    .sort(
+      (a, b) =>
+        HOST_STATES.indexOf(stateOf(a)) - HOST_STATES.indexOf(stateOf(b)) || detailRank(a) - detailRank(b),
+    );
+  const lastPage = Math.ceil(matching.length / HOSTS_PER_PAGE);
+  const page = Math.max(1, Math.min(lastPage, Math.trunc(Number(query.get("page"))) || 1));
+  const shown = matching.slice((page - 1) * HOSTS_PER_PAGE, page * HOSTS_PER_PAGE);
+  return { hosts: shown.map(rowOf), matching: matching.length, page };
+}
+
+function stateOf({ state, problems }: HostReplay): HostState {
+  return state === "done" && problems.length > 0 ? "incomplete" : state;
+}
+
+function detailRank({ problems, blockedBy, notes }: HostReplay): number {
+  return problems.length > 0 ? 0 : blockedBy !== null ? 1 : notes.length > 0 ? 2 : 3;
+}
+
+function rowOf(host: HostReplay): ReplayHost {
+  const { blockedBy, problems, notes } = host;
+  return {
+    ...host,
+    state: stateOf(host),
+    blockedBy: blockedBy !== null && isActive(host) ? truncated(blockedBy) : null,
+    problems: limited(problems),
+    notes: limited(notes),
+  };
+}
+
+function limited(texts: readonly string[]): readonly string[] {
+  const more = texts.length > TEXTS_MAX ? [`${texts.length - TEXTS_MAX} more: see logctl replay status`] : [];
+  return [...texts.slice(0, TEXTS_MAX).map(truncated), ...more];
+}
+
+function truncated(text: string): string {
+  return text.length > CHARACTERS_MAX ? `${text.slice(0, CHARACTERS_MAX).toWellFormed()}…` : text;
+}
