@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { hostKeys, replayProgressKey } from "../../../conf/fleet/keys.ts";
 import { NOT_STARTED, type ReplayProgress } from "../../../conf/fleet/replay.ts";
+import { eventually } from "../../support/process.ts";
 import { logctl } from "../../unit/ctl/run-logctl.ts";
 import { Browser } from "./harness/browser.ts";
-import { Harness } from "./harness/harness.ts";
+import { Harness, LONG_TIMEOUT } from "./harness/harness.ts";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const stack = new AsyncDisposableStack();
@@ -16,6 +17,12 @@ async function ctl(...args: string[]): Promise<string> {
   const { code, stdout, stderr } = await logctl(args, harness.store);
   assert.equal(code, 0, stderr);
   return String(stdout);
+}
+
+async function watchers(): Promise<number> {
+  const metrics = await (await fetch(`${harness.store.endpoint}/metrics`)).text();
+  const [, count] = /^etcd_debugging_mvcc_watcher_total (\d+)$/m.exec(metrics) ?? assert.fail(metrics);
+  return Number(count);
 }
 
 /** The hosts have no agents, so the test writes their progress. */
@@ -48,6 +55,7 @@ test("an operator follows a replay on 2,000 hosts, finds the hosts with problems
   await page.getByText("25%, 500 of 2,000 hosts done").waitFor();
   await tab.assertAccessible();
   await tab.screenshot("replays");
+  const withFleet = (await watchers()) - 1;
 
   await page.getByRole("link", { name: `Replay ${id}` }).click();
   await page.getByText("1 to 50 of 2,000 hosts").waitFor();
@@ -83,6 +91,12 @@ test("an operator follows a replay on 2,000 hosts, finds the hosts with problems
 
   await page.goto(`${harness.url}/#/replay/unknown`);
   await page.getByText("There is no such replay").waitFor();
+
+  // The view's watch ends with the page.
+  await page.getByRole("link", { name: "Replays" }).click();
+  await eventually(async () => assert.equal(await watchers(), withFleet + 1), LONG_TIMEOUT);
+  await page.getByRole("link", { name: "Store" }).click();
+  await eventually(async () => assert.equal(await watchers(), withFleet), LONG_TIMEOUT);
 });
 
 test("viewing and canceling need the user's own permissions", async () => {
