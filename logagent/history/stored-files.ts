@@ -3,6 +3,7 @@ import { hash, randomUUID } from "node:crypto";
 import { closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
+import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { decompress, eachChunk, isCompressed, whyUnreadable } from "../inputs/file/fs/decompress.ts";
 import { FINGERPRINT_BYTES, holdsBefore, isSameBytes } from "../inputs/file/fs/hash.ts";
 import { openAgain } from "../inputs/file/fs/open.ts";
@@ -91,7 +92,8 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   const { size: fileSize, mtimeMs } = fstatSync(fd);
   const size = writtenSize(fd, fileSize);
   const checkpoint = checkpointOf(candidate, { fd, size });
-  if (checkpoint === undefined && role === "candidate") return undefined;
+  const isForeign = role === "candidate" || excludedPaths(context.entry)?.has(candidate.path) === true;
+  if (checkpoint === undefined && isForeign) return undefined;
   const opened = files.move();
   return {
     id: checkpoint?.id ?? derivedId(candidate, fd),

@@ -61,7 +61,7 @@ const { logs } = stack.use(await startAgent({ endpoint, sink: { type: "file", pa
 const line = (text: string) => `${new Date(Date.now() - 60_000).toISOString()} ${text}\n`;
 writeFileSync(`${logs}/app.log.1`, line("rotated"));
 writeFileSync(`${logs}/app.log`, line("live"));
-const entry = { path: `${logs}/*.log`, topic: "app", excludePaths: [`${logs}/private.log`] };
+const entry = { path: `${logs}/*.log`, topic: "app", excludePaths: [`${logs}/private.log`, `${logs}/*.3`] };
 await operator.ok("put /logagent/web1/collect_config", JSON.stringify([entry]));
 await eventually(() => assert.ok(delivered("app").includes("live")), WAIT);
 
@@ -128,6 +128,12 @@ test("a replay reads neither a symlink to outside of allow nor an excluded file"
   writeFileSync(`${logs}/private.log.1`, line("rotated file of an excluded log"));
   const { stdout } = await operator.run("replay --host web1 --since 1h --topic guarded --wait");
   assert.deepEqual(delivered("guarded"), ["live", "rotated"], stdout);
+});
+
+test("a replay skips an excluded rotated file that was never shipped", async () => {
+  writeFileSync(`${logs}/app.log.3`, line("excluded rotated file"));
+  await operator.run("replay --host web1 --since 1h --topic skipped --wait");
+  assert.deepEqual(delivered("skipped"), ["live", "rotated"]);
 });
 
 test("the keys of a replay are not taken for settings or hosts", async () => {
