@@ -56,7 +56,11 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "renamed-within-the-glob": { glob: "app.log*", stopped: [rotateTo("app.log.1")] },
   "renamed-as-declared": { rotated: "kept-*", stopped: [rotateTo("kept-f3a9")] },
   "moved-to-a-subdirectory": { stopped: [(log) => fs.mkdirSync(log.path("old")), rotateTo("old/app.log.1")] },
-  "not-recreated-yet": { stopped: [(log) => log.rename("app.log", "app.log.1")], later: [writeMore] },
+  // The writer keeps the old file until it reopens the path. A long pause in between would be reported as a possible loss.
+  "not-recreated-yet": {
+    stopped: [(log) => log.rename("app.log", "app.log.1")],
+    later: [(log) => log.write(2, "app.log.1"), writeMore],
+  },
   "successor-not-discovered": {
     before: [shipSome, rotateTo("app.log.1")],
     stopped: [writeMore, shift, rotateTo("app.log.1")],

@@ -59,6 +59,8 @@ suite("help", () => {
       "plan",
       "apply",
       "rollout",
+      "replay",
+      "verify",
       "export",
       "fleet",
       "console",

@@ -91,7 +91,8 @@ const CASES: Readonly<Record<FileKind, Record<"valid" | "invalid", readonly stri
       "store: {tls: &tls {ca: ca.pem}}\nsyslog: {tls: *tls}",
     ],
     invalid: [
-      "sinks: {}",
+      "outputs: {}",
+      "sinks: {dr: kafka}",
       "$schema: agent.schema.json",
       "sink: {sasl: {user: a}}",
       "sink: kafka",
