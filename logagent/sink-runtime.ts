@@ -185,7 +185,9 @@ async function openDeliveryLog(
   if (isStandalone(config) || (config.sink.type !== "kafka" && config.sink.type !== "kafkajs"))
     return undefined;
   const hasCheckpoints = Iterator.from(checkpoints.all()).some(({ account }) => account.acked > 0);
-  const deliveries = await DeliveryLog.open({ folder: checkpoints.folder, hasCheckpoints, clock, logger });
+  const { folder } = checkpoints;
+  const offsetOf = (file: string) => checkpoints.get(file)?.offset;
+  const deliveries = await DeliveryLog.open({ folder, hasCheckpoints, offsetOf, clock, logger });
   checkpoints.onSnapshot = () => deliveries.flush();
   return deliveries;
 }

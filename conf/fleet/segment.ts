@@ -19,6 +19,8 @@ export const segmentSchema = z.object({
   filtered: count,
   /** Those of `records` that the sink rejected permanently. */
   rejected: count,
+  /** It is not in the delivery log. It was counted from the file, with rules that may have changed since. */
+  isRecounted: z.boolean().optional(),
   /** Why its records can't be counted. */
   unknown: z.string().optional(),
 });

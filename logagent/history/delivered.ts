@@ -95,7 +95,9 @@ export async function withGapsCounted(
       isCountable(segment) && rules.headers ? await recordOffsets(file, segment, options) : undefined;
     const checksum = offsets?.reduce(addToChecksum, 0) ?? 0;
     counted.push(
-      offsets ? { ...segment, topics, records: offsets.length, checksum, unknown: undefined } : segment,
+      offsets
+        ? { ...segment, topics, records: offsets.length, checksum, unknown: undefined, isRecounted: true }
+        : segment,
     );
   }
   return counted;

@@ -27,6 +27,8 @@ const EXACT_RECORDS_MAX = 500_000;
 const REFINED = { segmentsMax: 500, rangesMax: 10_000 } as const;
 /** Bounds what one agent's responses can make `logctl` hold. */
 const PAGES_MAX = 1_000;
+const RECOUNT_DIFFERS =
+  "the delivery log has a gap here, and Kafka lacks records that the entry's current rules make of it";
 
 export interface VerifyDeps {
   readonly ask: AskAgent;
@@ -179,7 +181,7 @@ class Verifier {
   /** Reports a segment whose exact count differs from the agent's. */
   async #explain(check: Check): Promise<readonly never[]> {
     const { file, tally } = check;
-    const { from, to, topics, firstMs, records, rejected } = tally.segment;
+    const { from, to, topics, firstMs, records, rejected, isRecounted } = tally.segment;
     addCounts(check);
     // With more records, or with others, the file was also shipped under different rules.
     const absent = records - rejected - tally.records;
@@ -191,6 +193,7 @@ class Verifier {
     if (retentions.some(({ horizonMs }) => firstMs <= horizonMs)) file.expired.push(...ranges);
     else if (retentions.some(({ isCompacted }) => isCompacted))
       file.unknown.push({ from, to, reason: "the topic is compacted" });
+    else if (isRecounted) file.unknown.push({ from, to, reason: RECOUNT_DIFFERS });
     else file.missing.push(...ranges);
     return [];
   }

@@ -6,6 +6,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { canMerge, merged } from "../../../conf/fleet/segment.ts";
+import type { Delivery } from "../../outputs/output.ts";
 import {
   decodeHeader,
   decodeSegment,
@@ -13,11 +14,14 @@ import {
   encodeSegment,
   type FileSegment,
 } from "./segment-codec.ts";
+import { segmentOf } from "./segment-of.ts";
+import { SentSegments } from "./sent-segments.ts";
 
 const CURRENT = "deliveries.jsonl";
 const PREVIOUS = "deliveries.previous.jsonl";
 /** The segments that are not in the log yet. */
 const RECENT = "deliveries.recent.jsonl";
+const SENT = "deliveries.sent.jsonl";
 /** The log is rotated at this size, and one previous file is kept. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const HEADER_BYTES_MAX = 128;
@@ -33,6 +37,8 @@ export interface DeliveryLogOptions {
   readonly folder: string;
   /** Whether the agent has shipped anything before. If so, a new log is incomplete up to now. */
   readonly hasCheckpoints: boolean;
+  /** The offset of a file's checkpoint. */
+  readonly offsetOf: (file: string) => number | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fileBytesMax?: number;
@@ -55,6 +61,9 @@ export class DeliveryLog {
   /** By file ID: the segment that can still grow. */
   readonly #open = new Map<string, FileSegment>();
   #closed: FileSegment[];
+  readonly #sent: SentSegments;
+  /** By file ID: where the log ends, if a crash has left it ahead of the checkpoint. */
+  readonly #aheadTo = new Map<string, number>();
   /** When each file begins. Undefined if it doesn't exist. */
   #previousSinceMs: number | undefined;
   #sinceMs: number;
@@ -71,10 +80,14 @@ export class DeliveryLog {
       readonly previous: LogFile | undefined;
       readonly current: LogFile | undefined;
       recent: FileSegment[];
+      readonly sent: SentSegments;
     },
   ) {
     this.#options = options;
     this.#closed = found.recent;
+    this.#sent = found.sent;
+    for (const { file, to } of found.recent)
+      if (to > (options.offsetOf(file) ?? 0)) this.#aheadTo.set(file, to);
     this.#previousSinceMs = found.current && found.previous?.sinceMs;
     this.#sinceMs = found.current?.sinceMs ?? (options.hasCheckpoints ? options.clock.wallMs() : 0);
     this.#bytes = found.current?.bytes ?? 0;
@@ -83,22 +96,43 @@ export class DeliveryLog {
   /** A file that is unreadable or has another version counts as missing, and is replaced. */
   static async open(options: DeliveryLogOptions): Promise<DeliveryLog> {
     const { folder } = options;
-    const [previous, current, recent] = await Promise.all([
+    const [previous, current, recent, sent] = await Promise.all([
       inspect(join(folder, PREVIOUS)),
       inspect(join(folder, CURRENT)),
       readFile(join(folder, RECENT), "utf8").catch(() => ""),
+      SentSegments.open(join(folder, SENT)),
     ]);
     const lines = current === undefined ? [] : recent.split("\n");
     return new DeliveryLog(options, {
       previous,
       current,
+      sent,
       recent: lines.flatMap((line) => decodeSegment(line) ?? []),
     });
+  }
+
+  /**
+   * Call this before the sink gets a delivery. Returns the segment to {@link add} when it is acknowledged, or undefined
+   * if the log has it already. `filtered` is the number of records that the rules dropped from it.
+   */
+  prepare(
+    delivery: Delivery,
+    { filtered, isExactlyOnce }: { readonly filtered: number; readonly isExactlyOnce: boolean },
+  ): FileSegment | undefined {
+    const loggedTo = this.#aheadTo.get(delivery.file.id) ?? 0;
+    if (loggedTo > 0 && delivery.spans.to <= loggedTo) return undefined;
+    const segment = segmentOf(delivery, { filtered, loggedTo });
+    if (isExactlyOnce) {
+      this.#isDirty = true;
+      this.#sent.add(segment);
+    }
+    return segment;
   }
 
   /** Call this for the deliveries of a file in order, as its checkpoint moves over them. */
   add(segment: FileSegment): void {
     this.#isDirty = true;
+    this.#addCommitted(this.#sent.acknowledged(segment));
     const last = this.#open.get(segment.file);
     if (last !== undefined && fitsInto(last, segment)) {
       this.#open.set(segment.file, merged(last, segment));
@@ -110,6 +144,7 @@ export class DeliveryLog {
 
   /** Writes what was added before the call. Calls must not overlap. Never rejects. */
   async flush(): Promise<void> {
+    this.#addCommitted(this.#sent.takeCommitted(this.#options.offsetOf));
     if (!this.#isDirty) return;
     this.#isDirty = false;
     const { folder, clock, logger } = this.#options;
@@ -121,6 +156,7 @@ export class DeliveryLog {
       this.#closed.push(segment);
     }
     const recent = [...this.#open.values()];
+    const compactSent = this.#sent.prepareCompaction();
     try {
       await this.#append(this.#closed.length);
       await writeFile(join(folder, `${RECENT}.tmp`), recent.map(encodeSegment).join(""), { mode: 0o600 });
@@ -141,11 +177,13 @@ export class DeliveryLog {
       // The checkpoints need the space more.
       if (errorCode(error) === "ENOSPC" && this.#readers === 0) await this.#dropPrevious();
     }
+    await compactSent();
   }
 
   /** `snapshot` is called at the instant that the reader shows. */
   async read(snapshot: () => void): Promise<DeliveryLogReader> {
     while (this.#rotating !== undefined) await this.#rotating.catch(() => undefined);
+    this.#addCommitted(this.#sent.takeCommitted(this.#options.offsetOf));
     snapshot();
     this.#readers += 1;
     const { folder } = this.#options;
@@ -170,6 +208,17 @@ export class DeliveryLog {
         this.#readers -= 1;
       },
     };
+  }
+
+  /** They are not merged, because after a crash the log may have some already, and a reader skips those. */
+  #addCommitted(segments: readonly FileSegment[]): void {
+    for (const segment of segments) {
+      const open = this.#open.get(segment.file);
+      if (open !== undefined) this.#closed.push(open);
+      this.#open.delete(segment.file);
+      this.#closed.push(segment);
+      this.#isDirty = true;
+    }
   }
 
   /** Moves the first `count` closed segments to the log. */

@@ -2,22 +2,27 @@ import { addToChecksum } from "../../../conf/fleet/segment.ts";
 import { type Delivery, topicsOf } from "../../outputs/output.ts";
 import type { FileSegment } from "./segment-codec.ts";
 
-/** Summarizes a delivery for the delivery log. `filtered` is the number of records that the rules dropped from it. */
-export function segmentOf(delivery: Delivery, filtered: number): FileSegment {
+/** Summarizes a delivery for the delivery log. Records before `loggedTo` are left out. */
+export function segmentOf(
+  delivery: Delivery,
+  { filtered, loggedTo }: { readonly filtered: number; readonly loggedTo: number },
+): FileSegment {
   const { file, spans, readAtMs, headers } = delivery;
   const { base, count, starts, positions = starts, from, to } = spans;
-  let sum = 0;
-  for (let record = 0; record < count; record++) sum += positions[record]!;
+  let [first, sum] = [0, 0];
+  if (loggedTo > from) while (first < count && base + positions[first]! < loggedTo) first++;
+  const records = count - first;
+  for (let record = first; record < count; record++) sum += positions[record]!;
   return {
     file: file.id,
     path: file.path,
     topics: [...topicsOf(delivery)],
-    from,
+    from: Math.max(from, loggedTo),
     to,
     firstMs: Math.floor(readAtMs),
     lastMs: Math.floor(readAtMs),
-    records: count,
-    checksum: addToChecksum(sum, count * (base % 2 ** 32)),
+    records,
+    checksum: addToChecksum(sum, records * (base % 2 ** 32)),
     filtered,
     rejected: 0,
     unknown: headers ? undefined : 'the entry has "headers": false',

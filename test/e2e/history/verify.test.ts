@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { appendFileSync, rmSync } from "node:fs";
+import { appendFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
+import { encodeHeader } from "../../../logagent/state/deliveries/segment-codec.ts";
 import { uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
 import { numbered, offsetOf, PATIENT, rotate, startFleet, textOf, writeLines } from "./fixture.ts";
@@ -99,6 +100,34 @@ test("knows what a deleted file had, after a crash too, and says that it cannot 
   assert.partialDeepStrictEqual(report, { code: 1, result: "missing", repair: { state: "incomplete" } });
   assert.partialDeepStrictEqual(rangesOf(report), [{ records: 1, isExact: false }]);
   assert.match(report.repair.hosts[0].problems[0], /no longer on disk/);
+});
+
+test("a crash that is followed by other rules raises no false alarm", async () => {
+  await using host = await fleet.host();
+  const [topic, other, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "app.log")];
+  const entry = { path: log, topic, delivery: "exactly-once" };
+  await host.collect({ ...entry, exclude: ["7$"] });
+  writeLines(log, numbered(0, 100));
+  // Usually before the next checkpoint write.
+  await eventually(async () => assert.match(await host.tasks(), /"linesAcked": ?90/), PATIENT);
+  await host.restart();
+  await host.collect({ ...entry, topic: other });
+  await host.drained();
+  assert.partialDeepStrictEqual(await host.verify(), { code: 0, hosts: [{ files: [{ records: 90 }] }] });
+
+  // As in a power failure, the delivery log loses its end. Only the file is left to count from.
+  await host.running().stop();
+  const folder = path.join(path.dirname(host.configFile), "data/checkpoints");
+  writeFileSync(path.join(folder, "deliveries.jsonl"), encodeHeader(0));
+  for (const name of ["recent", "sent"]) rmSync(path.join(folder, `deliveries.${name}.jsonl`));
+  await host.restart();
+  await host.collect({ ...entry, topic: other });
+  assert.partialDeepStrictEqual(await host.verify(), {
+    code: 3,
+    hosts: [{ files: [{ result: "unknown" }] }],
+  });
+  await host.collect({ ...entry, exclude: ["7$"] });
+  await eventually(async () => assert.equal((await host.verify()).result, "complete"), PATIENT);
 });
 
 test("records that retention has deleted are expired, not missing", async () => {

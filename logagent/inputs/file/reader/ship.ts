@@ -13,7 +13,6 @@ import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../runtime/rules/rule-scheduler.ts";
 import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
-import { segmentOf } from "../../../state/deliveries/segment-of.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { hashOf, TAIL_BYTES } from "../fs/hash.ts";
 import { findHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../fs/holes.ts";
@@ -286,7 +285,8 @@ async function deliver(
   const { clock, sink, deliveries } = shipping.context.deps;
   const { cursor } = shipment;
   const delivery = deliveryOf(settingsOf(shipment, shipping), { file: cursor.acks, spans, readAtMs });
-  const segment = deliveries && segmentOf(delivery, droppedRecords);
+  const isExactlyOnce = shipping.context.entry.delivery === "exactly-once";
+  const segment = deliveries?.prepare(delivery, { filtered: droppedRecords, isExactlyOnce });
   const nowMs = clock.monotonicMs();
   // Register it first: acknowledgements may arrive before the delivery resolves.
   cursor.acks.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs, segment });

@@ -33,7 +33,7 @@ export interface TailDeps {
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
   /** Absent if nothing can verify the deliveries: the agent has no store, or the sink is not Kafka. */
-  readonly deliveries?: Pick<DeliveryLog, "add"> | undefined;
+  readonly deliveries?: Pick<DeliveryLog, "prepare" | "add"> | undefined;
   /** By entry path: the running tasks that have finished their first scan. Replays use their rules and metadata. */
   readonly scanned?: Map<string, SourceContext>;
   /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdirSync, rmSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
 import { GAP, reconciled } from "../../../../logagent/history/reconcile.ts";
+import type { ShippedFile } from "../../../../logagent/outputs/output.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
-import { temporaryFolder } from "../../../support/process.ts";
+import { eventually, temporaryFolder } from "../../../support/process.ts";
 
 /** One record at `from`, which was read `from` seconds after the epoch. */
 const segment = (from: number, to: number, file = "a") => {
@@ -28,7 +29,7 @@ function fixture(options = {}) {
   const clock = { ...systemClock, wallMs: () => time.nowMs };
   const logger = createLogger({ name: "test", level: "fatal" });
   const open = (hasCheckpoints = false) =>
-    DeliveryLog.open({ folder, clock, logger, hasCheckpoints, ...options });
+    DeliveryLog.open({ folder, clock, logger, hasCheckpoints, offsetOf: () => undefined, ...options });
   return { folder, time, open };
 }
 
@@ -117,4 +118,69 @@ test("reconciled() accounts for each acknowledged byte once, and marks what the 
     all.map(({ from, to, unknown }) => `${from}-${to}${unknown === GAP ? " gap" : ""}`),
     ["5-10 gap", "10-20", "20-30 gap", "30-40", "40-50 gap", "50-60", "60-100 gap"],
   );
+});
+
+/** Prepares a delivery with a record at every tenth offset. */
+function send(log: DeliveryLog, [from, to]: readonly [number, number], { isExactlyOnce = true } = {}) {
+  const count = (to - from) / 10;
+  const starts = Uint32Array.from({ length: count }, (_, record) => record * 10);
+  const spans = { bytes: Buffer.alloc(to - from), base: from, count, starts, ends: starts, from, to };
+  const file = { id: "a", path: "/a.log" } as ShippedFile;
+  return log.prepare({ topic: "t", file, spans, readAtMs: 0, headers: true }, { filtered: 0, isExactlyOnce });
+}
+
+test("the delivery log has the transactions that committed just before a crash, and not the aborted ones", async () => {
+  const checkpoint = { offset: 0 };
+  const { folder, open } = fixture({ offsetOf: () => checkpoint.offset });
+  const log = await open();
+  log.add(send(log, [0, 20])!);
+  checkpoint.offset = 20;
+  send(log, [20, 50]);
+  await log.flush();
+  send(log, [50, 60]);
+  send(log, [60, 90]);
+  await eventually(() =>
+    assert.match(readFileSync(path.join(folder, "deliveries.sent.jsonl"), "utf8"), /\[60,90,/),
+  );
+
+  const next = await open(true);
+  await next.flush();
+  checkpoint.offset = 60;
+  const committed = [
+    [0, 20, 2],
+    [20, 50, 3],
+    [50, 60, 1],
+  ];
+  assert.deepEqual((await contents(next)).ranges, committed);
+  next.add(send(next, [60, 100], { isExactlyOnce: false })!);
+  checkpoint.offset = 100;
+  await next.flush();
+  assert.deepEqual((await contents(await open(true))).ranges, [...committed, [60, 100, 4]]);
+});
+
+test("the delivery log has a transaction whose acknowledgment was lost with the connection", async () => {
+  const log = await fixture().open();
+  send(log, [0, 20]);
+  send(log, [20, 30]);
+  log.add(send(log, [20, 50])!);
+  assert.deepEqual((await contents(log)).ranges, [
+    [0, 20, 2],
+    [20, 50, 3],
+  ]);
+});
+
+test("the delivery log has no gap if a crash left it ahead of the checkpoint", async () => {
+  const { open } = fixture({ offsetOf: () => 20 });
+  const atLeastOnce = { isExactlyOnce: false };
+  const log = await open();
+  log.add(send(log, [0, 50], atLeastOnce)!);
+  await log.flush();
+  const next = await open(true);
+  assert.equal(send(next, [20, 40], atLeastOnce), undefined);
+  assert.partialDeepStrictEqual(send(next, [40, 70], atLeastOnce), {
+    from: 50,
+    to: 70,
+    records: 2,
+    checksum: 110,
+  });
 });

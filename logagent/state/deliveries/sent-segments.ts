@@ -1,0 +1,104 @@
+import { appendFile, readFile, rename, writeFile } from "node:fs/promises";
+import { decodeSegment, encodeSegment, type FileSegment } from "./segment-codec.ts";
+
+/** Beyond this many files, the oldest is forgotten. Only files whose checkpoints are gone add up. */
+const FILES_MAX = 20_000;
+
+/**
+ * A write-ahead log of exactly-once deliveries. A transaction can commit without the agent seeing the acknowledgment,
+ * after a crash or a lost connection. The checkpoint then takes its offset from Kafka, and this log says what was sent
+ * up to it. Nothing waits for a write, and a failed one only leaves a gap in the delivery log.
+ */
+export class SentSegments {
+  readonly #path: string;
+  /** By file ID, ascending: the segments whose outcome is not known. */
+  readonly #unsettled = new Map<string, FileSegment[]>();
+  /** What the file should contain. */
+  #contents: FileSegment[] = [];
+  /** How many of them it has. Undefined if it must be replaced. */
+  #written: number | undefined;
+  #writing: Promise<void> | undefined;
+
+  private constructor(path: string) {
+    this.#path = path;
+  }
+
+  static async open(path: string): Promise<SentSegments> {
+    const sent = new SentSegments(path);
+    const lines = (await readFile(path, "utf8").catch(() => "")).split("\n");
+    for (const segment of lines.flatMap((line) => decodeSegment(line) ?? [])) sent.#remember(segment);
+    return sent;
+  }
+
+  /** Call this before the sink gets the delivery. */
+  add(segment: FileSegment): void {
+    this.#remember(segment);
+    this.#writing ??= this.#write();
+  }
+
+  /** Returns the earlier segments of the file, which were committed without an acknowledgment. */
+  acknowledged({ file, from, to }: FileSegment): readonly FileSegment[] {
+    const unsettled = this.#unsettled.get(file);
+    if (unsettled === undefined) return [];
+    const committed = takeUpTo(unsettled, from);
+    const own = unsettled.shift();
+    // If the range differs, the rest was aborted, and the file is now shipped at least once.
+    if (own?.from !== from || own.to !== to || unsettled.length === 0) this.#unsettled.delete(file);
+    return committed;
+  }
+
+  /** Removes and returns the segments that their checkpoints have moved over. */
+  takeCommitted(offsetOf: (file: string) => number | undefined): readonly FileSegment[] {
+    return [...this.#unsettled].flatMap(([file, unsettled]) => {
+      const committed = takeUpTo(unsettled, offsetOf(file) ?? 0);
+      if (unsettled.length === 0) this.#unsettled.delete(file);
+      return committed;
+    });
+  }
+
+  /** Returns a function that drops the segments that are settled now. Call it when the delivery log has written them. */
+  prepareCompaction(): () => Promise<void> {
+    const [kept, length] = [[...this.#unsettled.values()].flat(), this.#contents.length];
+    return async () => {
+      if (kept.length === length) return;
+      [this.#contents, this.#written] = [[...kept, ...this.#contents.slice(length)], undefined];
+      this.#writing ??= this.#write();
+      await this.#writing;
+    };
+  }
+
+  #remember(segment: FileSegment): void {
+    const unsettled = this.#unsettled.get(segment.file) ?? [];
+    // Bytes are only sent again after an abort.
+    while ((unsettled.at(-1)?.to ?? 0) > segment.from) unsettled.pop();
+    unsettled.push(segment);
+    this.#unsettled.set(segment.file, unsettled);
+    this.#contents.push(segment);
+    if (this.#unsettled.size > FILES_MAX)
+      for (const oldest of this.#unsettled.keys().take(1)) this.#unsettled.delete(oldest);
+  }
+
+  async #write(): Promise<void> {
+    try {
+      do {
+        const from = this.#written;
+        const text = this.#contents.slice(from).map(encodeSegment).join("");
+        this.#written = this.#contents.length;
+        if (from !== undefined) await appendFile(this.#path, text, { mode: 0o600 });
+        else {
+          await writeFile(`${this.#path}.tmp`, text, { mode: 0o600 });
+          await rename(`${this.#path}.tmp`, this.#path);
+        }
+      } while (this.#written !== this.#contents.length);
+    } catch {
+      // The delivery log is in the same folder, and reports the failure.
+      this.#written = undefined;
+    }
+    this.#writing = undefined;
+  }
+}
+
+function takeUpTo(segments: FileSegment[], offset: number): FileSegment[] {
+  const next = segments.findIndex(({ to }) => to > offset);
+  return segments.splice(0, next === -1 ? segments.length : next);
+}
