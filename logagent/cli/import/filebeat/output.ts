@@ -1,3 +1,4 @@
+import { resolve } from "node:path";
 import { REASONS, type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import {
@@ -50,7 +51,8 @@ export function convertKafka(kafka: Scope, directory: string): Sink {
   } else ssl.markRest("unnecessary", "TLS is disabled");
 
   const kerberos = kafka.at("kerberos");
-  if (kerberos.exists && kerberos.flag("enabled", true)) sink.sasl = kerberos.attempt(convertKerberos);
+  if (kerberos.exists && kerberos.flag("enabled", true))
+    sink.sasl = kerberos.attempt((scope) => convertKerberos(scope, directory));
   else if (kafka.peek("username"))
     sink.sasl = convertLogin({
       mechanism: kafka.at("sasl.mechanism"),
@@ -84,7 +86,7 @@ export function convertRecords(kafka: Scope, draft: Draft): void {
     const pairs = headers
       .children()
       .map((header) => [header.required("key"), header.text("value") ?? ""] as const);
-    for (const [name] of pairs) refuseSecret(name);
+    for (const [name, value] of pairs) refuseSecret([name], value);
     headers.values();
     if (pairs.length > 0) draft.settings.customHeaders = Object.fromEntries(pairs);
   });
@@ -121,13 +123,13 @@ function convertTemplate(format: Scope, { record }: Draft): string {
   });
 }
 
-function convertKerberos(kerberos: Scope): Sink["sasl"] {
+function convertKerberos(kerberos: Scope, directory: string): Sink["sasl"] {
   if (kerberos.text("auth_type") !== "keytab")
     throw new Unsupported("logagent logs in to Kerberos only with a keytab");
   kerberos.at("config_path").mark("converted", "if it is not /etc/krb5.conf, set KRB5_CONFIG for the agent");
   return {
     mechanism: "gssapi",
-    keytab: kerberos.required("keytab"),
+    keytab: resolve(directory, kerberos.required("keytab")),
     principal: `${kerberos.required("username")}@${kerberos.required("realm")}`,
     serviceName: kerberos.text("service_name"),
   };

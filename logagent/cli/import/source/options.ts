@@ -20,6 +20,8 @@ export interface Option {
   readonly line: number | undefined;
   /** A variable in the value that has neither a value nor a default. */
   readonly unsetVariable?: string | undefined;
+  /** A variable in the value whose name suggests a secret. */
+  readonly secretVariable?: string | undefined;
   /** A later duplicate of a key replaces this option, so converters don't see it. */
   readonly isShadowed?: boolean;
   verdict?: Verdict;
@@ -40,6 +42,9 @@ export const REASONS = {
   otherOutput: "logagent ships only to Kafka",
   unused: "it affects no record that goes to Kafka",
 } as const;
+
+/** These options hold user names and paths, which come from variables such as API_KEY or SECRETS_DIR. */
+const NAMES_OR_PATHS = /(^|\.)(username|ssl|tls|kerberos|paths?)(\.|$)/i;
 
 /** The options below a dotted prefix. Reading a value claims it as converted. The name "" is the prefix itself. */
 export class Scope {
@@ -118,6 +123,10 @@ export class Scope {
     return this.#named(name).flatMap((option) => {
       if (option.unsetVariable !== undefined)
         throw new Unsupported(`the variable ${option.unsetVariable} is not set: export it and import again`);
+      if (option.secretVariable !== undefined && !NAMES_OR_PATHS.test(option.key))
+        throw new Unsupported(
+          `the variable ${option.secretVariable} looks like a secret, so it is not copied`,
+        );
       giveVerdict(option, "converted");
       return option.value ?? [];
     });

@@ -1,8 +1,9 @@
 // Other shippers change a record step by step, but an entry has one set of rules. The importer therefore runs the steps
 // on a model of the record, and derives the rules from where each field ends up.
 import { isSection } from "../../../../conf/collect/entry.ts";
-import { ENVELOPE_FIELDS } from "../../../../conf/collect/static-fields.ts";
+import { ENVELOPE_FIELDS, stringsIn } from "../../../../conf/collect/static-fields.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
+import { isSecretName, isSecretValue } from "../source/secrets.ts";
 
 /** The keys from the top level down to a field. A key may contain dots. */
 export type Path = readonly string[];
@@ -47,7 +48,6 @@ export interface RecordRules {
 /** Temporary objects for fields that can't be created under their final names. */
 const PARSED_HOLDER = "parsed";
 const STATIC_HOLDER = "static";
-const SECRET_NAME = /passw(or)?d|secret|token$|(api|access|private)[_-]?key|authorization|credential/i;
 
 export class RecordModel {
   /** What the old shipper's record has after the steps so far. */
@@ -88,7 +88,7 @@ export class RecordModel {
       for (const [key, inner] of Object.entries(value)) this.set([...path, key], inner);
       return;
     }
-    refuseSecret(path.at(-1) ?? "");
+    refuseSecret(path, value);
     const isReplaced = (field: Field) =>
       startsWith(field.path, path) || (startsWith(path, field.path) && !isOpen(field.origin));
     this.#fields = [
@@ -336,8 +336,9 @@ interface Move {
 }
 
 /** Fields and headers have no references to secrets, and the collect config is no place for a copy. */
-export function refuseSecret(name: string): void {
-  if (SECRET_NAME.test(name)) throw new Unsupported(`${name} looks like a secret, so it is not copied`);
+export function refuseSecret(path: Path, value: unknown): void {
+  if (path.some(isSecretName) || stringsIn(value).some(isSecretValue))
+    throw new Unsupported(`${path.join(".")} looks like a secret, so it is not copied`);
 }
 
 function setAt(object: Record<string, unknown>, [key = "", ...rest]: Path, value: unknown): void {

@@ -144,6 +144,15 @@ suite("importFilebeat()", () => {
     assert.deepEqual(entry.excludePaths, [`/**/*a${escapeGlob("(")}b*${escapeGlob(")")}.log`]);
   });
 
+  test("recognizes a secret by its variable, its parent's name or its value", () => {
+    const fields = `  fields: {a: "\${API_TOKEN}", password: {db: S3CRET}, dsn: "pg://u:S3CRET@db/x", auth: S3CRET, site: eu}\n`;
+    const headers = `  headers: [{key: X-Login, value: Bearer S3CRET-S3CRET}]\n`;
+    const { everything, unsupported } = filebeat(INPUT + fields + OUTPUT + headers, { API_TOKEN: "S3CRET" });
+    assert.doesNotMatch(everything, /S3CRET/);
+    assert.equal(unsupported.length, 6);
+    assert.match(everything, /"site": "eu"/);
+  });
+
   test("copies no secret to the files or the report", () => {
     const login =
       "  username: u\n  password: hunter2\n  ssl.key: '-----BEGIN hunter2'\n  headers: [{key: Authorization, value: hunter2}]\n";

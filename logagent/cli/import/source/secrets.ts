@@ -1,0 +1,12 @@
+const SECRET_NAME = /passw(or)?d|secret|token$|(api|access|private)[_-]?key|^auth$|authorization|credential/i;
+/** A URL with a password, or the value of an Authorization header. */
+const SECRET_VALUE = /:\/\/[^\s/@:]*:[^\s/@]+@|^(Bearer|Basic) \S{8,}$/;
+
+/** Whether a field, header or variable with this name is likely to hold a secret. */
+export function isSecretName(name: string): boolean {
+  return SECRET_NAME.test(name);
+}
+
+export function isSecretValue(text: string): boolean {
+  return SECRET_VALUE.test(text);
+}
