@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { rm, writeFile } from "node:fs/promises";
 import { hostname } from "node:os";
 import { systemClock } from "../../base/async/clock.ts";
-import { errorMessage } from "../../base/errors.ts";
+import { errorCode, errorMessage } from "../../base/errors.ts";
 import { createLogger, type LogLevel } from "../../base/log/logger.ts";
 import { systemRandom } from "../../base/random.ts";
 import { UsageError as BadFlag } from "../../conf/store/command-line.ts";
@@ -15,6 +15,7 @@ import type { Session } from "../../ctl/cli/session.ts";
 import { UsageError } from "../../ctl/errors.ts";
 import { runController } from "../../ctl/fleet/rollout/controller.ts";
 import type { StoreClientOptions } from "../../store/client/client.ts";
+import { isDenied } from "../../store/client/client-error.ts";
 import { type ConsoleOptions, startConsole } from "./console.ts";
 import type { RunningConsole } from "./http/server.ts";
 
@@ -92,12 +93,21 @@ async function control(
       },
       {
         onFinished: ({ id, outcome, why }) => log.info({ id, outcome, why }, "rollout finished"),
-        onError: (error) => log.info({ reason: errorMessage(error) }, "cannot check for abandoned rollouts"),
+        // A console without a login of its own is denied on a store with users, which is normal.
+        onError: (error) =>
+          log[options.credentials === undefined && isLoginError(error) ? "info" : "warn"](
+            { reason: errorMessage(error) },
+            "cannot take over abandoned rollouts, retrying",
+          ),
       },
     );
   } catch (error) {
     log.error({ err: error }, "stopped checking for abandoned rollouts");
   }
+}
+
+function isLoginError(error: unknown): boolean {
+  return isDenied(error) || errorCode(error) === "UserEmpty";
 }
 
 /** Moves the secret from the returned URL into `file`. It must stay out of the store's log, which may be shipped. */

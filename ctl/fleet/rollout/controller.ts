@@ -1,7 +1,6 @@
 /** Takes over rollouts that no process drives. `logctl rollout controller` and the console run it. */
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { CodedError } from "../../../base/errors.ts";
-import { ClientError } from "../../../store/client/client-error.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { takeOverRollout } from "./engine.ts";
 import type { FinishedChange } from "./history/history.ts";
 import type { RolloutContext } from "./storage/context.ts";
@@ -16,7 +15,7 @@ const GRACE_MS = 2_000;
 export interface ControllerEvents {
   readonly onFinished: (finished: FinishedChange) => void;
   /** Called once for each new error. The controller keeps trying. */
-  readonly onError: (error: Error) => void;
+  readonly onError: (error: unknown) => void;
 }
 
 /** Runs until the signal is aborted. Several controllers may run, because the lock lets only one of them drive. */
@@ -33,10 +32,10 @@ export async function runController(
       lastError = undefined;
     } catch (error) {
       if (signal.aborted) return;
-      if (!(error instanceof ClientError || error instanceof CodedError)) throw error;
       // With EBUSY, another process has won the lock.
-      if (error.code !== "EBUSY" && error.message !== lastError) onError(error);
-      lastError = error.code === "EBUSY" ? undefined : error.message;
+      const message = errorCode(error) === "EBUSY" ? undefined : errorMessage(error);
+      if (message !== undefined && message !== lastError) onError(error);
+      lastError = message;
     }
     await sleepUnlessAborted(clock, lastError === undefined ? POLL_MS : RETRY_MS, { signal });
   }

@@ -91,9 +91,10 @@ export function detachChanges(
     await lock.release();
     const endsAtMs = context.clock.monotonicMs() + HAND_OVER_MS;
     for (;;) {
-      const { state, driver } = await readRolloutSnapshot(context);
+      const { state, driver, lease } = await readRolloutSnapshot(context);
       if (state?.change.id !== id) return await readFinished(context, id);
-      if (driver !== undefined) return { id, driver };
+      // If the release has failed, our own lock stays until it expires.
+      if (driver !== undefined && !lock.isOwn(lease)) return { id, driver };
       const own = context.clock.monotonicMs() < endsAtMs ? undefined : await lock.refresh();
       const why =
         "no controller took it over. Run logctl rollout controller or the console, or omit --detach";

@@ -132,6 +132,10 @@ export class RolloutLock implements AsyncDisposable {
     return true;
   }
 
+  isOwn(lease: bigint | undefined): boolean {
+    return this.#leaseIds.has(lease);
+  }
+
   /** Lets another process take over. {@link refresh} acquires the lock again if none has. */
   release(): Promise<void> {
     return this.#release();
