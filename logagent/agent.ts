@@ -100,7 +100,8 @@ export async function runAgent(
     machine: linuxMachine,
     ...sinks.controls,
     buildStatus: () => buildStatus(view),
-    queryHandlerFor: (ip) => lazyQueryHandler(config, { ip, own, sinks, taps, log }),
+    queryHandlerFor: (ip) =>
+      lazyQueryHandler(config, { ip, own, sinks, taps, configState: () => view.config(), log }),
     replaysFor: async (keys, closing) => {
       const { Replays } = await import("./history/replays.ts");
       const signal = AbortSignal.any([closing, signals.stop]);
@@ -198,8 +199,12 @@ function lazyQueryHandler(
   {
     ip,
     sinks,
+    configState,
     ...rest
-  }: { readonly ip: string; readonly sinks: SinkRuntimes } & Pick<QueryDeps, "own" | "taps" | "log">,
+  }: { readonly ip: string; readonly sinks: SinkRuntimes; readonly configState: AgentView["config"] } & Pick<
+    QueryDeps,
+    "own" | "taps" | "log"
+  >,
 ): QueryHandler {
   const parts = { ...rest, supervisor: sinks, sink: sinks, checkpoints: sinks };
   return async (query, signal) => {
@@ -207,7 +212,8 @@ function lazyQueryHandler(
     const history = readHistoryQuery(query);
     if (history !== undefined) {
       const { respondToHistoryQuery } = await import("./history/respond.ts");
-      return respondToHistoryQuery(history, { sinks: sinks.all, clock, log: rest.log });
+      const isConfigRejected = () => configState().failed !== undefined;
+      return respondToHistoryQuery(history, { sinks: sinks.all, isConfigRejected, clock, log: rest.log });
     }
     const { handleQuery } = await import("./control/queries/handle-query.ts");
     return handleQuery(query, { ...parts, config, rules: listRules(config, { ip }), clock, signal });

@@ -10,6 +10,8 @@ import { segmentSchema } from "./segment.ts";
 export const WORKING = JSON.stringify({ isWorking: true });
 /** The part of a response that its lists may fill. */
 export const PAGE_BYTES = 56 * 1024;
+/** For a list of messages in a response. */
+const MESSAGES_BYTES_MAX = 3 * 1024;
 
 const count = z.int().min(0);
 const byteRange = z.object({ sink: z.string(), file: z.string(), path: z.string(), from: count, to: count });
@@ -92,4 +94,10 @@ export function pageOf<Item>(items: Iterable<Item>, bytesMax = PAGE_BYTES): Item
     page.push(item);
   }
   return page;
+}
+
+/** The first messages that fit into a response, and the number of the others. */
+export function shortened(messages: readonly string[]): string[] {
+  const shown = pageOf(messages, MESSAGES_BYTES_MAX);
+  return shown.length === messages.length ? shown : [...shown, `and ${messages.length - shown.length} more`];
 }

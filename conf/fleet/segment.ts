@@ -21,7 +21,7 @@ export const segmentSchema = z.object({
   rejected: count,
   /** It is not in the delivery log. It was counted from the file, with rules that may have changed since. */
   isRecounted: z.boolean().optional(),
-  /** Why its records can't be counted. */
+  /** Why its records can't be counted: `gap` if the delivery log lacks it, or `no-headers`. Newer agents may have more codes. */
   unknown: z.string().optional(),
 });
 

@@ -27,6 +27,8 @@ import { reportText } from "../fleet/verify/report-text.ts";
 import { verify } from "../fleet/verify/verify.ts";
 
 const TIMEOUT_DEFAULT_MS = 60_000;
+/** An agent with journal or syslog entries takes 6 s to respond. */
+const DRAINED_RESPONSE_MS = 10_000;
 /** A repair that an agent has not finished by then is given up, so that cron jobs don't pile up. */
 const REPAIR_MS = 3_600_000;
 const EXIT_CODES: Readonly<Record<Verdict | DrainState["result"], number>> = {
@@ -152,7 +154,7 @@ async function drained({ session, context }: Run, flags: Flags): Promise<void> {
   const hosts = await waitUntilDrained(context, {
     flags,
     waitMs,
-    ask: agentQueries(withRetries(context), Math.max(waitMs, 5_000)),
+    ask: agentQueries(withRetries(context), Math.max(waitMs, DRAINED_RESPONSE_MS)),
   });
   const result =
     (["pending", "unknown"] as const).find((one) => hosts.some((host) => host.result === one)) ?? "drained";

@@ -1,16 +1,25 @@
 import type { Abortable } from "../../base/async/abort.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { counted } from "../../base/text/format.ts";
 import { isFileEntry } from "../../conf/collect/entry.ts";
+import { definitionOf, severityRank } from "../../conf/diagnostics/problems.ts";
 import { msOf } from "../inputs/file/fs/times.ts";
 import { listLogFiles } from "../inputs/file/log-files.ts";
 import type { SourceContext } from "../inputs/file/task/context.ts";
 import { isIgnoredByAge } from "../pipeline/rules/ignore-older.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import { isWrittenUnseen } from "../state/checkpoints/checkpoint.ts";
-import { startingEntries } from "./scope.ts";
+import { messageEntries, startingEntries } from "./scope.ts";
+
+/** A journal task learns of its backlog every 5 s, and syslog messages may still be in a socket's buffer. */
+const MESSAGES_SEEN_MS = 6_000;
 
 /** Why deleting this machine would lose lines. It stats the files, because an idle one is polled only every few seconds. */
-export async function backlogOf(runtime: SinkRuntime, options: Abortable): Promise<readonly string[]> {
+export async function whyNotDrained(
+  runtime: SinkRuntime,
+  options: Abortable & { readonly clock: Clock },
+): Promise<readonly string[]> {
+  if (messageEntries(runtime).length > 0) await options.clock.sleep(MESSAGES_SEEN_MS, options);
   const reasons = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
   for (const context of [...runtime.scanned.values()]) reasons.push(...(await unseenFiles(context, options)));
   const entries = new Map(runtime.supervisor.tasks.map(({ entry }) => [entry.path, entry]));
@@ -18,10 +27,15 @@ export async function backlogOf(runtime: SinkRuntime, options: Abortable): Promi
     .statuses) {
     const entry = entries.get(path);
     const why = problems[0] === undefined ? "" : ` (${problems[0].message})`;
+    const error = problems.find(
+      ({ code }) => severityRank(definitionOf(code).severity) <= severityRank("error"),
+    );
     const messages = Math.ceil(inputStats?.entriesBehind ?? 0);
     if (bytesBehind > 0) reasons.push(`${path}: ${counted(bytesBehind, "byte")} not acknowledged${why}`);
     else if (messages > 0 || oldestUnackedAgeMs > 0)
       reasons.push(`${path}: messages are not acknowledged${why}`);
+    // What the task cannot read is in no count.
+    else if (error !== undefined) reasons.push(`${path}: ${error.message}`);
     else if (state === "starting" && entry !== undefined && !isFileEntry(entry))
       reasons.push(`${path}: its task is not running yet`);
   }

@@ -1,8 +1,6 @@
 /** Tells `logctl verify` what the agent has delivered, from the delivery log, the checkpoints and the loss journal. */
-import { readFile } from "node:fs/promises";
-import { join } from "node:path";
 import type { Abortable } from "../../base/async/abort.ts";
-import { CodedError, errorCode } from "../../base/errors.ts";
+import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
@@ -10,18 +8,17 @@ import type { Selection } from "../../conf/fleet/replay.ts";
 import { addToChecksum, canMerge, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
-import { decodeLosses, type JournaledLoss } from "../state/losses/loss-codec.ts";
-import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../state/losses/loss-journal.ts";
-import { RecordReader, recordOffsets } from "./read-records.ts";
-import { GAP, type Progress, reconciled } from "./reconcile.ts";
+import { readLosses } from "../state/losses/read-losses.ts";
+import { recordOffsets } from "./read-records.ts";
+import { type Progress, reconciled } from "./reconcile.ts";
 import { pathMatcher } from "./scope.ts";
 import { findStored } from "./stored-files.ts";
 
 /** A longer gap in the delivery log is not counted from the file. */
-const GAP_BYTES_MAX = 256 * 1024 * 1024;
+const GAP_BYTES_MAX = 32 * 1024 * 1024;
 
 export interface Delivered {
-  /** In the order of their IDs. A segment may still be a {@link GAP}. */
+  /** In the order of their IDs. A segment may still be a gap. */
   readonly files: readonly DeliveredFile[];
   readonly coveredSinceMs: number;
 }
@@ -45,7 +42,7 @@ export async function deliveredFiles(
       if (segment.lastMs < sinceMs || segment.firstMs >= untilMs || !isWanted(path)) return;
       const { segments } = fileOf(file, path);
       const last = segments.at(-1);
-      const isNext = last !== undefined && canMerge(last, segment) && last.unknown !== GAP;
+      const isNext = last !== undefined && canMerge(last, segment) && last.unknown !== "gap";
       if (isNext) segments[segments.length - 1] = merged(last, segment);
       else segments.push(segment);
     },
@@ -58,7 +55,7 @@ export async function deliveredFiles(
   return { files: [...files.values()].sort((a, b) => (a.id < b.id ? -1 : 1)), coveredSinceMs };
 }
 
-/** The unmerged segments of a byte range. A segment may still be a {@link GAP}. */
+/** The unmerged segments of a byte range. A segment may still be a gap. */
 export async function segmentsIn(
   runtime: SinkRuntime,
   range: { readonly file: string; readonly from: number; readonly to: number },
@@ -75,7 +72,7 @@ export async function segmentsIn(
   return segments;
 }
 
-/** Counts the records of each {@link GAP} from the file, if that is still on disk. */
+/** Counts the records of each gap from the file, if that is still on disk. */
 export async function withGapsCounted(
   runtime: SinkRuntime,
   {
@@ -84,10 +81,12 @@ export async function withGapsCounted(
   }: { readonly id: string; readonly path: string; readonly segments: readonly Segment[] },
   options: Abortable,
 ): Promise<Segment[]> {
-  const isCountable = ({ unknown, from, to }: Segment) => unknown === GAP && to - from <= GAP_BYTES_MAX;
+  const isCountable = ({ unknown, from, to }: Segment) => unknown === "gap" && to - from <= GAP_BYTES_MAX;
   using file = segments.some(isCountable) ? await findStored(runtime.scanned, wanted, options) : undefined;
   if (file === undefined) return [...segments];
-  const { rules, texts } = new RecordReader(file).settings;
+  const settings = file.context.settings.ofPath(file.logPath);
+  if (settings.kind !== "ready") return [...segments];
+  const { rules, texts } = settings;
   const topics = [...new Set(topicsOfEntry({ ...rules, topic: texts.topic }))];
   const counted: Segment[] = [];
   for (const segment of segments) {
@@ -121,17 +120,4 @@ async function eachSegment(
     take(segment);
   }
   return { progress, coveredSinceMs };
-}
-
-async function readLosses(folder: string): Promise<readonly JournaledLoss[]> {
-  const losses = new Map<number, JournaledLoss>();
-  // The current file comes first, because it may be rotated in between.
-  for (const path of [join(folder, LOSSES_FILE), join(folder, LOSSES_PREVIOUS_FILE)]) {
-    try {
-      for (const loss of decodeLosses(await readFile(path), path).losses) losses.set(loss.number, loss);
-    } catch (error) {
-      if (errorCode(error) !== "ENOENT") throw error;
-    }
-  }
-  return [...losses.values()];
 }

@@ -22,6 +22,9 @@ const RUN_LINES_MAX = 2048;
 /** A container runtime splits a long line into rows, so a record can start this far before one of them. */
 const ROWS_LEAD_BYTES = 1024 * 1024;
 
+/** Bounds the memory of a query. */
+const OFFSETS_MAX = 1_000_000;
+
 /** The records of one pipeline run. The buffers are reused for the next. */
 export interface RecordRun {
   readonly spans: LineSpans;
@@ -37,12 +40,16 @@ export class RecordReader {
   readonly #scheduler: RuleScheduler;
   readonly #pipeline: LinePipeline;
 
-  /** Throws CodedError "EUNREADABLE" if the entry has no topic for the file. */
+  /** Throws CodedError "EUNREADABLE" if the entry has no topic for the file, or can't tell whether to ship it. */
   constructor(file: StoredFile) {
     const { context, fd, logPath } = file;
     const settings = context.settings.ofPath(logPath);
     invariant(settings.kind !== "waiting", "the settings of a path don't wait");
     if (settings.kind === "invalid") throw new CodedError("EUNREADABLE", settings.problem);
+    if (settings.isUnfiltered) {
+      const why = "its container's metadata is unknown, so the entry's filters on it cannot be applied";
+      throw new CodedError("EUNREADABLE", `${logPath}: ${why}`);
+    }
     const read = (position: number, length: number) => bytesAt(fd, position, length);
     this.settings = settings;
     this.search = new LineSearch({ ...file, read }, settings.rules, context.deps.clock.wallMs());
@@ -82,6 +89,7 @@ export class RecordReader {
     while (offset < Math.min(to, size)) {
       const base = offset;
       const chunk = buffer.subarray(0, await readInPool(fd, buffer.subarray(0, size - base), base));
+      this.#file.checkUnchanged();
       const isAtEnd = base + chunk.length >= size;
       const readAtMs = clock.wallMs();
       const origin = {
@@ -110,7 +118,7 @@ export class RecordReader {
       if (hole !== undefined && offset === base + hole.from)
         [offset, position] = [base + hole.to, LINE_START];
       else if (isAtEnd) return;
-      else if (offset === base) throw new CodedError("EMOVED", `${path} was truncated while it was read`);
+      else invariant(offset > base, "a chunk holds the longest record");
     }
   }
 
@@ -121,18 +129,25 @@ export class RecordReader {
   }
 }
 
-/** The offsets of the records that start in a range. */
+/** The offsets of the records that start in a range. Undefined if there are too many, or the file cannot be framed. */
 export async function recordOffsets(
   file: StoredFile,
   range: { readonly from: number; readonly to: number },
   options: Abortable,
-): Promise<number[]> {
+): Promise<number[] | undefined> {
   const offsets: number[] = [];
-  for await (const { spans } of new RecordReader(file).runs(range, options))
-    for (const position of (spans.positions ?? spans.starts).subarray(0, spans.count)) {
-      const offset = spans.base + position;
-      if (offset >= range.from && offset < range.to) offsets.push(offset);
+  try {
+    for await (const { spans } of new RecordReader(file).runs(range, options)) {
+      for (const position of (spans.positions ?? spans.starts).subarray(0, spans.count)) {
+        const offset = spans.base + position;
+        if (offset >= range.from && offset < range.to) offsets.push(offset);
+      }
+      if (offsets.length > OFFSETS_MAX) return undefined;
     }
+  } catch (error) {
+    if (error instanceof CodedError) return undefined;
+    throw error;
+  }
   return offsets;
 }
 

@@ -1,8 +1,5 @@
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 
-/** The `unknown` of a segment that was delivered, and is not in the delivery log. */
-export const GAP = "the delivery log has a gap here, and the file is no longer on disk";
-
 /** A file's checkpoint, at the instant that the log shows. */
 export interface Progress {
   readonly path: string;
@@ -51,5 +48,5 @@ export async function* reconciled(
 function gap({ file, path }: Pick<FileSegment, "file" | "path">, start: End, end: End): FileSegment {
   const times = { firstMs: Math.min(start.atMs, end.atMs), lastMs: Math.max(start.atMs, end.atMs) };
   const counts = { records: 0, checksum: 0, filtered: 0, rejected: 0 };
-  return { file, path, topics: [], from: start.offset, to: end.offset, ...times, ...counts, unknown: GAP };
+  return { file, path, topics: [], from: start.offset, to: end.offset, ...times, ...counts, unknown: "gap" };
 }

@@ -1,7 +1,7 @@
 /** Chooses the files and byte ranges of a replay. */
 import type { Abortable } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { counted, someOf } from "../../base/text/format.ts";
+import { counted } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import type { FileRanges, Selection } from "../../conf/fleet/replay.ts";
 import { fileKeyOf, msOf } from "../inputs/file/fs/times.ts";
@@ -9,7 +9,7 @@ import type { SinkRuntime } from "../sink-runtime.ts";
 import { deliveredFiles } from "./delivered.ts";
 import { LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
-import { messageEntries, pathMatcher } from "./scope.ts";
+import { pathMatcher } from "./scope.ts";
 import {
   type Candidate,
   findStored,
@@ -96,19 +96,21 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
       for (const [index, dated] of files.entries()) {
         const key = fileKeyOf(dated.candidate.stats);
         if (handled.has(key)) continue;
-        let file: StoredFile | undefined;
+        using opened = new DisposableStack();
+        let source: ReplaySource | undefined;
         try {
-          if (mayOverlap(dated, files[index + 1], selection))
-            file = await openStored(dated.candidate, search);
+          const isWanted = mayOverlap(dated, files[index + 1], selection);
+          const file = opened.use(isWanted ? await openStored(dated.candidate, search) : undefined);
+          if (file !== undefined && !ids.has(file.id) && file.size > 0)
+            source = sourceOf(file, dated, selection);
         } catch (error) {
           failed(error);
           continue;
         }
-        using _ = file;
         handled.set(key, dated.firstMs);
-        if (file === undefined || ids.has(file.id) || file.size === 0) continue;
-        ids.add(file.id);
-        yield sourceOf(file, dated, selection);
+        if (source === undefined) continue;
+        ids.add(source.file.id);
+        yield source;
       }
     }
     isSettled = listings >= LISTINGS_MAX || (listings > 1 && !hasMoved && handled.size === before);
@@ -234,6 +236,5 @@ async function notesOn(
         `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
       );
   }
-  const others = selection.path === undefined ? messageEntries(runtime) : [];
-  return others.length === 0 ? notes : [...notes, `only files are replayed, not ${someOf(others)}`];
+  return notes;
 }

@@ -1,6 +1,7 @@
 import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
+import { shortened } from "../../conf/fleet/history-query.ts";
 import { type HostKeys, replayProgressKey, replayRequestsPrefix } from "../../conf/fleet/keys.ts";
 import { type ReplayProgress, readReplayRequest, replayProgressSchema } from "../../conf/fleet/replay.ts";
 import { untrustedValue } from "../../conf/fleet/untrusted-json.ts";
@@ -8,9 +9,8 @@ import type { StoreClient } from "../../store/client/client.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { topicProblems } from "../outputs/output.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
-import { shortened } from "./respond.ts";
 import { runReplay } from "./run-replay.ts";
-import { sinkNamed } from "./scope.ts";
+import { leftOut, sinkNamed } from "./scope.ts";
 
 /** Further replays wait for their turn. */
 const RUNNING_MAX = 2;
@@ -97,6 +97,8 @@ export class Replays {
         blockedBy = () => topicProblems(runtime.sink, topics)[0]?.message;
       };
       log.info({ isResumed: progress.state === "running" }, "replay started");
+      if (progress.state === "waiting" && request.files === undefined)
+        progress.notes = leftOut(sinks, request);
       progress.state = "running";
       await runReplay({ id, request, runtime, clock, progress, onTopics, signal });
       progress.state = "done";

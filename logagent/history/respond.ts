@@ -4,7 +4,6 @@ import type { Clock } from "../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { encodeOffsets } from "../../base/offset-list.ts";
-import { someOf } from "../../base/text/format.ts";
 import {
   type DeliveredFile,
   type HistoryKind,
@@ -13,6 +12,7 @@ import {
   pageOf,
   type QueryOf,
   type ResultOf,
+  shortened,
   WORKING,
 } from "../../conf/fleet/history-query.ts";
 import { UNTRUSTED_CHARACTERS_MAX } from "../../conf/fleet/untrusted-json.ts";
@@ -20,15 +20,13 @@ import type { LongRunningResponse } from "../control/queries/responder.ts";
 import { pinFile, pinnedId } from "../outputs/kafka/cluster/cluster-pin.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import { dataPath } from "../state/data-files.ts";
-import { backlogOf } from "./backlog.ts";
+import { whyNotDrained } from "./backlog.ts";
 import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
 import { recordOffsets } from "./read-records.ts";
 import { planReplay } from "./run-replay.ts";
-import { messageEntries, sinkNamed, startingEntries } from "./scope.ts";
+import { leftOut, sinkNamed, startingEntries } from "./scope.ts";
 import { findStored } from "./stored-files.ts";
 
-/** For a list of messages in a response. */
-const MESSAGES_BYTES_MAX = 3 * 1024;
 /** How long a query waits for tasks that are starting. */
 const START = { waitMs: 10_000, pollMs: 100 } as const;
 /** The share of a response that segments fill before their gaps are counted, which makes them longer. */
@@ -36,6 +34,7 @@ const GROWTH_SHARE = 0.8;
 
 export interface HistoryDeps {
   readonly sinks: readonly SinkRuntime[];
+  readonly isConfigRejected: () => boolean;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -59,19 +58,15 @@ export function respondToHistoryQuery(query: HistoryQuery, deps: HistoryDeps): L
     queue = response;
     return response;
   };
-  return { text: WORKING, run };
-}
-
-/** The first messages that fit into a response, and the number of the others. */
-export function shortened(messages: readonly string[]): string[] {
-  const shown = pageOf(messages, MESSAGES_BYTES_MAX);
-  return shown.length === messages.length ? shown : [...shown, `and ${messages.length - shown.length} more`];
+  // A shutdown hook must not wait for another user's dry run.
+  return { text: WORKING, run: query.kind === "backlog" ? respond : run };
 }
 
 async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Promise<ResultOf<HistoryKind>> {
   if (query.kind === "backlog") {
-    const reasons: string[] = [];
-    for (const runtime of deps.sinks) reasons.push(...(await backlogOf(runtime, deps)));
+    const reasons = (await Promise.all(deps.sinks.map((runtime) => whyNotDrained(runtime, deps)))).flat();
+    if (deps.isConfigRejected())
+      reasons.unshift("the agent has rejected its config, so it may not collect every log");
     return { reasons: shortened(reasons) };
   }
   const runtime = sinkNamed(deps.sinks, query.sink);
@@ -88,14 +83,20 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
     }
     case "offsets": {
       using file = await findStored(runtime.scanned, { id: query.file, path: query.path }, deps);
-      const encoded = file && encodeOffsets(await recordOffsets(file, query, deps), UNTRUSTED_CHARACTERS_MAX);
+      const offsets = file && (await recordOffsets(file, query, deps));
+      const encoded = offsets && encodeOffsets(offsets, UNTRUSTED_CHARACTERS_MAX);
       return encoded !== undefined && pageOf(encoded).length === encoded.length ? { encoded } : {};
     }
     case "plan": {
       const plan = await planReplay(runtime, query, deps);
       const starting = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
       const problems = shortened([...starting, ...plan.problems]);
-      return { ...plan, files: pageOf(plan.files), problems, notes: shortened(plan.notes) };
+      return {
+        ...plan,
+        files: pageOf(plan.files),
+        problems,
+        notes: shortened([...leftOut(deps.sinks, query), ...plan.notes]),
+      };
     }
     default:
       return query satisfies never;
@@ -117,14 +118,13 @@ async function deliveries(
       "ETOOMANY",
       `${all[0].path} has too many gaps or losses to report: use a shorter range`,
     );
-  const others = query.path === undefined ? messageEntries(runtime) : [];
   return {
     nowMs: deps.clock.wallMs(),
     coveredSinceMs,
     clusterId: await clusterIdOf(runtime),
     files,
     hasMore: files.length < all.length,
-    notes: others.length === 0 ? [] : [`only files are verified, not ${someOf(others)}`],
+    notes: leftOut(deps.sinks, query),
   };
 }
 

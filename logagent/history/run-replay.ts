@@ -53,7 +53,7 @@ export async function runReplay(sending: Sending): Promise<void> {
     const ranges = request.files?.flatMap((file) => file.ranges);
     const plan = ranges === undefined ? await planReplay(runtime, request, sending) : undefined;
     progress.totalBytes = plan?.bytes ?? ranges?.reduce((sum, [from, to]) => sum + to - from, 0) ?? 0;
-    progress.notes = plan?.notes ?? [];
+    progress.notes.push(...(plan?.notes ?? []));
   }
   const finished = new Set(progress.finished);
   for (let restarts = 0; ; restarts += 1) {

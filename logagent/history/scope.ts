@@ -1,7 +1,9 @@
 /** The sink, entries and paths that a request names. */
 import { CodedError } from "../../base/errors.ts";
 import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
+import { someOf } from "../../base/text/format.ts";
 import { isFileEntry } from "../../conf/collect/entry.ts";
+import type { Selection } from "../../conf/fleet/replay.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 
 /** Throws CodedError "ENOSINK". */
@@ -23,6 +25,21 @@ export function startingEntries({ supervisor, scanned }: SinkRuntime): readonly 
   return supervisor.tasks.flatMap(({ entry }) =>
     isFileEntry(entry) && !scanned.has(entry.path) ? entry.path : [],
   );
+}
+
+/** Notes on the entries that a request for one sink's files leaves out. */
+export function leftOut(
+  sinks: readonly SinkRuntime[],
+  { sink, path }: Pick<Selection, "sink" | "path">,
+): string[] {
+  const messages = path === undefined ? messageEntries(sinkNamed(sinks, sink)) : [];
+  const others = sinks.flatMap(({ name, supervisor }) =>
+    name !== sink && supervisor.tasks.length > 0 ? name : [],
+  );
+  return [
+    ...(messages.length === 0 ? [] : [`only files are included, not ${someOf(messages)}`]),
+    ...(others.length === 0 ? [] : [`only the sink ${sink} is included. Use --sink for ${someOf(others)}`]),
+  ];
 }
 
 /** The paths of the journal and syslog entries, which have no files to read again. */

@@ -1,11 +1,11 @@
 /** Finds an entry's files on disk, including rotated and compressed ones, and gives each the ID that its records have. */
 import { hash, randomUUID } from "node:crypto";
-import { closeSync, fstatSync } from "node:fs";
+import { closeSync, fstatSync, statfsSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { decompress, eachChunk, isCompressed, whyUnreadable } from "../inputs/file/fs/decompress.ts";
-import { FINGERPRINT_BYTES, holdsBefore, isSameBytes } from "../inputs/file/fs/hash.ts";
+import { FINGERPRINT_BYTES, hashBefore, holdsBefore, isSameBytes } from "../inputs/file/fs/hash.ts";
 import { openAgain } from "../inputs/file/fs/open.ts";
 import { bytesAt } from "../inputs/file/fs/probe.ts";
 import { msOf } from "../inputs/file/fs/times.ts";
@@ -21,6 +21,8 @@ import {
 
 /** Enough to find a timestamp after a banner. */
 const HEAD_BYTES = 64 * 1024;
+/** An archive may take this share of the free disk space. Two replays and a query then leave some for the checkpoints. */
+const FREE_SPACE_SHARE = 1 / 4;
 /** A listing is repeated this often while rotation renames its files. */
 const LISTINGS_MAX = 5;
 
@@ -42,6 +44,8 @@ export interface StoredFile extends Disposable {
   readonly isLive: boolean;
   readonly checkpoint: Checkpoint | undefined;
   readonly context: SourceContext;
+  /** Call this after a read. Throws CodedError "EMOVED" if the file has been truncated or rewritten since it was opened. */
+  checkUnchanged(): void;
 }
 
 /** The files of the logs whose paths are wanted. */
@@ -84,13 +88,23 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   let { fd } = files.use(openRaw(candidate));
   const isArchive = isCompressed(fd);
   if (isArchive) {
-    const temporary = { folder: context.deps.checkpoints.folder, name: `replay-${randomUUID()}.tmp` };
-    const content = await decompress(fd, { ...options, ...temporary, endedAtNs: stats.mtimeNs });
+    const { folder } = context.deps.checkpoints;
+    const { bavail, bsize } = statfsSync(folder);
+    const onSize = (bytes: number) => {
+      if (bytes <= bavail * bsize * FREE_SPACE_SHARE) return;
+      throw new CodedError(
+        "EUNREADABLE",
+        `Cannot decompress ${candidate.path}: ${folder} has too little free space`,
+      );
+    };
+    const name = `replay-${randomUUID()}.tmp`;
+    const content = await decompress(fd, { ...options, folder, name, endedAtNs: stats.mtimeNs, onSize });
     if (content === undefined) throw unreadable(candidate, fd);
     fd = files.adopt(content, closeSync);
   }
   const { size: fileSize, mtimeMs } = fstatSync(fd);
   const size = writtenSize(fd, fileSize);
+  const [head, tail] = [hashBefore(fd, Math.min(size, FINGERPRINT_BYTES)), hashBefore(fd, size)];
   const checkpoint = checkpointOf(candidate, { fd, size });
   const isForeign = role === "candidate" || excludedPaths(context.entry)?.has(candidate.path) === true;
   if (checkpoint === undefined && isForeign) return undefined;
@@ -104,6 +118,11 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
     isLive: role === "live" && !isArchive,
     checkpoint,
     context,
+    checkUnchanged() {
+      if (holdsBefore(fd, head, head.length) && holdsBefore(fd, tail, size) && fstatSync(fd).size >= size)
+        return;
+      throw new CodedError("EMOVED", `${candidate.path} was truncated while it was read`);
+    },
     [Symbol.dispose]: () => opened.dispose(),
   };
 }

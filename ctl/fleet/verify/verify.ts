@@ -27,6 +27,14 @@ const EXACT_RECORDS_MAX = 500_000;
 const REFINED = { segmentsMax: 500, rangesMax: 10_000 } as const;
 /** Bounds what one agent's responses can make `logctl` hold. */
 const PAGES_MAX = 1_000;
+/** By the code in a segment's `unknown`. */
+const UNCOUNTABLE = new Map([
+  ["gap", "the delivery log has a gap here, and the agent cannot count the records from the file"],
+  ["no-headers", 'the entry has "headers": false'],
+]);
+const EXTRA_RECORDS = "Kafka also has records that were made with other rules, which could hide missing ones";
+const PARTLY_EXPIRED =
+  "records are absent, and retention has deleted that time from only some of the partitions";
 const RECOUNT_DIFFERS =
   "the delivery log has a gap here, and Kafka lacks records that the entry's current rules make of it";
 
@@ -183,17 +191,21 @@ class Verifier {
     const { file, tally } = check;
     const { from, to, topics, firstMs, records, rejected, isRecounted } = tally.segment;
     addCounts(check);
-    // With more records, or with others, the file was also shipped under different rules.
     const absent = records - rejected - tally.records;
     const exact = tally.records === 0 || rejected > 0 ? undefined : await this.#exactRanges(check);
-    const whole = { from, to, records: absent, isExact: tally.records === 0, topics };
-    const ranges = exact ?? (absent > 0 ? [whole] : []);
+    const unknown = (reason: string) => void file.unknown.push({ from, to, reason });
+    // Kafka has more records if the bytes were also shipped or replayed under other rules.
+    if (exact === undefined && absent < 0) unknown(EXTRA_RECORDS);
+    // The checksum differs, so with as many records as expected, at least one is the wrong one.
+    const atLeast = absent === 0 && rejected === 0 ? 1 : absent;
+    const ranges =
+      exact ?? (atLeast > 0 ? [{ from, to, records: atLeast, isExact: tally.records === 0, topics }] : []);
     if (ranges.length === 0) return [];
     const retentions = await Promise.all(topics.map((topic) => this.#retentionOf(topic)));
-    if (retentions.some(({ horizonMs }) => firstMs <= horizonMs)) file.expired.push(...ranges);
-    else if (retentions.some(({ isCompacted }) => isCompacted))
-      file.unknown.push({ from, to, reason: "the topic is compacted" });
-    else if (isRecounted) file.unknown.push({ from, to, reason: RECOUNT_DIFFERS });
+    if (retentions.every(({ expiredMs }) => firstMs <= expiredMs)) file.expired.push(...ranges);
+    else if (retentions.some(({ mayBeExpiredMs }) => firstMs <= mayBeExpiredMs)) unknown(PARTLY_EXPIRED);
+    else if (retentions.some(({ isCompacted }) => isCompacted)) unknown("the topic is compacted");
+    else if (isRecounted) unknown(RECOUNT_DIFFERS);
     else file.missing.push(...ranges);
     return [];
   }
@@ -253,7 +265,7 @@ function checksOf(owner: Omit<Check, "tally">, segments: readonly Segment[]): Ch
   return segments.flatMap((segment) => {
     const { from, to, unknown } = segment;
     if (unknown === undefined) return { ...owner, tally: new Tally(owner.file.id, segment) };
-    owner.file.unknown.push({ from, to, reason: unknown });
+    owner.file.unknown.push({ from, to, reason: UNCOUNTABLE.get(unknown) ?? unknown });
     return [];
   });
 }

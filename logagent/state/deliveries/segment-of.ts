@@ -25,6 +25,6 @@ export function segmentOf(
     checksum: addToChecksum(sum, records * (base % 2 ** 32)),
     filtered,
     rejected: 0,
-    unknown: headers ? undefined : 'the entry has "headers": false',
+    unknown: headers ? undefined : "no-headers",
   };
 }

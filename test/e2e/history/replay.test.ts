@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, utimesSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { consumeAll } from "../../support/kafka/consume.ts";
@@ -136,4 +136,36 @@ test("an offline host joins before the deadline, and not after it or after a can
     records: 1,
   });
   assert.deepEqual((await everything(topic)).map(textOf), [lineAt(3)]);
+});
+
+test("continues in the copy when copytruncate replaces the content during a replay", async () => {
+  await using host = await fleet.host();
+  const [topic, again, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "app.log")];
+  const secret = (second: number) => `${timeAt(second)} token=${"s".repeat(200)}`;
+  await host.collect({
+    path: log,
+    topic,
+    maxLineBytes: 1024,
+    redact: [{ pattern: "token=\\S+", replacement: "***" }],
+  });
+  writeLines(log, numbered(0, 8_000, secret));
+  await host.drained();
+  const { id } = await fleet.json(
+    "replay",
+    "--host",
+    host.ip,
+    ...between(0, 8_000),
+    "--topic",
+    again,
+    "--rate",
+    "300kB",
+  );
+  await eventually(async () => assert.ok((await fleet.json("replay", "status", id)).records > 0), PATIENT);
+  copyFileSync(log, `${log}.1`);
+  writeFileSync(log, `x\n${numbered(20_000, 29_000, secret).join("\n")}\n`);
+  assert.partialDeepStrictEqual(await fleet.json("replay", "status", id, "--wait"), { code: 0 });
+  assert.deepEqual(
+    (await everything(again)).map(textOf),
+    numbered(0, 8_000, (second) => `${timeAt(second)} ***`),
+  );
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { encodeHeader } from "../../../logagent/state/deliveries/segment-codec.ts";
@@ -174,4 +174,35 @@ test("a host is never complete or drained unless it has said so", async () => {
     await fleet.json("verify", "--host", "nobody", "--drained", "--timeout", "1s"),
     { code: 3 },
   );
+});
+
+test("records of other rules don't make up for lost ones", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  await host.collect({ path: log, topic, exclude: ["[5-9]$"] });
+  writeLines(log, numbered(0, 10));
+  await host.drained();
+  await host.collect({ path: log, topic });
+  await fleet.json("replay", "--host", host.ip, "--since", "1h", "--wait");
+  const all = await fleet.records(topic, 15);
+  await fleet.keepOnly(
+    topic,
+    all.filter((one) => textOf(one) !== "line 1"),
+  );
+  assert.partialDeepStrictEqual(await host.verify(), { code: 3, result: "unknown" });
+  await fleet.keepOnly(topic, all.slice(-5));
+  assert.partialDeepStrictEqual(await host.verify(), { code: 1, result: "missing" });
+});
+
+test("a host with a log that it cannot read, or with a rejected config, is not drained", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  const drained = () => fleet.json("verify", "--host", host.ip, "--drained", "--timeout", "1s");
+  await host.collect({ path: log, topic });
+  symlinkSync(host.configFile, log);
+  await eventually(async () => assert.match((await drained()).hosts[0].reasons.join(), /allow/), PATIENT);
+  rmSync(log);
+  await host.drained();
+  await fleet.ctl("put", "--force", `/logagent/${host.ip}/collect_config`, "[{}]");
+  await eventually(async () => assert.match((await drained()).hosts[0].reasons.join(), /rejected/), PATIENT);
 });

@@ -54,6 +54,8 @@ export async function decompress(
     readonly folder: string;
     readonly name: string;
     readonly endedAtNs: bigint;
+    /** Called with the size before each write. It may throw. */
+    readonly onSize?: (bytes: number) => void;
   },
 ): Promise<number | undefined> {
   const content = openUnlinked(join(options.folder, options.name));
@@ -64,6 +66,7 @@ export async function decompress(
     let size = 0;
     const append = (chunk: Buffer) => {
       size += chunk.byteLength;
+      options.onSize?.(size);
       // Holes take no disk space.
       return isZeros(chunk) || writeAll(file, chunk, size - chunk.byteLength);
     };

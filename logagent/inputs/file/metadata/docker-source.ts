@@ -2,7 +2,6 @@ import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { tryParseJson } from "../../../../base/text/json.ts";
-import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -25,14 +24,15 @@ const configSchema = z.object({
 /** Reads a container's metadata from the file that Docker Engine keeps beside its log. */
 export class DockerSource implements MetadataSource {
   readonly #context: Pick<SourceContext, "entry" | "deps" | "peek">;
-  readonly #unfiltered: FileEntry;
+  readonly #unknown: FileMetadata;
   /** By the path of the config file, least recently read first. */
   readonly #containers = new Map<string, { readonly found: FileMetadata; readonly untilMs: number }>();
   #failure: { readonly path: string; readonly untilMs: number } | undefined;
 
   constructor(context: Pick<SourceContext, "entry" | "deps" | "peek">) {
     this.#context = context;
-    this.#unfiltered = withoutMetadataFilters(context.entry);
+    const rules = withoutMetadataFilters(context.entry);
+    this.#unknown = rules === context.entry ? { rules } : { rules, isUnfiltered: true };
   }
 
   get problems(): readonly Problem[] {
@@ -48,7 +48,7 @@ export class DockerSource implements MetadataSource {
     const known = this.#containers.get(path);
     if (known !== undefined && nowMs < known.untilMs) return known.found;
     // The log of a removed container is still open, but its config file is gone.
-    const found = this.#read(path) ?? known?.found ?? { rules: this.#unfiltered };
+    const found = this.#read(path) ?? known?.found ?? this.#unknown;
     if (found.metadata === undefined) this.#failure = { path, untilMs: nowMs + REREAD_MS };
     else if (this.#failure?.path === path) this.#failure = undefined;
     this.#containers.delete(path);

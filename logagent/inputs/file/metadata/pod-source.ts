@@ -69,7 +69,10 @@ export class PodSource implements MetadataSource {
     if (pod === undefined) {
       if (cache !== undefined)
         this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${name}`, node: cache.nodeName }));
-      return { rules: this.#unfiltered, metadata: { kubernetes: { namespace, pod: name, container } } };
+      const { selector, hints } = this.#options;
+      const isUnfiltered = Boolean(selector || hints) || this.#unfiltered !== this.#entry;
+      const metadata = { kubernetes: { namespace, pod: name, container } };
+      return { rules: this.#unfiltered, metadata, ...(isUnfiltered && { isUnfiltered }) };
     }
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
     const byContainer = this.#known.get(pod) ?? new Map<string, FileMetadata | "excluded">();

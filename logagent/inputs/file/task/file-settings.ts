@@ -11,6 +11,8 @@ export interface FileMetadata {
   /** The entry, or a variant of it with other rules. Equal variants are the same object. */
   readonly rules: FileEntry;
   readonly metadata?: ContainerMetadata;
+  /** The metadata is unknown, and the entry might not ship this file if it were known. */
+  readonly isUnfiltered?: boolean;
 }
 
 /** Finds the metadata of a task's files. */

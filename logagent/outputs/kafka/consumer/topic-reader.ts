@@ -35,8 +35,10 @@ export interface PartitionRange extends SendTarget {
 
 /** How a topic removes records. */
 export interface Retention {
-  /** Records with a timestamp up to this may have been deleted by retention. */
-  readonly horizonMs: number;
+  /** Retention explains an absent record up to this timestamp in every partition, */
+  readonly expiredMs: number;
+  /** and up to this one in some. */
+  readonly mayBeExpiredMs: number;
   readonly isCompacted: boolean;
 }
 
@@ -91,16 +93,20 @@ export class TopicReader implements Disposable {
       .request((connection) => connection.request(DESCRIBE_CONFIGS, { topics: [topic], keys }))
       .catch(() => undefined);
     const [retentionMs, retentionBytes, policy = ""] = keys.map((key) => configs?.get(topic)?.get(key));
-    let horizonMs = Number(retentionMs) > 0 ? this.#deps.clock.wallMs() - Number(retentionMs) : 0;
-    // With a size limit, only the oldest remaining record shows how far retention has come.
-    for (const target of retentionBytes === "-1" ? [] : await this.#partitionsOf(topic)) {
-      if ((await this.#request(LIST_OFFSETS, { ...target, edge: "start" })).offset === 0) continue;
-      horizonMs = Math.max(
-        horizonMs,
-        (await this.#request(LIST_OFFSETS, { ...target, edge: 0 })).timestampMs,
-      );
-    }
-    return { horizonMs, isCompacted: policy.includes("compact") };
+    const nowMs = this.#deps.clock.wallMs();
+    const byTimeMs = Number(retentionMs) > 0 ? nowMs - Number(retentionMs) : 0;
+    // With a size limit, or an unknown config, only the oldest remaining record shows how far retention has come.
+    const horizons = (retentionBytes === "-1" ? [] : await this.#partitionsOf(topic)).map(async (target) => {
+      if ((await this.#request(LIST_OFFSETS, { ...target, edge: "start" })).offset === 0) return 0;
+      const oldest = await this.#request(LIST_OFFSETS, { ...target, edge: 0 });
+      return oldest.offset < 0 && retentionMs === undefined ? nowMs : oldest.timestampMs;
+    });
+    const [lowestMs = 0, ...others] = (await Promise.all(horizons)).sort((a, b) => a - b);
+    return {
+      expiredMs: Math.max(byTimeMs, lowestMs),
+      mayBeExpiredMs: Math.max(byTimeMs, others.at(-1) ?? lowestMs),
+      isCompacted: policy.includes("compact"),
+    };
   }
 
   /** Visits the records of whole batches, so some may be outside the range. Returns the number of records. */

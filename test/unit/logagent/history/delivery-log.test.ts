@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
-import { GAP, reconciled } from "../../../../logagent/history/reconcile.ts";
+import { reconciled } from "../../../../logagent/history/reconcile.ts";
 import type { ShippedFile } from "../../../../logagent/outputs/output.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
@@ -115,7 +115,7 @@ test("reconciled() accounts for each acknowledged byte once, and marks what the 
     reconciled(logged, { progress: new Map([["a", checkpoint]]), coveredSinceMs: 0 }),
   );
   assert.deepEqual(
-    all.map(({ from, to, unknown }) => `${from}-${to}${unknown === GAP ? " gap" : ""}`),
+    all.map(({ from, to, unknown }) => `${from}-${to}${unknown === "gap" ? " gap" : ""}`),
     ["5-10 gap", "10-20", "20-30 gap", "30-40", "40-50 gap", "50-60", "60-100 gap"],
   );
 });
