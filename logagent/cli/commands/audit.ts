@@ -17,12 +17,14 @@ import { type Audit, audit } from "../audit/audit.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
 import { locateFiles } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
-import { loadConfig, sinkOption, withConfig } from "./config-option.ts";
+import { configOption, loadConfig, MISSING_CONFIG, sinkOption } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
+import { configOfDataDir } from "./run-flags.ts";
 import { MultilineError, printLines, printNote } from "./terminal.ts";
 
 interface AuditFlags {
-  readonly config: string;
+  readonly config?: string;
+  readonly dataDir?: string;
   readonly sink: string;
   readonly output: "table" | "json";
 }
@@ -34,7 +36,9 @@ const NEVER = new AbortController().signal;
 
 /** `logagent audit`: accounts for every byte, using the data folder and the files on disk. Read-only. */
 export function auditCommand(): Command {
-  return withConfig(new Command("audit"))
+  return new Command("audit")
+    .addOption(configOption("required without --data-dir"))
+    .option("--data-dir <dir>", "data directory of an agent that was started with `run --path`")
     .description(
       "Report the acknowledged, lost and pending bytes of each file, and fail if they are inconsistent (read-only)",
     )
@@ -45,8 +49,16 @@ export function auditCommand(): Command {
     .action(run);
 }
 
-async function run({ config: path, sink, output }: AuditFlags): Promise<void> {
-  const { config } = await loadConfig(path);
+async function configOf({ config, dataDir }: AuditFlags, command: Command): Promise<AgentConfig> {
+  if (dataDir === undefined) return (await loadConfig(config ?? command.error(MISSING_CONFIG))).config;
+  if (command.getOptionValueSource("config") === "cli")
+    command.error("error: --config cannot be used with --data-dir");
+  return configOfDataDir(dataDir, process.env).config;
+}
+
+async function run(flags: AuditFlags, command: Command): Promise<void> {
+  const { sink, output } = flags;
+  const config = await configOf(flags, command);
   // Check before reading the checkpoints, because an exiting agent writes them before it unlocks.
   const hasAgent = await hasAgentIn(config.dataDir);
   const written = await readAccounts(dataPath(configOfSink(config, sink).dataDir, "checkpoints"));

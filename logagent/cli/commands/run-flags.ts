@@ -69,6 +69,12 @@ export function configOfFlags(
   return loadOptions(options, { ...env, ...overridden }, allowIssues);
 }
 
+/** For read-only commands. The data directory has the agent's entries but not its `allow`, so every path is allowed. */
+export function configOfDataDir(dataDir: string, env: NodeJS.ProcessEnv): LoadedAgentConfig {
+  const options = { allow: ["/**"], dataDir: resolve(dataDir) };
+  return loadOptions(options, { ...env, LOGAGENT_DATA_DIR: undefined }, () => []);
+}
+
 /** Undefined for root, who gets the default of the agent config. */
 function defaultDataDir({ XDG_STATE_HOME }: NodeJS.ProcessEnv): string | undefined {
   if (process.geteuid?.() === 0) return undefined;

@@ -127,6 +127,23 @@ test("entries in agent.yaml may contain tabs and the word password, and are vali
   assert.match((await command("check")).stderr, /"store.endpoints" cannot be used with "collect"/);
 });
 
+test("logagent audit --data-dir audits an agent that runs from flags", async () => {
+  const { at, expect } = host();
+  writeFileSync(at("a.log"), "a1\n");
+  const dataDir = ["--data-dir", at("data")];
+  const flags = ["--path", at("*.log"), "--topic", "a", "--brokers", `127.0.0.1:${await freePort()}`];
+  const env = { LOGAGENT_HTTP: "off", LOGAGENT_SINK_TYPE: "file", LOGAGENT_SINK_PATH: at("out") };
+  await using agent = await spawnBin("logagent", ["run", ...flags, ...dataDir], {
+    readyLine: "agent is ready",
+    env,
+  });
+  await expect("a", "a1\n");
+  await agent.stop();
+  const { code, stdout, stderr } = await runBin("logagent", ["audit", ...dataDir]);
+  assert.deepEqual([code, stderr], [0, ""]);
+  assert.match(stdout, /a\.log/);
+});
+
 test("logagent run rejects incomplete or conflicting flags as usage errors", async () => {
   const brokers = ["--brokers", `127.0.0.1:${await freePort()}`];
   for (const [args, message] of [
