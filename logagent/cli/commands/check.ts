@@ -12,6 +12,7 @@ import { mergeLists } from "../../../conf/fleet/merge-lists.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { entryChecks } from "../../control/config/entry-checks.ts";
 import { readLocalConfig } from "../../control/config/local-config.ts";
+import { filesOutsideAllow } from "../../inputs/file/commands/outside-allow.ts";
 import { literalNameProblem } from "../../inputs/file/discovery/glob-walk.ts";
 import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
@@ -59,6 +60,7 @@ async function checkCollect(name: string, value: Buffer, config: AgentConfig): P
     ...list.warnings,
     ...literalNames(list, config),
     ...(await inputWarnings(list, config)),
+    ...(isStandalone(config) ? await linksOutsideAllow(list, config) : []),
   ])
     printNote(`${name}: warning: ${text}`);
   printLines([`${name}: valid, ${summary(list, config)}`]);
@@ -125,6 +127,20 @@ function literalNames({ merged }: MergedConfig, { networkMounts }: AgentConfig):
     if (!isAboutFiles(written)) continue;
     const problem = literalNameProblem(path, mounts);
     if (problem !== undefined) warnings.push(`entry ${number} (${shownValue(path)}): ${problem}`);
+  }
+  return warnings;
+}
+
+/** Warns about the files on this machine that an entry matches, but that the agent would refuse to open. */
+async function linksOutsideAllow({ entries }: MergedConfig, config: AgentConfig): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  for (const entry of entries.filter(isFileEntry)) {
+    const [first, ...others] = await filesOutsideAllow(entry, config);
+    if (first === undefined) continue;
+    const rest = others.length === 0 ? "" : ` (and ${counted(others.length, "more file")})`;
+    warnings.push(
+      `${first.path}${rest} is not shipped, because it leads to ${first.real}: add that directory to allow`,
+    );
   }
   return warnings;
 }

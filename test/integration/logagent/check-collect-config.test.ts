@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { runBin, temporaryFolder } from "../../support/process.ts";
@@ -25,6 +25,19 @@ async function check(entries: readonly object[], config = CONFIG) {
 }
 
 suite("logagent check of a collect config", () => {
+  test("warns about a local entry's symlink that leads outside of allow", async () => {
+    const logs = path.join(folder, "logs");
+    mkdirSync(logs);
+    symlinkSync(configFile("target.log", []), path.join(logs, "link.log"));
+    const config = configFile("links.yaml", [
+      `allow: [${logs}/**]`,
+      `collect: [{path: ${logs}/*.log, topic: t}]`,
+    ]);
+    const { code, stderr } = await runBin("logagent", ["check", "--config", config]);
+    assert.equal(code, 0, stderr);
+    assert.match(stderr, /link\.log is not shipped.*target\.log/);
+  });
+
   test("accepts variables in every field that supports them, and warns about those left unexpanded", async () => {
     const config = configFile("variables.yaml", ["allow: [/srv/**]", "variables: {env: prod}"]);
     const fields = { region: variable("env"), other: variable("nosuch"), literal: `$${variable("nosuch")}` };
