@@ -6,9 +6,11 @@ import { fileProblem } from "../../../base/errors.ts";
 import { counted } from "../../../base/text/format.ts";
 import { importFilebeat } from "../import/filebeat/import.ts";
 import { importFluentBit } from "../import/fluent-bit/import.ts";
+import { nextSteps } from "../import/next-steps.ts";
 import { countOf, reportLines } from "../import/report.ts";
 import { importError } from "../import/source/options.ts";
-import { AGENT_FILE, COLLECT_FILE, type Conversion, makePlan, type Plan } from "../import/target/plan.ts";
+import { findLinkTargets } from "../import/target/allow.ts";
+import { AGENT_FILE, COLLECT_FILE, makePlan, type Plan } from "../import/target/plan.ts";
 import { importVector } from "../import/vector.ts";
 import { printLines } from "./terminal.ts";
 
@@ -40,15 +42,12 @@ async function run(shipper: Shipper, file: string, { out, force }: ImportOptions
   const existing = [AGENT_FILE, COLLECT_FILE].map((name) => join(out, name)).find(existsSync);
   if (existing !== undefined && !force) throw importError(`${existing} exists: use --force to overwrite it`);
   const conversion = IMPORTERS[shipper](file, process.env);
-  const plan = makePlan(conversion.drafts);
+  const plan = makePlan(conversion.drafts, await findLinkTargets(conversion.drafts));
   printLines(reportLines(conversion.options));
   if (plan.entryCount === 0) throw importError(`Nothing was written: no input of ${file} can be converted`);
   await write(plan, out);
   const isComplete = countOf(conversion.options, "unsupported") === 0;
-  const steps = [
-    ...(isComplete ? [] : ["Resolve the unsupported options. The written config works without them."]),
-    ...nextSteps({ shipper, conversion, plan, out }),
-  ];
+  const steps = nextSteps({ shipper, conversion, plan, out });
   printLines([
     ...conversion.notes.map((note) => `note: ${note}`),
     ...plan.warnings.map((warning) => `warning: ${warning}`),
@@ -67,23 +66,4 @@ async function write({ agentYaml, collectJson }: Plan, out: string): Promise<voi
   } catch (cause) {
     throw importError(`Cannot write to ${out}: ${fileProblem(cause)}`);
   }
-}
-
-function nextSteps(result: {
-  readonly shipper: Shipper;
-  readonly conversion: Conversion;
-  readonly plan: Plan;
-  readonly out: string;
-}): string[] {
-  const { shipper, conversion, plan, out } = result;
-  const config = `--config ${join(out, AGENT_FILE)}`;
-  return [
-    ...plan.passwordFiles.map(
-      (name) => `Write the Kafka password to ${join(out, name)}, readable only by the agent.`,
-    ),
-    `logagent check ${config}`,
-    `Stop ${shipper}.`,
-    ...conversion.states.map((state) => `logagent take-over ${shipper} ${state} ${config}`),
-    `logagent run ${config}`,
-  ];
 }

@@ -65,9 +65,9 @@ export function importVector(file: string, environment: Environment): Conversion
       });
   });
   claimRest(root);
-  const states = drafts.map(
-    ({ input }) => input.peek("data_dir") ?? root.peek("data_dir") ?? DATA_DIRECTORY_DEFAULT,
-  );
+  const states = drafts
+    .filter(({ hasState }) => hasState)
+    .map(({ input }) => input.peek("data_dir") ?? root.peek("data_dir") ?? DATA_DIRECTORY_DEFAULT);
   return { options, drafts, states: [...new Set(states)], notes: [] };
 }
 

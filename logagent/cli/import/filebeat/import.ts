@@ -12,6 +12,7 @@ import { convertModule } from "./modules.ts";
 import { convertKafka, convertRecords } from "./output.ts";
 import { convertProcessors } from "./processors.ts";
 import { claimUnknown, isEmpty } from "./unknown-options.ts";
+import { hasVersion6Layout, isVersion5, readsField } from "./versions.ts";
 
 /** `${NAME}`, `${NAME:default}` and `${NAME:?message}`. A default may contain one further variable. */
 const VARIABLE =
@@ -59,6 +60,9 @@ export function importFilebeat(file: string, environment: Environment): Conversi
     convertProcessors(root.at("processors"), draft);
     convertRecords(kafka, draft);
   }
+  // A config that ships nothing is unlikely, so its Filebeat version probably has fields that the model lacks.
+  if (drafts.every(({ settings }) => settings.topic === undefined))
+    for (const { input } of drafts) input.mark("unsupported", "no input gets a topic");
   claimGeneralOptions(root);
   if (drafts.length === 0)
     root.markRest(
@@ -66,7 +70,13 @@ export function importFilebeat(file: string, environment: Environment): Conversi
       "no input could be converted",
       /^(output\.kafka|processors|fields|tags|name)/,
     );
-  return { options, drafts, states: [registryOf(root)], notes: NOTES };
+  const states = drafts.some(({ hasState }) => hasState) ? [registryOf(root)] : [];
+  return {
+    options,
+    drafts,
+    states,
+    notes: drafts.every(({ input }) => hasVersion6Layout(input, root)) ? [] : NOTES,
+  };
 }
 
 /** A variable can name another option. */
@@ -119,16 +129,18 @@ function addBeatFields(root: Scope, { input, record }: Draft): void {
   });
   const name = root.at("name").attempt((scope) => scope.text());
   if (name) record.set([], { host: { name }, agent: { name } });
+  // Filebeat 8 removed this field.
+  if (readsField(root, "agent.hostname")) record.set(["agent", "hostname"], ofHost.text);
   if (input.flag("publisher_pipeline.disable_host")) record.remove(["host"]);
-  if (!input.key.startsWith("filebeat.prospectors.")) return;
+  if (!hasVersion6Layout(input, root)) return;
 
-  // Only Filebeat 5 and 6 accept `prospectors`, and their consumers know the fields by other names.
+  // The consumers of Filebeat 5 and 6 know the fields by other names.
   const note = "the records have the layout of Filebeat 6, without `beat.version` and `log.file.path`";
   input.at("paths").mark("differs", note);
   for (const field of ["agent", "ecs"]) record.removeUnparsed([field]);
   record.set([], { beat: { name: name ?? ofHost.text, hostname: ofHost.text }, prospector: { type: "log" } });
   const type = input.at("document_type");
-  if (input.at("input_type").exists) record.set([], { input_type: "log", type: type.text() ?? "log" });
+  if (isVersion5(input)) record.set([], { input_type: "log", type: type.text() ?? "log" });
 }
 
 function claimGeneralOptions(root: Scope): void {

@@ -12,8 +12,10 @@ import { SIZE_NOTE, type Sink } from "../target/kafka.ts";
 import { anyOf, checkedPattern, not, testField } from "../target/predicates.ts";
 import type { Path } from "../target/record.ts";
 import { parseJson } from "./processors.ts";
+import { addSyslogFields, syslogSource } from "./syslog.ts";
 import { claimUnknown, isEmpty } from "./unknown-options.ts";
 import { addFields, addTags, durationMs, pathOf } from "./values.ts";
+import { hasVersion6Layout, isVersion5 } from "./versions.ts";
 
 export interface InputContext {
   readonly root: Scope;
@@ -64,8 +66,9 @@ export function convertEnabledInput(input: Scope, context: InputContext): Draft[
       "input.type": { text: type },
     });
     if (type === "journald") draft.record.setIncomplete();
-    else convertFile(input, type, draft);
-    if (type !== "filestream" && type !== "journald") draft.record.set(["input", "type"], type);
+    else if (type === "syslog") addSyslogFields(input, draft);
+    else convertFile(input, type, draft, context.root);
+    if (type !== "filestream" && settings.path !== undefined) draft.record.set(["input", "type"], type);
     for (const [name, field] of Object.entries(STATIC_OPTIONS))
       input.at(name).attempt((option) => {
         const value = option.text();
@@ -80,7 +83,7 @@ export function convertEnabledInput(input: Scope, context: InputContext): Draft[
   });
   input.markRest("unnecessary", "entries are identified by their paths", /^id$/);
   input.markRest("unnecessary", "Filebeat ignores it", /^(enable|input_type)$/);
-  if (!input.at("input_type").exists || !input.key.startsWith("filebeat.prospectors."))
+  if (!isVersion5(input))
     input.markRest("unnecessary", "Filebeat ignores it since version 6", /^document_type$/);
   input.markRest("unnecessary", REASONS.tuning, TUNING);
   if (input.flag("keep_null"))
@@ -89,19 +92,32 @@ export function convertEnabledInput(input: Scope, context: InputContext): Draft[
   return drafts;
 }
 
+function journalSource(input: Scope): Settings {
+  input.at("type").mark("differs", "some journal fields have other names: see the record format reference");
+  const matches = input.either("include_matches.match", "include_matches");
+  const matched = matches.list().map((match) => {
+    const [, unit] = /^(?:_SYSTEMD_UNIT|systemd\.unit)=(.+)$/.exec(match) ?? [];
+    if (unit === undefined || input.at("units").exists)
+      throw new Unsupported("the importer converts `include_matches` only as a list of units");
+    matches.mark("differs", "systemd's own messages about a unit are included");
+    return unit;
+  });
+  const [units, identifiers] = [[...input.list("units"), ...matched], input.list("syslog_identifiers")].map(
+    (names) => (names.length > 0 ? names : undefined),
+  );
+  if (isEmpty(input.at("paths"))) input.values("paths");
+  const seek = input.text("seek");
+  if (seek === "since") throw new Unsupported("logagent starts at the beginning or the end of the journal");
+  const start = (seek ?? "cursor") === "cursor" ? input.text("cursor_seek_fallback") : seek;
+  return { journal: { units, identifiers }, from: start === "tail" ? "end" : undefined };
+}
+
 function sourcesOf(input: Scope, type: string, { directory }: InputContext): Settings[] {
-  if (type === "journald") {
-    input.at("type").mark("differs", "some journal fields have other names: see the record format reference");
-    const units = input.list("units");
-    const seek = input.text("seek");
-    if (seek === "since") throw new Unsupported("logagent starts at the beginning or the end of the journal");
-    return [
-      { journal: { units: units.length > 0 ? units : undefined }, from: seek === "tail" ? "end" : undefined },
-    ];
-  }
+  if (type === "journald") return [journalSource(input)];
+  if (type === "syslog") return [syslogSource(input)];
   if (!["log", "filestream", "container", "docker"].includes(type))
     throw new Unsupported(
-      "the importer converts only log, filestream, container, docker and journald inputs",
+      "the importer converts only log, filestream, container, docker, journald and syslog inputs",
     );
   const base = input.text("containers.path") ?? "/var/lib/docker/containers";
   const paths = input.either("paths", "containers.paths");
@@ -110,7 +126,7 @@ function sourcesOf(input: Scope, type: string, { directory }: InputContext): Set
   return globs.flatMap((glob) => paths.attempt(() => ({ path: convertGlob(glob, paths, directory) })) ?? []);
 }
 
-function convertFile(input: Scope, type: string, draft: Draft): void {
+function convertFile(input: Scope, type: string, draft: Draft, root: Scope): void {
   const { settings, record } = draft;
   const path = settings.path ?? "";
   record.addFromSchema({
@@ -118,7 +134,7 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
     "log.file.path": /[*?[]/.test(path) ? { text: FILE_PATH, condition: PATH_FIELD } : { text: path },
     "log.flags": {},
   });
-  if (input.key.startsWith("filebeat.prospectors.")) {
+  if (hasVersion6Layout(input, root)) {
     record.move({ from: ["log", "offset"], to: ["offset"] });
     record.move({ from: ["log", "file", "path"], to: ["source"] });
     // Only joined lines have flags. Without them, the name `log` is free for a key of a JSON line.
@@ -136,7 +152,8 @@ function convertFile(input: Scope, type: string, draft: Draft): void {
   const scanner = isFilestream ? input.at("prospector.scanner") : input;
   const excluded = scanner.at("exclude_files").attempt((scope) => scope.list().flatMap(globsOfPattern)) ?? [];
   if (excluded.length > 0) settings.excludePaths = excluded;
-  if (scanner.isOn("symlinks"))
+  draft.followsSymlinks = scanner.isOn("symlinks");
+  if (draft.followsSymlinks)
     scanner.at("symlinks").mark("converted", "`allow` must cover the links' targets");
   else scanner.at("symlinks").mark("differs", "logagent follows symlinks whose targets `allow` covers");
   const recursion = scanner.either("recursive_glob.enabled", "recursive_glob");

@@ -14,6 +14,7 @@ import {
   requireBrokers,
   type Sink,
 } from "../target/kafka.ts";
+import { anyOf, not, type Predicate } from "../target/predicates.ts";
 import { type Path, refuseSecret } from "../target/record.ts";
 import { claimUnknown } from "./unknown-options.ts";
 import { convertCondition, durationMs, pathOf } from "./values.ts";
@@ -66,6 +67,7 @@ export function convertKafka(kafka: Scope, directory: string): Sink {
       /^(username|password|sasl\.mechanism)$/,
     );
 
+  if (!kafka.isOn("use_type")) kafka.text("use_type");
   kafka.markRest("unnecessary", REASONS.acks, /^required_acks$/);
   kafka.markRest("unnecessary", REASONS.retries, /^(max_retries|backoff\.)/);
   kafka.markRest("unnecessary", "logagent negotiates the protocol version", /^version$/);
@@ -139,6 +141,7 @@ function convertKerberos(kerberos: Scope, directory: string): Sink["sasl"] {
 function convertTopics(kafka: Scope, draft: Draft): void {
   const rules = [...kafka.at("topics").children(), undefined];
   let isExact = true;
+  const routes: { readonly matches: Predicate; readonly topic: string }[] = [];
   for (const rule of rules) {
     const scope = rule ?? kafka.at("topic");
     if (draft.settings.topic !== undefined) {
@@ -151,16 +154,25 @@ function convertTopics(kafka: Scope, draft: Draft): void {
       const topic =
         matches === false ? undefined : selectTopic(rule ?? kafka, draft, { isRule: rule !== undefined });
       if (topic !== undefined && matches === true) draft.settings.topic = topic;
-      else if (topic !== undefined) draft.route(matches, topic);
+      else if (topic !== undefined) {
+        draft.route(matches, topic);
+        routes.push({ matches, topic });
+      }
       return true;
     });
     isExact &&= isConverted === true;
   }
   if (draft.settings.topic !== undefined) return;
-  const reason = isExact
-    ? "no topic is selected for some or all of its lines, which Filebeat drops"
-    : "its topic was not converted";
-  draft.input.mark("unsupported", `the input gets no entry: ${reason}`);
+  // Filebeat drops an event for which no rule selects a topic.
+  const last = routes.at(-1);
+  if (!isExact) draft.input.mark("unsupported", "the input gets no entry: its topic was not converted");
+  else if (last === undefined)
+    draft.input.mark("differs", `Filebeat selects no topic for it: ${REASONS.notRead}`);
+  else
+    draft.input.attempt(() => {
+      draft.drop(not(anyOf(routes.map(({ matches }) => matches))), kafka.at("topics"));
+      draft.settings.topic = last.topic;
+    });
 }
 
 function selectTopic(

@@ -1,3 +1,4 @@
+import type { FieldType } from "../../../../conf/collect/parse/expressions.ts";
 import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { REASONS, type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
@@ -27,6 +28,14 @@ const DISSECT_TYPES: Readonly<Record<string, string>> = {
   double: ":float",
   boolean: ":boolean",
 };
+const CONVERT_TYPES: ReadonlyMap<string, FieldType> = new Map([
+  ["string", "string"],
+  ["integer", "integer"],
+  ["long", "integer"],
+  ["float", "float"],
+  ["double", "float"],
+  ["boolean", "boolean"],
+]);
 
 const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
   Object.entries<Processor>({
@@ -40,6 +49,7 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
       record.keep([...options.list("fields"), ...PROTECTED].map(pathOf)),
     rename: renameFields,
     copy_fields: copyFields,
+    convert: convertFields,
     decode_json_fields: decodeJsonFields,
     dissect,
     timestamp,
@@ -69,6 +79,11 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
       );
     },
     add_kubernetes_metadata: (options, draft) => {
+      // Filebeat's default matcher takes the container ID from a path in Docker's directory.
+      if (isDockerLog(draft))
+        throw new Unsupported(
+          "logagent adds pod metadata only to /var/log/pods: read that directory, or remove the processor if the host is not a Kubernetes node",
+        );
       if (!isPodLog(draft) && !options.at("matchers").exists) {
         options.mark("unnecessary", "it adds nothing to a file that is not a pod's log");
         return;
@@ -200,14 +215,46 @@ function renameFields(options: Scope, { record }: Draft): void {
 }
 
 function copyFields(options: Scope, draft: Draft): void {
-  for (const pair of options.at("fields").children()) {
-    const from = pathOf(pair.required("from"));
-    const origin = draft.record.find(from);
-    if (origin?.kind === "line" || origin?.kind === "parsed")
-      throw new Unsupported("logagent cannot copy a value from the line");
-    const value = origin?.kind === "static" ? origin.value : draft.textOf(from);
-    const to = pathOf(pair.required("to"));
-    if (value !== undefined) draft.record.set(to, value);
+  for (const pair of options.at("fields").children())
+    copyField(draft, { from: pathOf(pair.required("from")), to: pathOf(pair.required("to")) });
+}
+
+function copyField(draft: Draft, { from, to }: Record<"from" | "to", Path>): void {
+  const origin = draft.record.find(from);
+  if (origin?.kind === "line" || origin?.kind === "parsed")
+    throw new Unsupported("logagent cannot copy a value from the line");
+  const value = origin?.kind === "static" ? origin.value : draft.textOf(from);
+  if (value !== undefined) draft.record.set(to, value);
+}
+
+function convertFields(options: Scope, draft: Draft): void {
+  const { record } = draft;
+  const renames = options.text("mode") === "rename";
+  for (const item of options.at("fields").children()) {
+    const from = pathOf(item.required("from"));
+    const [target, written] = [item.text("to"), item.text("type")];
+    const origin = record.find(from);
+    if (origin === undefined) {
+      if (options.isOn("ignore_missing") || !options.isOn("fail_on_error", true)) continue;
+      throw new Unsupported(`${from.join(".")} doesn't exist, so the conversion fails in Filebeat`);
+    }
+    const type = CONVERT_TYPES.get(written ?? "");
+    const isText =
+      origin.kind === "line" ||
+      (origin.kind === "static" && typeof origin.value === "string") ||
+      (origin.kind === "schema" && origin.text !== undefined);
+    if (type !== undefined && origin.kind === "parsed") {
+      draft.setType(origin.name, type);
+      item.mark("differs", "`-` becomes null, and a line with another invalid value fails to parse");
+    } else if (written !== undefined && !(written === "string" && isText))
+      throw new Unsupported("logagent converts only parsed fields, and doesn't validate IP addresses");
+    if (target === undefined || target === from.join(".")) continue;
+    const to = pathOf(target);
+    if (!renames) copyField(draft, { from, to });
+    else {
+      if (record.has(to)) record.remove(to);
+      record.move({ from, to });
+    }
   }
 }
 
@@ -232,7 +279,12 @@ function decodeJsonFields(options: Scope, draft: Draft): void {
 
 function decodeField(options: Scope, draft: Draft, { path, target }: Record<"path" | "target", Path>): void {
   const overwritesKeys = options.flag("overwrite_keys");
-  draft.decode(path, { target, overwrite: overwritesKeys || target.length > 0 });
+  const keepsMessage = !overwritesKeys && target.length === 0 && draft.record.has(["message"]);
+  draft.decode(path, {
+    target,
+    overwrite: overwritesKeys || target.length > 0,
+    discarded: keepsMessage ? ["message"] : [],
+  });
   if (target.length === 0) {
     if (overwritesKeys) draft.settings.timeField = "@timestamp";
     for (const name of ["@timestamp", "@metadata"]) draft.record.removeParsed([name]);

@@ -10,7 +10,7 @@ const KNOWN = {
     pipeline index document_type encoding exclude_lines include_lines exclude_files ignore_older ignore_inactive
     tail_files seek_to_tail symlinks recursive_glob max_bytes message_max_bytes multiline json parsers prospector
     line_terminator stream format containers combine_partial cri docker-json delete compression gzip_experimental
-    include_file_owner_name include_file_owner_group_name _module_name _fileset_name`,
+    include_file_owner_name include_file_owner_group_name _module_name _fileset_name protocol timezone`,
   multiline: "type pattern negate match max_lines timeout flush_pattern count_lines skip_newline",
   json: `keys_under_root overwrite_keys add_error_key message_key expand_keys document_id ignore_decoding_error target
     field`,

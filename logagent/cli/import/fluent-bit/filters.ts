@@ -131,7 +131,13 @@ function modifyRecord(filter: Scope, { record }: Draft): void {
   if (allowed.length > 0) record.keep([TIMESTAMP, ...allowed.map((key) => [key])]);
   for (const rule of filter.at("record").each())
     rule.attempt(() => {
-      for (const [key = "", value = ""] of rule.list().map(words)) record.set([key], value);
+      for (const [key = "", value = "", ...others] of rule.list().map(words))
+        if (others.length === 0) record.set([key], value);
+        else
+          rule.mark(
+            "differs",
+            "it adds no field, because Fluent Bit rejects a rule with more than two words: quote the value, or remove the inline comment",
+          );
     });
 }
 
@@ -225,7 +231,7 @@ function multiline(filter: Scope, draft: Draft, root: Scope): void {
 
 function kubernetes(filter: Scope, draft: Draft, root: Scope): void {
   const { record } = draft;
-  if (draft.settings.journal !== undefined) throw new Unsupported("logagent adds pod metadata only to files");
+  if (draft.settings.path === undefined) throw new Unsupported("logagent adds pod metadata only to files");
   addPodMetadata(draft, filter.at("name"), "fluent-bit");
   for (const name of ["labels", "annotations"])
     if (!filter.flag(name, true)) record.remove(["kubernetes", name]);
@@ -265,6 +271,11 @@ function kubernetes(filter: Scope, draft: Draft, root: Scope): void {
     merge.mark("differs", "a line that is not JSON also gets `parse_error`");
     filter.at("merge_log_trim").mark("differs", "trailing newlines in values are kept");
   });
+  filter.markRest(
+    "unsupported",
+    "it depends on Merge_Log, which was not converted",
+    /^(merge_|keep_log|k8s-logging\.parser)/,
+  );
 }
 
 /** Splits a rule into words. Quotes keep a value with spaces together. */

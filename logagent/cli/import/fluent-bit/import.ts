@@ -1,4 +1,5 @@
 import { resolve } from "node:path";
+import { countOf } from "../report.ts";
 import { openConfig } from "../source/config-files.ts";
 import { importError, REASONS, Scope, Unsupported } from "../source/options.ts";
 import type { Environment } from "../source/variables.ts";
@@ -8,10 +9,14 @@ import type { Conversion } from "../target/plan.ts";
 import { matchesPattern } from "../target/predicates.ts";
 import { intersects, matchesWildcard, onlyStars } from "../target/wildcards.ts";
 import { convertFilter } from "./filters.ts";
-import { convertTail, sourcesOf } from "./inputs.ts";
+import { addJournalFields, convertTail, sourcesOf } from "./inputs.ts";
 import { addSchemaFields, convertKafka, convertRecords, schemaOf } from "./output.ts";
 import { convertRegex } from "./regex.ts";
 import { readFluentBit } from "./syntax.ts";
+import { addSyslogFields } from "./syslog.ts";
+
+/** Inputs that are not converted, and whose tag comes from the config and not from a sender. */
+const FIXED_TAG_INPUTS = /^(cpu|mem|disk|netif|proc|thermal|kmsg|dummy|random|exec|head|health|\w+_metrics)$/;
 
 interface Flow {
   readonly input: Scope;
@@ -35,21 +40,39 @@ export function importFluentBit(file: string, environment: Environment): Convers
   );
   if (sinks.size === 0) throw importError(`Cannot import ${file}: it has no kafka output`);
 
+  // Fluent Bit connects a single input to a single output that has no Match.
+  const isDirect = (output: Scope) =>
+    inputs.length === 1 && outputs.length === 1 && !output.either("match", "match_regex").exists;
+  const retags =
+    filters.some((filter) => pluginOf(filter) === "rewrite_tag") || root.at("service.streams_file").exists;
+  let hasUnknownTags = retags;
   const flows = inputs.flatMap((input) => {
     const instance = `${pluginOf(input)}.${inputs.filter((other) => pluginOf(other) === pluginOf(input)).indexOf(input)}`;
     const flowsOf = (settings: Settings) => {
       const tag = tagOf(input.text("tag") ?? instance, settings);
       const matching = filters.filter((filter) => receives(filter, tag));
       return [...sinks].flatMap(([output, sink]) =>
-        receives(output, tag) ? { input, settings: { ...settings }, filters: matching, output, sink } : [],
+        isDirect(output) || receives(output, tag)
+          ? { input, settings: { ...settings }, filters: matching, output, sink }
+          : [],
       );
     };
-    const found = input.attempt(() => sourcesOf(input, files.directory).flatMap(flowsOf));
-    if (found?.length === 0) input.mark("unsupported", "no Kafka output matches its tag");
+    const isUnsent = FIXED_TAG_INPUTS.test(pluginOf(input)) && input.attempt(() => flowsOf({}))?.length === 0;
+    const found = isUnsent ? [] : input.attempt(() => sourcesOf(input, files.directory).flatMap(flowsOf));
+    if (found?.length === 0) {
+      const isCertain =
+        !retags &&
+        [...sinks.keys()].every(
+          (output) => countOf(output.either("match", "match_regex").options, "unsupported") === 0,
+        );
+      if (isCertain) input.mark("differs", `no Kafka output matches its tag: ${REASONS.notRead}`);
+      else input.mark("unsupported", "no Kafka output is known to match its tag");
+    }
+    hasUnknownTags ||= found === undefined;
     return found ?? [];
   });
   const drafts = flows.map((flow) => convertFlow(flow, root));
-  claimRest(root, flows);
+  claimRest(root, flows, { hasUnknownTags });
 
   const databases = flows.flatMap(({ input }) =>
     pluginOf(input) === "tail" ? (input.peek("db") ?? []) : [],
@@ -60,16 +83,19 @@ export function importFluentBit(file: string, environment: Environment): Convers
     drafts,
     states: [...new Set(databases.map((path) => resolve(files.directory, path)))],
     notes: hasNoDatabase
-      ? ["An input has no DB, so there are no offsets to take over. Its entries start at `from`."]
+      ? [
+          "An input has no DB, so there are no offsets to take over. See the guide Cut over from another shipper.",
+        ]
       : [],
   };
 }
 
 function convertFlow({ input, settings, filters, output, sink }: Flow, root: Scope): Draft {
-  const lineKey = settings.journal ? "MESSAGE" : (input.text("key") ?? "log");
+  const lineKey = settings.journal ? "MESSAGE" : settings.syslog ? "message" : (input.text("key") ?? "log");
   const draft = new Draft({ input, sink, schema: schemaOf(output), settings, lineKey });
   addSchemaFields(draft);
-  if (settings.journal) draft.record.setIncomplete();
+  if (settings.journal) addJournalFields(input, draft);
+  else if (settings.syslog) draft.step(input, () => addSyslogFields(input, draft, root));
   else {
     const needsUnwrapping = filters.some((filter) =>
       ["parser", "multiline", "kubernetes"].includes(pluginOf(filter)),
@@ -102,19 +128,14 @@ function receives(plugin: Scope, tag: string): boolean {
   return result === true;
 }
 
-function claimRest(root: Scope, flows: readonly Flow[]): void {
+/** With `hasUnknownTags`, an unconverted input or a rewritten tag may still feed a plugin that no flow reaches. */
+function claimRest(
+  root: Scope,
+  flows: readonly Flow[],
+  { hasUnknownTags }: { readonly hasUnknownTags: boolean },
+): void {
   const isUsed = (plugin: Scope) =>
     flows.some(({ filters, output }) => [...filters, output].some(({ key }) => key === plugin.key));
-  // An unconverted input or a rewritten tag may still feed a plugin that no flow reaches.
-  const hasUnknownTags =
-    root
-      .at("filter")
-      .children()
-      .some((filter) => pluginOf(filter) === "rewrite_tag") ||
-    root
-      .at("input")
-      .children()
-      .some((input) => !flows.some((flow) => flow.input.key === input.key));
   for (const plugin of [...root.at("filter").children(), ...root.at("output").children()]) {
     const name = pluginOf(plugin);
     if (plugin.key.startsWith("output.") && name !== "kafka")
@@ -123,11 +144,13 @@ function claimRest(root: Scope, flows: readonly Flow[]): void {
       else plugin.mark("unsupported", REASONS.otherOutput);
     else if (isUsed(plugin)) continue;
     else if (hasUnknownTags) plugin.mark("unsupported", "it matches no input that was converted");
-    else plugin.markRest("unnecessary", "it matches no input");
+    else plugin.markRest("unnecessary", "it matches no input that goes to Kafka");
   }
   for (const parser of [...root.at("parser").children(), ...root.at("multiline_parser").children()])
-    if (parser.at("name").options.every(({ verdict }) => verdict === undefined))
+    if (parser.at("name").options.every(({ verdict }) => verdict === undefined)) {
       parser.markRest("unnecessary", "no converted input or filter uses this parser");
+      if (countOf(parser.options, "unnecessary") === parser.options.length) parser.collapse();
+    }
   root.at("service.streams_file").mark("unsupported", "logagent has no stream processor");
   root.markRest(
     "unnecessary",

@@ -2,10 +2,20 @@ import { commaList, REASONS, type Scope, Unsupported } from "../source/options.t
 import { convertEncoding, convertGlob, type Draft, FILE_PATH, type Settings } from "../target/draft.ts";
 import { applyMultiline, applyParsers, containerFormatOf, findParser, parserNames } from "./parsers.ts";
 import { convertRegex } from "./regex.ts";
+import { syslogSource } from "./syslog.ts";
 
 const SECONDS: Readonly<Record<string, number>> = { "": 1, s: 1, m: 60, h: 3600, d: 86_400 };
 const TUNING =
-  /^(buffer_chunk_size|mem_buf_limit|refresh_interval|rotate_wait|storage\.|inotify_watcher|watcher_interval|progress_check|threaded|thread\.|(static|event)_batch_size|file_cache_advise|docker_mode_flush|max_entries)/;
+  /^(buffer_chunk_size|mem_buf_limit|refresh_interval|rotate_wait|storage\.|inotify_watcher|watcher_interval|progress_check|threaded|thread\.|(static|event)_batch_size|file_cache_advise|docker_mode_flush|max_entries|receive_buffer_size)/;
+const USER_FIELDS =
+  "PRIORITY SYSLOG_FACILITY SYSLOG_IDENTIFIER SYSLOG_PID MESSAGE_ID CODE_FILE CODE_LINE CODE_FUNC".split(" ");
+/** The fields that journald adds, from systemd.journal-fields(7), without their leading underscore. */
+const TRUSTED_FIELDS =
+  `PID UID GID COMM EXE CMDLINE CAP_EFFECTIVE AUDIT_SESSION AUDIT_LOGINUID SYSTEMD_CGROUP SYSTEMD_SLICE
+  SYSTEMD_UNIT SYSTEMD_USER_UNIT SYSTEMD_USER_SLICE SYSTEMD_SESSION SYSTEMD_OWNER_UID SYSTEMD_INVOCATION_ID
+  SELINUX_CONTEXT BOOT_ID MACHINE_ID HOSTNAME TRANSPORT STREAM_ID LINE_BREAK NAMESPACE RUNTIME_SCOPE`.split(
+    /\s+/,
+  );
 
 /** The settings of an entry for each of the input's paths. */
 export function sourcesOf(input: Scope, directory: string): Settings[] {
@@ -14,7 +24,8 @@ export function sourcesOf(input: Scope, directory: string): Settings[] {
   input.markRest("unnecessary", REASONS.tuning, TUNING);
   input.markRest("unnecessary", "logagent has no tags", /^tag_regex$/);
   if (name === "systemd") return [journalSource(input)];
-  if (name !== "tail") throw new Unsupported("the importer converts only tail and systemd inputs");
+  if (name === "syslog") return [syslogSource(input)];
+  if (name !== "tail") throw new Unsupported("the importer converts only tail, systemd and syslog inputs");
   const paths = input.at("path");
   // Fluent Bit's glob(3) has no `**`.
   const globs = paths
@@ -33,6 +44,7 @@ interface TailContext {
 
 export function convertTail(input: Scope, draft: Draft, context: TailContext): void {
   const { settings, record } = draft;
+  draft.hasState = input.at("db").exists;
   if (!input.flag("read_from_head")) settings.from = "end";
   if (input.isOn("read_newly_discovered_files_from_head"))
     input.text("read_newly_discovered_files_from_head");
@@ -158,22 +170,39 @@ function convertFirstLine(input: Scope, use: Scope, draft: Draft, root: Scope): 
   input.at("parser").mark("unnecessary", "Fluent Bit ignores it with Multiline");
 }
 
+export function addJournalFields(input: Scope, { record }: Draft): void {
+  record.setIncomplete();
+  const strips = input.flag("strip_underscores");
+  for (const name of TRUSTED_FIELDS)
+    record.add([strips ? name : `_${name}`], { kind: "schema", name: `_${name}`, isOptional: true });
+  for (const name of USER_FIELDS) record.add([name], { kind: "schema", name, isOptional: true });
+  if (strips)
+    input
+      .at("strip_underscores")
+      .mark("differs", "the kernel's, udev's and most audit fields keep their underscore");
+}
+
 function journalSource(input: Scope): Settings {
   const filters = input.list("systemd_filter");
-  const units = filters.flatMap((filter) => /^_SYSTEMD_UNIT=(.+)$/.exec(filter)?.[1] ?? []);
-  if (units.length < filters.length)
-    throw new Unsupported("the importer converts only filters on _SYSTEMD_UNIT");
+  const [units, identifiers] = [/^_SYSTEMD_UNIT=(.+)$/, /^SYSLOG_IDENTIFIER=(.+)$/].map((pattern) => {
+    const values = filters.flatMap((filter) => pattern.exec(filter)?.[1] ?? []);
+    return values.length > 0 && values.length === filters.length ? values : undefined;
+  });
+  if (filters.length > 0 && units === undefined && identifiers === undefined)
+    throw new Unsupported("the importer converts only filters on either _SYSTEMD_UNIT or SYSLOG_IDENTIFIER");
   input
     .at("name")
     .mark(
       "differs",
       "the *_TIMESTAMP fields are absent, and systemd's own messages about a unit are included",
     );
-  for (const name of ["strip_underscores", "lowercase"]) if (!input.isOn(name)) input.text(name);
+  input.at("max_fields").mark("differs", "logagent has no such limit");
+  if (!input.isOn("lowercase")) input.text("lowercase");
   if (input.peek("systemd_filter_type")?.toLowerCase() === "or") input.text("systemd_filter_type");
   return {
     journal: {
-      units: units.length > 0 ? units : undefined,
+      units,
+      identifiers,
       directory: input.text("path")?.replace(/\/+$/, ""),
     },
     from: input.flag("read_from_tail") ? "end" : undefined,

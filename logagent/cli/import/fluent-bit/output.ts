@@ -32,7 +32,7 @@ export function schemaOf(output: Scope): Schema {
 export function addSchemaFields({ record, schema, settings }: Draft): void {
   record.add(TIMESTAMP, { kind: "schema", name: schema === "vector" ? "timestamp" : "@timestamp" });
   if (schema !== "vector") return;
-  for (const name of ["host", "source_type", ...(settings.journal ? [] : ["file"])])
+  for (const name of ["host", "source_type", ...(settings.path === undefined ? [] : ["file"])])
     record.add(undefined, { kind: "schema", name });
 }
 

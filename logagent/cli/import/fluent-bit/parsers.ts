@@ -3,7 +3,7 @@ import type { Parse } from "../../../../conf/collect/parse/parse-field.ts";
 import { commaList, Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import type { Path } from "../target/record.ts";
-import { convertRegex, convertTimeFormat, withoutSlashes } from "./regex.ts";
+import { convertRegex, convertTimeFormat, negatedPattern } from "./regex.ts";
 
 const TYPES: Readonly<Record<string, FieldType>> = {
   string: "string",
@@ -60,7 +60,15 @@ interface ParserUse {
 }
 
 /** Parses the line with one parser, or with the first of several regular expressions that matches. */
-export function applyParsers(
+export function applyParsers(parsers: readonly Scope[], draft: Draft, use: ParserUse): void {
+  allOf(parsers).attemptOrThrow(() => parseLine(parsers, draft, use));
+}
+
+function allOf(parsers: readonly Scope[]): Scope {
+  return new Scope(parsers.flatMap(({ options }) => options));
+}
+
+function parseLine(
   parsers: readonly Scope[],
   draft: Draft,
   { use, target = [], isFirstLine = false }: ParserUse,
@@ -98,11 +106,13 @@ export function decodeField(
   draft: Draft,
   { path, use }: { readonly path: Path; readonly use: Scope },
 ): void {
-  const parse = convertParsers(parsers, draft, false);
-  if (parse.preset !== "json") throw new Unsupported("logagent parses a field again only as JSON");
-  draft.decode(path, { target: [], overwrite: false });
-  use.mark("differs", "a key that the record has already gets a leading underscore");
-  for (const parser of parsers) claimSecondary(parser, parse);
+  allOf(parsers).attemptOrThrow(() => {
+    const parse = convertParsers(parsers, draft, false);
+    if (parse.preset !== "json") throw new Unsupported("logagent parses a field again only as JSON");
+    draft.decode(path, { target: [], overwrite: false });
+    use.mark("differs", "a key that the record has already gets a leading underscore");
+    for (const parser of parsers) claimSecondary(parser, parse);
+  });
 }
 
 /** The parsers that a pod's annotation can name: those of the config, or else the stock ones. */
@@ -170,7 +180,7 @@ export function applyMultiline(root: Scope, names: readonly string[], draft: Dra
     throw new Unsupported("an entry has only one `multiline`");
   if (draft.isParsed) throw new Unsupported("logagent joins lines before it parses them, not after");
   const custom = findSection(root.at("multiline_parser"), name);
-  if (custom !== undefined) draft.settings.multiline = convertRules(custom);
+  if (custom !== undefined) draft.settings.multiline = custom.attemptOrThrow(convertRules);
   else if (name === "java") draft.settings.multiline = { continuation: JAVA_CONTINUATION };
   else if (["python", "go", "ruby"].includes(name)) {
     draft.settings.multiline = { preset: name };
@@ -185,7 +195,7 @@ export function applyMultiline(root: Scope, names: readonly string[], draft: Dra
   );
 }
 
-function findSection(sections: Scope, name: string): Scope | undefined {
+export function findSection(sections: Scope, name: string): Scope | undefined {
   return sections.children().find((section) => section.peek("name") === name);
 }
 
@@ -195,7 +205,7 @@ function parserPattern(
 ): string {
   let pattern = convertRegex(parser.required("regex"), { keepsNames: true, limits: EXPRESSION_LIMITS });
   if (isFirstLine) {
-    const joined = pattern.replace(/(\(\?P<\w+>)\.([*+])\)\$?$/, "$1(?s:.$2))$");
+    const joined = pattern.replace(/(\(\?P<\w+>(?:\\.|[^()|\\])*)\.([*+])\)\$?$/, "$1(?s:.$2))$");
     if (joined === pattern)
       throw new Unsupported("the regular expression must end in a group such as (?<message>.*)");
     pattern = joined;
@@ -267,12 +277,11 @@ function convertRules(parser: Scope): NonNullable<Draft["settings"]["multiline"]
   parser.text("name");
   parser.text("key_content");
   const timeoutMs = parser.integer("flush_timeout");
-  const sources = rest.map(({ regex = "" }) => withoutSlashes(regex).source);
   // "Any line that doesn't start like this" is the usual way to say that such a line starts a record.
-  const [, negated] = /^\^\(\?!(.*)\)(?:\.[*+]|\(\.[*+]\))?\$?$/s.exec(sources[0] ?? "") ?? [];
+  const negated = negatedPattern(rest[0]?.regex ?? "");
   const mode =
     negated !== undefined && rest.length === 1
-      ? { start: convertRegex(`^(?:${negated})`) }
+      ? { start: convertRegex(negated) }
       : { continuation: rest.map(({ regex = "" }) => `(?:${convertRegex(regex)})`).join("|") };
   return { ...mode, timeoutMs: timeoutMs && Math.max(100, timeoutMs) };
 }

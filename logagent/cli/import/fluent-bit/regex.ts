@@ -13,6 +13,12 @@ const ESCAPES: Readonly<Record<string, string>> = {
   "\\Z": "\\z",
   "\\e": "\\x1b",
 };
+/** `.`, or a class such as `[\s\S]`. */
+const ANY_CHARACTER = String.raw`(?:\.|\[(?!\^)[^\]]*(?:\\s\\S|\\S\\s)[^\]]*\])`;
+/** Matches the regular expressions that match every line that is not empty. */
+const ANY_TEXT = new RegExp(
+  String.raw`^(?:${ANY_CHARACTER}?(?:${ANY_CHARACTER}[*+]|\((?:\?<\w+>)?${ANY_CHARACTER}[*+]\))\$?|${ANY_CHARACTER}?)$`,
+);
 
 const TIME_DIRECTIVES: Readonly<Record<string, string>> = {
   Y: String.raw`(?P<year>\d{4})`,
@@ -58,8 +64,26 @@ export function convertRegex(
   return checkedPattern(isMultiline ? `(?m)${pattern}` : pattern, limits);
 }
 
+/** For `^(?!X).*` and `^((?!X).)*$`, the regular expression for the lines that they don't match. */
+export function negatedPattern(written: string): string | undefined {
+  const { source, flags } = withoutSlashes(written);
+  const [opening] = /^\^(\((\?:)?)?\(\?!/.exec(source) ?? [];
+  if (opening === undefined) return undefined;
+  const rest = source.slice(opening.length);
+  let depth = 1;
+  for (const { 0: token, index } of rest.matchAll(/\\.|\[\^?\]?(?:\\.|[^\]\\])*\]|[()]/gs)) {
+    depth += token === "(" ? 1 : token === ")" ? -1 : 0;
+    if (depth > 0) continue;
+    const [inner, after] = [rest.slice(0, index), rest.slice(index + 1)];
+    if (opening === "^(?!") return ANY_TEXT.test(after) ? `/^(?:${inner})/${flags}` : undefined;
+    if (/^\.\)[*+]\$$/.test(after)) return `/${inner}/${flags}`;
+    return /^\.[*+]\)\$?$/.test(after) ? `/^(?:${inner})/${flags}` : undefined;
+  }
+  return undefined;
+}
+
 /** A regular expression may be written as `/…/`, with flags. */
-export function withoutSlashes(written: string): { readonly source: string; readonly flags: string } {
+function withoutSlashes(written: string): { readonly source: string; readonly flags: string } {
   const [, source = written, flags = ""] = /^\/(.*)\/([imx]*)$/s.exec(written) ?? [];
   return { source, flags };
 }

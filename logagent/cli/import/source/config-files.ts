@@ -63,7 +63,20 @@ function readFile(name: string): ConfigFile {
   } catch (cause) {
     throw importError(`Cannot read ${name}: ${fileProblem(cause)}`);
   }
-  const decoded = decodeText(bytes);
+  let decoded = decodeText(bytes);
+  if ("problem" in decoded) decoded = decodeText(withAsciiComments(bytes, name));
   if ("problem" in decoded) throw importError(`Cannot read ${name}: ${decoded.problem}`);
   return { name, text: decoded.text.replaceAll("\r\n", "\n") };
+}
+
+/** Comments are often in a legacy encoding such as GBK, in which no byte of a character is a quote or `#`. */
+function withAsciiComments(bytes: Uint8Array, name: string): Uint8Array {
+  // Fluent Bit's classic syntax has no inline comments.
+  const comment = /\.conf$/i.test(name)
+    ? /^([ \t]*)(#.*)/gm
+    : /^((?:[^"'#\n]|"[^"\n]*"|'[^'\n]*'|(?<=\S)#)*)(?<!\S)(#.*)/gm;
+  const text = Buffer.from(bytes)
+    .toString("latin1")
+    .replace(comment, (_, code: string, remark: string) => code + remark.replace(/[\x80-\xff]/g, "?"));
+  return Buffer.from(text, "latin1");
 }

@@ -25,6 +25,8 @@ export interface Option {
   /** A later duplicate of a key replaces this option, so converters don't see it. */
   readonly isShadowed?: boolean;
   verdict?: Verdict;
+  /** The section that stands for this option in the report. */
+  reportedAs?: string;
 }
 
 /** Ends the conversion of a group of options. {@link Scope.attempt} turns it into their verdict. */
@@ -40,6 +42,7 @@ export const REASONS = {
   script: "scripts are not translated: see the guides on parsing, routing and JSON records",
   console: "logagent doesn't copy records to the console: use `logagent preview`",
   otherOutput: "logagent ships only to Kafka",
+  notRead: "none of its records goes to Kafka, so it gets no entry and is no longer read",
   unused: "it affects no record that goes to Kafka",
 } as const;
 
@@ -168,6 +171,11 @@ export class Scope {
       if (option.verdict === undefined && names.test(this.nameOf(option))) giveVerdict(option, status, note);
   }
 
+  /** Gives the whole scope one line in the report. Its options must have the same verdict. */
+  collapse(): void {
+    for (const option of this.options) option.reportedAs = this.key;
+  }
+
   /** Runs a converter. If it throws Unsupported, that is the verdict on the whole scope. */
   attempt<Result>(convert: (scope: Scope) => Result): Result | undefined {
     try {
@@ -176,6 +184,16 @@ export class Scope {
       if (!(error instanceof Unsupported)) throw error;
       this.mark("unsupported", error.message);
       return undefined;
+    }
+  }
+
+  /** Like {@link attempt}, but the option that refers to this scope fails too. */
+  attemptOrThrow<Result>(convert: (scope: Scope) => Result): Result {
+    try {
+      return convert(this);
+    } catch (error) {
+      if (error instanceof Unsupported) this.mark("unsupported", error.message);
+      throw error;
     }
   }
 

@@ -2,6 +2,7 @@ import { isAbsolute, resolve } from "node:path";
 import { overlaps } from "../../../../conf/collect/common-fields.ts";
 import type { Condition } from "../../../../conf/collect/conditions.ts";
 import { encodingNamed } from "../../../../conf/collect/encodings.ts";
+import type { FieldType } from "../../../../conf/collect/parse/expressions.ts";
 import { type Parse, parsedNames } from "../../../../conf/collect/parse/parse-field.ts";
 import { stringsIn } from "../../../../conf/collect/static-fields.ts";
 import { formatVariables } from "../../../../conf/collect/variables.ts";
@@ -15,7 +16,12 @@ export type Schema = "filebeat" | "fluent-bit" | "vector";
 /** The fields of an entry that converters set directly. */
 export interface Settings {
   path?: string;
-  journal?: { readonly units?: readonly string[] | undefined; readonly directory?: string | undefined };
+  journal?: {
+    readonly units?: readonly string[] | undefined;
+    readonly identifiers?: readonly string[] | undefined;
+    readonly directory?: string | undefined;
+  };
+  syslog?: { readonly listen: string };
   topic?: string;
   from?: "end" | undefined;
   excludePaths?: readonly string[];
@@ -42,6 +48,16 @@ export interface Settings {
   customHeaders?: Readonly<Record<string, string>>;
 }
 
+interface Decoding {
+  readonly target: Path;
+  readonly overwrite: boolean;
+  /** Keys that the old shipper discards in this step, as it did when it parsed the line. */
+  readonly discarded?: readonly string[];
+}
+
+export const SYSLOG_ZONE_NOTE =
+  "with `timeZone`, a timestamp in the text of a message can replace that of its header";
+
 /** The path of the file, in `fields` and `key`. */
 export const FILE_PATH = formatVariables(["file"]);
 
@@ -51,7 +67,7 @@ export const PATH_FIELD = "source_path";
 /** The names in filters and rules that never refer to a field from embedded JSON. */
 const OWN_NAMES = new RegExp(`^(@timestamp|@metadata|stream|${PATH_FIELD}|(docker|kubernetes)\\..*)$`);
 
-/** The records of one path or journal on their way to one Kafka output. It becomes an entry. */
+/** The records of one path, journal or port on their way to one Kafka output. It becomes an entry. */
 export class Draft {
   /** Gets the verdict if the finished entry is invalid. */
   readonly input: Scope;
@@ -61,6 +77,10 @@ export class Draft {
   readonly record: RecordModel;
   /** A key that is the same for all records. It becomes a variable, because `key` takes no constants. */
   constantKey: string | undefined;
+  /** The old shipper saves positions that `logagent take-over` can read. */
+  hasState: boolean;
+  /** The old shipper reads a file that is a symlink. */
+  followsSymlinks = true;
 
   readonly #lineName: string;
   #format: "json" | "raw" | "nothing" = "json";
@@ -85,7 +105,9 @@ export class Draft {
     this.sink = start.sink;
     this.settings = start.settings;
     this.schema = start.schema;
-    this.#lineName = start.schema !== "fluent-bit" ? "message" : start.settings.journal ? "MESSAGE" : "log";
+    const { path, journal, syslog } = start.settings;
+    this.hasState = path !== undefined;
+    this.#lineName = start.schema !== "fluent-bit" || syslog ? "message" : journal ? "MESSAGE" : "log";
     this.record = new RecordModel({ name: this.#lineName, path: [start.lineKey] });
   }
 
@@ -121,7 +143,7 @@ export class Draft {
   }
 
   /** Parses a string field of a JSON line as JSON too. Its object goes to `target`. */
-  decode(path: Path, { target, overwrite }: { readonly target: Path; readonly overwrite: boolean }): void {
+  decode(path: Path, { target, overwrite, discarded = [] }: Decoding): void {
     const origin = this.record.find(path);
     const root = this.record.parsedRoot;
     if (
@@ -136,9 +158,11 @@ export class Draft {
     const isAffected = (name: string) =>
       rule.target === "" ? name !== rule.field && !OWN_NAMES.test(name) : overlaps(name, rule.target);
     const tested = [...this.#includeWhen, ...this.#excludeWhen].flatMap(Object.keys);
-    if ([...this.record.parsedNames, ...tested].some(isAffected))
+    const used = [...this.record.parsedNames.filter((name) => !discarded.includes(name)), ...tested];
+    const conflict = used.find(isAffected);
+    if (conflict !== undefined)
       throw new Unsupported(
-        "logagent decodes JSON before it filters or reshapes the parsed fields, not after",
+        `it may set ${conflict}, which an earlier step tests, moves or discards, but logagent decodes JSON before all other steps`,
       );
     this.#parse = { ...this.#parse, decode: [...(this.#parse.decode ?? []), rule] };
   }
@@ -165,6 +189,13 @@ export class Draft {
 
   route(predicate: Predicate, topic: string): void {
     this.#routes.push(...this.#conditions(predicate).map((when) => ({ topic, when })));
+  }
+
+  /** Parses a field's value as a number or boolean. */
+  setType(name: string, type: FieldType): void {
+    if (this.#parse === undefined || this.#parse.decode !== undefined || name.includes("."))
+      throw new Unsupported("logagent converts only the top-level fields of the line's own parser");
+    this.#parse = { ...this.#parse, types: { ...this.#parse.types, [name]: type } };
   }
 
   /** Ships the value of this field instead of a JSON object. */
@@ -213,7 +244,7 @@ export class Draft {
         ? {
             ...this.#jsonShape(),
             containerTimeField,
-            ...(timeField ? { timeField, timePattern, timeZone } : { lineTime: false }),
+            ...(timeField || timeZone ? { timeField, timePattern, timeZone } : { lineTime: false }),
           }
         : { format: "raw", parse: this.#parse };
     const usesPath = stringsIn([shape, settings.key]).some((text) => text.includes(FILE_PATH));

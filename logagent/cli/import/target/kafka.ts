@@ -25,7 +25,10 @@ export const SIZE_NOTE = "a line above `maxLineBytes` (512 KiB) is split into pa
 const CODECS = ["none", "gzip", "snappy", "lz4", "zstd"];
 const DEFAULT_PORT = 9092;
 /** Stands in for a broker that could not be converted. The default would silently be the local host (RFC 2606). */
-const NO_BROKER = `broker.invalid:${DEFAULT_PORT}`;
+export const NO_BROKER = `broker.invalid:${DEFAULT_PORT}`;
+
+/** Fluent Bit has no inline comments, but librdkafka reads the port with atoi(3), unless a further colon follows. */
+const TRAILING_COMMENT = /(?<=:\d+)\s+#[^:,]*(,.*)?$/;
 
 /** Returns the sink. The old shipper doesn't start without brokers either. */
 export function requireBrokers(sink: Sink, output: Scope): Sink {
@@ -38,6 +41,7 @@ export function convertBrokers(scope: Scope): readonly string[] {
     // A variable can hold a whole list, with brackets and quotes.
     scope
       .list()
+      .map((text) => text.replace(TRAILING_COMMENT, ""))
       .flatMap((text) => commaList(text.replace(/^\[(.*)\]$|["']/g, "$1").replace(/["']/g, "")))
       .map((written) => {
         const host = written.replace(/^\w+:\/\//, "").replaceAll(HOSTNAME, hostname());
@@ -174,7 +178,7 @@ export function convertLibrdkafka(properties: Scope, base: Sink, directory: stri
 }
 
 const LIBRDKAFKA_TUNING =
-  /^(queue|batch|linger|socket|(topic\.)?metadata|api\.version|broker\.(version|address)|reconnect|connections|max\.in\.flight|sticky|receive|enable\.idempotence|client\.dns)(\.|$)/;
+  /^(queue|batch|linger|socket|(topic\.)?metadata|api\.version|broker\.(version|address)|reconnect|connections|max\.in\.flight|sticky|receive|message\.copy|enable\.idempotence|client\.dns)(\.|$)/;
 
 function librdkafkaLogin(sasl: Scope, directory: string): Sink["sasl"] {
   const mechanism = sasl.either("mechanism", "mechanisms");

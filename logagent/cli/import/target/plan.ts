@@ -1,5 +1,4 @@
 // Assembles the drafts into an agent config and a collect config that pass `logagent check`.
-import { dirname } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { stringify } from "yaml";
 import { CodedError } from "../../../../base/errors.ts";
@@ -10,8 +9,9 @@ import { DEFAULT_SINK } from "../../../../conf/collect/sink-names.ts";
 import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { entryChecks } from "../../../control/config/entry-checks.ts";
 import { type Option, Unsupported } from "../source/options.ts";
+import { allowedFor, type LinkTargets } from "./allow.ts";
 import type { Draft } from "./draft.ts";
-import type { Sink } from "./kafka.ts";
+import { NO_BROKER, type Sink } from "./kafka.ts";
 import { globsOverlap } from "./wildcards.ts";
 
 /** What a shipper's converter returns. */
@@ -30,6 +30,10 @@ export interface Plan {
   readonly entryCount: number;
   /** The files that the operator must create, relative to the agent config. */
   readonly passwordFiles: readonly string[];
+  /** A sink has a placeholder for its brokers. */
+  readonly lacksBrokers: boolean;
+  /** The sources whose entries start at the end, and have no positions to take over. */
+  readonly startingAtEnd: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -37,9 +41,6 @@ export const AGENT_FILE = "agent.yaml";
 export const COLLECT_FILE = "collect.json";
 
 const SINKS_MAX = 9;
-const JOURNAL_DIRECTORIES = ["/var/log/journal/**", "/run/log/journal/**"];
-/** The kubelet's logs are symlinks, and `allow` must cover their targets. */
-const CONTAINER_LOGS = ["/var/log/pods/**", "/var/lib/docker/containers/**"];
 
 interface Placed {
   readonly draft: Draft;
@@ -54,7 +55,7 @@ interface Layout {
 }
 
 /** Leaves out the drafts that give no valid entry, and marks their inputs as unsupported. */
-export function makePlan(drafts: readonly Draft[]): Plan {
+export function makePlan(drafts: readonly Draft[], links: LinkTargets = new Map()): Plan {
   const keys = [...new Set(drafts.flatMap(({ constantKey }) => constantKey ?? []))];
   const variables = Object.fromEntries(keys.map((key, index) => [`key${index + 1}`, key]));
   let layout: Layout = { sinks: [], entries: [] };
@@ -69,8 +70,13 @@ export function makePlan(drafts: readonly Draft[]): Plan {
     });
     if (entry !== undefined) layout = draft.input.attempt(() => place(layout, draft, entry)) ?? layout;
   }
-  const files = render(layout, variables);
-  return { ...files, warnings: layout.entries.length === 0 ? [] : validate(files) };
+  const targets = [...new Set(layout.entries.flatMap(({ draft }) => links.get(draft) ?? []))];
+  const files = render(layout, variables, targets);
+  const warnings = [
+    ...(layout.entries.length === 0 ? [] : validate(files)),
+    ...targets.map((glob) => `\`allow\` has ${glob}, because a symlink on this host leads there`),
+  ];
+  return { ...files, warnings };
 }
 
 /**
@@ -81,11 +87,13 @@ function place({ sinks, entries }: Layout, draft: Draft, entry: Record<string, u
   const isOverlapping = (other: Placed) => {
     const [a, b] = [other.draft.settings, draft.settings];
     if (a.path === undefined || b.path === undefined)
-      return a.path === b.path && isDeepStrictEqual(a.journal, b.journal);
+      return a.path === b.path && isDeepStrictEqual([a.journal, a.syslog], [b.journal, b.syslog]);
     // An input reads a file once, even if several of its own paths match it.
     const isSameFlow = other.draft.input.key === draft.input.key && other.draft.sink === draft.sink;
     return !isSameFlow && globsOverlap(a.path, b.path);
   };
+  if (draft.settings.syslog !== undefined && entries.some(isOverlapping))
+    throw new Unsupported("a syslog port has only one entry and one sink, so only its first output gets it");
   const taken = entries.filter(isOverlapping).flatMap((other) => other.sinks);
   const free = sinks.findIndex(
     (sink, index) => !taken.includes(index) && isDeepStrictEqual(sink, draft.sink),
@@ -108,6 +116,7 @@ function place({ sinks, entries }: Layout, draft: Draft, entry: Record<string, u
 /** Entries must have different paths, so a repeated one is spelled differently: `app.log`, then `app.lo[g]`. */
 function withUniquePath(entry: Record<string, unknown>, others: readonly Placed[]): Record<string, unknown> {
   const { path, journal } = entry;
+  if (entry.syslog !== undefined) return entry;
   if (typeof path !== "string")
     return { ...entry, journal: { ...(journal as object), name: `journal-${others.length + 1}` } };
   const respelled = [...path.matchAll(/[a-z\d](?![^[{]*[\]}])/gi)].map(
@@ -120,6 +129,7 @@ function withUniquePath(entry: Record<string, unknown>, others: readonly Placed[
 function render(
   { sinks, entries }: Layout,
   variables: Readonly<Record<string, string>>,
+  linkTargets: readonly string[] = [],
 ): Omit<Plan, "warnings"> {
   const nameOf = (index: number) => (index === 0 ? DEFAULT_SINK : `output-${index + 1}`);
   const sections = sinks.map(({ sasl, ...sink }, index) => {
@@ -129,9 +139,10 @@ function render(
     return { ...sink, createTopics: true, sasl: sasl && { ...sasl, passwordFile } };
   });
   const [sink, ...further] = sections;
+  const allow = [...new Set([...entries.flatMap(({ draft }) => allowedFor(draft)), ...linkTargets])];
   const agent = {
     collectFile: COLLECT_FILE,
-    allow: [...new Set(entries.flatMap(({ draft }) => allowedFor(draft)))],
+    allow: allow.length > 0 ? allow : undefined,
     variables: Object.keys(variables).length > 0 ? variables : undefined,
     sink,
     sinks:
@@ -146,16 +157,12 @@ function render(
     agentYaml: stringify(agent, { aliasDuplicateObjects: false }),
     collectJson: `${JSON.stringify(collect, null, 2)}\n`,
     entryCount: entries.length,
+    lacksBrokers: sinks.some(({ brokers }) => brokers?.includes(NO_BROKER)),
+    startingAtEnd: entries.flatMap(({ draft: { hasState, settings } }) =>
+      !hasState && settings.from === "end" ? (settings.path ?? "the journal") : [],
+    ),
     passwordFiles: sections.flatMap(({ sasl }) => sasl?.passwordFile ?? []),
   };
-}
-
-/** The whole directory, because rotated files have other names. */
-function allowedFor({ settings: { path, journal } }: Draft): readonly string[] {
-  if (path === undefined) return journal?.directory ? [`${journal.directory}/**`] : JOURNAL_DIRECTORIES;
-  const directory = dirname(`${path.split(/[*?[\\]|\$\{/)[0]}x`);
-  if (directory === "/") return [path.endsWith("*") ? path : `${path}*`];
-  return [`${directory}/**`, ...(/^\/var\/log\/(containers|pods)\//.test(path) ? CONTAINER_LOGS : [])];
 }
 
 /** Returns the warnings. Throws Unsupported if a file is invalid. */

@@ -30,12 +30,12 @@ export function testField(record: RecordModel, path: Path, test: Test): Predicat
   if (origin.kind === "parsed") return { kind: "field", name: origin.name, test };
   if (origin.kind === "schema" && origin.condition !== undefined)
     return { kind: "field", name: origin.condition, test };
-  if ("exists" in test) return true;
+  if ("exists" in test && !(origin.kind === "schema" && origin.isOptional)) return true;
   if (origin.kind === "line" && "pattern" in test) return { kind: "line", pattern: test.pattern };
   if (origin.kind === "line" && "equals" in test)
     return { kind: "line", pattern: `^${escapeRegex(test.equals)}$` };
   const value = origin.kind === "static" ? origin.value : origin.kind === "schema" ? origin.text : undefined;
-  if (value === undefined || variablesIn(String(value)).length > 0)
+  if (value === undefined || "exists" in test || variablesIn(String(value)).length > 0)
     throw new Unsupported(`logagent's conditions cannot test ${path.join(".")}`);
   return [value].flat().some((item) => passes(String(item), test));
 }

@@ -14,6 +14,8 @@ export interface SchemaField {
   readonly name: string;
   /** An object whose members are not known in advance. */
   readonly isOpen?: boolean;
+  /** Only some records have it. */
+  readonly isOptional?: boolean;
   /** Its name in conditions, if they can test it. */
   readonly condition?: string | undefined;
   /** Its value as a constant or with variables, if `topic` and `key` can use it. */

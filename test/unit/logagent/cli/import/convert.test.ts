@@ -1,14 +1,16 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, realpathSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { parse } from "yaml";
 import { escapeGlob } from "../../../../../base/patterns/glob.ts";
 import { importFilebeat } from "../../../../../logagent/cli/import/filebeat/import.ts";
 import { importFluentBit } from "../../../../../logagent/cli/import/fluent-bit/import.ts";
+import { nextSteps } from "../../../../../logagent/cli/import/next-steps.ts";
 import { reportLines } from "../../../../../logagent/cli/import/report.ts";
 import { verdictOf } from "../../../../../logagent/cli/import/source/options.ts";
 import type { Environment } from "../../../../../logagent/cli/import/source/variables.ts";
+import { findLinkTargets } from "../../../../../logagent/cli/import/target/allow.ts";
 import { makePlan } from "../../../../../logagent/cli/import/target/plan.ts";
 import { importVector } from "../../../../../logagent/cli/import/vector.ts";
 import { textsOfFile } from "../../../../../logagent/pipeline/rules/path-variables.ts";
@@ -23,11 +25,16 @@ function convert(
 ) {
   const folder = temporaryFolder("convert");
   for (const [name, content] of Object.entries(files)) writeFileSync(join(folder, name), content);
-  const { options, drafts } = importer(join(folder, Object.keys(files)[0] ?? ""), environment);
-  const { agentYaml, collectJson } = makePlan(drafts);
+  const conversion = importer(join(folder, Object.keys(files)[0] ?? ""), environment);
+  const { options, drafts, notes } = conversion;
+  const plan = makePlan(drafts);
+  const { agentYaml, collectJson } = plan;
   const keysWith = (status: string) =>
     options.filter((option) => verdictOf(option).status === status).map(({ key }) => key);
   return {
+    drafts,
+    notes,
+    steps: nextSteps({ shipper: "old", conversion, plan, out: "out" }),
     agent: parse(agentYaml),
     entries: JSON.parse(collectJson),
     unsupported: keysWith("unsupported"),
@@ -50,6 +57,96 @@ const TAIL = "[INPUT]\n  Name tail\n  Path /var/log/a.log\n";
 const KAFKA = "[OUTPUT]\n  Name kafka\n  Match *\n  Brokers k:9092\n  Topics t\n";
 
 suite("importFilebeat()", () => {
+  test("accepts a legacy encoding in comments, but not in values", () => {
+    const withBytes = (line: string) =>
+      convert(importFilebeat, {
+        "f.yml": Buffer.from(`# \xc8\xd5\xd6\xbe\n${INPUT}${line}\n${OUTPUT}`, "latin1"),
+      });
+    assert.deepEqual(withBytes("  tags: ['a'] # \xc8\xd5").unsupported, []);
+    assert.throws(() => withBytes("  tags: ['a # \xc8\xd5']"), /line 4.*not UTF-8/);
+  });
+
+  test("reports add_kubernetes_metadata for Docker's directory", () => {
+    const input = "filebeat.inputs: [{type: container, paths: [/var/lib/docker/containers/*/*.log]}]\n";
+    assert.deepEqual(filebeat(`${input}${OUTPUT}processors: [add_kubernetes_metadata: ~]`).unsupported, [
+      "processors.0.add_kubernetes_metadata",
+    ]);
+  });
+
+  test("decodes the line and then one of its fields, unless that may overwrite `message`", () => {
+    const config = (overwrites: boolean) =>
+      filebeat(
+        `${INPUT}${OUTPUT}processors:\n- decode_json_fields: {fields: [message], target: ''}\n- decode_json_fields: {fields: [body], target: '', overwrite_keys: ${overwrites}}`,
+      );
+    const line = { a: 1, body: '{"a":2,"b":3,"message":"inner"}' };
+    const { entries, unsupported } = config(false);
+    assert.deepEqual(unsupported, []);
+    assert.partialDeepStrictEqual(recordOf(entries[0], line), { a: 1, b: 3, message: JSON.stringify(line) });
+    assert.match(config(true).everything, /unsupported .* may set message/);
+  });
+
+  test("names one layout, and reads document_type as Filebeat 5 does", () => {
+    const { notes, entries } = filebeat(
+      "filebeat.prospectors: [{paths: [/a/b.log], document_type: web}]\noutput.kafka: {hosts: [k], topic: '%{[type]}'}",
+    );
+    assert.deepEqual([notes, entries[0].topic], [[], "web"]);
+    assert.equal(filebeat(INPUT + OUTPUT).notes.length, 1);
+  });
+
+  test("keeps the fields of Filebeat 6 and 7 that the config reads", () => {
+    const keyed = (field: string) => filebeat(`${INPUT}${OUTPUT}  key: '%{[${field}]}'`);
+    assert.deepEqual(
+      [keyed("beat.hostname").entries[0].key, keyed("beat.hostname").notes],
+      ["${hostname}", []],
+    );
+    assert.equal(keyed("agent.hostname").entries[0].key, "${hostname}");
+    const routed = filebeat(`${INPUT}${OUTPUT}  topics: [{topic: a, when.contains.source: a.log}]`);
+    assert.equal(routed.entries[0].topic, "a");
+    assert.equal(
+      filebeat(`${INPUT}${OUTPUT}processors: [drop_fields.fields: [beat.name, source]]`).notes.length,
+      1,
+    );
+  });
+
+  test("leaves out the inputs and lines that get no topic", () => {
+    const inputs = filebeat(
+      `${INPUT}  fields: {t: a}\n- paths: [/b/b.log]\noutput.kafka: {hosts: [k], topic: '%{[fields.t]}'}`,
+    );
+    assert.deepEqual(
+      [inputs.entries.length, inputs.unsupported, inputs.differs],
+      [1, [], ["filebeat.inputs.1.paths"]],
+    );
+    const { entries, unsupported } = filebeat(
+      `${INPUT}output.kafka:\n  hosts: [k]\n  topics: [{topic: e, when.contains.message: ERR}, {topic: w, when.contains.message: WARN}]`,
+    );
+    assert.deepEqual([unsupported, entries[0].include], [[], ["ERR", "WARN"]]);
+    assert.deepEqual(
+      entries[0].routes.map(({ topic }: { topic: string }) => topic),
+      ["e", "w"],
+    );
+  });
+
+  test("converts the types of parsed fields", () => {
+    const { entries, unsupported } = filebeat(
+      `${INPUT}  json.keys_under_root: true\n${OUTPUT}processors:\n- convert: {mode: rename, fields: [{from: code, to: status, type: long}]}`,
+    );
+    assert.deepEqual([unsupported, recordOf(entries[0], { code: "200" }).status], [[], 200]);
+  });
+
+  test("converts syslog and journald inputs", () => {
+    const { entries, unsupported } = filebeat(`filebeat.inputs:
+- {type: syslog, protocol.udp.host: ":514", timezone: "+0200"}
+- {type: syslog, format: auto, protocol.tcp: {host: "localhost:514", timeout: 5s}}
+- {type: journald, include_matches.match: [_SYSTEMD_UNIT=a.service], syslog_identifiers: [b]}
+${OUTPUT}`);
+    assert.deepEqual(unsupported, []);
+    assert.partialDeepStrictEqual(entries, [
+      { syslog: { listen: "udp://0.0.0.0:514" }, timeZone: "+02:00", dropFields: ["process.name"] },
+      { syslog: { listen: "tcp://localhost:514" }, schema: "filebeat" },
+      { journal: { units: ["a.service"], identifiers: ["b"] } },
+    ]);
+  });
+
   test("reads nested and dotted keys, anchors, UTF-16 and CRLF alike", () => {
     const nested =
       "filebeat:\r\n  inputs:\r\n  - <<: &a {paths: [/var/log/a.log]}\r\noutput:\r\n  kafka: {hosts: ['k'], topic: 't'}#x\r\n";
@@ -306,6 +403,94 @@ suite("importFilebeat()", () => {
 });
 
 suite("importFluentBit()", () => {
+  test("reads inline comments as librdkafka and record_modifier do", () => {
+    const withComment = (text: string) => fluentBit(TAIL + KAFKA.replace("k:9092", `k:9092  # ${text}`));
+    assert.deepEqual(withComment("the 'main' one, in Docker").agent.sink.brokers, ["k:9092"]);
+    assert.deepEqual(withComment("was j:9092").unsupported, ["output.0.brokers"]);
+    const { entries, differs } = fluentBit(
+      `${TAIL}[FILTER]\n  Name record_modifier\n  Match *\n  Record a 1 # one\n  Record b "2 3"\n${KAFKA}`,
+    );
+    assert.deepEqual([entries[0].fields, differs], [{ b: "2 3" }, ["filter.0.record"]]);
+  });
+
+  test("converts a negated continuation rule, or reports all of the parser", () => {
+    const withRule = (rule: string) =>
+      fluentBit(
+        `${TAIL}  multiline.parser m\n${KAFKA}[MULTILINE_PARSER]\n  name m\n  type regex\n  rule "start_state" "/^\\d/" "c"\n  rule "c" "/${rule}/" "c"\n`,
+      );
+    for (const [rule, start] of [
+      [String.raw`^(?!\d+)[a-zA-Z\s\S].*`, String.raw`^(?:\d+)`],
+      [String.raw`^(?!(a|[)])\))(.*)$`, String.raw`^(?:(a|[)])\))`],
+      ["^((?!INFO).)*$", "INFO"],
+    ] as const)
+      assert.deepEqual(withRule(rule).entries[0].multiline, { start });
+    for (const rule of ["^(?!a)(b).*", String.raw`^(?!a)\s+.*`]) {
+      const { unsupported, everything } = withRule(rule);
+      assert.equal(unsupported.length, 5);
+      assert.doesNotMatch(everything, /converted .* multiline_parser/);
+    }
+  });
+
+  test("reports an unused parser in one line, and all of one that is not converted", () => {
+    const parser = "[PARSER]\n  Name p\n  Format regex\n  Regex ^(?=a)(?<a>.*)\n";
+    assert.equal(fluentBit(TAIL + KAFKA + parser).everything.match(/ parser\.0/g)?.length, 1);
+    assert.equal(fluentBit(`${TAIL}  Parser p\n${KAFKA}${parser}`).unsupported.length, 4);
+  });
+
+  test("says why K8S-Logging.Parser is not converted", () => {
+    const { everything } = fluentBit(
+      `[INPUT]\n  Name tail\n  Path /var/log/containers/*.log\n  Parser json\n[FILTER]\n  Name kubernetes\n  Match *\n  Merge_Log On\n  K8S-Logging.Parser On\n${KAFKA}`,
+    );
+    assert.match(everything, /k8s-logging\.parser: .*Merge_Log/);
+  });
+
+  test("leaves out an input that no Kafka output matches, unless a filter may change its tag", () => {
+    const text = `${TAIL}[INPUT]\n  Name cpu\n${KAFKA.replace("*", "tail.*")}`;
+    assert.deepEqual([fluentBit(text).unsupported, fluentBit(text).differs], [[], ["input.1.name"]]);
+    assert.ok(
+      fluentBit(`${text}[FILTER]\n  Name rewrite_tag\n  Match cpu.*\n`).unsupported.includes("input.1.name"),
+    );
+    assert.equal(fluentBit(TAIL + KAFKA.replace("  Match *\n", "")).entries.length, 1);
+  });
+
+  test("converts a syslog input, and reports the missing `time`", () => {
+    const input = "[INPUT]\n  Name syslog\n  Mode udp\n  Parser syslog-rfc3164\n";
+    const { entries, unsupported } = fluentBit(input + KAFKA);
+    assert.deepEqual(unsupported, ["input.0.name"]);
+    assert.partialDeepStrictEqual(entries, [
+      { syslog: { listen: "udp://0.0.0.0:5140" }, timeZone: "UTC", dropFields: ["msgid", "extradata"] },
+    ]);
+    assert.deepEqual(
+      fluentBit(`${input}[FILTER]\n  Name modify\n  Match *\n  Remove time\n${KAFKA}`).unsupported,
+      [],
+    );
+  });
+
+  test("doesn't assume that every journal entry has a field", () => {
+    const modify = "[FILTER]\n  Name modify\n  Match *\n  Condition Key_exists _PID\n  Add a b\n";
+    assert.ok(
+      fluentBit(`[INPUT]\n  Name systemd\n${modify}${KAFKA}`).unsupported.includes("filter.0.condition"),
+    );
+  });
+
+  test("joins lines to a first-line parser's only group", () => {
+    const { entries, unsupported } = fluentBit(
+      `${TAIL}  Multiline On\n  Parser_Firstline p\n${KAFKA}[PARSER]\n  Name p\n  Format regex\n  Regex ^(?<log>\\d{4}-.*)\n`,
+    );
+    assert.deepEqual(unsupported, []);
+    assert.equal(entries[0].parse.pattern, String.raw`^(?P<log>\d{4}-(?s:.*))$`);
+  });
+
+  test("strips the underscores of journal fields", () => {
+    const { entries, unsupported } = fluentBit(
+      `[INPUT]\n  Name systemd\n  Systemd_Filter SYSLOG_IDENTIFIER=a\n  Strip_Underscores On\n${KAFKA}`,
+    );
+    assert.deepEqual(unsupported, []);
+    assert.partialDeepStrictEqual(entries, [
+      { journal: { identifiers: ["a"] }, renameFields: { _PID: "PID" } },
+    ]);
+  });
+
   test("reads includes, @SET, YAML and ConfigMaps alike", () => {
     const { entries } = fluentBit(TAIL + KAFKA);
     const classic = fluentBit(`@SET log=a\r\n@include in-*.conf\r\n${KAFKA.toLowerCase()}`, {
@@ -445,6 +630,43 @@ suite("importFluentBit()", () => {
       [entries[0].topic, entries[0].routes],
       ["t", [{ topic: "audit", when: { to: "audit" } }]],
     );
+  });
+});
+
+suite("nextSteps()", () => {
+  const order = (text: string) =>
+    fluentBit(text + KAFKA).steps.flatMap(
+      (step) => /^(?:logagent )?(Stop|run|take-over|Remove)/.exec(step)?.[1] ?? [],
+    );
+  const WITH_DB = "[INPUT]\n  Name tail\n  Path /var/log/b.log\n  DB /b.db\n";
+
+  test("starts the agent first if there is nothing to take over", () => {
+    assert.deepEqual(order(TAIL), ["run", "Stop"]);
+    assert.deepEqual(order(WITH_DB), ["Stop", "take-over", "run"]);
+    assert.deepEqual(order(TAIL + WITH_DB), ["Remove", "Stop", "take-over", "run"]);
+    assert.doesNotMatch(filebeat(`filebeat.inputs: [{type: journald}]\n${OUTPUT}`).steps.join(), /take-over/);
+  });
+
+  test("starts with the brokers if they are a placeholder", () => {
+    assert.match(fluentBit(TAIL + KAFKA.replace("k:9092", "<host>")).steps[0] ?? "", /broker\.invalid/);
+  });
+});
+
+suite("findLinkTargets()", () => {
+  test("allows the target of a symlink, if the old shipper follows it", async () => {
+    const root = realpathSync(temporaryFolder("links"));
+    for (const name of ["logs", "data"]) mkdirSync(join(root, name));
+    writeFileSync(join(root, "data/a.log"), "");
+    symlinkSync("../data/a.log", join(root, "logs/a.log"));
+    const allowOf = async ({ drafts }: ReturnType<typeof convert>) =>
+      parse(makePlan(drafts, await findLinkTargets(drafts)).agentYaml).allow;
+    const [logs, data] = [`${root}/logs/**`, `${root}/data/**`];
+    const tail = `[INPUT]\n  Name tail\n  Path ${root}/logs/*.log\n`;
+    const input = `filebeat.inputs:\n- paths: [${root}/logs/*.log]\n`;
+    assert.deepEqual(await allowOf(fluentBit(tail + KAFKA)), [logs, data]);
+    assert.deepEqual(await allowOf(fluentBit(`${tail}  Exclude_Path *a.log\n${KAFKA}`)), [logs]);
+    assert.deepEqual(await allowOf(filebeat(`${input}  symlinks: true\n${OUTPUT}`)), [logs, data]);
+    assert.deepEqual(await allowOf(filebeat(input + OUTPUT)), [logs]);
   });
 });
 

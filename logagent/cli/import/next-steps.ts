@@ -1,0 +1,43 @@
+import { join } from "node:path";
+import { countOf } from "./report.ts";
+import { NO_BROKER } from "./target/kafka.ts";
+import { AGENT_FILE, type Conversion, type Plan } from "./target/plan.ts";
+
+/** What the operator does after the import, in order. */
+export function nextSteps(result: {
+  readonly shipper: string;
+  readonly conversion: Conversion;
+  readonly plan: Plan;
+  readonly out: string;
+}): string[] {
+  const { shipper, conversion, plan, out } = result;
+  const agentFile = join(out, AGENT_FILE);
+  const config = `--config ${agentFile}`;
+  const steps: string[] = [];
+  if (plan.lacksBrokers)
+    steps.push(
+      `Replace ${NO_BROKER} in ${agentFile} with your brokers. Until then, that sink ships nothing.`,
+    );
+  if (countOf(conversion.options, "unsupported") > 0)
+    steps.push("Resolve the unsupported options. The written config leaves them out.");
+  for (const name of plan.passwordFiles)
+    steps.push(`Write the Kafka password to ${join(out, name)}, readable only by the agent.`);
+  steps.push(`logagent check ${config}`);
+  if (conversion.states.length === 0)
+    return [
+      ...steps,
+      `logagent run ${config}`,
+      `Stop ${shipper} only after the agent has started. There are no positions to take over, so the other order can lose lines.`,
+    ];
+  // A take-over needs both shippers stopped, so these entries would skip what is written in between.
+  if (plan.startingAtEnd.length > 0)
+    steps.push(
+      `Remove "from": "end" from the entries for ${plan.startingAtEnd.join(", ")}, which have no positions to take over. They then repeat old lines instead of losing new ones.`,
+    );
+  return [
+    ...steps,
+    `Stop ${shipper}.`,
+    ...conversion.states.map((state) => `logagent take-over ${shipper} ${state} ${config}`),
+    `logagent run ${config}`,
+  ];
+}
