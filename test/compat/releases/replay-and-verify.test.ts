@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import path from "node:path";
+import { test } from "node:test";
+import { numbered, PATIENT, startFleet, textOf, writeLines } from "../../e2e/history/fixture.ts";
+import { RELEASES } from "../../integration/upgrade/fixture.ts";
+import { eventually, run } from "../../support/process.ts";
+import { checkOut } from "../../support/release.ts";
+import { Server } from "./groups-fixture.ts";
+
+test("replay and verify report released agents as too old, which keep shipping, and the released logctl still works", async () => {
+  await using stack = new AsyncDisposableStack();
+  const [fleet, folders] = await Promise.all([startFleet(), Promise.all(RELEASES.map(checkOut))]);
+  const { brokers, store, ctl, json } = stack.use(fleet);
+  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "today"]];
+  const servers = await Promise.all(
+    ids.map(async (ip, index) => {
+      const server = stack.use(new Server({ ip, store: { endpoints: [store.endpoint] }, sink: { brokers } }));
+      await ctl("put", `/logagent/${ip}/groups`, "web");
+      await ctl("put", `/logagent/${ip}/collect_config`, server.list({ app: topic }));
+      await server.start(folders[index]);
+      return server;
+    }),
+  );
+  const expected: string[] = [];
+  const ship = async (when: string) => {
+    for (const [index, server] of servers.entries()) {
+      const lines = numbered(0, 2, (n) => `${ids[index]} ${when} ${n}`);
+      writeLines(server.pathOf("app"), lines);
+      expected.push(...lines);
+    }
+    assert.deepEqual((await fleet.records(topic, expected.length)).map(textOf).sort(), expected.sort());
+  };
+  await ship("before");
+
+  const selection = ["--group", "web", "--since", "1h"];
+  const tooOld = (fields: object) => ids.slice(0, -1).map((agent) => ({ agent, ...fields }));
+  await eventually(async () => {
+    assert.partialDeepStrictEqual(await json("verify", ...selection, "--brokers", `${brokers}`), {
+      code: 3,
+      hosts: [
+        ...tooOld({ result: "unknown", unknown: ["its agent is too old: upgrade it"] }),
+        { agent: "today", result: "complete", files: [{ records: 2 }] },
+      ],
+    });
+  }, PATIENT);
+  assert.partialDeepStrictEqual(
+    await json("replay", ...selection, "--topic", await fleet.topic(), "--wait"),
+    {
+      code: 1,
+      hosts: [{ agent: "today", state: "done", records: 2 }, ...tooOld({ state: "too old" })],
+    },
+  );
+  // An agent that is offline gets a request, whatever its version.
+  for (const server of servers.slice(0, -1)) await server.stop();
+  assert.equal((await ctl("replay", ...selection, "--topic", await fleet.topic())).code, 0);
+  await Promise.all(folders.map((folder, index) => servers[index]?.start(folder)));
+  await ship("after");
+
+  const keys = (await ctl("get", "/logagent/", "--prefix", "--keys-only")).stdout;
+  assert.match(keys, /today\/collect_config\.replays\//);
+  const released = async (folder: string, ...args: string[]) => {
+    const command = [path.join(folder, "ctl/bin.js"), "--endpoints", store.endpoint, ...args];
+    const { code, stdout, stderr } = await run(process.execPath, command);
+    assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+    return stdout;
+  };
+  for (const folder of folders) {
+    const agents: { agent: string; state: string }[] = JSON.parse(
+      await released(folder, "agents", "-w", "json"),
+    );
+    assert.deepEqual(
+      agents.map(({ agent, state }) => [agent, state]),
+      ids.map((id) => [id, "alive"]),
+    );
+  }
+  // 0.1.0 has no `export`.
+  const exported = JSON.parse(await released(folders[1]!, "export", "-w", "json"));
+  assert.deepEqual(exported, JSON.parse((await ctl("export", "-w", "json")).stdout));
+  assert.deepEqual(Object.keys(exported.hosts), ids);
+});
