@@ -64,6 +64,7 @@ export const SUITES = {
       "test/interop/kerberos/run.ts",
       "test/interop/syslog-senders/run.ts",
       "test/interop/logging-libraries/run.ts",
+      "test/interop/verify/run.ts",
       "test/interop/demo-in-browser.ts",
       // Debian has no package of Fluent Bit, so the user supplies it.
       ...(process.env.FLUENT_BIT === undefined ? [] : ["test/interop/take-over/run.ts"]),
