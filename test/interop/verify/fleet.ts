@@ -47,8 +47,6 @@ export interface Report {
   readonly repair: { readonly id: string; readonly state: string; readonly records: number } | null;
 }
 
-export type Fleet = Awaited<ReturnType<typeof startFleet>>;
-
 /** Three brokers, a store, and one group of agents that each ship one log. */
 export async function startFleet() {
   await using stack = new AsyncDisposableStack();
