@@ -16,10 +16,17 @@ const TIMEOUT = { timeoutMs: 60_000 };
 
 export type Delay = Record<"medianMs" | "p99Ms", number>;
 
+interface DelayOptions {
+  readonly kafka: KafkaServer;
+  readonly seconds: number;
+  /** Starts other work after the warm-up. Its result is disposed when the last line is written. */
+  readonly meanwhile?: () => Promise<AsyncDisposable>;
+}
+
 /** Measures the latency from write to a `read_committed` consumer at about 1,000 lines/s. Each line must arrive once. */
 export async function measureDelay(
   shipper: Shipper,
-  { kafka, seconds }: { readonly kafka: KafkaServer; readonly seconds: number },
+  { kafka, seconds, meanwhile }: DelayOptions,
 ): Promise<Delay> {
   const topic = uniqueTopic("delay");
   const folder = temporaryFolder("delay");
@@ -52,7 +59,10 @@ export async function measureDelay(
     await arrived();
     await write(WARM_SECONDS);
     const warmLines = writtenAtMs.length;
-    await write(seconds);
+    {
+      await using _work = await meanwhile?.();
+      await write(seconds);
+    }
     await arrived();
     assert.equal(misplaced, 0, "Each line arrives once, and in order");
     const sorted = delaysMs.slice(warmLines).sort((a, b) => a - b);

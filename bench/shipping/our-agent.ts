@@ -4,9 +4,16 @@ import { openClient } from "../../test/support/harness.ts";
 import { startProcess } from "../../test/support/process.ts";
 import type { Shipper } from "./measure.ts";
 
+export const AGENT_ID = "10.0.0.7";
+
 /** Our agent with its defaults, except for these fields of the entry. */
 export function ourAgent(
-  parts: { readonly command: readonly [string, ...string[]]; readonly endpoint: string },
+  parts: {
+    readonly command: readonly [string, ...string[]];
+    readonly endpoint: string;
+    /** Further entries. */
+    readonly entries?: readonly { readonly path: string }[];
+  },
   fields: object,
   /** Further options of the agent config. */
   more: object = {},
@@ -14,6 +21,7 @@ export function ourAgent(
   const {
     command: [node, ...args],
     endpoint,
+    entries = [],
   } = parts;
   return async ({ log, broker, topic, folder }) => {
     using client = openClient(endpoint);
@@ -21,17 +29,17 @@ export function ourAgent(
     const options = { signal: AbortSignal.timeout(30_000) };
     await client.delete("/logagent/", { ...options, prefix: true });
     await client.put(
-      "/logagent/10.0.0.7/collect_config",
-      JSON.stringify([{ path: log.path, topic, ...fields }]),
+      `/logagent/${AGENT_ID}/collect_config`,
+      JSON.stringify([{ path: log.path, topic, ...fields }, ...entries]),
       options,
     );
     const config = {
-      ip: "10.0.0.7",
+      ip: AGENT_ID,
       store: { endpoints: [endpoint] },
       // With the previous round's positions, the file would count as shipped.
       sink: { brokers: [broker], transactions: { positionsTopic: `${topic}-positions` } },
       dataDir: join(folder, "data"),
-      allow: [`${log.path}*`],
+      allow: [log, ...entries].map(({ path }) => `${path}*`),
       http: "127.0.0.1:0",
       ...more,
     };
