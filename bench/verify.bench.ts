@@ -14,8 +14,13 @@ const LINES = { full: 10e6, quick: 1e6 };
 const TOPIC = "verified";
 const PATIENT = { timeoutMs: 600_000, intervalMs: 500 };
 
-/** Measures the whole `logctl verify` process on what an agent has shipped with its defaults, against kcat. */
-export const benchmark: Benchmark = async (context) => {
+/** Measures the whole `logctl verify` process on what an agent has shipped, against kcat. */
+export const benchmark: Benchmark = async (context) => [
+  ...(await measure(context, "gzip")),
+  ...(await measure(context, "zstd")),
+];
+
+async function measure(context: Parameters<Benchmark>[0], compression: string): ReturnType<Benchmark> {
   const folder = temporaryFolder("verify");
   await using kafka = await startKafka({ jvm: "full", heapMiB: 1024 });
   await using store = await startLogstore();
@@ -24,7 +29,7 @@ export const benchmark: Benchmark = async (context) => {
   const log = writeLog(join(folder, "a.log"), accessLog(), {
     lines: LINES[context.isQuick ? "quick" : "full"],
   });
-  const shipper = ourAgent({ command: await context.command("logagent"), endpoint }, {});
+  const shipper = ourAgent({ command: await context.command("logagent"), endpoint }, { compression });
   await using _agent = await shipper({ log, broker, topic: TOPIC, folder });
   await withAdmin(kafka.brokers, (admin) =>
     eventually(async () => assert.equal(await linesIn(admin, TOPIC), log.lines), PATIENT),
@@ -78,12 +83,18 @@ export const benchmark: Benchmark = async (context) => {
   });
   return [
     {
-      work: `\`logctl verify\` of ${log.lines / 1e6} million records`,
+      work: `\`logctl verify\` of ${log.lines / 1e6} million records, ${compression}`,
       unit: "M records per CPU second",
       better: "more",
       ...pair("millionsPerCpuSecond"),
       goal: { value: 1 },
     },
-    { work: "peak memory", unit: "MB", better: "less", ...pair("peakMb"), goal: { value: 200 } },
+    {
+      work: `peak memory, ${compression}`,
+      unit: "MB",
+      better: "less",
+      ...pair("peakMb"),
+      goal: { value: 200 },
+    },
   ];
-};
+}

@@ -3,6 +3,7 @@
  * request, and overwrites the progress, from which it also resumes after a restart.
  */
 import { z } from "zod";
+import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { expectedOfTopic } from "../collect/topic.ts";
 
@@ -72,6 +73,13 @@ export const NOT_STARTED: ReplayProgress = {
   problems: [],
   notes: [],
 };
+
+/** Tests paths against a selection's `path`. Throws CodedError "EGLOB". */
+export function pathMatcher(glob: string | undefined): (path: string) => boolean {
+  if (glob === undefined) return () => true;
+  const globs = compileGlob(glob, { dot: true });
+  return (path) => path === glob || matchesAny(globs, path);
+}
 
 /** Undefined if the value is invalid. */
 export function readReplayRequest(value: Uint8Array): ReplayRequest | undefined {

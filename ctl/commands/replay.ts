@@ -96,7 +96,7 @@ async function start(run: Run, flags: Flags): Promise<void> {
   const { topic, rate: bytesPerSecond, deadline = DEADLINE_MS.default } = flags;
   if (deadline <= 0 || deadline > DEADLINE_MS.max)
     throw new UsageError("--deadline must be between 1s and 720h");
-  const targets = await readTargets(context, flags);
+  const { targets } = await readTargets(context, flags);
   if (flags.dryRun) return await dryRun(run, targets, selection);
   const agents = (state: Target["state"]) => targets.flatMap((one) => (one.state === state ? one.agent : []));
   const warn = (text: string, some: readonly string[]) =>

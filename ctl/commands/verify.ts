@@ -90,8 +90,10 @@ async function verifyRange(run: Run, flags: Flags): Promise<void> {
   const { openTopics } = await import("../fleet/verify/open-topics.ts");
   using topics = await openTopics(flags, session);
   const ask = agentQueries(withRetries(context), flags.timeout ?? TIMEOUT_DEFAULT_MS);
-  const check = async () =>
-    verify(await readTargets(context, flags), selection, { ask, topics, nowMs: context.clock.wallMs });
+  const check = async () => {
+    const { targets, mayBeMember } = await readTargets(context, flags);
+    return await verify(targets, selection, { ask, topics, mayBeMember, nowMs: context.clock.wallMs });
+  };
   const isJson = session.formatName === "json";
   if (!isJson) io.out(`Verifying what was read from ${rangeText(selection)}\n`);
   let { hosts, recordsRead } = await check();

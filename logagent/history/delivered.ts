@@ -4,14 +4,13 @@ import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
-import type { Selection } from "../../conf/fleet/replay.ts";
+import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { addToChecksum, canMerge, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
 import { recordOffsets } from "./read-records.ts";
 import { type Progress, reconciled } from "./reconcile.ts";
-import { pathMatcher } from "./scope.ts";
 import { findStored } from "./stored-files.ts";
 
 /** A longer gap in the delivery log is not counted from the file. */

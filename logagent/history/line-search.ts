@@ -1,10 +1,15 @@
 /** Finds line starts and timestamps in a log, without reading all of it. */
 import { containerFormat } from "../../conf/collect/containers.ts";
+import { UTF_8 } from "../../conf/collect/encodings.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
+import { Text } from "../pipeline/encode/byte-writer.ts";
 import { encodingOfFile, HEAD_BYTES } from "../pipeline/framing/file-encoding.ts";
 import { type LineCoding, lineCoding } from "../pipeline/framing/line-coding.ts";
 import { JsonLine } from "../pipeline/rules/json-line.ts";
-import { LineTimes } from "../pipeline/rules/time/line-times.ts";
+import { HourCache } from "../pipeline/rules/time/hour-cache.ts";
+import { AHEAD_MAX_MS, LineTimes } from "../pipeline/rules/time/line-times.ts";
+import { mayBeJson } from "../pipeline/rules/time/record-times.ts";
+import { Timestamp } from "../pipeline/rules/time/timestamp.ts";
 
 const BLOCK_BYTES = 64 * 1024;
 /** A search for a timestamp gives up after this many bytes. */
@@ -29,6 +34,10 @@ export class LineSearch {
   readonly #coding: LineCoding;
   readonly #decoder: InstanceType<typeof TextDecoder>;
   readonly #times: LineTimes;
+  /** Absent if only the full search applies. */
+  readonly #hours: HourCache | undefined;
+  readonly #line = new Text();
+  readonly #time = new Timestamp();
   readonly #nowMs: number;
 
   constructor(file: SearchedFile, entry: FileEntry, nowMs: number) {
@@ -38,7 +47,11 @@ export class LineSearch {
     this.#coding = lineCoding(this.encoding);
     this.#decoder = new TextDecoder(this.encoding);
     // A container runtime's timestamp is exact, and the entry's time rules are for the text inside.
-    this.#times = new LineTimes(containerFormat(entry.container, file.logPath) === "none" ? entry : {});
+    const rules: Pick<FileEntry, "timeField" | "timePattern" | "timeZone"> =
+      containerFormat(entry.container, file.logPath) === "none" ? entry : {};
+    this.#times = new LineTimes(rules);
+    if (this.encoding === UTF_8 && rules.timeField === undefined && rules.timePattern === undefined)
+      this.#hours = new HourCache((parts) => this.#times.instantOf(parts, nowMs, file.mtimeMs));
   }
 
   /** The time of the first lines. Undefined if they have none. */
@@ -50,7 +63,14 @@ export class LineSearch {
   timeAt(bytes: Buffer, start: number): number | undefined {
     const limit = Math.min(bytes.length, start + LINE_BYTES_MAX);
     const newline = this.#coding.newline(bytes, start, limit);
-    const text = this.#decoder.decode(bytes.subarray(start, newline === -1 ? limit : newline));
+    const end = newline === -1 ? limit : newline;
+    const [line, time] = [this.#line, this.#time];
+    line.moveTo(bytes, start, end);
+    const cached = mayBeJson(line) ? undefined : this.#hours?.find(line, start, end, time);
+    if (cached === "none") return undefined;
+    if (cached === "found" && time.seconds * 1000 <= this.#nowMs + AHEAD_MAX_MS)
+      return time.seconds * 1000 + Math.floor(time.nanos / 1e6);
+    const text = this.#decoder.decode(bytes.subarray(start, end));
     const instant = this.#times.of(text, JsonLine.parse(text), this.#nowMs, this.#file.mtimeMs);
     return instant && instant.seconds * 1000 + Number(instant.fraction.padEnd(3, "0").slice(0, 3));
   }

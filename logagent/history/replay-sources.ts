@@ -3,13 +3,12 @@ import type { Abortable } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { counted } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
-import type { FileRanges, Selection } from "../../conf/fleet/replay.ts";
+import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { fileKeyOf, msOf } from "../inputs/file/fs/times.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import { deliveredFiles } from "./delivered.ts";
 import { LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
-import { pathMatcher } from "./scope.ts";
 import {
   type Candidate,
   findStored,

@@ -1,6 +1,5 @@
-/** The sink, entries and paths that a request names. */
+/** The sink and the entries that a request names. */
 import { CodedError } from "../../base/errors.ts";
-import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
 import { someOf } from "../../base/text/format.ts";
 import { isFileEntry } from "../../conf/collect/entry.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
@@ -11,13 +10,6 @@ export function sinkNamed(sinks: readonly SinkRuntime[], name: string): SinkRunt
   const runtime = sinks.find((one) => one.name === name);
   if (runtime === undefined) throw new CodedError("ENOSINK", `it has no sink named ${name}`);
   return runtime;
-}
-
-/** Throws CodedError "EGLOB". */
-export function pathMatcher(glob: string | undefined): (path: string) => boolean {
-  if (glob === undefined) return () => true;
-  const globs = compileGlob(glob, { dot: true });
-  return (path) => path === glob || matchesAny(globs, path);
 }
 
 /** The paths of the file entries whose tasks have not scanned yet. Until they have, their checkpoints may be outdated. */

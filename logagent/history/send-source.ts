@@ -1,4 +1,5 @@
 /** Sends the records of one file of a replay. */
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { Wakeable } from "../../base/async/wakeable.ts";
@@ -19,6 +20,8 @@ const YIELD_MS = 250;
 const RUN = { ms: 250, lineBytes: 200 } as const;
 /** Ranges that are closer are read in one go. */
 const SKIP_BYTES_MIN = 1024 * 1024;
+/** Finding a timestamp can take 10 µs, and a live line needs several turns of the event loop. */
+const RECORDS_PER_TURN = 256;
 const ACK_POLL_MS = 1_000;
 
 export interface Sending extends Abortable {
@@ -65,7 +68,7 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
       for await (const run of reader.runs({ ...range, linesMax }, sending)) {
         if (runtime.scanned.get(file.context.entry.path) !== file.context)
           throw new CodedError("EMOVED", `the entry ${file.context.entry.path} has changed`);
-        const selected = selector.select(run);
+        const selected = await selector.select(run);
         const bytes = selected.reduce((sum, { from, to }) => sum + to - from, 0);
         const { heldBytes, limitBytes } = runtime.sink;
         dueMs = Math.max(dueMs + (bytes / bytesPerSecond) * 1000, clock.monotonicMs());
@@ -108,7 +111,7 @@ class RecordSelector {
   }
 
   /** Returns each stretch of consecutive selected records. */
-  select({ spans, chunk }: RecordRun): readonly LineSpans[] {
+  async select({ spans, chunk }: RecordRun): Promise<readonly LineSpans[]> {
     const { ranges, times, reader } = this.#source;
     const { base, count, starts, positions = starts, parts = [] } = spans;
     const continued = new Set(parts.flatMap(({ record, part }) => (part > 1 ? record : [])));
@@ -126,6 +129,7 @@ class RecordSelector {
     const selected: LineSpans[] = [];
     let first: number | undefined;
     for (let record = 0; record <= count; record++) {
+      if (record % RECORDS_PER_TURN === RECORDS_PER_TURN - 1) await nextTurn();
       if (record < count && isSelected(record)) first ??= record;
       else if (first !== undefined) {
         selected.push(someLines(spans, first, record));

@@ -68,11 +68,18 @@ export function selectionOf({ since, until, path, sink }: TargetFlags, nowMs: nu
   return { sink, path, ...timeRangeOf({ since, until }, nowMs) };
 }
 
-/** By name. A named host without keys counts as offline. Throws UsageError, or CommandFailed for a group without hosts. */
+export interface Targets {
+  /** By name. A named host without keys counts as offline. */
+  readonly targets: readonly Target[];
+  /** Only an agent's status has the groups in its `agent.yaml`, so any offline host may be in a selected group. */
+  readonly mayBeMember: (agent: string) => boolean;
+}
+
+/** Throws UsageError, or CommandFailed for a group without hosts. */
 export async function readTargets(
   store: Omit<Source, "nowMs">,
   { group: groups = [], host: hosts = [] }: Pick<TargetFlags, "group" | "host">,
-): Promise<readonly Target[]> {
+): Promise<Targets> {
   if (groups.length + hosts.length === 0)
     throw new UsageError("select hosts with --group or --host, or use --group all");
   const source = { ...store, nowMs: Date.now() };
@@ -86,7 +93,12 @@ export async function readTargets(
       throw new CommandFailed(printable(`no agent is in group ${group}${groupHint(group, known)}`));
     for (const { id } of members) ids.add(id);
   }
-  return [...ids].sort(byName).map((agent) => ({ agent, state: stateOf(byId.get(agent) ?? []) }));
+  const addresses = new Set(reports.flatMap(({ status }) => status?.address ?? []));
+  const isOffline = (agent: string) => stateOf(byId.get(agent) ?? []) === "offline" && !addresses.has(agent);
+  return {
+    targets: [...ids].sort(byName).map((agent) => ({ agent, state: stateOf(byId.get(agent) ?? []) })),
+    mayBeMember: (agent) => groups.length > 0 && !ids.has(agent) && isOffline(agent),
+  };
 }
 
 /** Reads only the status keys, because an agent's own login may not read its whole folder. */

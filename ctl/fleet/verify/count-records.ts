@@ -1,7 +1,7 @@
 /** One pass over Kafka, which fills tallies. */
 import PQueue from "p-queue";
 import type { PartitionRange, TopicReader } from "../../../logagent/outputs/kafka/consumer/topic-reader.ts";
-import { PartitionCounter, type Tally } from "./tally.ts";
+import { type OtherFileVisitor, PartitionCounter, type Tally } from "./tally.ts";
 
 /** Each holds one fetch response and one uncompressed batch. */
 const PARTITIONS_AT_ONCE = 4;
@@ -13,13 +13,16 @@ export async function countRecords(
   topics: Topics,
   tallies: readonly Tally[],
   ranges: readonly PartitionRange[],
+  onOtherFile?: OtherFileVisitor,
 ): Promise<number> {
   const byFile = Map.groupBy(
     tallies.toSorted((a, b) => a.segment.from - b.segment.from),
     ({ file }) => file,
   );
   const queue = new PQueue({ concurrency: PARTITIONS_AT_ONCE });
-  const reads = ranges.map((range) => () => topics.read(range, new PartitionCounter(byFile, range)));
+  const reads = ranges.map(
+    (range) => () => topics.read(range, new PartitionCounter(byFile, range, onOtherFile)),
+  );
   return (await queue.addAll(reads).finally(() => queue.clear())).reduce((sum, count) => sum + count, 0);
 }
 

@@ -20,7 +20,7 @@ export async function waitUntilDrained(
   const endsAtMs = clock.monotonicMs() + waitMs;
   for (;;) {
     const states = await Promise.all(
-      (await readTargets(context, flags)).map((target) => drainState(target, ask)),
+      (await readTargets(context, flags)).targets.map((target) => drainState(target, ask)),
     );
     if (states.every(({ result }) => result === "drained") || clock.monotonicMs() + POLL_MS > endsAtMs)
       return states;

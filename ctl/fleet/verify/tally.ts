@@ -1,6 +1,10 @@
 /** Counts the records of segments while partitions are read. It keeps nothing per record, unless a count is exact. */
 import { addToChecksum, type Segment } from "../../../conf/fleet/segment.ts";
 
+type HeaderOf = (name: string) => string | undefined;
+/** Called with a record of a file that has no tally. */
+export type OtherFileVisitor = (headerOf: HeaderOf) => void;
+
 /** What one partition has of one segment. */
 interface Share {
   readonly topic: string;
@@ -57,6 +61,7 @@ export class PartitionCounter {
   readonly #byFile: ReadonlyMap<string, readonly Tally[]>;
   readonly #topic: string;
   readonly #partition: number;
+  readonly #onOtherFile: OtherFileVisitor | undefined;
   #batch = { from: 0, to: 0 };
   #ofFile: readonly Tally[] = [];
   #current: { readonly tally: Tally; readonly share: Share } | undefined;
@@ -65,7 +70,9 @@ export class PartitionCounter {
   constructor(
     byFile: ReadonlyMap<string, readonly Tally[]>,
     place: { readonly topic: string; readonly partition: number },
+    onOtherFile?: OtherFileVisitor,
   ) {
+    this.#onOtherFile = onOtherFile;
     this.#byFile = byFile;
     this.#topic = place.topic;
     this.#partition = place.partition;
@@ -76,8 +83,9 @@ export class PartitionCounter {
     this.#current = undefined;
   }
 
-  onFile(id: string): void {
+  onFile(id: string, headerOf: HeaderOf): void {
     this.#ofFile = this.#byFile.get(id) ?? [];
+    if (this.#ofFile.length === 0) this.#onOtherFile?.(headerOf);
     this.#current = undefined;
   }
 

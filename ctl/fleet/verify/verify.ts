@@ -9,7 +9,7 @@
 import { getOrCompute } from "../../../base/memoize.ts";
 import { decodeOffsets } from "../../../base/offset-list.ts";
 import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
-import type { Selection } from "../../../conf/fleet/replay.ts";
+import { pathMatcher, type Selection } from "../../../conf/fleet/replay.ts";
 import { addToChecksum, type Segment } from "../../../conf/fleet/segment.ts";
 import type { Retention } from "../../../logagent/outputs/kafka/consumer/topic-reader.ts";
 import { type AskAgent, noResponseReason } from "../queries/ask-agent.ts";
@@ -17,7 +17,7 @@ import { type Target, UNAVAILABLE } from "../queries/targets.ts";
 import { timeText } from "../queries/time-range.ts";
 import { countRecords, rangesByTime, rangesFound, type Topics } from "./count-records.ts";
 import { type AbsentRange, type FileReport, type HostReport, joinRanges, newFileReport } from "./report.ts";
-import { Tally } from "./tally.ts";
+import { type OtherFileVisitor, Tally } from "./tally.ts";
 
 /** A record's timestamp is its read time, unless the topic uses LogAppendTime or has rejected the timestamp. */
 const MARGIN_MS = { first: 60_000, second: 3_600_000 } as const;
@@ -32,6 +32,8 @@ const UNCOUNTABLE = new Map([
   ["gap", "the delivery log has a gap here, and the agent cannot count the records from the file"],
   ["no-headers", 'the entry has "headers": false'],
 ]);
+const STRANGERS_MAX = 1_000;
+const STRANGER = "it has records in these topics, but its agent is offline, so it may be in the group";
 const EXTRA_RECORDS = "Kafka also has records that were made with other rules, which could hide missing ones";
 const PARTLY_EXPIRED =
   "records are absent, and retention has deleted that time from only some of the partitions";
@@ -42,6 +44,8 @@ export interface VerifyDeps {
   readonly ask: AskAgent;
   readonly topics: Topics;
   readonly nowMs: () => number;
+  /** Whether a host that was not selected may belong to a selected group nevertheless. */
+  readonly mayBeMember?: ((agent: string) => boolean) | undefined;
 }
 
 export interface Verification {
@@ -73,6 +77,8 @@ class Verifier {
   readonly #refined = new Map<HostReport, { segments: number; ranges: number }>();
   /** The hosts that have stopped responding, with the reason. They are not asked again. */
   readonly #silent = new Map<HostReport, string>();
+  readonly #strangers = new Set<string>();
+  readonly #isWanted: (path: string) => boolean;
   /** The largest difference between an agent's clock and ours. */
   #skewMs = 0;
   #recordsRead = 0;
@@ -80,6 +86,7 @@ class Verifier {
   constructor(selection: Selection, deps: VerifyDeps) {
     this.#selection = selection;
     this.#deps = deps;
+    this.#isWanted = pathMatcher(selection.path);
   }
 
   async run(targets: readonly Target[]): Promise<Verification> {
@@ -91,6 +98,7 @@ class Verifier {
     await this.#count(
       files,
       rangesByTime(topics, talliesOf(files), { marginMs: MARGIN_MS.first, toEnd: false }),
+      this.#noteOtherFile,
     );
 
     const segments = await perHost(withoutConfirmed(files), (check) => this.#split(check));
@@ -105,15 +113,29 @@ class Verifier {
       await this.#count(exact, Promise.resolve(rangesFound(talliesOf(batch))));
       await perHost(withoutConfirmed(exact), (check) => this.#explain(check));
     }
-    const hosts = asked.map(({ host }) => host);
+    const strangers = [...this.#strangers]
+      .sort()
+      .map((agent) => ({ agent, unknown: [STRANGER], notes: [], files: [] }));
+    const hosts: HostReport[] = [...asked.map(({ host }) => host), ...strangers];
     for (const { missing, expired } of hosts.flatMap((host) => host.files))
       [missing, expired].forEach(joinRanges);
     return { hosts, recordsRead: this.#recordsRead };
   }
 
-  async #count(checks: readonly Check[], ranges: ReturnType<typeof rangesByTime>): Promise<void> {
-    this.#recordsRead += await countRecords(this.#deps.topics, talliesOf(checks), await ranges);
+  async #count(
+    checks: readonly Check[],
+    ranges: ReturnType<typeof rangesByTime>,
+    onOtherFile?: OtherFileVisitor,
+  ): Promise<void> {
+    this.#recordsRead += await countRecords(this.#deps.topics, talliesOf(checks), await ranges, onOtherFile);
   }
+
+  /** An offline host may have no key in the store, so that only its records show that it exists. */
+  #noteOtherFile: OtherFileVisitor = (headerOf) => {
+    const agent = headerOf("ip");
+    if (agent === undefined || this.#strangers.size >= STRANGERS_MAX || this.#strangers.has(agent)) return;
+    if (this.#deps.mayBeMember?.(agent) && this.#isWanted(headerOf("path") ?? "")) this.#strangers.add(agent);
+  };
 
   async #askDeliveries(
     { agent, state }: Target,

@@ -11,6 +11,8 @@ const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 
 /** Only a single oversized line makes a larger batch. */
 const FULL_BATCH_BYTES = 1024 * 1024;
+/** Logs rarely compress better. */
+const RATIO_MAX = 20;
 /** Below this size, the thread pool costs more than it saves, and separates batches that could share a request. */
 const SYNC_BYTES_MAX = 96 * 1024;
 /** Limit on synchronous compressions per event loop turn. Further batches go to the thread pool. */
@@ -66,6 +68,17 @@ export async function decompress(bytes: Buffer, name: CodecName): Promise<Buffer
     default:
       return name satisfies never;
   }
+}
+
+/**
+ * Like {@link decompress}, but blocks for gzip and zstd. zlib's asynchronous API passes each 16 KiB through the thread
+ * pool, which triples the cost.
+ */
+export async function decompressNow(bytes: Buffer, name: CodecName): Promise<Buffer> {
+  if (name !== "gzip" && name !== "zstd") return await decompress(bytes, name);
+  // A guess. zlib adds chunks if it is too small, and pages that are never written cost nothing.
+  const chunkSize = Math.min(FULL_BATCH_BYTES, bytes.length * RATIO_MAX) + zlib.constants.Z_DEFAULT_CHUNK;
+  return (name === "gzip" ? zlib.gunzipSync : zlib.zstdDecompressSync)(bytes, { chunkSize });
 }
 
 function poolOf(name: "gzip" | "zstd", level: number) {

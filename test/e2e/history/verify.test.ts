@@ -206,3 +206,22 @@ test("a host with a log that it cannot read, or with a rejected config, is not d
   await fleet.ctl("put", "--force", `/logagent/${host.ip}/collect_config`, "[{}]");
   await eventually(async () => assert.match((await drained()).hosts[0].reasons.join(), /rejected/), PATIENT);
 });
+
+test("an offline member of a group is unknown, although only its records show that it exists", async () => {
+  await using first = await fleet.host();
+  await using second = await fleet.host();
+  const topic = await fleet.topic();
+  for (const host of [first, second]) {
+    await host.collect({ path: path.join(host.logs, "app.log"), topic });
+    writeLines(path.join(host.logs, "app.log"), ["one"]);
+    await host.drained();
+  }
+  const verify = () =>
+    fleet.json("verify", "--group", first.ip, "--since", "1h", "--brokers", `${fleet.brokers}`);
+  assert.partialDeepStrictEqual(await verify(), { code: 0 });
+  await second.running().stop();
+  assert.partialDeepStrictEqual(await verify(), {
+    code: 3,
+    hosts: [{ agent: second.ip, result: "unknown" }],
+  });
+});

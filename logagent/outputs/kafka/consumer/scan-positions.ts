@@ -1,70 +1,75 @@
+import { RecordCursor } from "../records/decoded-records.ts";
+
 const COLON = 0x3a;
 const DIGIT_0 = 0x30;
-/** "pos" as a little-endian integer. */
-const POS = 0x736f70;
+/** The name of the header with its length prefix, as a little-endian integer. */
+const POS = Buffer.from("\x06pos", "latin1").readInt32LE();
 
 /** Receives the `pos` headers of consecutive records. */
 export interface PositionVisitor {
-  /** The following offsets belong to the file with this ID. */
-  onFile(id: string): void;
+  /** The following offsets belong to the file with this ID. `headerOf` reads this record, and only during the call. */
+  onFile(id: string, headerOf: (name: string) => string | undefined): void;
   onOffset(offset: number): void;
 }
 
 /**
- * Visits the `pos` header of each uncompressed record (message format v2), and returns the number of records. It
- * allocates only when the file ID changes. Records without a valid `pos` are skipped.
+ * Visits the `pos` header of each uncompressed record (message format v2), and returns the number of records. Records
+ * without a valid `pos` are skipped.
+ *
+ * The records of a file have the same headers, except for the digits at the end of `pos`, which the agent writes last.
+ * So a record is first tried from its end, and its fields are decoded only if that fails.
  */
 export function eachPosition(bytes: Buffer, visitor: PositionVisitor): number {
-  let at = 0;
-  const varint = (): number => {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  /** Where the previous `pos` header has its file ID, including the colon. */
+  let [idAt, idLength] = [0, 0];
+  let records = 0;
+  for (let at = 0, end = 0; at < bytes.length; at = end, records += 1) {
     let zigzag = 0;
-    for (let shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
-      byte = bytes[at++] ?? 0;
+    for (let shift = 0, byte = 0x80; byte >= 0x80 && at < bytes.length; shift += 7) {
+      byte = bytes[at++]!;
       zigzag |= (byte & 0x7f) << shift;
     }
-    return (zigzag >>> 1) ^ -(zigzag & 1);
-  };
-  const skipSized = (): void => {
-    const length = varint();
-    if (length > 0) at += length;
-  };
-  /** Where the previous record's file ID is, with its colon. */
-  let [idAt, idLength] = [0, 0];
-  const visit = (start: number, end: number): void => {
-    let same = 0;
-    while (same < idLength && bytes[start + same] === bytes[idAt + same]) same += 1;
-    if (idLength === 0 || same < idLength || start + idLength > end) {
-      const colon = bytes.subarray(start, end).lastIndexOf(COLON);
-      if (colon === -1) return;
-      [idAt, idLength] = [start, colon + 1];
-      visitor.onFile(bytes.toString("latin1", start, start + colon));
+    end = Math.min(at + (zigzag >>> 1), bytes.length);
+    let [digitsAt, offset] = [end, 0];
+    for (let scale = 1; digitsAt > at && (bytes[digitsAt - 1]! - DIGIT_0) >>> 0 <= 9; scale *= 10)
+      offset += (bytes[--digitsAt]! - DIGIT_0) * scale;
+    const start = digitsAt - idLength;
+    let isSameFile =
+      idLength >= 4 &&
+      digitsAt < end &&
+      start - 5 >= at &&
+      bytes[start - 1] === 2 * (end - start) &&
+      view.getInt32(start - 5, true) === POS;
+    // The last word may overlap the one before it.
+    for (let word = 0; isSameFile && word < idLength; word += 4) {
+      const index = Math.min(word, idLength - 4);
+      isSameFile = view.getInt32(start + index, true) === view.getInt32(idAt + index, true);
     }
-    let offset = 0;
-    for (let digit = start + idLength; digit < end; digit++) {
-      const value = bytes[digit]! - DIGIT_0;
-      if (value < 0 || value > 9) return;
-      offset = offset * 10 + value;
+    if (isSameFile) {
+      visitor.onOffset(offset);
+      continue;
     }
-    if (start + idLength < end) visitor.onOffset(offset);
-  };
-  let records = 0;
-  for (; at < bytes.length; records += 1) {
-    const length = Math.max(0, varint());
-    const end = Math.min(at + length, bytes.length);
-    at += 1; // attributes
-    while (bytes[at++]! >= 0x80); // timestamp delta
-    varint(); // offset delta
-    skipSized(); // key
-    skipSized(); // value
-    for (let headers = varint(); headers > 0 && at < end; headers--) {
-      const nameLength = varint();
-      const isPos = nameLength === 3 && (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16)) === POS;
-      at += Math.max(0, nameLength);
-      const valueLength = Math.max(0, varint());
-      if (isPos) visit(at, Math.min(at + valueLength, end));
-      at += valueLength;
-    }
-    at = end;
+    const headers = headersOf(bytes.subarray(at, end));
+    const pos = headers.get("pos");
+    const [, id, digits] = /^(.+):(\d+)$/s.exec(pos?.toString("latin1") ?? "") ?? [];
+    if (pos === undefined || id === undefined) continue;
+    [idAt, idLength] = [pos.byteOffset - bytes.byteOffset, pos.lastIndexOf(COLON) + 1];
+    visitor.onFile(id, (name) => headers.get(name)?.toString());
+    visitor.onOffset(Number(digits));
   }
   return records;
+}
+
+/** `record` starts after its length. The values are views. */
+function headersOf(record: Buffer): ReadonlyMap<string, Buffer | undefined> {
+  const cursor = new RecordCursor(record);
+  cursor.at += 1; // attributes
+  cursor.varint(); // timestamp delta
+  cursor.varint(); // offset delta
+  cursor.sized(); // key
+  cursor.sized(); // value
+  const headers = new Map<string, Buffer | undefined>();
+  for (let left = cursor.varint(); left > 0; left--) headers.set(String(cursor.sized()), cursor.sized());
+  return headers;
 }

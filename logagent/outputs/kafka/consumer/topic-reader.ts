@@ -1,13 +1,8 @@
-import { constants, gunzipSync } from "node:zlib";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { CodedError, errorCode } from "../../../../base/errors.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import {
-  ATTRIBUTES_OFFSET,
-  BATCH_HEADER_BYTES,
-  COMPRESSION_CODES,
-} from "../../../pipeline/encode/batch-header.ts";
+import { decompressNow } from "../../../pipeline/encode/compress.ts";
 import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -27,8 +22,6 @@ import { Retrier } from "../transactions/retrier.ts";
 import { eachPosition, type PositionVisitor } from "./scan-positions.ts";
 
 const FETCH_BYTES_MAX = 1024 * 1024;
-const CODEC_BITS = 0b111;
-const INFLATE_CHUNK_BYTES_MAX = 16 * 1024 * 1024;
 const FETCH_WAIT_MS = 200;
 /** Allows for a leader election. */
 const RETRY_MS = 15_000;
@@ -134,7 +127,7 @@ export class TopicReader implements Disposable {
         )) {
           if (offset >= to) break;
           visitor.onBatch(offset, nextOffset);
-          if (isVisible) records += eachPosition(await recordsOf(batch), visitor);
+          if (isVisible) records += eachPosition(await uncompressedRecords(batch, decompressNow), visitor);
           offset = Math.max(offset, nextOffset);
         }
       } catch (error) {
@@ -196,14 +189,4 @@ export class TopicReader implements Disposable {
     const retrier = new Retrier(this.#deps, RETRY_MS);
     return requestLeader(api, request, { cluster: this.#cluster, retrier, signal: this.#signal, errorOf });
   }
-}
-
-/** Inflates gzip in one call. zlib's asynchronous API passes each 16 KiB through the thread pool, which triples the cost. */
-async function recordsOf(batch: Buffer): Promise<Buffer> {
-  const isGzip = (batch.readInt16BE(ATTRIBUTES_OFFSET) & CODEC_BITS) === COMPRESSION_CODES.gzip;
-  if (!isGzip || batch.length === BATCH_HEADER_BYTES) return await uncompressedRecords(batch);
-  // ISIZE (RFC 1952) is only a hint: zlib adds further chunks if it is too small.
-  const size = batch.readUInt32LE(batch.length - 4);
-  const chunkSize = Math.min(size + constants.Z_MIN_CHUNK, INFLATE_CHUNK_BYTES_MAX);
-  return gunzipSync(batch.subarray(BATCH_HEADER_BYTES), { chunkSize });
 }

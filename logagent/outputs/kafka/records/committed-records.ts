@@ -79,7 +79,7 @@ async function recordsOf(batch: Buffer): Promise<ReturnType<typeof keyAndValueOf
   return readRecords(await uncompressedRecords(batch)).map(keyAndValueOf);
 }
 
-export async function uncompressedRecords(batch: Buffer): Promise<Buffer> {
+export async function uncompressedRecords(batch: Buffer, decode = decompress): Promise<Buffer> {
   const bytes = batch.subarray(BATCH_HEADER_BYTES);
   const code = batch.readInt16BE(ATTRIBUTES_OFFSET) & CODEC_BITS;
   if (code === COMPRESSION_CODES.none || bytes.length === 0) return bytes;
@@ -87,7 +87,7 @@ export async function uncompressedRecords(batch: Buffer): Promise<Buffer> {
     (name) => COMPRESSION_CODES[name] === code,
   );
   if (compression === undefined) throw unreadable(batch, `has the unknown compression type ${code}`);
-  return await decompress(bytes, compression);
+  return await decode(bytes, compression);
 }
 
 function unreadable(batch: Buffer, why: string): CodedError {

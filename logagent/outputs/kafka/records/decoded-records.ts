@@ -75,7 +75,7 @@ export function withHeader(
   };
 }
 
-class RecordCursor {
+export class RecordCursor {
   at = 0;
   readonly #bytes: Buffer;
 

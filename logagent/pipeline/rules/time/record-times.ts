@@ -1,6 +1,6 @@
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { timeMs } from "../../container/row-time.ts";
-import type { ByteSource } from "../../encode/byte-writer.ts";
+import type { ByteSource, Text } from "../../encode/byte-writer.ts";
 import { type Fields, JSON_STRING, STRING } from "../../parse/fields.ts";
 import type { Shape } from "../../parse/shapes.ts";
 import { JsonLine } from "../json-line.ts";
@@ -105,7 +105,7 @@ export class RecordTimes {
 }
 
 /** Some non-ASCII characters count as whitespace before an object. */
-function mayBeJson({ bytes, start, end }: LogRecord): boolean {
+export function mayBeJson({ bytes, start, end }: Text): boolean {
   let at = start;
   while (at < end && bytes[at]! <= SPACE) at += 1;
   return at < end && (bytes[at] === OPENING_BRACE || bytes[at]! >= 0x80);
