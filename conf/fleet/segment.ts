@@ -28,7 +28,7 @@ export const segmentSchema = z.object({
 export type Segment = Readonly<z.output<typeof segmentSchema>>;
 
 export function addToChecksum(checksum: number, sum: number): number {
-  return (checksum + sum) % 2 ** 32;
+  return (checksum + sum) >>> 0;
 }
 
 export function canMerge(first: Segment, second: Segment): boolean {

@@ -11,8 +11,6 @@ const gunzip = promisify<zlib.InputType, NonSharedBuffer>(zlib.gunzip);
 
 /** Only a single oversized line makes a larger batch. */
 const FULL_BATCH_BYTES = 1024 * 1024;
-/** Logs rarely compress better. */
-const RATIO_MAX = 20;
 /** Below this size, the thread pool costs more than it saves, and separates batches that could share a request. */
 const SYNC_BYTES_MAX = 96 * 1024;
 /** Limit on synchronous compressions per event loop turn. Further batches go to the thread pool. */
@@ -71,14 +69,25 @@ export async function decompress(bytes: Buffer, name: CodecName): Promise<Buffer
 }
 
 /**
- * Like {@link decompress}, but blocks for gzip and zstd. zlib's asynchronous API passes each 16 KiB through the thread
- * pool, which triples the cost.
+ * Returns a function like {@link decompress} that blocks for gzip and zstd, and whose result is valid only until its next
+ * call. The thread pool and a new output buffer for each batch would triple the cost.
  */
-export async function decompressNow(bytes: Buffer, name: CodecName): Promise<Buffer> {
-  if (name !== "gzip" && name !== "zstd") return await decompress(bytes, name);
-  // A guess. zlib adds chunks if it is too small, and pages that are never written cost nothing.
-  const chunkSize = Math.min(FULL_BATCH_BYTES, bytes.length * RATIO_MAX) + zlib.constants.Z_DEFAULT_CHUNK;
-  return (name === "gzip" ? zlib.gunzipSync : zlib.zstdDecompressSync)(bytes, { chunkSize });
+export function reusingDecompressor(): typeof decompress {
+  const output = Buffer.allocUnsafeSlow(FULL_BATCH_BYTES + zlib.constants.Z_DEFAULT_CHUNK);
+  return async (bytes, name) => {
+    if (name !== "gzip" && name !== "zstd") return await decompress(bytes, name);
+    const { Z_FINISH, ZSTD_e_end } = zlib.constants;
+    const [engine, flush] =
+      name === "gzip" ? [zlib.createGunzip(), Z_FINISH] : [zlib.createZstdDecompress(), ZSTD_e_end];
+    // Node has no public way to pass an output buffer. `_processChunk` is what gunzipSync() runs, and npm's tar uses it too.
+    const processChunk = Reflect.get(engine, "_processChunk");
+    if (typeof processChunk !== "function") return await decompress(bytes, name);
+    return processChunk.call(
+      Object.assign(engine, { _outBuffer: output, _chunkSize: output.length }),
+      bytes,
+      flush,
+    );
+  };
 }
 
 function poolOf(name: "gzip" | "zstd", level: number) {

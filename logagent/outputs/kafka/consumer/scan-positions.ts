@@ -1,6 +1,5 @@
 import { RecordCursor } from "../records/decoded-records.ts";
 
-const COLON = 0x3a;
 const DIGIT_0 = 0x30;
 /** The name of the header with its length prefix, as a little-endian integer. */
 const POS = Buffer.from("\x06pos", "latin1").readInt32LE();
@@ -22,7 +21,8 @@ export interface PositionVisitor {
 export function eachPosition(bytes: Buffer, visitor: PositionVisitor): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   /** Where the previous `pos` header has its file ID, including the colon. */
-  let [idAt, idLength] = [0, 0];
+  let idAt = 0;
+  let idLength = 0;
   let records = 0;
   for (let at = 0, end = 0; at < bytes.length; at = end, records += 1) {
     let zigzag = 0;
@@ -31,7 +31,8 @@ export function eachPosition(bytes: Buffer, visitor: PositionVisitor): number {
       zigzag |= (byte & 0x7f) << shift;
     }
     end = Math.min(at + (zigzag >>> 1), bytes.length);
-    let [digitsAt, offset] = [end, 0];
+    let digitsAt = end;
+    let offset = 0;
     for (let scale = 1; digitsAt > at && (bytes[digitsAt - 1]! - DIGIT_0) >>> 0 <= 9; scale *= 10)
       offset += (bytes[--digitsAt]! - DIGIT_0) * scale;
     const start = digitsAt - idLength;
@@ -50,15 +51,23 @@ export function eachPosition(bytes: Buffer, visitor: PositionVisitor): number {
       visitor.onOffset(offset);
       continue;
     }
-    const headers = headersOf(bytes.subarray(at, end));
-    const pos = headers.get("pos");
-    const [, id, digits] = /^(.+):(\d+)$/s.exec(pos?.toString("latin1") ?? "") ?? [];
-    if (pos === undefined || id === undefined) continue;
-    [idAt, idLength] = [pos.byteOffset - bytes.byteOffset, pos.lastIndexOf(COLON) + 1];
-    visitor.onFile(id, (name) => headers.get(name)?.toString());
-    visitor.onOffset(Number(digits));
+    const id = visitDecoded(bytes.subarray(at, end), visitor);
+    if (id === undefined) continue;
+    idAt = id.byteOffset - bytes.byteOffset;
+    idLength = id.length;
   }
   return records;
+}
+
+/** Returns a view of the file ID and its colon, if the record has a valid `pos`. */
+function visitDecoded(record: Buffer, visitor: PositionVisitor): Buffer | undefined {
+  const headers = headersOf(record);
+  const pos = headers.get("pos");
+  const [, id, digits] = /^(.+):(\d+)$/s.exec(pos?.toString("latin1") ?? "") ?? [];
+  if (id === undefined) return undefined;
+  visitor.onFile(id, (name) => headers.get(name)?.toString());
+  visitor.onOffset(Number(digits));
+  return pos?.subarray(0, id.length + 1);
 }
 
 /** `record` starts after its length. The values are views. */

@@ -2,7 +2,7 @@ import { systemClock } from "../../../../base/async/clock.ts";
 import { CodedError, errorCode } from "../../../../base/errors.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
 import { systemRandom } from "../../../../base/random.ts";
-import { decompressNow } from "../../../pipeline/encode/compress.ts";
+import { reusingDecompressor } from "../../../pipeline/encode/compress.ts";
 import { DeliveryError, type SendTarget } from "../../batching/destination.ts";
 import type { SinkDeps } from "../../options.ts";
 import { Cluster } from "../cluster/cluster.ts";
@@ -117,6 +117,7 @@ export class TopicReader implements Disposable {
   ): Promise<number> {
     const { topic, partition, to } = range;
     const { clock } = this.#deps;
+    const decompress = reusingDecompressor();
     let [records, advancedAtMs] = [0, clock.monotonicMs()];
     for (let offset = range.from; offset < to; ) {
       const before = offset;
@@ -127,7 +128,7 @@ export class TopicReader implements Disposable {
         )) {
           if (offset >= to) break;
           visitor.onBatch(offset, nextOffset);
-          if (isVisible) records += eachPosition(await uncompressedRecords(batch, decompressNow), visitor);
+          if (isVisible) records += eachPosition(await uncompressedRecords(batch, decompress), visitor);
           offset = Math.max(offset, nextOffset);
         }
       } catch (error) {

@@ -5,7 +5,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { KafkaDestination } from "../../../../../logagent/outputs/kafka/kafka-destination.ts";
 import { KafkaBatch } from "../../../../../logagent/outputs/kafka/records/kafka-batch.ts";
 import { CODECS, CodecContexts } from "../../../../../logagent/pipeline/encode/codecs.ts";
-import { compress, decompress, SYNC_BATCHES_MAX } from "../../../../../logagent/pipeline/encode/compress.ts";
+import {
+  compress,
+  decompress,
+  reusingDecompressor,
+  SYNC_BATCHES_MAX,
+} from "../../../../../logagent/pipeline/encode/compress.ts";
 import { SinkFixture, within } from "./sink-fixture.ts";
 
 test("a zstd frame includes its uncompressed size", async () => {
@@ -130,5 +135,16 @@ test("compress() handles only a few small batches per event loop turn on the mai
     await nextTurn();
     await Promise.all(Array.from({ length: 30 }, () => compress(Buffer.alloc(1000), "gzip")));
     assert.equal(mock.callCount(), turn * SYNC_BATCHES_MAX);
+  }
+});
+
+test("reusingDecompressor() reads batches of any size, and rejects a truncated one", async () => {
+  const read = reusingDecompressor();
+  for (const name of ["gzip", "zstd"] as const) {
+    for (const size of [100, 3_000_000, 5_000]) {
+      const bytes = Buffer.alloc(size, `${name} ${size}`);
+      assert.ok((await read(await compress(bytes, name), name)).equals(bytes));
+    }
+    await assert.rejects(read((await compress(Buffer.alloc(5_000, "abc"), name)).subarray(0, -6), name));
   }
 });
