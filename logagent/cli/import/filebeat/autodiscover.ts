@@ -1,7 +1,13 @@
 // Autodiscover starts an input for each container. An entry instead reads all containers' logs, and filters by metadata.
 import { type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
-import { addDockerMetadata, addPodMetadata, isDockerLog, isPodLog } from "../target/metadata.ts";
+import {
+  addDockerMetadata,
+  addPodMetadata,
+  isDockerLog,
+  isPodLog,
+  POD_PATH_NOTE,
+} from "../target/metadata.ts";
 import { not, type Predicate } from "../target/predicates.ts";
 import { RecordModel } from "../target/record.ts";
 import { convertEnabledInput, convertInput, type InputContext } from "./inputs.ts";
@@ -16,6 +22,7 @@ export const CONTAINER_IDS = {
 
 const DOCKER_LOGS = "/var/lib/docker/containers/*/*-json.log";
 const POD_LOGS = "/var/log/pods/*/*/*.log";
+const POD_LINKS = "/var/log/containers/*.log";
 const ENABLED_HINT = "co.elastic.logs/enabled";
 const CLIENT =
   /^(host|node|scope|ssl\.|cleanup_timeout|kube_config|kube_client_options|sync_period|in_cluster)/;
@@ -61,7 +68,7 @@ function convertHints(hints: Scope, provider: Scope, context: InputContext): Dra
   const isDocker = provider.peek("type") === "docker";
   const input = config.at("type").exists
     ? config
-    : hints.only("enabled").withDefaults({ type: "container", paths: [isDocker ? DOCKER_LOGS : POD_LOGS] });
+    : hints.only("enabled").withDefaults({ type: "container", paths: [isDocker ? DOCKER_LOGS : POD_LINKS] });
   const drafts = convertEnabledInput(input, context);
   for (const draft of drafts) {
     addMetadata(draft, provider);
@@ -72,7 +79,7 @@ function convertHints(hints: Scope, provider: Scope, context: InputContext): Dra
   }
   hints
     .at("enabled")
-    .mark("differs", `only the hint ${ENABLED_HINT} is followed: give containers with other hints an entry`);
+    .mark("differs", `only the hint ${ENABLED_HINT} is followed, so all containers get the same rules`);
   return drafts;
 }
 
@@ -85,7 +92,10 @@ function addMetadata(draft: Draft, provider: Scope): void {
     return;
   }
   const isAnyContainer = /\/containers\/[*/-]+(json)?\.log$/.test(settings.path ?? "");
-  if (isAnyContainer) settings.path = POD_LOGS;
+  if (isAnyContainer) {
+    settings.path = POD_LOGS;
+    draft.pathOption.mark("differs", POD_PATH_NOTE);
+  }
   if (!isPodLog(draft)) throw new Unsupported("pod metadata needs paths in /var/log/pods");
   addPodMetadata(draft, provider.at("type"), "filebeat");
 }

@@ -248,6 +248,13 @@ function convertMultiline(options: Scope, draft: Draft): void {
   options
     .at("max_lines")
     .mark("differs", `a record above ${maxLines} lines is split into parts, and none is dropped`);
+  if (lines === undefined)
+    options
+      .at("pattern")
+      .mark(
+        "differs",
+        "Filebeat truncates a record at 500 lines by default, but logagent ships the rest in further parts",
+      );
   draft.settings.multiline = {
     [mode]: checkedPattern(options.required("pattern")),
     maxLines,

@@ -358,6 +358,14 @@ function dissect(options: Scope, draft: Draft): void {
 }
 
 function timestamp(options: Scope, draft: Draft): void {
+  const name = options.peek("field");
+  if (name && !name.includes("${") && draft.record.find(pathOf(name)) === undefined) {
+    options.mark(
+      "unnecessary",
+      "the records never have its field, so it sets no timestamp in Filebeat either",
+    );
+    return;
+  }
   const origin = draft.record.find(pathOf(options.required("field")));
   if (origin?.kind !== "parsed" || (options.text("target_field") ?? "@timestamp") !== "@timestamp")
     throw new Unsupported("logagent only sets @timestamp, and only from a parsed field");

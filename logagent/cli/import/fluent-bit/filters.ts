@@ -18,7 +18,7 @@ export const TIMESTAMP: Path = ["\0time"];
 const PARSER_ANNOTATION = "fluentbit.io/parser";
 const EXCLUDE_ANNOTATION = "fluentbit.io/exclude";
 const KUBERNETES_CLIENT =
-  /^(kube_(url|ca_|token_|tag_prefix|meta_cache|meta_namespace_cache)|tls\.|buffer_size|use_kubelet|kubelet_|dns_|cache_use_docker_id)/;
+  /^(kube_(url|ca_|token_|meta_cache|meta_namespace_cache)|tls\.|buffer_size|use_kubelet|kubelet_|dns_|cache_use_docker_id)/;
 
 const FILTERS: ReadonlyMap<string, Filter> = new Map(
   Object.entries<Filter>({
@@ -176,6 +176,9 @@ function nest(filter: Scope, { record }: Draft): void {
   const renamed = (key: string) => added + (key.startsWith(removed) ? key.slice(removed.length) : key);
   const parent = filter.either("nest_under", "nested_under").required();
   if (filter.required("operation").toLowerCase() === "lift") {
+    filter
+      .at("wildcard")
+      .mark("unnecessary", "Fluent Bit ignores it with Operation lift, and lifts all keys");
     if (record.find([parent]) === undefined) return;
     if (added === "" && removed === "") record.move({ from: [parent], to: [] });
     else for (const key of record.keys([parent])) record.move({ from: [parent, key], to: [renamed(key)] });
@@ -205,7 +208,7 @@ function parse(filter: Scope, draft: Draft, root: Scope): void {
     filter.markRest("unnecessary", "the records have no such field");
     return;
   }
-  const parsers = filter.list("parser").map((name) => findParser(root, name));
+  const parsers = filter.list("parser").map((name) => findParser(root, name, filter.at("parser")));
   const [reserves, preserves] = [filter.flag("reserve_data"), filter.flag("preserve_key")];
   filter.markRest("unnecessary", "Fluent Bit ignores it", /^unescape_key$/);
   if (draft.isParsed && reserves && preserves) {
@@ -247,6 +250,12 @@ function kubernetes(filter: Scope, draft: Draft, root: Scope): void {
     KUBERNETES_CLIENT,
   );
 
+  filter.markRest(
+    "unnecessary",
+    "logagent finds the pod by the file's path, not by a tag",
+    /^kube_tag_prefix$/,
+  );
+
   const merge = filter.at("merge_log");
   if (!merge.flag() || record.find(["log"]) === undefined) {
     filter.markRest("unnecessary", "no log is merged", /^(merge_|keep_log|k8s-logging\.parser)/);
@@ -257,7 +266,7 @@ function kubernetes(filter: Scope, draft: Draft, root: Scope): void {
     const key = filter.text("merge_log_key");
     const target = key === undefined ? [] : [key];
     const use = filter.at("merge_parser");
-    if (use.exists) applyParsers([findParser(root, use.required())], draft, { use, target });
+    if (use.exists) applyParsers([findParser(root, use.required(), use)], draft, { use, target });
     else draft.parse({ preset: "json" }, target);
     filter.at("k8s-logging.parser").attempt((option) => {
       if (!option.flag()) return;

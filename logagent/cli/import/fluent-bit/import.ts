@@ -122,7 +122,9 @@ function receives(plugin: Scope, tag: string): boolean {
     if (regex !== undefined && matchesPattern(`^(?:${convertRegex(regex)})`, tag.replaceAll("*", "\0")))
       return true;
     if (tag.includes("*") && (regex !== undefined || intersects(pattern ?? "", tag)))
-      throw new Unsupported("it may match only some files of an input: give those an input of their own");
+      throw new Unsupported(
+        "it may match only some files of an input: give those an input of their own, and exclude them from this one",
+      );
     return false;
   });
   return result === true;

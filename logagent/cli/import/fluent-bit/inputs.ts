@@ -1,6 +1,13 @@
 import { commaList, REASONS, type Scope, Unsupported } from "../source/options.ts";
 import { convertEncoding, convertGlob, type Draft, FILE_PATH, type Settings } from "../target/draft.ts";
-import { applyMultiline, applyParsers, containerFormatOf, findParser, parserNames } from "./parsers.ts";
+import {
+  applyMultiline,
+  applyParsers,
+  containerFormatOf,
+  findParser,
+  parserNames,
+  reportStockParser,
+} from "./parsers.ts";
 import { convertRegex } from "./regex.ts";
 import { syslogSource } from "./syslog.ts";
 
@@ -100,7 +107,7 @@ function convertParser(input: Scope, use: Scope, draft: Draft, { root, needsUnwr
     format !== undefined && isContainerLog && (needsUnwrapping || input.isOn("docker_mode"));
   if (format === undefined || !(isUnwrapped || (format === "cri" && !root.at("parser").exists))) {
     // As plain JSON, Docker's lines give exactly Fluent Bit's records.
-    applyParsers([findParser(root, name)], draft, { use });
+    applyParsers([findParser(root, name, use)], draft, { use });
     draft.record.removeLine();
     return;
   }
@@ -110,7 +117,8 @@ function convertParser(input: Scope, use: Scope, draft: Draft, { root, needsUnwr
     .children()
     .find((one) => one.peek("name") === name);
   parser?.markRest("converted", "logagent's container decoder replaces it", /^(name|format|regex|time_)/);
-  if (parser !== undefined) convertLogDecoders(parser, draft);
+  if (parser === undefined) reportStockParser(name, use);
+  else convertLogDecoders(parser, draft);
   const { record } = draft;
   if (parser !== undefined && !parser.isOn("time_keep")) record.remove(["time"]);
   if (format === "docker") return;
@@ -159,7 +167,7 @@ function unwrap(draft: Draft, format: Settings["container"], use: Scope): void {
 
 /** The old multiline mode, in which a parser's regular expression finds the first line. */
 function convertFirstLine(input: Scope, use: Scope, draft: Draft, root: Scope): void {
-  const parser = findParser(root, use.required());
+  const parser = findParser(root, use.required(), use);
   const flushSeconds = input.integer("multiline_flush");
   draft.settings.multiline = {
     start: convertRegex(parser.required("regex")),

@@ -34,13 +34,21 @@ const STOCK_PARSERS: Readonly<Record<string, Readonly<Record<string, string>>>> 
 /** The lines that continue a Java stack trace in Fluent Bit's built-in multiline parser. */
 const JAVA_CONTINUATION = String.raw`^[\t ]+(?:eval )?at |^[\t ]*(?:Caused by|Suppressed):|^[\t ]*\.\.\. \d+ (?:more|common frames omitted)`;
 
-/** Throws Unsupported if the config doesn't define it. */
-export function findParser(root: Scope, name: string): Scope {
+/** `use` is the option that names the parser. Throws Unsupported if it is neither defined nor a stock parser. */
+export function findParser(root: Scope, name: string, use?: Scope): Scope {
   const parser = findSection(root.at("parser"), name);
   if (parser !== undefined) return parser;
   if (!Object.hasOwn(STOCK_PARSERS, name))
     throw new Unsupported("the parser is not defined: put its Parsers_File beside the config");
-  return new Scope([]).withDefaults(STOCK_PARSERS[name] ?? {});
+  if (use !== undefined) reportStockParser(name, use);
+  return new Scope([]).withDefaults(STOCK_PARSERS[name] ?? {}, use);
+}
+
+export function reportStockParser(name: string, use: Scope): void {
+  use.mark(
+    "differs",
+    `the config doesn't define the parser ${name}, so Fluent Bit's stock definition is assumed`,
+  );
 }
 
 /** The container format that a parser reads, if it is one of the usual definitions for that. */
@@ -122,7 +130,7 @@ export function podParsers(root: Scope, draft: Draft, use: Scope): Record<string
     .children()
     .map((parser) => parser.required("name"));
   if (defined.length === 0)
-    use.mark("differs", `pods can choose only ${Object.keys(STOCK_PARSERS).join(", ")}`);
+    use.mark("differs", `pods can choose only the stock parsers ${Object.keys(STOCK_PARSERS).join(", ")}`);
   use.mark("differs", SECONDARY_TIME_NOTE);
   const pairs = (defined.length > 0 ? defined : Object.keys(STOCK_PARSERS)).flatMap((name) => {
     const converted = findParser(root, name).attempt((parser) => {

@@ -1,6 +1,6 @@
 import { type Scope, Unsupported } from "../source/options.ts";
 import { type Draft, type Settings, SYSLOG_ZONE_NOTE } from "../target/draft.ts";
-import { findSection } from "./parsers.ts";
+import { findSection, reportStockParser } from "./parsers.ts";
 
 const DEFAULT_PORT = 5140;
 const SCHEMA_FIELDS = ["pri", "host", "ident", "pid", "msgid", "extradata"];
@@ -34,6 +34,7 @@ export function addSyslogFields(input: Scope, draft: Draft, root: Scope): void {
     parser === undefined || groups.sort().join() === [...(fields ?? []), "time", "message"].sort().join();
   if (fields === undefined || !isStock)
     throw new Unsupported("the entry has the fields of the stock syslog parsers, not of this one");
+  if (parser === undefined) reportStockParser(name, input.either("parser", "mode"));
   parser?.markRest(
     "converted",
     "logagent's syslog parser replaces it",

@@ -24,6 +24,8 @@ export interface Option {
   readonly secretVariable?: string | undefined;
   /** A later duplicate of a key replaces this option, so converters don't see it. */
   readonly isShadowed?: boolean;
+  /** For an implied option, the written ones that report its differences. */
+  readonly impliedBy?: Scope | undefined;
   verdict?: Verdict;
   /** The section that stands for this option in the report. */
   reportedAs?: string;
@@ -83,13 +85,14 @@ export class Scope {
     return new Scope(this.at(name).options, this.key);
   }
 
-  /** Adds options that the shipper implies. They are not in the report. */
-  withDefaults(values: Readonly<Record<string, unknown>>): Scope {
+  /** Adds options that the shipper implies. They are not in the report, but `impliedBy` gets their differences. */
+  withDefaults(values: Readonly<Record<string, unknown>>, impliedBy?: Scope): Scope {
     const implied = Object.entries(values).map(([name, value]) => ({
       key: this.#keyOf(name),
       value,
       file: "",
       line: undefined,
+      impliedBy,
     }));
     return new Scope([...implied, ...this.options], this.key);
   }
@@ -124,6 +127,10 @@ export class Scope {
   /** All values of a name, with their types. Throws Unsupported if one has an unset variable. */
   values(name = ""): unknown[] {
     return this.#named(name).flatMap((option) => {
+      if (option.unsetVariable?.startsWith("data."))
+        throw new Unsupported(
+          `autodiscover sets ${option.unsetVariable} for each pod or container: use the entry's metadata or path variables instead (see the guide on pod metadata)`,
+        );
       if (option.unsetVariable !== undefined)
         throw new Unsupported(`the variable ${option.unsetVariable} is not set: export it and import again`);
       if (option.secretVariable !== undefined && !NAMES_OR_PATHS.test(option.key))
@@ -225,6 +232,7 @@ export function commaList(text: string): string[] {
 }
 
 function giveVerdict(option: Option, status: Status, note?: string): void {
+  if (status === "differs" || status === "unsupported") option.impliedBy?.mark(status, note);
   const earlier = option.verdict ?? { status, notes: [] };
   if (STATUSES.indexOf(status) < STATUSES.indexOf(earlier.status)) return;
   const notes = new Set(earlier.status === status ? earlier.notes : []);

@@ -120,6 +120,19 @@ export class Draft {
     if (!isConverted) this.record.setIncomplete();
   }
 
+  /** The option that names the files, or the whole input if the config only implies them. */
+  get pathOption(): Scope {
+    const paths = this.input.either("paths", "path", "include", "containers.ids", "containers.paths");
+    return this.settings.path !== undefined && paths.options.some(({ file }) => file !== "")
+      ? paths
+      : this.input;
+  }
+
+  /** The parser and field name with which a condition can test the whole line. */
+  get lineField(): { readonly name: string; readonly parse: Parse } {
+    return { name: this.#lineName, parse: { pattern: this.#wholeLine() } };
+  }
+
   get isParsed(): boolean {
     return this.#parse !== undefined;
   }

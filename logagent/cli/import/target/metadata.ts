@@ -4,6 +4,9 @@ import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
 import type { Draft, Schema } from "./draft.ts";
 
+export const POD_PATH_NOTE =
+  "the entry reads /var/log/pods, so a field with the file's path, such as `log.file.path`, has another value";
+
 const DOCKER_LOGS = "/var/lib/docker/containers/";
 /** The kubelet's symlinks: POD_NAMESPACE_CONTAINER-ID.log. */
 const POD_LINKS = /^(.*\/var\/log|\/var\/log)\/containers\/([^/]*)$/;
@@ -80,11 +83,15 @@ export function addDockerMetadata({ settings, record }: Draft): void {
 export function addPodMetadata(draft: Draft, addedBy: Scope, shipper: Schema): void {
   const { settings, record } = draft;
   const path = podGlob(settings.path ?? "");
+  if (path === undefined)
+    throw new Unsupported(
+      "pod metadata needs paths in /var/log/pods, and this input's globs can't be rewritten",
+    );
   const excludePaths = settings.excludePaths?.map((glob) =>
-    /\.(?!log$)\w+$/.test(glob) ? glob : podGlob(glob),
+    /\.(?!log$)\w+$/.test(glob) ? glob : (podGlob(glob) ?? refuseExclusion(draft)),
   );
   if (path !== settings.path)
-    addedBy.mark("differs", "the entry reads /var/log/pods, so the files' paths differ");
+    for (const scope of [addedBy, draft.pathOption]) scope.mark("differs", POD_PATH_NOTE);
   const annotations = shipper === "filebeat" ? [] : [ALL_ANNOTATIONS];
   Object.assign(settings, { path, excludePaths, kubernetes: { status: true, annotations } });
   if (annotations.length > 0)
@@ -127,8 +134,14 @@ export function addPodMetadata(draft: Draft, addedBy: Scope, shipper: Schema): v
   for (const name of POD_MISSING[shipper]) record.add(name.split("."), { kind: "missing", addedBy });
 }
 
-/** The glob in /var/log/pods for the same containers. */
-function podGlob(glob: string): string {
+/** For a glob of the kubelet's symlinks, one that covers their targets. */
+export function linkedPodGlob(glob: string): string | undefined {
+  const root = POD_LINKS.exec(glob)?.[1];
+  return root && (podGlob(glob) ?? `${root}/pods/*/*/*.log`);
+}
+
+/** The glob in /var/log/pods for the same containers, if there is one. */
+function podGlob(glob: string): string | undefined {
   if (glob.includes("/var/log/pods/")) return glob;
   const [, root = "/var/log", name] = POD_LINKS.exec(glob) ?? /^()\/\*\*\/([^/]*)$/.exec(glob) ?? [];
   const stem = name?.replace(/\.log$/, "") ?? "";
@@ -138,9 +151,16 @@ function podGlob(glob: string): string {
   if (/^[^*_]*\*$/.test(stem)) return `${pods}/${stem === "*" ? "*" : `*_${stem}_*`}/*/*.log`;
   if (container?.endsWith("*") && rest.length === 0)
     return `${pods}/${namespace}_${pod}_*/${container.replace(/^(.+)-\*$/, "{$1,$1-*}")}/*.log`;
-  throw new Unsupported(
-    "pod metadata needs paths in /var/log/pods, and this input's globs can't be rewritten",
+  return undefined;
+}
+
+function refuseExclusion({ input }: Draft): never {
+  const option = input.either("exclude_path", "exclude_files", "prospector.scanner.exclude_files");
+  option.mark(
+    "unsupported",
+    "it prevents pod metadata, because it can't be rewritten for /var/log/pods: import without it, and add `excludePaths` for that directory",
   );
+  throw new Unsupported(`pod metadata needs paths in /var/log/pods, and ${option.key} can't be rewritten`);
 }
 
 function inPod(names: string): string[] {

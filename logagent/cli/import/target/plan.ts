@@ -1,5 +1,4 @@
 // Assembles the drafts into an agent config and a collect config that pass `logagent check`.
-import { isDeepStrictEqual } from "node:util";
 import { stringify } from "yaml";
 import { CodedError } from "../../../../base/errors.ts";
 import { parseAgentConfig } from "../../../../conf/agent/load.ts";
@@ -11,8 +10,8 @@ import { entryChecks } from "../../../control/config/entry-checks.ts";
 import { type Option, Unsupported } from "../source/options.ts";
 import { allowedFor, type LinkTargets } from "./allow.ts";
 import type { Draft } from "./draft.ts";
-import { NO_BROKER, type Sink } from "./kafka.ts";
-import { globsOverlap } from "./wildcards.ts";
+import { NO_BROKER } from "./kafka.ts";
+import { type Layout, place, resolveOverlaps } from "./layout.ts";
 
 /** What a shipper's converter returns. */
 export interface Conversion {
@@ -40,36 +39,32 @@ export interface Plan {
 export const AGENT_FILE = "agent.yaml";
 export const COLLECT_FILE = "collect.json";
 
-const SINKS_MAX = 9;
-
-interface Placed {
-  readonly draft: Draft;
-  readonly entry: Record<string, unknown>;
-  /** Indexes into the layout's sinks. */
-  readonly sinks: readonly number[];
-}
-
-interface Layout {
-  readonly sinks: readonly Sink[];
-  readonly entries: readonly Placed[];
-}
+const EMPTY: Layout = { sinks: [], entries: [] };
 
 /** Leaves out the drafts that give no valid entry, and marks their inputs as unsupported. */
 export function makePlan(drafts: readonly Draft[], links: LinkTargets = new Map()): Plan {
   const keys = [...new Set(drafts.flatMap(({ constantKey }) => constantKey ?? []))];
   const variables = Object.fromEntries(keys.map((key, index) => [`key${index + 1}`, key]));
-  let layout: Layout = { sinks: [], entries: [] };
+  let layout = EMPTY;
   for (const draft of drafts) {
     if (draft.constantKey !== undefined)
       draft.settings.key = formatVariables([`key${keys.indexOf(draft.constantKey) + 1}`]);
     const entry = draft.input.attempt(() => {
       const one = draft.entry();
-      if (one !== undefined)
-        validate(render({ sinks: [draft.sink], entries: [{ draft, entry: one, sinks: [0] }] }, variables));
+      if (one !== undefined) validate(render(place(EMPTY, draft, one), variables));
       return one;
     });
-    if (entry !== undefined) layout = draft.input.attempt(() => place(layout, draft, entry)) ?? layout;
+    if (entry === undefined) continue;
+    const placed = draft.pathOption.attempt(() => {
+      const next = place(layout, draft, entry);
+      // A merge may exceed a limit, or put a variable from the path in a route.
+      const merged = next.entries.filter((one) => one.merged.includes(draft));
+      if (merged.length > 0) validate(render({ ...next, entries: merged }, variables));
+      return next;
+    });
+    layout = placed ?? layout;
   }
+  layout = resolveOverlaps(layout);
   const targets = [...new Set(layout.entries.flatMap(({ draft }) => links.get(draft) ?? []))];
   const files = render(layout, variables, targets);
   const warnings = [
@@ -77,53 +72,6 @@ export function makePlan(drafts: readonly Draft[], links: LinkTargets = new Map(
     ...targets.map((glob) => `\`allow\` has ${glob}, because a symlink on this host leads there`),
   ];
   return { ...files, warnings };
-}
-
-/**
- * A sink ships each file once, for the first entry that matches it. If the old shipper sent a file twice, the second
- * entry therefore gets its own sink for the same cluster, and with it its own checkpoints.
- */
-function place({ sinks, entries }: Layout, draft: Draft, entry: Record<string, unknown>): Layout {
-  const isOverlapping = (other: Placed) => {
-    const [a, b] = [other.draft.settings, draft.settings];
-    if (a.path === undefined || b.path === undefined)
-      return a.path === b.path && isDeepStrictEqual([a.journal, a.syslog], [b.journal, b.syslog]);
-    // An input reads a file once, even if several of its own paths match it.
-    const isSameFlow = other.draft.input.key === draft.input.key && other.draft.sink === draft.sink;
-    return !isSameFlow && globsOverlap(a.path, b.path);
-  };
-  if (draft.settings.syslog !== undefined && entries.some(isOverlapping))
-    throw new Unsupported("a syslog port has only one entry and one sink, so only its first output gets it");
-  const taken = entries.filter(isOverlapping).flatMap((other) => other.sinks);
-  const free = sinks.findIndex(
-    (sink, index) => !taken.includes(index) && isDeepStrictEqual(sink, draft.sink),
-  );
-  if (free === -1 && sinks.length === SINKS_MAX)
-    throw new Unsupported(`it needs more than ${SINKS_MAX} sinks`);
-  const index = free === -1 ? sinks.length : free;
-  const allSinks = free === -1 ? [...sinks, draft.sink] : sinks;
-  const twin = entries.find((other) => isDeepStrictEqual(other.entry, entry));
-  if (twin !== undefined) {
-    const merged = { ...twin, sinks: [...new Set([...twin.sinks, index])] };
-    return { sinks: allSinks, entries: entries.with(entries.indexOf(twin), merged) };
-  }
-  return {
-    sinks: allSinks,
-    entries: [...entries, { draft, entry: withUniquePath(entry, entries), sinks: [index] }],
-  };
-}
-
-/** Entries must have different paths, so a repeated one is spelled differently: `app.log`, then `app.lo[g]`. */
-function withUniquePath(entry: Record<string, unknown>, others: readonly Placed[]): Record<string, unknown> {
-  const { path, journal } = entry;
-  if (entry.syslog !== undefined) return entry;
-  if (typeof path !== "string")
-    return { ...entry, journal: { ...(journal as object), name: `journal-${others.length + 1}` } };
-  const respelled = [...path.matchAll(/[a-z\d](?![^[{]*[\]}])/gi)].map(
-    ({ 0: character, index }) => `${path.slice(0, index)}[${character}]${path.slice(index + 1)}`,
-  );
-  const isFree = (spelling: string) => others.every((other) => other.entry.path !== spelling);
-  return { ...entry, path: [path, ...respelled.reverse()].find(isFree) ?? path };
 }
 
 function render(

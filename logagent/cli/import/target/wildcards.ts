@@ -1,4 +1,5 @@
 // Comparisons of patterns, for deciding at import time what the old shipper decided for each file or record.
+import { compileGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 
 export function escapeRegex(text: string): string {
   return text.replace(/[\\^$.|?*+()[\]{}]/g, "\\$&");
@@ -32,7 +33,47 @@ export function onlyStars(glob: string): string {
 
 /** Whether two globs may match the same file. It can give false positives, but no false negatives. */
 export function globsOverlap(a: string, b: string): boolean {
-  if (a.includes("**") || b.includes("**")) return intersects(onlyStars(a), onlyStars(b));
-  const [left, right] = [onlyStars(a).split("/"), onlyStars(b).split("/")];
-  return left.length === right.length && left.every((name, depth) => intersects(name, right[depth] ?? ""));
+  return alternativesOf(a).some((left) =>
+    alternativesOf(b).some((right) => namesOverlap(left.split("/"), right.split("/"))),
+  );
+}
+
+/** Whether `matches`, a test by globs, accepts every file of `glob`. */
+export function matchesAllOf(glob: string, matches: (path: string) => boolean): boolean {
+  // Only a star matches a run of NULs, and only `**` matches both no directory and several.
+  const anyText = "\0".repeat(16);
+  return alternativesOf(glob).every((one) =>
+    ["", "/*/*/*/*"].every((depth) =>
+      matches(
+        one
+          .replace(/\/\*\*$/, "/**/*")
+          .replace(/\/\*\*(?=\/)/g, depth)
+          .replace(/\\(.)|\[[^\]]*\]|[*?]/g, (_, escaped?: string) => escaped ?? anyText),
+      ),
+    ),
+  );
+}
+
+/** Expands `{a,b}`. */
+function alternativesOf(glob: string): string[] {
+  const [, before, choices, after] = /^(.*?)(?<!\\)\{([^{}]*,[^{}]*)\}(.*)$/s.exec(glob) ?? [];
+  return choices?.split(",").flatMap((choice) => alternativesOf(`${before}${choice}${after}`)) ?? [glob];
+}
+
+function namesOverlap(left: readonly string[], right: readonly string[]): boolean {
+  const [[a, ...afterA], [b, ...afterB]] = [left, right];
+  if (a === "**") return namesOverlap(afterA, right) || (b !== undefined && namesOverlap(left, afterB));
+  if (b === "**") return namesOverlap(right, left);
+  if (a === undefined || b === undefined) return a === b;
+  return nameOverlaps(a, b) && namesOverlap(afterA, afterB);
+}
+
+function nameOverlaps(a: string, b: string): boolean {
+  const widened = (name: string) => onlyStars(name.replace(/\\.|\$\{\w+\}/g, "*"));
+  const accepts = (glob: string, name: string) =>
+    widened(name) !== name ||
+    name.includes("*") ||
+    glob.includes("${") ||
+    matchesAny(compileGlob(`/${glob}`, { dot: true }), `/${name}`);
+  return a === b || (intersects(widened(a), widened(b)) && accepts(a, b) && accepts(b, a));
 }

@@ -184,6 +184,31 @@ output.kafka:
   });
 });
 
+test("inputs that share a file get one entry, and the report names the input that loses a file", async () => {
+  const folder = writeFiles({
+    "filebeat.yml": `
+filebeat.inputs:
+  - {paths: [DIR/app.log], include_lines: [^INFO], fields.topic: info}
+  - {paths: [DIR/app.log], include_lines: [^ERROR], fields.topic: error}
+  - {paths: [DIR/app.log], include_lines: [^WARN], fields.topic: warn}
+  - {paths: [DIR/*.log], fields.topic: all}
+output.kafka: {hosts: [${BROKER}], topic: '%{[fields.topic]}', codec.format.string: '%{[message]}'}
+`,
+    "app.log": "INFO a\nDEBUG b\nERROR c\nWARN d\n",
+    "other.log": "e\n",
+  });
+  const { code, stdout } = await importInto(folder, "filebeat", join(folder, "filebeat.yml"));
+  assert.equal(code, 3, stdout);
+  assert.match(stdout, /^unsupported .*inputs\.3\.paths: .*once, by the entry of filebeat\.inputs\.0/m);
+  await using _agent = await startAgent(folder);
+  await eventually(() =>
+    assert.deepEqual(
+      ["info", "error", "warn", "all"].map((topic) => shipped(folder, topic)),
+      [["INFO a"], ["ERROR c"], ["WARN d"], ["e"]],
+    ),
+  );
+});
+
 test("an imported Vector config ships Vector's records", async () => {
   const folder = writeFiles({
     "vector.toml": `

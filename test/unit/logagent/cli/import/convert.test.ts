@@ -279,17 +279,35 @@ ${OUTPUT}`);
     assert.deepEqual([entries, unsupported], [[], ["filebeat.inputs.0.paths"]]);
   });
 
-  test("gives a second input on the same files a sink of its own", () => {
-    const { entries, agent, unsupported } = filebeat(
-      `${INPUT}- {paths: [/var/log/a.log], tags: [x]}\n- paths: [/var/log/b.log]\n${OUTPUT}`,
-    );
-    const placed = entries.map(({ path, sinks }: Record<string, unknown>) => [path, sinks]);
-    assert.deepEqual(placed, [
-      ["/var/log/a.log", undefined],
-      ["/var/log/a.lo[g]", ["output-2"]],
-      ["/var/log/b.log", undefined],
-    ]);
-    assert.deepEqual([agent.sinks["output-2"], unsupported], [agent.sink, []]);
+  test("reports that pod metadata changes the file's path", () => {
+    const input = "{type: container, paths: ['/var/log/containers/*${data.kubernetes.container.id}.log']}";
+    for (const config of [
+      "filebeat.inputs: [{type: container, paths: [/var/log/containers/*.log], processors: [add_kubernetes_metadata: ~]}]",
+      `filebeat.autodiscover.providers: [{type: kubernetes, templates: [{config: [${input}]}]}]`,
+      "filebeat.autodiscover.providers: [{type: kubernetes, hints.enabled: true}]",
+    ])
+      assert.match(
+        filebeat(`${config}\n${OUTPUT}`).everything,
+        /^differs .*(paths|enabled): .*log\.file\.path/m,
+      );
+  });
+
+  test("doesn't ask to export a variable of autodiscover", () => {
+    const { everything } = filebeat(`${INPUT}  fields.pod: \${data.kubernetes.pod.name}\n${OUTPUT}`);
+    assert.match(everything, /^unsupported .*fields\.pod: .*for each pod/m);
+    assert.doesNotMatch(everything, /export/);
+  });
+
+  test("reports the default limit of multiline", () => {
+    const { everything } = filebeat(`${INPUT}  multiline: {pattern: a, match: after}\n${OUTPUT}`);
+    assert.match(everything, /^differs .*multiline\.pattern: .*500 lines/m);
+  });
+
+  test("skips a timestamp processor whose field never exists, unless a script may add it", () => {
+    const config = (first: string) =>
+      filebeat(`${INPUT}${OUTPUT}processors: [${first}{timestamp: {field: time, layouts: [UNIX]}}]`);
+    assert.deepEqual([config("").unnecessary.length, config("").unsupported], [2, []]);
+    assert.equal(config("{script.source: x}, ").unsupported.length, 3);
   });
 
   test("converts exclude_files to globs where they are equivalent", () => {
@@ -630,6 +648,139 @@ suite("importFluentBit()", () => {
       [entries[0].topic, entries[0].routes],
       ["t", [{ topic: "audit", when: { to: "audit" } }]],
     );
+  });
+});
+
+suite("Fluent Bit's report", () => {
+  const PODS = "[INPUT]\n  Name tail\n  Path /var/log/containers/*.log\n  Parser cri\n";
+  const METADATA = "[FILTER]\n  Name kubernetes\n  Match *\n";
+
+  test("names an assumed stock parser, with the differences of an explicit one", () => {
+    const { everything } = fluentBit(`${TAIL}  Parser json\n${KAFKA}`);
+    assert.match(everything, /^differs .*input\.0\.parser: .*parser json.*stock.*stays in the record/m);
+    assert.match(fluentBit(PODS + KAFKA).everything, /^differs .*parser cri.*stock/m);
+  });
+
+  test("names the Exclude_Path that prevents pod metadata", () => {
+    const { unsupported, everything } = fluentBit(`${PODS}  Exclude_Path *mongo-*\n${METADATA}${KAFKA}`);
+    assert.ok(unsupported.includes("input.0.exclude_path"));
+    assert.match(everything, /filter\.0\.name: .*input\.0\.exclude_path/);
+  });
+
+  test("explains Kube_Tag_Prefix, and Wildcard with Operation lift", () => {
+    const lift = "[FILTER]\n  Name nest\n  Match *\n  Operation lift\n  Nested_under none\n  Wildcard a\n";
+    const { everything } = fluentBit(`${PODS}${METADATA}  Kube_Tag_Prefix kube.\n${lift}${KAFKA}`);
+    assert.match(everything, /^unnecessary .*kube_tag_prefix: .*not by a tag/m);
+    assert.match(everything, /^unnecessary .*wildcard: Fluent Bit ignores it/m);
+  });
+});
+
+suite("inputs that share files", () => {
+  const inputs = (...items: string[]) =>
+    filebeat(`filebeat.inputs: [${items.map((item) => `{${item}}`).join(", ")}]\n${OUTPUT}`);
+  const pathsOf = ({ entries }: ReturnType<typeof convert>) =>
+    entries.map(({ path }: { path: string }) => path);
+  const flow = (tag: string, rule: string, source = "Path /var/log/a.log") =>
+    `[INPUT]\n  Name tail\n  Tag ${tag}\n  ${source}\n[FILTER]\n  Name grep\n  Match ${tag}\n  ${rule}\n${KAFKA.replace("*", tag).replace("Topics t", `Topics ${tag}`)}`;
+
+  test("reports the later input if the records differ, or a line may match both", () => {
+    const tagged = inputs("paths: [/l/a.log]", "paths: [/l/a.log], tags: [x]");
+    assert.deepEqual([pathsOf(tagged), tagged.agent.sinks], [["/l/a.log"], undefined]);
+    assert.deepEqual(tagged.unsupported, ["filebeat.inputs.1.paths"]);
+    for (const [a, b] of [
+      ["INFO", "ERROR"],
+      ["^E", "^ERROR"],
+      ["^a|b", "^c"],
+    ])
+      assert.deepEqual(fluentBit(flow("a", `Regex log ${a}`) + flow("b", `Regex log ${b}`)).unsupported, [
+        "input.1.path",
+      ]);
+    assert.deepEqual(fluentBit(TAIL + KAFKA + KAFKA.replace("Topics t", "Topics u")).unsupported, [
+      "input.0.path",
+    ]);
+  });
+
+  test("routes a filter and its negation, in either order", () => {
+    const flows = [flow("rest", "Exclude log ERROR"), flow("errors", "Regex log ERROR")];
+    for (const text of [flows.join(""), flows.toReversed().join("")]) {
+      const { entries, unsupported } = fluentBit(text);
+      const [{ topic, routes, include, exclude }] = entries;
+      assert.deepEqual(
+        [entries.length, topic, include, exclude, unsupported],
+        [1, "rest", undefined, undefined, []],
+      );
+      assert.deepEqual(routes, [{ topic: "errors", when: { log: { pattern: "ERROR" } } }]);
+    }
+  });
+
+  test("routes the two streams of a container", () => {
+    const source = "Path /var/log/containers/*.log\n  multiline.parser cri";
+    const { entries, unsupported } = fluentBit(
+      flow("out", "Exclude stream ^stderr$", source) + flow("err", "Exclude stream ^stdout$", source),
+    );
+    const [{ topic, routes, excludeWhen }] = entries;
+    assert.deepEqual([entries.length, topic, excludeWhen, unsupported], [1, "out", undefined, []]);
+    assert.deepEqual(routes, [{ topic: "err", when: { stream: { pattern: "^stderr$" } } }]);
+  });
+
+  test("names the entry that gets a file of overlapping globs", () => {
+    for (const [first, later, count] of [
+      ["/l/*.log", "/l/app.log", 1],
+      ["/l/**/*.log", "/l/a/*.log", 1],
+      ["/l/app.log", "/l/*.log", 2],
+      ["/l/*/*.log", "/l/**", 2],
+    ] as const) {
+      const { entries, everything } = inputs(`paths: ['${first}']`, `paths: ['${later}'], tags: [x]`);
+      assert.equal(entries.length, count);
+      assert.match(
+        everything,
+        /^unsupported .*inputs\.1\.paths: .*once, by the entry of filebeat\.inputs\.0/m,
+      );
+    }
+    const module = "filebeat.modules: [{module: system}]\n";
+    assert.deepEqual(filebeat(`filebeat.inputs: [{paths: [/var/log/*]}]\n${module}${OUTPUT}`).unsupported, [
+      "filebeat.modules.0.module",
+    ]);
+  });
+
+  test("reports the filesets of one module that overlap", () => {
+    const module = "{module: nginx, access.var.paths: [/l/*.log], error.var.paths: [/l/error.log]}";
+    assert.deepEqual(filebeat(`filebeat.modules: [${module}]\n${OUTPUT}`).unsupported, [
+      "filebeat.modules.0.module",
+    ]);
+  });
+
+  test("knows that /var/log/containers links to /var/log/pods", () => {
+    const { unsupported } = inputs(
+      "paths: [/var/log/pods/*/*/*.log]",
+      "paths: [/var/log/containers/*.log], tags: [x]",
+    );
+    assert.deepEqual(unsupported, ["filebeat.inputs.1.paths"]);
+  });
+
+  test("reports duplicates that are now shipped once", () => {
+    for (const later of ["/l/a.log", "/l/*.log"]) {
+      const { unsupported, differs } = inputs("paths: [/l/a.log]", `paths: [${later}]`);
+      assert.deepEqual([unsupported, differs], [[], ["filebeat.inputs.1.paths"]]);
+    }
+  });
+
+  test("accepts globs that share no file, and the overlapping paths of one input", () => {
+    for (const result of [
+      inputs("paths: [/l/*.log], exclude_files: [app]", "paths: [/l/app*.log], tags: [x]"),
+      inputs("paths: [/l/app.log]", "paths: [/l/*.log], exclude_files: [app]"),
+      inputs("paths: [/l/*.log]", "paths: [/l/a/**/*.log], tags: [x]"),
+      inputs("paths: ['/l/[0-9].log']", "paths: [/l/a.log], tags: [x]"),
+      inputs("paths: [/l/a.log, /l/*.log]"),
+    ])
+      assert.deepEqual([result.entries.length, result.unsupported, result.differs], [2, [], []]);
+  });
+
+  test("gives each output of a journal input an entry, on one sink", () => {
+    const { entries, agent, unsupported } = fluentBit(
+      `[INPUT]\n  Name systemd\n${KAFKA}${KAFKA.replace("Topics t", "Topics u")}`,
+    );
+    assert.deepEqual([entries.length, agent.sinks, unsupported], [2, undefined, []]);
   });
 });
 

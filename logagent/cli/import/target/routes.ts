@@ -1,0 +1,106 @@
+// Two inputs on the same files can share an entry if no record is meant for both: `routes` then chooses the topic.
+import { isDeepStrictEqual } from "node:util";
+import type { Condition, FieldTest } from "../../../../conf/collect/conditions.ts";
+import type { Draft } from "./draft.ts";
+
+/** The fields of an entry that a merge changes. */
+interface Filters extends Record<string, unknown> {
+  readonly include?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly includeWhen?: readonly Condition[];
+  readonly excludeWhen?: readonly Condition[];
+  readonly routes?: readonly object[];
+}
+
+type Filter = string | Condition;
+
+/** An entry's filters on the line, and on fields. */
+const FILTER_KINDS = [
+  { keep: "include", drop: "exclude" },
+  { keep: "includeWhen", drop: "excludeWhen" },
+] as const;
+
+/** One entry that ships what both would. Undefined unless they differ only in the topic and in exclusive filters. */
+export function mergeByRoutes(a: Filters, b: Filters, line: Draft["lineField"]): Filters | undefined {
+  return addRoutes(a, withStreamIncluded(b, a), line) ?? addRoutes(b, a, line);
+}
+
+function addRoutes(base: Filters, other: Filters, line: Draft["lineField"]): Filters | undefined {
+  if (other.routes !== undefined) return undefined;
+  for (const { keep, drop } of FILTER_KINDS) {
+    const wanted: readonly Filter[] = other[keep] ?? [];
+    const kept: readonly Filter[] = base[keep] ?? [];
+    const dropped: readonly Filter[] = base[drop] ?? [];
+    const isExclusive =
+      kept.length > 0
+        ? wanted.every((one) => kept.every((own) => areExclusive(one, own)))
+        : wanted.every((one) => contains(dropped, one));
+    if (wanted.length === 0 || !isExclusive) continue;
+
+    const stillDropped = kept.length > 0 ? dropped : dropped.filter((one) => !contains(wanted, one));
+    const merged = withList(base, drop, stillDropped);
+    const shared = ({ topic, routes, parse, [keep]: _, ...rest }: Filters) => ({
+      ...rest,
+      parse: parse ?? line.parse,
+    });
+    if (!isDeepStrictEqual(shared(merged), shared(other))) continue;
+    if (keep === "include" && !isDeepStrictEqual(shared(merged).parse, line.parse)) continue;
+
+    const routes = wanted.map((one) => ({
+      topic: other.topic,
+      when: typeof one === "string" ? { [line.name]: { pattern: one } } : one,
+    }));
+    return {
+      ...withList(merged, keep, kept.length > 0 ? [...kept, ...wanted] : []),
+      parse: keep === "include" ? line.parse : (base.parse ?? other.parse),
+      // The base's own routes assume its filters, so they must not see the other's records.
+      routes: [...routes, ...(base.routes ?? [])],
+    };
+  }
+  return undefined;
+}
+
+/** A container has two streams, so an entry that drops one of them wants the one that `other` drops. */
+function withStreamIncluded(entry: Filters, other: Filters): Filters {
+  const dropping = ({ excludeWhen = [] }: Filters, stream: string) =>
+    excludeWhen.find((one) => Object.keys(one).length === 1 && literalOf(one.stream)?.text === stream);
+  if ((entry.container ?? "none") === "none" || entry.includeWhen !== undefined) return entry;
+  for (const [own, others] of [
+    [dropping(entry, "stdout"), dropping(other, "stderr")],
+    [dropping(entry, "stderr"), dropping(other, "stdout")],
+  ])
+    if (own !== undefined && others !== undefined) {
+      const rest = entry.excludeWhen?.filter((one) => one !== own) ?? [];
+      return { ...withList(entry, "excludeWhen", rest), includeWhen: [others] };
+    }
+  return entry;
+}
+
+/** Whether no record can match both. False if that is not certain. */
+function areExclusive(a: Filter, b: Filter): boolean {
+  const testsOf = (one: Filter): Condition => (typeof one === "string" ? { line: { pattern: one } } : one);
+  return Object.entries(testsOf(a)).some(([name, test]) => {
+    const [left, right] = [literalOf(test), literalOf(testsOf(b)[name])];
+    if (left === undefined || right === undefined) return false;
+    if (left.isWhole && right.isWhole) return left.text !== right.text;
+    return !left.text.startsWith(right.text) && !right.text.startsWith(left.text);
+  });
+}
+
+/** The text that a value must equal or start with, if the test is that simple. */
+function literalOf(test: FieldTest | undefined): { text: string; isWhole: boolean } | undefined {
+  if (test === undefined || Array.isArray(test)) return undefined;
+  if (typeof test !== "object") return { text: String(test), isWhole: true };
+  const [, text, end] = /^\^((?:[\w :=/-]|\\\W)+)(\$?)$/.exec(test.pattern ?? "") ?? [];
+  return text === undefined ? undefined : { text: text.replace(/\\(.)/g, "$1"), isWhole: end === "$" };
+}
+
+function contains(filters: readonly Filter[], filter: Filter): boolean {
+  return filters.some((one) => isDeepStrictEqual(one, filter));
+}
+
+/** An entry omits an empty list. */
+function withList(entry: Filters, name: string, list: readonly Filter[]): Filters {
+  const { [name]: _, ...rest } = entry;
+  return list.length > 0 ? { ...entry, [name]: list } : rest;
+}
