@@ -3,6 +3,7 @@ import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { NO_TOPIC, topicProblems } from "../../../outputs/output.ts";
 import { keyOfAll, type RecordKeys, recordKeys } from "../../../pipeline/rules/record-key.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Shipment } from "./read-chunk.ts";
 
@@ -32,6 +33,7 @@ interface Topic {
 export class TopicBackpressure {
   readonly #context: SourceContext;
   readonly #topics = new Map<string, Topic>();
+  readonly #lastTopics = new WeakMap<Checkpoint, string>();
   readonly #keys: RecordKeys;
   readonly #chunkQuota: ByteSemaphore;
   #shipping = 0;
@@ -80,6 +82,7 @@ export class TopicBackpressure {
     const { settings, deps } = this.#context;
     const name = settings.topicOf(shipment.checkpoint);
     if (name === undefined) return;
+    if (this.#context.metadata !== undefined) this.#releaseFormerTopic(shipment, name);
     const nowMs = deps.clock.monotonicMs();
     if (!this.#topics.has(name) && !this.#hasRoom(nowMs)) return;
     const topic = this.#topics.get(name) ?? { shipping: new Set(), isStuck: false, usedAtMs: nowMs };
@@ -131,6 +134,13 @@ export class TopicBackpressure {
       const reason = new Error("the topic is not accepting records");
       for (const { abort } of waiting) abort.abort(reason);
     }
+  }
+
+  /** After a label has changed, a missing topic must not stay in the status. The sink keeps it if other lines wait for it. */
+  #releaseFormerTopic({ checkpoint }: Shipment, name: string): void {
+    const former = this.#lastTopics.get(checkpoint) ?? name;
+    this.#lastTopics.set(checkpoint, name);
+    if (former !== name) this.#context.deps.sink.abandon?.({ topics: [former], files: [] });
   }
 
   /** Whether the topic is stuck only in partitions that this file does not use. Per-line keys, routes and round-robin use all partitions. */

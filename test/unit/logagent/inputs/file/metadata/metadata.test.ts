@@ -284,6 +284,8 @@ suite("pod metadata", () => {
   test("lines that wait for a missing topic move on when the metadata names another", async () => {
     await using node = await startNode({ kubernetes: { timeoutMs: 0 }, topic: "${labels.app}" });
     node.fixture.sink.closeTopic("unknown");
+    const released: unknown[] = [];
+    Object.assign(node.fixture.sink, { abandon: (task: unknown) => released.push(task) });
     node.write(podLog("a"), criLines("one"));
     await node.poll(3000);
     node.add("a", WEB);
@@ -292,6 +294,7 @@ suite("pod metadata", () => {
       node.records().map(({ topic, line }) => [topic, line]),
       [["web", "one"]],
     );
+    assert.deepEqual(released, [{ topics: ["unknown"], files: [] }]);
   });
 
   test("lines don't wait for it at the limit of open files", async () => {
