@@ -21,7 +21,7 @@ const querySchema = z.discriminatedUnion("kind", [
   selectionSchema.extend({ kind: z.literal("deliveries"), after: z.string() }),
   /** The unmerged segments of a byte range. */
   byteRange.extend({ kind: z.literal("segments") }),
-  /** The offsets of the records that the current rules make of a byte range. */
+  /** The keys (see segment.ts) of the records that the current rules make of a byte range. */
   byteRange.extend({ kind: z.literal("offsets") }),
   /** What is not acknowledged yet, by any sink. */
   z.object({ kind: z.literal("backlog") }),

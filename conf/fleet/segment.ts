@@ -13,7 +13,7 @@ export const segmentSchema = z.object({
   /** The topics that its records may be in. */
   topics: z.array(z.string()),
   records: count,
-  /** The sum of the records' offsets, modulo 2^32. It shows when a duplicate makes up for a missing record. */
+  /** See {@link addToChecksum}. It shows when a duplicate, or a record in the wrong topic, makes up for a missing one. */
   checksum: count,
   /** Records that the entry's rules dropped. */
   filtered: count,
@@ -27,8 +27,27 @@ export const segmentSchema = z.object({
 
 export type Segment = Readonly<z.output<typeof segmentSchema>>;
 
-export function addToChecksum(checksum: number, sum: number): number {
-  return (checksum + sum) >>> 0;
+/** An entry has fewer routes. */
+const TOPICS_MAX = 256;
+
+/** One number for a record's offset and the index of its topic in the segment's `topics`. Keys ascend with the offsets. */
+export function recordKey(offset: number, topicIndex: number): number {
+  return offset * TOPICS_MAX + topicIndex;
+}
+
+export function splitRecordKey(key: number): { readonly offset: number; readonly topicIndex: number } {
+  return { offset: Math.floor(key / TOPICS_MAX), topicIndex: key % TOPICS_MAX };
+}
+
+/** A checksum is the sum of the records' offsets, each plus a multiple for its topic, modulo 2^32. Both may be sums. */
+export function addToChecksum(checksum: number, offset: number, topicIndex = 0): number {
+  return (checksum + offset + Math.imul(topicIndex, 0x9e3779b1)) >>> 0;
+}
+
+export function checksumOfKeys(keys: readonly number[]): number {
+  return keys
+    .map(splitRecordKey)
+    .reduce((sum, { offset, topicIndex }) => addToChecksum(sum, offset, topicIndex), 0);
 }
 
 export function canMerge(first: Segment, second: Segment): boolean {

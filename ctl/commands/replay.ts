@@ -135,6 +135,7 @@ async function dryRun(
     return { agent, ...plan };
   };
   const plans = await Promise.all(targets.map(planOf));
+  if (plans.every((plan) => "unknown" in plan)) session.exitCode = 1;
   if (session.formatName === "json") session.io.out(`${JSON.stringify(plans)}\n`);
   else session.io.out(`A replay of ${rangeText(selection)} would send:\n${planText(plans)}`);
 }

@@ -136,11 +136,13 @@ async function repairHosts(
 
 /** Ranges that went to one topic go there again, even if the entry has another one by now. */
 function missingRanges({ files }: HostReport): readonly FileRanges[] {
-  const all = files.flatMap(({ id, path, missing }) => {
-    const [topic, ...others] = new Set(missing.flatMap(({ topics }) => topics));
-    const ranges = missing.map(({ from, to }): [number, number] => [from, to]);
-    return ranges.length === 0 ? [] : { id, path, ranges, topic: others.length === 0 ? topic : undefined };
-  });
+  const all = files.flatMap(({ id, path, missing }) =>
+    [...Map.groupBy(missing, ({ topics }) => (topics.length === 1 ? topics[0] : undefined))].map(
+      ([topic, some]) => {
+        return { id, path, topic, ranges: some.map(({ from, to }): [number, number] => [from, to]) };
+      },
+    ),
+  );
   return all.slice(0, REPLAY_FILES_MAX);
 }
 

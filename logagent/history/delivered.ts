@@ -5,11 +5,11 @@ import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
 import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
-import { addToChecksum, canMerge, merged, type Segment } from "../../conf/fleet/segment.ts";
+import { canMerge, checksumOfKeys, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
-import { recordOffsets } from "./read-records.ts";
+import { recordKeys } from "./read-records.ts";
 import { type Progress, reconciled } from "./reconcile.ts";
 import { findStored } from "./stored-files.ts";
 
@@ -46,8 +46,13 @@ export async function deliveredFiles(
       else segments.push(segment);
     },
   );
-  for (const [id, { path, offset, seen }] of progress)
-    if (seen > offset && isWanted(path)) fileOf(id, path).pending = { from: offset, to: seen };
+  for (const [id, { path, offset, seen }] of progress) {
+    // Without an entry, the rest of a file is not on its way.
+    const isPending =
+      seen > offset &&
+      runtime.supervisor.tasks.some(({ entry }) => entry.path === runtime.checkpoints.get(id)?.entry);
+    if (isPending && isWanted(path)) fileOf(id, path).pending = { from: offset, to: seen };
+  }
   for (const { file, path, from, to, reason, noticedAtMs } of await readLosses(runtime.checkpoints.folder))
     if (file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(path))
       fileOf(file, path).losses.push({ from, to, reason });
@@ -90,8 +95,8 @@ export async function withGapsCounted(
   const counted: Segment[] = [];
   for (const segment of segments) {
     const offsets =
-      isCountable(segment) && rules.headers ? await recordOffsets(file, segment, options) : undefined;
-    const checksum = offsets?.reduce(addToChecksum, 0) ?? 0;
+      isCountable(segment) && rules.headers ? await recordKeys(file, segment, options) : undefined;
+    const checksum = checksumOfKeys(offsets ?? []);
     counted.push(
       offsets
         ? { ...segment, topics, records: offsets.length, checksum, unknown: undefined, isRecounted: true }

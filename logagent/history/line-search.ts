@@ -11,6 +11,8 @@ import { AHEAD_MAX_MS, LineTimes } from "../pipeline/rules/time/line-times.ts";
 import { mayBeJson } from "../pipeline/rules/time/record-times.ts";
 import { Timestamp } from "../pipeline/rules/time/timestamp.ts";
 
+/** A line is found even if it is this much out of order in its file. */
+export const DISORDER_MS = 5 * 60_000;
 const BLOCK_BYTES = 64 * 1024;
 /** A search for a timestamp gives up after this many bytes. */
 const SEARCH_BYTES_MAX = 16 * BLOCK_BYTES;
@@ -39,6 +41,7 @@ export class LineSearch {
   readonly #line = new Text();
   readonly #time = new Timestamp();
   readonly #nowMs: number;
+  #first: { readonly ms: number | undefined } | undefined;
 
   constructor(file: SearchedFile, entry: FileEntry, nowMs: number) {
     this.#file = file;
@@ -56,7 +59,18 @@ export class LineSearch {
 
   /** The time of the first lines. Undefined if they have none. */
   firstMs(): number | undefined {
-    return this.#timedLines(0).next().value?.ms;
+    this.#first ??= { ms: this.#timedLines(0).next().value?.ms };
+    return this.#first.ms;
+  }
+
+  /** A time from before the file's first line, or after its last write, is probably a date in a message. */
+  isPlausible(ms: number): boolean {
+    const [firstMs = ms, lastMs] = [this.firstMs(), this.#file.mtimeMs + DISORDER_MS];
+    return ms >= firstMs - DISORDER_MS && (ms <= lastMs || firstMs > lastMs);
+  }
+
+  #plausibleLines(offset: number): IteratorObject<{ readonly offset: number; readonly ms: number }> {
+    return this.#timedLines(offset).filter(({ ms }) => this.isPlausible(ms));
   }
 
   /** The time of the line that starts at `bytes[start]`. */
@@ -86,12 +100,12 @@ export class LineSearch {
     let latest = size;
     while (high - low > BLOCK_BYTES) {
       const middle = Math.floor((low + high) / 2);
-      const lines = [...this.#timedLines(middle).take(PROBE_LINES)].sort((a, b) => a.ms - b.ms);
+      const lines = [...this.#plausibleLines(middle).take(PROBE_LINES)].sort((a, b) => a.ms - b.ms);
       const median = lines[lines.length >> 1];
       if (median === undefined ? bias === "late" : median.ms < timeMs) low = middle;
       else [high, latest] = [middle, median?.offset ?? latest];
     }
-    const found = this.#timedLines(low).find(({ ms }) => ms >= timeMs);
+    const found = this.#plausibleLines(low).find(({ ms }) => ms >= timeMs);
     return (
       found?.offset ?? (bias === "late" || low + SEARCH_BYTES_MAX >= size ? latest : this.lineStart(low))
     );

@@ -4,6 +4,8 @@ import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { containerFormat } from "../../conf/collect/containers.ts";
+import { topicsOfEntry } from "../../conf/collect/topic.ts";
+import { recordKey } from "../../conf/fleet/segment.ts";
 import { findHole, HOLE_BYTES_MIN } from "../inputs/file/fs/holes.ts";
 import { bytesAt } from "../inputs/file/fs/probe.ts";
 import { withoutZeros } from "../inputs/file/fs/zero-padding.ts";
@@ -23,7 +25,7 @@ const RUN_LINES_MAX = 2048;
 const ROWS_LEAD_BYTES = 1024 * 1024;
 
 /** Bounds the memory of a query. */
-const OFFSETS_MAX = 1_000_000;
+const KEYS_MAX = 1_000_000;
 
 /** The records of one pipeline run. The buffers are reused for the next. */
 export interface RecordRun {
@@ -129,26 +131,30 @@ export class RecordReader {
   }
 }
 
-/** The offsets of the records that start in a range. Undefined if there are too many, or the file cannot be framed. */
-export async function recordOffsets(
+/** The {@link recordKey} of each record that starts in a range. Undefined if there are too many, or the file cannot be framed. */
+export async function recordKeys(
   file: StoredFile,
   range: { readonly from: number; readonly to: number },
   options: Abortable,
 ): Promise<number[] | undefined> {
-  const offsets: number[] = [];
+  const keys: number[] = [];
   try {
-    for await (const { spans } of new RecordReader(file).runs(range, options)) {
-      for (const position of (spans.positions ?? spans.starts).subarray(0, spans.count)) {
+    const reader = new RecordReader(file);
+    const routeTopics = topicsOfEntry({ ...reader.settings.rules, topic: reader.settings.texts.topic });
+    const indexOfRoute = routeTopics.map((topic) => [...new Set(routeTopics)].indexOf(topic));
+    for await (const { spans } of reader.runs(range, options)) {
+      for (const [record, position] of (spans.positions ?? spans.starts).subarray(0, spans.count).entries()) {
         const offset = spans.base + position;
-        if (offset >= range.from && offset < range.to) offsets.push(offset);
+        if (offset >= range.from && offset < range.to)
+          keys.push(recordKey(offset, indexOfRoute[spans.routes?.[record] ?? 0] ?? 0));
       }
-      if (offsets.length > OFFSETS_MAX) return undefined;
+      if (keys.length > KEYS_MAX) return undefined;
     }
   } catch (error) {
     if (error instanceof CodedError) return undefined;
     throw error;
   }
-  return offsets;
+  return keys;
 }
 
 /** The first hole, without zeros that are half of a UTF-16 code unit. A chunk starts at a code unit. */

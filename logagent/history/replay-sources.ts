@@ -7,7 +7,7 @@ import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/r
 import { fileKeyOf, msOf } from "../inputs/file/fs/times.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import { deliveredFiles } from "./delivered.ts";
-import { LineSearch } from "./line-search.ts";
+import { DISORDER_MS, LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
 import {
   type Candidate,
@@ -18,8 +18,6 @@ import {
   type StoredFile,
 } from "./stored-files.ts";
 
-/** A line is found even if it is this much out of order in its file. */
-const DISORDER_MS = 5 * 60_000;
 /** A file up to this size is read whole, so its order doesn't matter. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 /** How far a line's time may be ahead of its file's mtime, if the entry has the wrong zone. */
@@ -30,6 +28,8 @@ const RELIST_MS = 500;
 
 /** The part of one file that a replay sends. It is valid until the next one is requested. */
 export interface ReplaySource extends PlannedFile {
+  /** Names it in the progress. A repair has a source for each topic of a file. */
+  readonly key: string;
   readonly file: StoredFile;
   readonly reader: RecordReader;
   /** Ascending. Records that start in them are sent. */
@@ -57,11 +57,13 @@ export async function* rangeSources(
   files: readonly FileRanges[],
   search: Search,
 ): AsyncGenerator<ReplaySource> {
-  for (const { id, path, ranges, topic } of files.filter((one) => !search.finished.has(one.id))) {
+  for (const [index, { id, path, ranges, topic }] of files.entries()) {
+    const key = `${id}/${index}`;
+    if (search.finished.has(key)) continue;
     const bytes = ranges.reduce((sum, [from, to]) => sum + to - from, 0);
     using file = await findStored(search.runtime.scanned, { id, path }, search);
     if (file !== undefined)
-      yield { file, reader: new RecordReader(file), path, bytes, ranges, topic, chosenBy: "file times" };
+      yield { key, file, reader: new RecordReader(file), path, bytes, ranges, topic, chosenBy: "file times" };
     else
       search.findings.problems.push(
         `${path} (file ${id}) is no longer on disk, so ${counted(bytes, "byte")} cannot be sent`,
@@ -199,7 +201,7 @@ function sourceOf(
 ): ReplaySource {
   const { sinceMs, untilMs } = range;
   const reader = new RecordReader(file);
-  const common = { file, reader, path: candidate.path };
+  const common = { key: file.id, file, reader, path: candidate.path };
   if (!hasLineTimes) return { ...common, bytes: file.size, ranges: [[0, file.size]], chosenBy: "file times" };
   const { search } = reader;
   const [from, to] =

@@ -1,4 +1,5 @@
 /** Responds to the queries of `logctl verify` and `logctl replay --dry-run`. */
+import { stat } from "node:fs/promises";
 import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
@@ -22,7 +23,7 @@ import type { SinkRuntime } from "../sink-runtime.ts";
 import { dataPath } from "../state/data-files.ts";
 import { whyNotDrained } from "./backlog.ts";
 import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
-import { recordOffsets } from "./read-records.ts";
+import { recordKeys } from "./read-records.ts";
 import { planReplay } from "./run-replay.ts";
 import { leftOut, sinkNamed, startingEntries } from "./scope.ts";
 import { findStored } from "./stored-files.ts";
@@ -83,7 +84,7 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
     }
     case "offsets": {
       using file = await findStored(runtime.scanned, { id: query.file, path: query.path }, deps);
-      const offsets = file && (await recordOffsets(file, query, deps));
+      const offsets = file && (await recordKeys(file, query, deps));
       const encoded = offsets && encodeOffsets(offsets, UNTRUSTED_CHARACTERS_MAX);
       return encoded !== undefined && pageOf(encoded).length === encoded.length ? { encoded } : {};
     }
@@ -124,8 +125,21 @@ async function deliveries(
     clusterId: await clusterIdOf(runtime),
     files,
     hasMore: files.length < all.length,
-    notes: leftOut(deps.sinks, query),
+    notes: shortened([...leftOut(deps.sinks, query), ...(await limitsOf(runtime, query))]),
   };
+}
+
+/** Why a result may say less than it seems to. */
+async function limitsOf(
+  { checkpoints, supervisor }: SinkRuntime,
+  { sinceMs }: QueryOf<"deliveries">,
+): Promise<string[]> {
+  const { birthtimeMs } = await stat(checkpoints.folder);
+  const created = `its data directory was created at ${new Date(birthtimeMs).toISOString()}, so it knows of no earlier delivery`;
+  const blocked = supervisor.statuses.flatMap(({ path, bytesBehind, problems: [problem] }) =>
+    bytesBehind > 0 && problem !== undefined ? `${path} is behind: ${problem.message}` : [],
+  );
+  return birthtimeMs > sinceMs ? [created, ...blocked] : blocked;
 }
 
 async function clusterIdOf({ config: { sink, dataDir } }: SinkRuntime): Promise<string | undefined> {

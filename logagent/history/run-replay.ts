@@ -63,10 +63,10 @@ export async function runReplay(sending: Sending): Promise<void> {
         ? rangeSources(request.files, search)
         : timeSources(request, search)) {
         const before = progress.records;
-        const isResumed = progress.cursor?.file === source.file.id;
+        const isResumed = progress.cursor?.file === source.key;
         await sendSource(source, sending);
         // A file that gave no record costs little to read again, and there can be many.
-        if (progress.records > before || isResumed) progress.finished = [...finished.add(source.file.id)];
+        if (progress.records > before || isResumed) progress.finished = [...finished.add(source.key)];
       }
       // An entry that was being replaced may have been left out.
       if (startingEntries(runtime).length === 0)

@@ -57,7 +57,7 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
   const acks = new ReplayAcks(source, sending);
   const selector = new RecordSelector(
     source,
-    progress.cursor?.file === file.id ? progress.cursor : undefined,
+    progress.cursor?.file === source.key ? progress.cursor : undefined,
   );
   const { bytesPerSecond = Number.POSITIVE_INFINITY } = request;
   const linesMax = Math.ceil((bytesPerSecond * RUN.ms) / 1000 / RUN.lineBytes);
@@ -86,8 +86,8 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
         progress.bytes += bytes;
         progress.records += selected.reduce((sum, { count }) => sum + count, 0);
         // A file without selected records must not replace the cursor of one that is still to be resumed.
-        if (bytes === 0 && progress.cursor?.file !== file.id) continue;
-        progress.cursor = { file: file.id, offset: selector.offset, isInRange: selector.isInRange };
+        if (bytes === 0 && progress.cursor?.file !== source.key) continue;
+        progress.cursor = { file: source.key, offset: selector.offset, isInRange: selector.isInRange };
       }
   } finally {
     runtime.sink.abandon({ topics, files: [acks] });
@@ -123,7 +123,9 @@ class RecordSelector {
         times === undefined || continued.has(record)
           ? undefined
           : reader.search.timeAt(chunk, positions[record]!);
-      if (times !== undefined && ms !== undefined) this.isInRange = ms >= times.sinceMs && ms < times.untilMs;
+      if (times === undefined || ms === undefined) return this.isInRange;
+      if (ms >= times.sinceMs && ms < times.untilMs) this.isInRange = true;
+      else if (reader.search.isPlausible(ms)) this.isInRange = false;
       return this.isInRange;
     };
     const selected: LineSpans[] = [];

@@ -1,5 +1,5 @@
 /** Counts the records of segments while partitions are read. It keeps nothing per record, unless a count is exact. */
-import { addToChecksum, type Segment } from "../../../conf/fleet/segment.ts";
+import { addToChecksum, recordKey, type Segment } from "../../../conf/fleet/segment.ts";
 
 type HeaderOf = (name: string) => string | undefined;
 /** Called with a record of a file that has no tally. */
@@ -8,6 +8,8 @@ export type OtherFileVisitor = (headerOf: HeaderOf) => void;
 /** What one partition has of one segment. */
 interface Share {
   readonly topic: string;
+  /** In the segment's `topics`. */
+  readonly topicIndex: number;
   readonly partition: number;
   /** The Kafka offsets [from, to) of its batches. */
   readonly from: number;
@@ -25,7 +27,7 @@ export class Tally {
   checksum = 0;
   duplicates = 0;
   readonly shares: Share[] = [];
-  /** For an exact count: the offsets that were found, relative to the segment. */
+  /** For an exact count: the keys of the records that were found, with offsets relative to the segment. */
   readonly found: Set<number> | undefined;
 
   constructor(file: string, segment: Segment, { isExact = false } = {}) {
@@ -45,13 +47,13 @@ export class Tally {
    * above the partition's highest is new.
    */
   add(offset: number, share: Share): void {
-    const relative = offset - this.segment.from;
+    const relative = recordKey(offset - this.segment.from, share.topicIndex);
     const isNew = this.found === undefined ? offset > share.highest : !this.found.has(relative);
     if (isNew) {
       this.found?.add(relative);
       share.highest = offset;
       this.records += 1;
-      this.checksum = addToChecksum(this.checksum, offset);
+      this.checksum = addToChecksum(this.checksum, offset, share.topicIndex);
     } else this.duplicates += 1;
   }
 }
@@ -109,7 +111,13 @@ export class PartitionCounter {
       return undefined;
     let share = tally.shares.findLast((one) => one.partition === partition && one.topic === topic);
     if (share === undefined) {
-      share = { topic, partition, ...this.#batch, highest: -1 };
+      share = {
+        topic,
+        topicIndex: tally.segment.topics.indexOf(topic),
+        partition,
+        ...this.#batch,
+        highest: -1,
+      };
       tally.shares.push(share);
     }
     share.to = this.#batch.to;

@@ -10,7 +10,7 @@ import { getOrCompute } from "../../../base/memoize.ts";
 import { decodeOffsets } from "../../../base/offset-list.ts";
 import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
 import { pathMatcher, type Selection } from "../../../conf/fleet/replay.ts";
-import { addToChecksum, type Segment } from "../../../conf/fleet/segment.ts";
+import { checksumOfKeys, recordKey, type Segment, splitRecordKey } from "../../../conf/fleet/segment.ts";
 import type { Retention } from "../../../logagent/outputs/kafka/consumer/topic-reader.ts";
 import { type AskAgent, noResponseReason } from "../queries/ask-agent.ts";
 import { type Target, UNAVAILABLE } from "../queries/targets.ts";
@@ -214,7 +214,8 @@ class Verifier {
     const { from, to, topics, firstMs, records, rejected, isRecounted } = tally.segment;
     addCounts(check);
     const absent = records - rejected - tally.records;
-    const exact = tally.records === 0 || rejected > 0 ? undefined : await this.#exactRanges(check);
+    const isAllAbsent = tally.records === 0 && topics.length === 1;
+    const exact = isAllAbsent || rejected > 0 ? undefined : await this.#exactRanges(check);
     const unknown = (reason: string) => void file.unknown.push({ from, to, reason });
     // Kafka has more records if the bytes were also shipped or replayed under other rules.
     if (exact === undefined && absent < 0) unknown(EXTRA_RECORDS);
@@ -254,20 +255,14 @@ class Verifier {
       this.#silent.set(host, noResponseReason(error));
       return undefined;
     });
-    const offsets = response?.encoded && decodeOffsets(response.encoded);
-    if (offsets?.length !== segment.records || offsets.reduce(addToChecksum, 0) !== segment.checksum)
-      return undefined;
-    const ranges = offsets.flatMap((offset, index) =>
-      found?.has(offset - from)
-        ? []
-        : {
-            from: index === 0 ? from : offset,
-            to: offsets[index + 1] ?? to,
-            records: 1,
-            isExact: true,
-            topics,
-          },
-    );
+    const keys = response?.encoded && decodeOffsets(response.encoded);
+    if (keys?.length !== segment.records || checksumOfKeys(keys) !== segment.checksum) return undefined;
+    const records = keys.map(splitRecordKey);
+    const ranges = records.flatMap(({ offset, topicIndex }, index) => {
+      if (found?.has(recordKey(offset - from, topicIndex))) return [];
+      const range = { from: index === 0 ? from : offset, to: records[index + 1]?.offset ?? to };
+      return { ...range, records: 1, isExact: true, topics: topics.slice(topicIndex, topicIndex + 1) };
+    });
     joinRanges(ranges);
     if (used.ranges + ranges.length <= REFINED.rangesMax) {
       used.ranges += ranges.length;

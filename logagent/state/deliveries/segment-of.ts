@@ -13,16 +13,21 @@ export function segmentOf(
   if (loggedTo > from) while (first < count && base + positions[first]! < loggedTo) first++;
   const records = count - first;
   for (let record = first; record < count; record++) sum += positions[record]!;
+  const topics = topicsOf(delivery);
+  const indexOfRoute = delivery.topics?.map((topic) => topics.indexOf(topic)) ?? [];
+  const topicSum = spans.routes
+    ?.subarray(first, count)
+    .reduce((all, route) => all + (indexOfRoute[route] ?? 0), 0);
   return {
     file: file.id,
     path: file.path,
-    topics: [...topicsOf(delivery)],
+    topics: [...topics],
     from: Math.max(from, loggedTo),
     to,
     firstMs: Math.floor(readAtMs),
     lastMs: Math.floor(readAtMs),
     records,
-    checksum: addToChecksum(sum, records * (base % 2 ** 32)),
+    checksum: addToChecksum(sum, records * (base % 2 ** 32), topicSum),
     filtered,
     rejected: 0,
     unknown: headers ? undefined : "no-headers",

@@ -169,3 +169,19 @@ test("continues in the copy when copytruncate replaces the content during a repl
     numbered(0, 8_000, (second) => `${timeAt(second)} ***`),
   );
 });
+
+test("an old date in a stack trace doesn't hide its lines, even without multiline", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  const event = (minute: number) => [
+    lineAt(minute * 60),
+    "Exception: expired at 2020-12-01 10:00:00",
+    "\tat a.B.c",
+  ];
+  const events = (from: number, to: number) =>
+    Array.from({ length: to - from }, (_, n) => event(from + n)).flat();
+  writeLines(log, events(0, 1_200));
+  await host.collect({ path: log, topic, from: "end" });
+  await fleet.json("replay", "--host", host.ip, ...between(3600, 7200), "--wait");
+  assert.deepEqual((await everything(topic)).map(textOf), events(60, 120));
+});

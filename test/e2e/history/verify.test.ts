@@ -225,3 +225,36 @@ test("an offline member of a group is unknown, although only its records show th
     hosts: [{ agent: second.ip, result: "unknown" }],
   });
 });
+
+test("a record counts only in the topic of its route, and is repaired there", async () => {
+  await using host = await fleet.host();
+  const [topic, audit, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "app.log")];
+  await host.collect({
+    path: log,
+    topic,
+    parse: { preset: "json" },
+    routes: [{ topic: audit, when: { level: "audit" } }],
+  });
+  writeLines(
+    log,
+    numbered(0, 6, (n) => JSON.stringify({ n, level: n % 2 ? "audit" : "info" })),
+  );
+  await host.drained();
+  const complete = await host.verify();
+  assert.partialDeepStrictEqual(complete, { code: 0 });
+  assert.match(complete.hosts[0].notes.join(), /data directory was created/);
+  await fleet.keepOnly(audit, []);
+  await fleet.json("replay", "--host", host.ip, "--since", "1h", "--topic", topic, "--wait");
+  const { code, hosts } = await host.verify();
+  assert.deepEqual(
+    [code, hosts[0].files[0].missing.map(({ topics }: { topics: string[] }) => topics)],
+    [1, [[audit], [audit], [audit]]],
+  );
+
+  await fleet.keepOnly(topic, []);
+  assert.partialDeepStrictEqual(await host.verify("--repair"), { code: 0, repair: { records: 6 } });
+  assert.deepEqual(
+    (await fleet.records(audit, 3)).map((one) => JSON.parse(textOf(one)).n),
+    [1, 3, 5],
+  );
+});
