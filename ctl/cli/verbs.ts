@@ -2,8 +2,8 @@ import type { Command } from "commander";
 import { UsageError } from "../errors.ts";
 import { findOption } from "./flags.ts";
 
-/** These lose a tie between abbreviations, so that etcdctl's keep working: `p` is `put`, and `ro` is `role`. */
-const LOW_PRIORITY_VERBS = ["plan", "rollout", "console"];
+/** These lose a tie between abbreviations, so that etcdctl's keep working: `p` is `put`, `r` is `role`, and `v` is `version`. */
+const LOW_PRIORITY_VERBS = ["plan", "rollout", "console", "replay", "verify"];
 
 /** Resolves an exact name or an unambiguous prefix, such as `compact` for `compaction`. */
 export function fullName(word: string, names: readonly string[]): string | undefined {
