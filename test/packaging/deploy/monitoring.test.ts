@@ -6,7 +6,7 @@ import { before, suite, test } from "node:test";
 import { parse } from "yaml";
 import { change, LONG_TIMEOUT, Server } from "../../compat/releases/groups-fixture.ts";
 import { promtoolProgram } from "../../support/etcd/monitoring.ts";
-import type { Scrape } from "../../support/etcd/scrape.ts";
+import { Scrape } from "../../support/etcd/scrape.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
 import { eventually, run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "./deployed-files.ts";
@@ -173,7 +173,7 @@ suite("the scrape of a real agent", () => {
   });
 });
 
-/** Includes the series that appear only on errors. One topic is blocked by a folder in place of its output file. */
+/** Includes the series that appear only on errors, and the store's own metrics. One topic is blocked by a folder in place of its output file. */
 async function scrapeOfFailingAgent(): Promise<Scrape> {
   await using store = await startLogstore();
   using client = openClient(store.endpoint);
@@ -200,7 +200,10 @@ async function scrapeOfFailingAgent(): Promise<Scrape> {
   );
   await change(client, { "/logagent/one/collect_config": server.list({ c: "blocked" }) });
   await server.runs({ a: "web", c: "blocked" }, ["topic-waiting:blocked"]);
-  return await server.scrape();
+  const ofStore = (await (await fetch(`${store.endpoint}/metrics`)).text()).split("\n");
+  return new Scrape(
+    [(await server.scrape()).text, ...ofStore.filter((line) => /\blogstore_/.test(line))].join("\n"),
+  );
 }
 
 async function promtool(...args: string[]): Promise<void> {

@@ -15,7 +15,7 @@ export class Scrape {
   readonly types: ReadonlyMap<string, string>;
   readonly samples: readonly Sample[];
 
-  private constructor(text: string) {
+  constructor(text: string) {
     this.text = text;
     this.types = new Map(
       [...text.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name = "", type = ""]) => [name, type]),
