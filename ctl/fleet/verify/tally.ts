@@ -47,10 +47,10 @@ export class Tally {
    * above the partition's highest is new.
    */
   add(offset: number, share: Share): void {
-    const relative = recordKey(offset - this.segment.from, share.topicIndex);
-    const isNew = this.found === undefined ? offset > share.highest : !this.found.has(relative);
-    if (isNew) {
-      this.found?.add(relative);
+    const { found } = this;
+    const sizeBefore = found?.size;
+    found?.add(recordKey(offset - this.segment.from, share.topicIndex));
+    if (found === undefined ? offset > share.highest : found.size !== sizeBefore) {
       share.highest = offset;
       this.records += 1;
       this.checksum = addToChecksum(this.checksum, offset, share.topicIndex);

@@ -20,27 +20,32 @@ export interface PositionVisitor {
  */
 export function eachPosition(bytes: Buffer, visitor: PositionVisitor): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  /** Where the previous `pos` header has its file ID, including the colon. */
+  /** Where the previous `pos` header has its file ID, including the colon. `| 0` keeps V8 from using doubles for indexes. */
   let idAt = 0;
   let idLength = 0;
   let records = 0;
-  for (let at = 0, end = 0; at < bytes.length; at = end, records += 1) {
+  const length = bytes.length | 0;
+  for (let at = 0, end = 0; at < length; at = end, records += 1) {
     let zigzag = 0;
-    for (let shift = 0, byte = 0x80; byte >= 0x80 && at < bytes.length; shift += 7) {
-      byte = bytes[at++]!;
+    for (let shift = 0, byte = 0x80; byte >= 0x80 && at < length; shift += 7) {
+      byte = view.getUint8(at++);
       zigzag |= (byte & 0x7f) << shift;
     }
-    end = Math.min(at + (zigzag >>> 1), bytes.length);
+    end = Math.min(at + (zigzag >>> 1), length) | 0;
     let digitsAt = end;
     let offset = 0;
-    for (let scale = 1; digitsAt > at && (bytes[digitsAt - 1]! - DIGIT_0) >>> 0 <= 9; scale *= 10)
-      offset += (bytes[--digitsAt]! - DIGIT_0) * scale;
+    for (let scale = 1; digitsAt > at; scale *= 10) {
+      const digit = view.getUint8(digitsAt - 1) - DIGIT_0;
+      if (digit < 0 || digit > 9) break;
+      offset += digit * scale;
+      digitsAt -= 1;
+    }
     const start = digitsAt - idLength;
     let isSameFile =
       idLength >= 4 &&
       digitsAt < end &&
       start - 5 >= at &&
-      bytes[start - 1] === 2 * (end - start) &&
+      view.getUint8(start - 1) === 2 * (end - start) &&
       view.getInt32(start - 5, true) === POS;
     // The last word may overlap the one before it.
     for (let word = 0; isSameFile && word < idLength; word += 4) {
@@ -53,8 +58,8 @@ export function eachPosition(bytes: Buffer, visitor: PositionVisitor): number {
     }
     const id = visitDecoded(bytes.subarray(at, end), visitor);
     if (id === undefined) continue;
-    idAt = id.byteOffset - bytes.byteOffset;
-    idLength = id.length;
+    idAt = (id.byteOffset - bytes.byteOffset) | 0;
+    idLength = id.length | 0;
   }
   return records;
 }
