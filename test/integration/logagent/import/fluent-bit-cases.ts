@@ -1,10 +1,10 @@
-// Fluent Bit configs, and the records that Fluent Bit 5.1 produces with them. test/interop/fluent-bit-import checks the
-// records against the real program.
+// Fluent Bit configs, and the records that Fluent Bit 5.1 produces with them.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import type { ComparedCase, Comparison } from "./comparison.ts";
 
-export interface FluentBitCase {
-  readonly name: string;
+/** `records` lack `@timestamp` where it is the read time, and `FILE` stands for the log's path. */
+interface FluentBitCase extends ComparedCase {
   /** The log's path below the case's folder. */
   readonly file?: string;
   /** The input's path. The tag then has the file's path, and the output matches only `file`. */
@@ -16,10 +16,6 @@ export interface FluentBitCase {
   readonly output?: readonly string[];
   readonly filters?: readonly (readonly string[])[];
   readonly lines: readonly string[];
-  /** `@timestamp` is left out where it is the read time. `FILE` stands for the log's path. */
-  readonly records: readonly unknown[];
-  /** What logagent ships instead, where the report says that an option differs. */
-  readonly differently?: readonly unknown[];
 }
 
 const PARSERS = String.raw`
@@ -99,7 +95,7 @@ const REQUEST = {
 };
 const dockerLine = (log: string) => JSON.stringify({ log, stream: "stdout", time: TIME });
 
-export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
+const CASES: readonly FluentBitCase[] = [
   {
     name: "plain",
     lines: ["one", "", 'é "two"\r'],
@@ -463,11 +459,17 @@ export const FLUENT_BIT_CASES: readonly FluentBitCase[] = [
   },
 ];
 
-/** Writes the config of all cases, with the topic `${PREFIX}NAME` for each. Returns its path. */
-export function writeFluentBitConfig(folder: string, brokers: string): string {
+export const FLUENT_BIT: Comparison<FluentBitCase> = {
+  shipper: "fluent-bit",
+  cases: CASES,
+  writeConfig,
+  normalized,
+};
+
+function writeConfig(folder: string, brokers: string): string {
   const section = (name: string, lines: readonly string[]) =>
     `[${name}]\n${lines.map((line) => `    ${line}\n`).join("")}`;
-  const sections = FLUENT_BIT_CASES.flatMap((one) => {
+  const sections = CASES.flatMap((one) => {
     const { name, glob, hasInput = true, input = [], filters = [], output = [] } = one;
     const match = glob ? `file${logOf(folder, one).replaceAll("/", ".")}` : name;
     return [
@@ -490,7 +492,7 @@ export function writeFluentBitConfig(folder: string, brokers: string): string {
       ]),
     ];
   });
-  for (const one of FLUENT_BIT_CASES) {
+  for (const one of CASES) {
     mkdirSync(dirname(logOf(folder, one)), { recursive: true });
     writeFileSync(logOf(folder, one), one.lines.map((line) => `${line}\n`).join(""));
   }
@@ -500,8 +502,7 @@ export function writeFluentBitConfig(folder: string, brokers: string): string {
   return file;
 }
 
-/** A record's value in the form of {@link FluentBitCase.records}. */
-export function normalized(value: string, folder: string, one: FluentBitCase): unknown {
+function normalized(value: string, folder: string, one: FluentBitCase): unknown {
   if (!value.startsWith("{")) return value;
   return JSON.parse(value.replaceAll(logOf(folder, one), "FILE"), (key, member: unknown) => {
     const isReadTime = key === "@timestamp" && Math.abs(Number(member) - Date.now() / 1000) < 3600;

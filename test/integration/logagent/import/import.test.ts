@@ -4,7 +4,8 @@ import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../../support/process.ts";
-import { FLUENT_BIT_CASES, normalized, writeFluentBitConfig } from "./fluent-bit-cases.ts";
+import type { Comparison } from "./comparison.ts";
+import { FLUENT_BIT } from "./fluent-bit-cases.ts";
 
 const BROKER = "kafka.invalid:9092";
 
@@ -49,19 +50,22 @@ function writeFiles(files: Readonly<Record<string, string>>): string {
   return folder;
 }
 
-test("an imported Fluent Bit config ships Fluent Bit's records", async () => {
-  const folder = temporaryFolder("import");
-  const { code, stdout } = await importInto(folder, "fluent-bit", writeFluentBitConfig(folder, BROKER));
-  assert.equal(code, 0, stdout);
-  await using _agent = await startAgent(folder);
-  for (const one of FLUENT_BIT_CASES)
-    await eventually(() =>
-      assert.deepEqual(
-        shipped(folder, one.name).map((value) => normalized(value, folder, one)),
-        one.differently ?? one.records,
-      ),
-    );
-});
+const COMPARISONS: readonly Comparison[] = [FLUENT_BIT];
+
+for (const { shipper, cases, writeConfig, normalized } of COMPARISONS)
+  test(`an imported ${shipper} config ships the records of the real program`, async () => {
+    const folder = temporaryFolder("import");
+    const { code, stdout } = await importInto(folder, shipper, writeConfig(folder, BROKER));
+    assert.equal(code, 0, stdout);
+    await using _agent = await startAgent(folder);
+    for (const one of cases)
+      await eventually(() =>
+        assert.deepEqual(
+          { [one.name]: shipped(folder, one.name).map((value) => normalized(value, folder, one)) },
+          { [one.name]: one.differently ?? one.records },
+        ),
+      );
+  });
 
 test("an imported Filebeat config joins, filters, parses, reshapes and routes", async () => {
   const folder = writeFiles({
