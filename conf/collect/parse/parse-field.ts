@@ -125,6 +125,11 @@ const parseFields = formatFields.extend({
     .describe(
       "Put the fields in an object of this name. By default, they are at the top level of the record.",
     ),
+  expandKeys: z.boolean().optional().meta({
+    description:
+      'Turn JSON keys with dots into nested objects, so that `{"log.level": "info"}` becomes `{"log": {"level": "info"}}`. Requires the `json` preset or `decode`.',
+    default: false,
+  }),
   keepLine: z
     .boolean()
     .optional()
@@ -137,6 +142,12 @@ export type DecodeRule = z.output<typeof decodeRule>;
 
 export const parseField = parseFields.superRefine((parse, context) => {
   checkFormat(parse, context);
+  if (parse.expandKeys && parse.preset !== "json" && parse.decode === undefined)
+    context.addIssue({
+      code: "custom",
+      path: ["expandKeys"],
+      message: 'the "json" preset or "decode" to be set with it',
+    });
   for (const [index, { field, remove, parser, target, ...rule }] of (parse.decode ?? []).entries()) {
     const refuse = (name: string, message: string) =>
       context.addIssue({ code: "custom", path: ["decode", index, name], message });

@@ -45,9 +45,9 @@ function parserOf(
   if (decode !== undefined) {
     const lineParser = parse.preset === "json" ? undefined : parserOf(plain, naming, []);
     const rules = decode.map((rule) => ({ ...rule, read: rule.parser && compileParser(rule.parser, []) }));
-    return withDecoding({ json: jsonParser(naming), lineParser }, rules, droppedNames);
+    return withDecoding({ json: jsonParser(naming, parse.expandKeys), lineParser }, rules, droppedNames);
   }
-  if (parse.preset === "json") return jsonParser(naming);
+  if (parse.preset === "json") return jsonParser(naming, parse.expandKeys);
   if (parse.preset === "logfmt") return logfmtParser(naming);
   if (parse.columns !== undefined) return delimitedParser(parse, naming);
   return patternParser(expressionsOf(parse), naming);

@@ -10,7 +10,7 @@ import type { Attributes } from "./schemas/attributes.ts";
 import { ecsSchema } from "./schemas/ecs.ts";
 import { filebeatSchema } from "./schemas/filebeat.ts";
 import { fluentBitSchema } from "./schemas/fluent-bit.ts";
-import { jsonObject, type Member, member, reshape } from "./schemas/layout.ts";
+import { avoiding, jsonObject, type Member, member, reshape } from "./schemas/layout.ts";
 import { logagentSchema } from "./schemas/logagent.ts";
 import { MetadataNames } from "./schemas/metadata-names.ts";
 import { otelSchema } from "./schemas/otel.ts";
@@ -97,8 +97,17 @@ export class JsonEncoder {
     const renamed = Object.entries(renameFields).flatMap(([from, to]) => [to === "" ? `${from}.` : from, to]);
     const copied = this.#entry.copyFields?.flatMap(({ from, to }) => [from, to]) ?? [];
     const prefix = parse?.target === undefined ? "" : `${parse.target}.`;
+    // A renamed object is merged with the fields at its new place, so it needs their names under its old one.
+    const merged = Object.entries(renameFields).flatMap(([from, to]) =>
+      [...own, ...renamed, ...copied].flatMap((name) =>
+        to === "" || name.startsWith(`${to}.`)
+          ? `${from}.${to === "" ? name : name.slice(to.length + 1)}`
+          : [],
+      ),
+    );
     const inRecord = [
       ...own,
+      ...merged,
       ...keepFields,
       ...dropFields,
       ...renamed,
@@ -203,9 +212,7 @@ export class JsonEncoder {
     // A line's objects are not merged with the metadata, so that it can't add labels.
     const reserved = new Set(contents.metadata.map(({ path }) => path[0]));
     const parsed = parsedMembers(shape, parse?.target).map((one) =>
-      parse?.target === undefined && reserved.has(one.path[0])
-        ? { ...one, path: one.path.with(0, `_${one.path[0]}`) }
-        : one,
+      parse?.target === undefined ? { ...one, path: avoiding(reserved, one.path) } : { ...one, reserved },
     );
     const members = reshape([...own, ...stamp, ...offset, ...parsed], rules);
     if (template !== undefined)

@@ -10,6 +10,8 @@ export interface Member {
   readonly value: Value | undefined;
   /** `keepFields` and `dropFields` can't remove it. */
   readonly isRequired?: boolean;
+  /** The objects that it must not join if a rename moves its object to the top level. */
+  readonly reserved?: ReadonlySet<string | undefined>;
 }
 
 type Tree = Map<string, Tree | Member>;
@@ -40,9 +42,14 @@ export function reshape(members: readonly Member[], rules: FieldRules): readonly
     const path =
       from === undefined ? [] : [...(to ? to.split(".") : []), ...(pathBelow(one.path, from) ?? [])];
     if (path.length === 0) staying.push(one);
-    else moved.push({ ...one, path });
+    else moved.push({ ...one, path: to === "" && path.length > 1 ? avoiding(one.reserved, path) : path });
   }
   return moved.length === 0 ? staying : withoutCollisions([...staying, ...moved]);
+}
+
+/** The path, with a leading underscore if its first key is reserved. */
+export function avoiding(reserved: Member["reserved"], path: readonly string[]): readonly string[] {
+  return reserved?.has(path[0]) ? path.with(0, `_${path[0]}`) : path;
 }
 
 /** Serializes the members as a JSON object. */

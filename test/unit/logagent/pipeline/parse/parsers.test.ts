@@ -16,6 +16,24 @@ suite("the json parser", () => {
     assert.equal(parsedText(JSON_LINES, line), line);
   });
 
+  test("nests the keys with dots with expandKeys, and keeps every value", () => {
+    const expanded = (line: object) => parsed({ ...JSON_LINES, expandKeys: true }, JSON.stringify(line));
+    assert.deepEqual(expanded({ "a.b": { "c.d": 1, e: {} }, a: { f: [{ "g.h": 2 }] }, i: 3 }), {
+      a: { b: { c: { d: 1 }, e: {} }, f: [{ "g.h": 2 }] },
+      i: 3,
+    });
+    assert.deepEqual(expanded({ a: 1, "a.b": 2 }), { a: 1, _a: { b: 2 } });
+    const whole = { "a..b": 1, ".c": 2, [`${"d.".repeat(10_000)}e`]: 3 };
+    assert.deepEqual(expanded(whole), whole);
+  });
+
+  test("merges a renamed object with the fields at its new place", () => {
+    const rules = { schema: "filebeat", keepFields: ["log.offset"], renameFields: { app: "" } };
+    assert.deepEqual(parsed({ ...JSON_LINES, target: "app" }, '{"log":{"level":"info"}}', rules), {
+      log: { offset: 0, level: "info" },
+    });
+  });
+
   test("gives the same values as JSON.parse, whether or not it opens nested objects", () => {
     const object = fc.dictionary(
       fc.constantFrom("a", "b", "é", 'q"'),

@@ -35,6 +35,17 @@ suite("reshaping", () => {
     });
   });
 
+  test("a line can't add a label to its pod's metadata", () => {
+    const metadata = { kubernetes: { namespace: "a", pod: "b", container: "c", labels: { app: "shop" } } };
+    const line = Buffer.from('{"kubernetes.labels.tier":"gold"}\n');
+    const parse = { ...JSON_LINES, expandKeys: true };
+    for (const rules of [{ parse }, { parse: { ...parse, target: "app" }, renameFields: { app: "" } }]) {
+      const record = JSON.parse(ship(entryOf(rules), line, { metadata }).records[0]?.value ?? "");
+      assert.deepEqual(record.kubernetes.labels, { app: "shop" });
+      assert.deepEqual(record._kubernetes, { labels: { tier: "gold" } });
+    }
+  });
+
   test("objects with the same name are merged, and a dotted key counts as nested", () => {
     const line = '{"message":"hi","log":{"level":"warn","offset":9},"ecs.version":"1.2","service":{"id":1}}';
     const record = recordOf(

@@ -6,6 +6,7 @@ import {
   NO_FLUSH,
   type PartMark,
 } from "../../../../../logagent/pipeline/framing/types.ts";
+import type { ContainerMetadata } from "../../../../../logagent/pipeline/rules/container-metadata.ts";
 import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
 import type { WorkBudget } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 
@@ -47,6 +48,7 @@ export interface Reading {
   /** The flush to apply at the end of the file. */
   readonly flush?: Flush;
   readonly from?: number;
+  readonly metadata?: ContainerMetadata;
   readonly position?: LinePosition | undefined;
 }
 
@@ -87,7 +89,7 @@ export function ship(entry: Entry, file: Buffer, reading: Reading = {}): Shipped
         flush: isAtEnd ? flush : NO_FLUSH,
         starts: new Uint32Array(room),
         ends: new Uint32Array(room),
-        origin: { ...ORIGIN, fields: entry.fields },
+        origin: { ...ORIGIN, fields: entry.fields, metadata: reading.metadata },
         ...(position === undefined ? {} : { position }),
       });
       const { spans } = output;
