@@ -92,8 +92,20 @@ function convertTemplate(template: Scope, provider: Scope, context: InputContext
   const inputs = template.at("config").children();
   const drafts = inputs.flatMap((input) => input.attempt(() => convertInput(input, context)) ?? []);
   for (const draft of drafts) {
-    addMetadata(draft, provider);
     const condition = template.at("condition");
+    if (
+      !condition.exists &&
+      /^[^*?[]+$/.test(draft.settings.path ?? "") &&
+      !isPodLog(draft) &&
+      !hasDockerLayout(draft)
+    ) {
+      draft.pathOption.mark(
+        "differs",
+        "the file belongs to no container, so its records lack the metadata of the one that Filebeat finds first",
+      );
+      continue;
+    }
+    addMetadata(draft, provider);
     select(draft, convertCondition(condition, eventOf(draft)), condition);
   }
   return drafts;

@@ -2,8 +2,7 @@
 import { resolve } from "node:path";
 import { type ConfigFile, type ConfigFiles, canList, openConfig } from "../source/config-files.ts";
 import { importError, type Option, REASONS, Scope, Unsupported } from "../source/options.ts";
-import { type Environment, expandOption } from "../source/variables.ts";
-import { yamlOptions } from "../source/yaml-options.ts";
+import type { Environment } from "../source/variables.ts";
 import type { Draft } from "../target/draft.ts";
 import type { Conversion } from "../target/plan.ts";
 import { convertProvider, discoveryVariables } from "./autodiscover.ts";
@@ -11,12 +10,11 @@ import { convertInput, VERSION } from "./inputs.ts";
 import { convertModule } from "./modules.ts";
 import { convertKafka, convertRecords } from "./output.ts";
 import { convertProcessors } from "./processors.ts";
+import { expandVariables, readOptions } from "./syntax.ts";
 import { claimUnknown, isEmpty } from "./unknown-options.ts";
+import { pathOf } from "./values.ts";
 import { hasVersion6Layout, isVersion5, readsField } from "./versions.ts";
 
-/** `${NAME}`, `${NAME:default}` and `${NAME:?message}`. A default may contain one further variable. */
-const VARIABLE =
-  /\$(?<escaped>\$\{)|\$\{(?<name>[\w.-]+)(?::\?[^}]*|:(?<fallback>(?:\$\{[^}]*\}|[^}])*))?\}/g;
 const PROCESS_OPTIONS =
   /^(logging|monitoring|xpack|http|path|max_procs|seccomp|instrumentation|features|migration|keystore|strict\.perms|filebeat\.shutdown_timeout)(\.|$)/;
 /** The lists below `filebeat` whose items read logs. */
@@ -32,10 +30,10 @@ const NOTES = [
 
 export function importFilebeat(file: string, environment: Environment): Conversion {
   const files = openConfig(file, /^filebeat.*\.ya?ml$/);
-  const written = yamlOptions(files.main);
+  const written = readOptions(files.main);
   const variables = { ...configVariables(written, files), ...environment };
   const expand = (options: readonly Option[]) =>
-    options.map((option) => expandOption(option, VARIABLE, { ...variables, ...discoveryVariables(option) }));
+    options.map((option) => expandVariables(option, { ...variables, ...discoveryVariables(option) }));
   const main = expand(written);
   const external = ["inputs", "prospectors", "modules"].flatMap((kind) =>
     externalItems(new Scope(main).at(`filebeat.config.${kind}`), files),
@@ -112,7 +110,7 @@ function externalItems(config: Scope, files: ConfigFiles): Option[] {
   });
   // Each file is a list of inputs or modules.
   return (found ?? []).flatMap((file, index) =>
-    yamlOptions(file).map((option) => ({
+    readOptions(file).map((option) => ({
       ...option,
       key: `filebeat.${config.name}.file${index + 1}-${option.key}`,
     })),
@@ -120,22 +118,30 @@ function externalItems(config: Scope, files: ConfigFiles): Option[] {
 }
 
 function isModuleList(file: ConfigFile): boolean {
-  return yamlOptions(file).some(({ key }) => key === "0.module");
+  return readOptions(file).some(({ key }) => key === "0.module");
 }
 
 /** Filebeat adds these after an input's own processors. */
 function addBeatFields(root: Scope, { input, record }: Draft): void {
   const ofHost = { text: "${hostname}" };
-  record.addFromSchema({
-    "ecs.version": { text: "8.0.0" },
-    "host.name": ofHost,
-    "agent.id": { text: "${ip}" },
-    "agent.name": ofHost,
-    "agent.type": { text: "filebeat" },
-    "agent.version": { text: VERSION },
-  });
   const name = root.at("name").attempt((scope) => scope.text());
-  if (name) record.set([], { host: { name }, agent: { name } });
+  const builtIn = {
+    "ecs.version": "8.0.0",
+    "host.name": ofHost.text,
+    "agent.id": "${ip}",
+    "agent.name": ofHost.text,
+    "agent.type": "filebeat",
+    "agent.version": VERSION,
+  };
+  for (const [field, text] of Object.entries(builtIn)) {
+    const path = pathOf(field);
+    // A field that the input has set stays.
+    if (record.has(path)) record.add(undefined, { kind: "schema", name: field });
+    else {
+      record.addFromSchema({ [field]: { text } });
+      if (name && path[1] === "name") record.set(path, name);
+    }
+  }
   // Filebeat 8 removed this field.
   if (readsField(root, "agent.hostname")) record.set(["agent", "hostname"], ofHost.text);
   if (input.flag("publisher_pipeline.disable_host")) record.remove(["host"]);
@@ -175,6 +181,7 @@ function claimGeneralOptions(root: Scope): void {
     if (!feature.isOn("enabled")) feature.markRest("unnecessary", "it is disabled");
   claimUnknown(root, "root");
   claimUnknown(root.at("filebeat"), "filebeat");
+  claimUnknown(root.at("filebeat.config"), "config");
   for (const option of root.each().filter(isEmpty)) option.markRest("unnecessary", "it is empty");
 }
 

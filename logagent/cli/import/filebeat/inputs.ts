@@ -1,5 +1,5 @@
 import { PATH_FIELD } from "../../../../conf/collect/conditions.ts";
-import { REASONS, type Scope, Unsupported } from "../source/options.ts";
+import { REASONS, Scope, Unsupported } from "../source/options.ts";
 import { convertEncoding, convertGlob, Draft, FILE_PATH, type Settings } from "../target/draft.ts";
 import { SIZE_NOTE, type Sink } from "../target/kafka.ts";
 import { hasDockerLayout, isPodLog } from "../target/metadata.ts";
@@ -169,9 +169,18 @@ function convertFile(input: Scope, type: string, draft: Draft, root: Scope): voi
     const joinsDockerLines = isDockerJson && isKeyLog && !isEmpty(input.at("multiline"));
     // Every JSON line then has a `log`, which replaces Filebeat's own.
     const replacesLog = (isDockerJson || isKeyLog) && target === "" && json.isOn("overwrite_keys");
-    if (replacesLog && !readsField(root, "log.file.path")) record.removeUnparsed(["log"]);
+    const laterSteps = new Scope(
+      [input, root.at("processors"), root.at("output")].flatMap(({ options }) => options),
+    );
+    if (replacesLog && !readsField(laterSteps, "log.file.path")) record.removeUnparsed(["log"]);
     if (joinsDockerLines) unwrapDockerJson(json, draft, pathOf(target));
     else parseJson(json, draft, { target: pathOf(target), keepsLine: false });
+    if (messageKey !== undefined && !joinsDockerLines)
+      json
+        .at("message_key")
+        .mark("differs", "its value keeps a trailing newline, and a line without it gets no empty one");
+    if (isFilestream && messageKey !== undefined && messageKey !== "message")
+      record.copy({ from: pathOf(messageKey), to: ["message"] });
     claimUnknown(json, "json");
   };
   if (isFilestream) {
@@ -238,6 +247,8 @@ function convertContainer(options: Scope, draft: Draft): void {
   const format = options.text("format");
   draft.settings.container = format === "docker" || format === "cri" ? format : "auto";
   draft.record.addFromSchema({ stream: { condition: "stream" } });
+  if (options.name === "container" && format !== "cri")
+    options.mark("differs", "a line from Docker loses its trailing newline");
   const stream = options.text("stream") ?? "all";
   draft.input.markRest(
     "converted",

@@ -7,6 +7,9 @@ import { utcOffset } from "./host.ts";
 import { convertEnabledInput, type InputContext } from "./inputs.ts";
 import { claimUnknown } from "./unknown-options.ts";
 
+/** The modules of Filebeat 8 set an older version than the rest of it. */
+const ECS_VERSION = "1.12.0";
+
 export function convertModule(module: Scope, context: InputContext): Draft[] {
   if (!module.flag("enabled", true)) {
     module.markRest("unnecessary", "the module is disabled");
@@ -60,6 +63,7 @@ export function convertModule(module: Scope, context: InputContext): Draft[] {
           dataset: `${name}.${filesetName}`,
           ...(fileset.hasTimeZone && { timezone: utcOffset() }),
         },
+        ecs: { version: ECS_VERSION },
         fileset: { name: filesetName },
         service: { type: name },
       });

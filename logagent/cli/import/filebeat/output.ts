@@ -238,6 +238,10 @@ function convertPartitioner(partition: Scope, draft: Draft, keyField: Path | und
     strategy.at("hash").attempt((hash) => {
       const [name, ...others] = hash.list();
       if (name === undefined) return;
+      if ([name, ...others].some((one) => draft.record.isObject(pathOf(one)))) {
+        hash.mark("unnecessary", "Filebeat can't hash an object, so it doesn't partition by these fields");
+        return;
+      }
       if (keyField?.join(".") === name && others.length === 0) return;
       if (draft.hasKey) throw new Unsupported("logagent partitions only by the record's key: set `key`");
       const joined =
@@ -263,8 +267,13 @@ function onlyField(format: string): Path | undefined {
 /** Undefined if a field is missing. */
 function expand(format: string, draft: Draft): string | undefined {
   let isMissing = false;
-  const text = format.replace(REFERENCE, (_, name?: string, fallback?: string) => {
-    if (name === undefined) throw new Unsupported("logagent's topics and keys cannot contain a date");
+  const text = format.replace(REFERENCE, (whole, name?: string, fallback?: string) => {
+    if (name === undefined)
+      throw new Unsupported(
+        whole.startsWith("%{+")
+          ? "logagent's topics and keys cannot contain a date"
+          : "a field's name needs square brackets, as in %{[name]}",
+      );
     const value = withRealLabels(draft.textOf(fieldPath(name))) ?? fallback;
     isMissing ||= value === undefined;
     return value ?? "";

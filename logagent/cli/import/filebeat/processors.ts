@@ -32,7 +32,7 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
   Object.entries<Processor>({
     add_fields: (options, { record }) =>
       addFields(options.at("fields"), record, pathOf(options.text("target") ?? "fields"), "overwrite"),
-    add_labels: (options, { record }) => addFields(options.at("labels"), record, ["labels"], "overwrite"),
+    add_labels: addLabels,
     add_tags: (options, { record }) =>
       addTags(options.list("tags"), record, pathOf(options.text("target") ?? "tags")),
     drop_fields: dropFields,
@@ -122,7 +122,7 @@ export function parseJson(
   }
   if (keepsLine && overwrites)
     options.mark("differs", "a JSON line without `message` gives a record without it");
-  claimDecoderOptions(options);
+  claimDecoderOptions(options, draft);
 }
 
 /** With `isFollowed`, the item is in a branch of an `if`, and its failure would skip the rest of that branch. */
@@ -208,6 +208,19 @@ function constantOf(predicate: Predicate, draft: Draft): boolean {
   );
 }
 
+/** Filebeat turns each label into a string. */
+function addLabels(options: Scope, { record }: Draft): void {
+  const labels = options.at("labels");
+  for (const option of labels.options) {
+    const name = labels.nameOf(option);
+    const texts = labels.list(name);
+    const isList = Array.isArray(option.value);
+    if (texts.length > 0) record.overwrite(["labels", ...pathOf(name)], isList ? texts : texts[0]);
+    if (isList || name.includes("."))
+      labels.at(name).mark("differs", "a list or object is not flattened into keys with dots");
+  }
+}
+
 function dropFields(options: Scope, { record }: Draft): void {
   const pathsBelow = (parent: Path): Path[] =>
     record.keys(parent).flatMap((key) => [[...parent, key], ...pathsBelow([...parent, key])]);
@@ -237,9 +250,14 @@ function copyFields(options: Scope, { record }: Draft): void {
 function* validPairs(options: Scope, record: RecordModel): Generator<Record<"from" | "to", Path>> {
   const failure = certainFailure(options, record);
   if (failure !== undefined) throw new AlwaysFails(failure);
-  for (const pair of options.at("fields").children()) {
+  const pairs = options.at("fields").children();
+  const canRollBack =
+    pairs.length > 1 && options.isOn("fail_on_error", true) && !options.isOn("ignore_missing");
+  for (const pair of pairs) {
     const [from, to] = [pathOf(pair.required("from")), pathOf(pair.required("to"))];
     const isMissing = record.find(from) === undefined;
+    if (canRollBack && record.find(from)?.kind === "parsed")
+      pair.mark("differs", "if a line lacks this field, the other pairs still apply to it");
     const candidates = [...record.candidates(to), ...record.candidates(from)];
     if (!isMissing && !record.has(to)) yield { from, to };
     else if (options.isOn("fail_on_error", true) && (record.has(to) || !options.isOn("ignore_missing")))
@@ -337,11 +355,11 @@ function decodeField(options: Scope, draft: Draft, { path, target }: Record<"pat
     options.mark("differs", "a key that the record has already gets a leading underscore");
   }
   options.mark("differs", "a string that is not a JSON object stays as it is, without `error`");
-  claimDecoderOptions(options);
+  claimDecoderOptions(options, draft);
 }
 
-function claimDecoderOptions(options: Scope): void {
-  if (options.flag("expand_keys")) options.at("expand_keys").mark("differs", "keys with dots are not nested");
+function claimDecoderOptions(options: Scope, { parsing }: Draft): void {
+  if (options.flag("expand_keys")) parsing.expandKeys();
   options.at("document_id").mark("unsupported", "logagent doesn't set `@metadata._id`");
 }
 

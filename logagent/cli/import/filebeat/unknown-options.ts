@@ -6,6 +6,7 @@ const KNOWN = {
   root: `filebeat output processors fields fields_under_root tags name shipper timestamp timeseries management
     config input inputs geoip`,
   filebeat: "inputs prospectors modules autodiscover config config_dir",
+  config: "inputs prospectors modules",
   input: `type input_type enabled id paths fields fields_under_root tags processors keep_null publisher_pipeline service
     pipeline index document_type encoding exclude_lines include_lines exclude_files ignore_older ignore_inactive
     tail_files seek_to_tail symlinks recursive_glob max_bytes message_max_bytes multiline json parsers prospector

@@ -10,6 +10,7 @@ import {
   not,
   type Predicate,
   type Test,
+  type TypeCheck,
   testField,
 } from "../target/predicates.ts";
 import type { Path, RecordModel } from "../target/record.ts";
@@ -17,6 +18,9 @@ import { escapeRegex } from "../target/wildcards.ts";
 
 /** Each one doubles the conditions on a label. */
 const UNDERSCORES_MAX = 4;
+
+/** If a condition has several operators, Filebeat uses only the first of these. */
+const OPERATORS = ["equals", "contains", "regexp", "range", "has_fields", "network", "or", "and", "not"];
 
 const NOT_A_STRING = "is a number, boolean or object can now match";
 /** Filebeat's operators check a value's type, and the agent compares text. */
@@ -86,13 +90,17 @@ export function realLabelNames(written: string): string[] {
 
 /** An absent condition is true. */
 export function convertCondition(condition: Scope, record: RecordModel): Predicate {
-  return allOf(
-    condition.children().map((operator) => {
-      const predicate = convertOperator(operator, record);
-      reportTypes(operator, predicate, record);
-      return predicate;
-    }),
-  );
+  const rankOf = ({ name }: Scope) => (OPERATORS.includes(name) ? OPERATORS.indexOf(name) : OPERATORS.length);
+  const [operator, ...ignored] = condition.children().sort((a, b) => rankOf(a) - rankOf(b));
+  if (operator === undefined) return true;
+  for (const other of ignored)
+    other.mark(
+      "differs",
+      `it is left out, because Filebeat ignores it beside ${operator.name}: combine them with \`and\``,
+    );
+  const predicate = convertOperator(operator, record);
+  reportTypes(operator, predicate, record);
+  return predicate;
 }
 
 function reportTypes(operator: Scope, predicate: Predicate, record: RecordModel): void {
@@ -107,12 +115,15 @@ function reportTypes(operator: Scope, predicate: Predicate, record: RecordModel)
 
 function convertOperator(operator: Scope, record: RecordModel): Predicate {
   const operands = () => operator.children().map((operand) => convertCondition(operand, record));
-  const eachField = (testOf: (text: string, name: string) => readonly [name: string, test: Test]) =>
+  const eachField = (testOf: (text: string, name: string) => Test) =>
     allOf(
       operator.options.map((option) => {
-        const written = operator.nameOf(option);
-        const [name, test] = testOf(operator.text(written) ?? "", written);
-        return testLabelOrField(record, name, test);
+        const name = operator.nameOf(option);
+        const hasType: TypeCheck = (value) =>
+          operator.name === "equals"
+            ? typeof value === typeof option.value
+            : [value].flat().some((item) => typeof item === "string");
+        return testLabelOrField(record, name, testOf(operator.text(name) ?? "", name), hasType);
       }),
     );
   switch (operator.name) {
@@ -125,9 +136,9 @@ function convertOperator(operator: Scope, record: RecordModel): Predicate {
     case "has_fields":
       return allOf(operator.list().map((name) => testLabelOrField(record, name, { exists: true })));
     case "equals":
-      return eachField((equals, name) => [name, { equals }]);
+      return eachField((equals) => ({ equals }));
     case "contains":
-      return eachField((text, name) => [name, { pattern: escapeRegex(text) }]);
+      return eachField((text) => ({ pattern: escapeRegex(text) }));
     case "regexp":
       return eachField((text, name) => {
         if (
@@ -138,7 +149,7 @@ function convertOperator(operator: Scope, record: RecordModel): Predicate {
           operator
             .at(name)
             .mark("differs", "a list is tested as JSON text, so `^` and `$` don't match at its elements");
-        return [name, { pattern: checkedPattern(text) }];
+        return { pattern: checkedPattern(text) };
       });
     case "range":
       return convertRange(operator, record);
@@ -147,8 +158,13 @@ function convertOperator(operator: Scope, record: RecordModel): Predicate {
   }
 }
 
-export function testLabelOrField(record: RecordModel, name: string, test: Test): Predicate {
-  return mapFields(testField(record, pathOf(name), test), (predicate) => {
+export function testLabelOrField(
+  record: RecordModel,
+  name: string,
+  test: Test,
+  hasType?: TypeCheck,
+): Predicate {
+  return mapFields(testField(record, pathOf(name), test, hasType), (predicate) => {
     const [, parent, label] =
       /^((?:kubernetes|docker)\.(?:labels|\w+Labels|annotations))\.(.*)$/.exec(predicate.name) ?? [];
     if (label === undefined || record.tested.has(predicate.name)) return predicate;

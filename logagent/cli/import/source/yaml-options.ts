@@ -1,4 +1,13 @@
-import { type ErrorCode, isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
+import {
+  type ErrorCode,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  type Scalar,
+} from "yaml";
 import type { ConfigFile } from "./config-files.ts";
 import { importError, type Option } from "./options.ts";
 
@@ -25,8 +34,11 @@ interface Position {
   readonly isShadowed: boolean;
 }
 
-/** Flattens YAML or JSON, so that nested and dotted keys are the same. */
-export function yamlOptions({ name: file, text }: ConfigFile, prefix = ""): Option[] {
+/** Flattens YAML or JSON, so that nested and dotted keys are the same. `readScalar` can type values by another dialect. */
+export function yamlOptions(
+  { name: file, text }: ConfigFile,
+  readScalar = ({ value }: Scalar): unknown => value,
+): Option[] {
   const lineCounter = new LineCounter();
   // Go's and C's parsers accept a comment directly after a quote or bracket, which `strict` would reject.
   const document = parseDocument(text.replace(/\n---\s*$/, "\n"), {
@@ -61,10 +73,10 @@ export function yamlOptions({ name: file, text }: ConfigFile, prefix = ""): Opti
     const leaf = (value: unknown) => [{ key: at.key, value, file, line: at.line, isShadowed: at.isShadowed }];
     if (isSeq(node)) {
       const items = node.items.map((item) => resolve(item, at));
-      if (items.every(isScalar)) return leaf(items.flatMap((item) => item.value ?? []));
+      if (items.every(isScalar)) return leaf(items.flatMap((item) => readScalar(item) ?? []));
       return items.flatMap((item, index) => walk(item, below(String(index))));
     }
-    if (!isMap(node) || node.items.length === 0) return leaf(isScalar(node) ? node.value : null);
+    if (!isMap(node) || node.items.length === 0) return leaf(isScalar(node) ? readScalar(node) : null);
     const names = node.items.map(({ key }) => String(key));
     return node.items.flatMap(({ key, value }, index) => {
       if (!isScalar(key)) throw fail(at.line, "a template or an object in place of a key");
@@ -81,6 +93,6 @@ export function yamlOptions({ name: file, text }: ConfigFile, prefix = ""): Opti
       return merged.filter((option) => !isOverridden(option));
     });
   };
-  const options = walk(document.contents, { key: prefix, line: 1, depth: 0, isShadowed: false });
-  return options.filter(({ key }) => key !== prefix);
+  const options = walk(document.contents, { key: "", line: 1, depth: 0, isShadowed: false });
+  return options.filter(({ key }) => key !== "");
 }

@@ -141,6 +141,11 @@ export class Parsing {
     this.#addRule({ field, unescape: true });
   }
 
+  /** Turns the JSON keys with dots into nested objects. */
+  expandKeys(): void {
+    this.#parse = { ...this.#parse, expandKeys: true };
+  }
+
   /** Notes that a pod can choose another parser instead of the steps so far. */
   allowPodParsers(): void {
     this.#replaceableRules = this.#parse?.decode?.length ?? 0;

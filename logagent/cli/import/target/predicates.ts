@@ -30,21 +30,30 @@ type Operators = Exclude<FieldTest, string | number | boolean | unknown[]>;
 /** The limit of an entry's `includeWhen`, `excludeWhen` and `routes`. */
 const ALTERNATIVES_MAX = 32;
 
+/** Whether the old shipper applies a test to a value of this type. Otherwise the test fails. */
+export type TypeCheck = (value: unknown) => boolean;
+
 /** Tests the value that the old shipper's field has at this step. */
-export function testField(record: RecordModel, path: Path, test: Test): Predicate {
+export function testField(
+  record: RecordModel,
+  path: Path,
+  test: Test,
+  hasType: TypeCheck = () => true,
+): Predicate {
+  const check = { path, test, hasType };
   // It throws if the model can't know the field.
   record.find(path);
   const candidates = record.candidates(path);
   const origins = candidates.filter((one) => one.kind !== "failedLine");
   for (const origin of origins) if (origin.kind === "parsed") record.tested.set(origin.name, origin);
-  const ifParsed = testFirst(origins, path, test);
+  const ifParsed = testFirst(origins, check);
   if (ifParsed === true || candidates.every(({ kind }) => kind !== "parsed" && kind !== "failedLine"))
     return ifParsed;
   // If a line fails to parse, the agent fails every test of a parsed field, even `exists: false`.
   const unparsed = candidates
     .filter(({ kind }) => kind !== "parsed")
     .map((one): Origin => (one.kind === "failedLine" ? { kind: "line", name: "" } : one));
-  const ifFailed = testFirst(unparsed, path, test);
+  const ifFailed = testFirst(unparsed, check);
   return anyOf([ifParsed, ifFailed && allOf([failsToParse(record), ifFailed])]);
 }
 
@@ -88,9 +97,17 @@ function failsToParse({ parseFailure }: RecordModel): Predicate {
 }
 
 /** Tests the first of the origins that a record has. */
-function testFirst([first, ...rest]: readonly Origin[], path: Path, test: Test): Predicate {
+function testFirst(
+  [first, ...rest]: readonly Origin[],
+  check: { readonly path: Path; readonly test: Test; readonly hasType: TypeCheck },
+): Predicate {
   if (first === undefined) return false;
-  const [own, later] = [testOrigin(first, path, test), testFirst(rest, path, test)];
+  const { path, test, hasType } = check;
+  const isText =
+    first.kind === "line" || (first.kind === "schema" && (first.condition ?? first.text) !== undefined);
+  const isTestable = first.kind === "static" ? hasType(first.value) : !isText || hasType("");
+  const own = isTestable && testOrigin(first, path, test);
+  const later = testFirst(rest, check);
   if (later === false || "exists" in test) return anyOf([own, later]);
   const isMissing =
     first.kind === "parsed"

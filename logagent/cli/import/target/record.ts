@@ -241,6 +241,11 @@ export class RecordModel {
     return this.#fields.some((field) => startsWith(field.path, path));
   }
 
+  /** Whether the field has members in every record. */
+  isObject(path: Path): boolean {
+    return this.hasAlways(path) && !this.#hasExactly(path);
+  }
+
   /** Whether any field but this one doesn't come from the parser. */
   hasUnparsed(except: Path): boolean {
     return this.#fields.some(({ path, origin }) => origin.kind !== "parsed" && !isSame(path, except));

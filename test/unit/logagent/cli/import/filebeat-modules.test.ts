@@ -26,6 +26,7 @@ test("importFilebeat() applies a module's variables and input options", () => {
   });
   assert.partialDeepStrictEqual(recordOf(whole(withModule("osquery"))[0], { a: 1 }), {
     json: { a: 1 },
+    ecs: { version: "1.12.0" },
     event: { dataset: "osquery.result" },
   });
 });

@@ -155,3 +155,54 @@ test("importFilebeat() skips a replacement in a field that an input lacks", () =
   const step = "replace: {ignore_missing: true, fields: [{field: a, pattern: b, replacement: c}]}";
   assert.equal(recordsOf([step], "b")[0].message, "b");
 });
+
+test("importFilebeat() reads a list from a variable", () => {
+  const config = `filebeat.inputs: [{paths: "\${LOGS}"}]\noutput.kafka: {hosts: "\${KAFKA}", topic: t}`;
+  for (const [LOGS, KAFKA] of [
+    ["/l/a.log, /l/b.log", "a:1,b:2"],
+    [`["/l/a.log", '/l/b.log']`, '["a:1","b:2"]'],
+  ]) {
+    const result = filebeat(config, { LOGS, KAFKA });
+    assert.partialDeepStrictEqual(whole(result), [{ path: "/l/a.log" }, { path: "/l/b.log" }]);
+    assert.deepEqual(result.agent.sink.brokers, ["a:1", "b:2"]);
+  }
+});
+
+test("importFilebeat() never matches a label with a boolean, because labels are strings", () => {
+  const dropping = (value: string) =>
+    whole(
+      filebeat(`filebeat.inputs: [{type: container, paths: [/var/log/containers/*.log]}]
+${OUTPUT}processors: [add_kubernetes_metadata: ~, drop_event.when.equals.kubernetes.labels.skip: ${value}]`),
+    )[0].excludeWhen;
+  assert.equal(dropping("true"), undefined);
+  assert.deepEqual(dropping('"true"'), [{ "kubernetes.labels.skip": "true" }]);
+});
+
+test("importFilebeat() reports an operator that Filebeat ignores beside another", () => {
+  assert.deepEqual(processed("drop_event.when: {regexp.message: a, contains.message: b}").differs, [
+    "processors.0.drop_event.when.regexp.message",
+  ]);
+});
+
+test("importFilebeat() spreads the records if `partition.hash` names an object", () => {
+  const [entry] = whole(filebeat(`${INPUT}${OUTPUT}  partition.hash.hash: [host, log.file.path]`));
+  assert.equal(entry.partitioner, "round-robin");
+  assert.equal(entry.key, undefined);
+});
+
+test("importFilebeat() reads a host's file from an autodiscover template without metadata", () => {
+  const template = (condition: string) =>
+    filebeat(
+      `filebeat.autodiscover.providers: [{type: kubernetes, templates: [{${condition}config: [{paths: [/var/log/messages]}]}]}]\n${OUTPUT}`,
+    );
+  const [entry] = whole(template(""));
+  assert.equal(entry.path, "/var/log/messages");
+  assert.equal(entry.kubernetes, undefined);
+  assert.notDeepEqual(template("condition.equals.kubernetes.namespace: a, ").unsupported, []);
+});
+
+test("importFilebeat() ignores inputs that are indented below `filebeat.config`, as Filebeat does", () => {
+  const result = filebeat(`${INPUT}${OUTPUT}filebeat.config:\n  filebeat.inputs: [{paths: [/l/b.log]}]`);
+  assert.equal(whole(result).length, 1);
+  assert.deepEqual(result.unnecessary, ["filebeat.config.filebeat.inputs.0.paths"]);
+});

@@ -84,7 +84,7 @@ test("importFilebeat() keeps Docker's directory for pod metadata", () => {
 test("importFilebeat() restores the dots of a label, and routes to its default", () => {
   const [entry] = whole(
     filebeat(`${LINKS}output.kafka: {hosts: [k], topic: 'l-%{[kubernetes.labels.a_io/app]:none}'}
-processors: [add_kubernetes_metadata: ~, drop_event.when.equals.kubernetes.labels.no_logs: y]`),
+processors: [add_kubernetes_metadata: ~, drop_event.when.equals.kubernetes.labels.no_logs: "y"]`),
   );
   assert.partialDeepStrictEqual(entry, {
     topic: "l-${labels.a.io/app}",
