@@ -1,9 +1,10 @@
 // Ships the same files to Kafka with a real shipper and with its imported config, and compares the records.
 // The variables in SHIPPERS name the programs. FLUENT_BIT_PARSERS names Fluent Bit's stock parsers.conf.
 import assert from "node:assert/strict";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, test } from "node:test";
 import type { Comparison } from "../../integration/logagent/import/comparison.ts";
+import { FILEBEAT } from "../../integration/logagent/import/filebeat-cases.ts";
 import { FLUENT_BIT } from "../../integration/logagent/import/fluent-bit-cases.ts";
 import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
@@ -16,6 +17,11 @@ interface Shipper {
 }
 
 const SHIPPERS: readonly Shipper[] = [
+  {
+    variable: "FILEBEAT",
+    comparison: FILEBEAT,
+    args: (config) => ["-e", "--path.home", dirname(config), "-c", config],
+  },
   {
     variable: "FLUENT_BIT",
     comparison: FLUENT_BIT,

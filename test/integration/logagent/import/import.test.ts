@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { eventually, runBin, spawnBin, temporaryFolder } from "../../../support/process.ts";
 import type { Comparison } from "./comparison.ts";
+import { FILEBEAT } from "./filebeat-cases.ts";
 import { FLUENT_BIT } from "./fluent-bit-cases.ts";
 
 const BROKER = "kafka.invalid:9092";
@@ -50,7 +51,7 @@ function writeFiles(files: Readonly<Record<string, string>>): string {
   return folder;
 }
 
-const COMPARISONS: readonly Comparison[] = [FLUENT_BIT];
+const COMPARISONS: readonly Comparison[] = [FILEBEAT, FLUENT_BIT];
 
 for (const { shipper, cases, writeConfig, normalized } of COMPARISONS)
   test(`an imported ${shipper} config ships the records of the real program`, async () => {
