@@ -5,7 +5,6 @@ import type { Draft } from "../target/draft.ts";
 import { addPodMetadata, addRelatedMetadata, isDockerLog, isPodLog } from "../target/metadata.ts";
 import { allOf, anyOf, matchesPattern, not, type Predicate, testField } from "../target/predicates.ts";
 import type { Path, RecordModel } from "../target/record.ts";
-import { matchesWildcard } from "../target/wildcards.ts";
 import { matchesRule, pathOf } from "./conditions.ts";
 import { seconds } from "./inputs.ts";
 import { applyMultiline, applyParsers, decodeField, findParser, parserNames, podParsers } from "./parsers.ts";
@@ -34,6 +33,7 @@ const KUBERNETES_OPTIONS =
   /^(merge_(log|parser)|keep_log|k8s-logging\.|labels|annotations|namespace_|kube_tag_prefix)/;
 const KUBERNETES_CLIENT =
   /^(kube_(url|namespace_file|ca_|token_|meta_cache|meta_namespace_cache)|tls\.|buffer_size|use_kubelet|kubelet_|dns_|cache_use_docker_id)/;
+const POD_ASSOCIATION = /^(aws_(use_)?pod_|use_pod_association$|set_platform$)/;
 
 const FILTERS: ReadonlyMap<string, Filter> = new Map(
   Object.entries<Filter>({
@@ -85,11 +85,16 @@ function modify(filter: Scope, draft: Draft): void {
     draft.step(rule, () => {
       for (const text of rule.list()) {
         const [key = "", value = ""] = words(text);
+        if (!/^(remove_|move_|add$)/.test(rule.name)) reportDottedKey(rule, record, key);
         if (rule.name === "set") record.overwrite([key], value);
         else if (rule.name === "add") record.setDefault([key], value, rule);
         else if (rule.name === "remove") record.remove([key]);
-        else if (rule.name === "remove_wildcard")
-          removeWhere(rule, record, (name) => name.startsWith(key.replace(/\*$/, "")));
+        else if (rule.name === "remove_wildcard" && key.includes("*"))
+          rule.mark(
+            "differs",
+            "it removes no field, because Fluent Bit reads `*` literally here: remove the `*`",
+          );
+        else if (rule.name === "remove_wildcard") removeWhere(rule, record, (name) => name.startsWith(key));
         else if (rule.name === "remove_regex")
           removeWhere(rule, record, (name) => matchesPattern(convertRegex(key), name));
         else if (rule.name.startsWith("move_")) rule.mark("differs", "the fields are in another order");
@@ -166,15 +171,19 @@ function modifyCondition([type = "", key = "", value = ""]: readonly string[], {
 }
 
 function modifyRecord(filter: Scope, { record }: Draft): void {
-  const keysOf = (pattern: string) =>
-    pattern.endsWith("*") ? record.keys([]).filter((key) => matchesWildcard(pattern, key)) : [pattern];
-  for (const key of filter.list("remove_key").flatMap(keysOf)) record.remove([key]);
-  const allowed = filter.either("allowlist_key", "whitelist_key").list().flatMap(keysOf);
-  if (allowed.length > 0) record.keep([TIMESTAMP, ...allowed.map((key) => [key])]);
+  const removing = filter.at("remove_key");
+  const allowing = [filter.at("allowlist_key"), filter.at("whitelist_key")].filter(({ exists }) => exists);
+  for (const key of selectedKeys(removing, record)) record.remove([key]);
+  const allowed = allowing.flatMap((rule) => selectedKeys(rule, record));
+  if (allowing.length > 0) record.keep([TIMESTAMP, ...allowed.map((key) => [key])]);
+  const mayBeEmpty = !record.knownKeys.some((key) => key !== TIMESTAMP[0] && record.hasAlways([key]));
+  if (mayBeEmpty && !filter.at("record").exists)
+    for (const rule of [removing, ...allowing])
+      rule.mark("differs", "a record that has no field left is shipped, not dropped");
   for (const rule of filter.at("record").each())
     rule.attempt(() => {
       for (const [key = "", value = "", ...others] of rule.list().map(words))
-        if (others.length === 0) record.set([key], value);
+        if (others.length === 0) record.overwrite([key], value);
         else
           rule.mark(
             "differs",
@@ -183,11 +192,40 @@ function modifyRecord(filter: Scope, { record }: Draft): void {
     });
 }
 
+/** The keys that the rules of record_modifier select. It ignores case, and only a final `*` is a wildcard. */
+function selectedKeys(rule: Scope, record: RecordModel): string[] {
+  const isOpen = record.parsedRoot?.length === 0;
+  return rule.list().flatMap((pattern) => {
+    const lower = pattern.toLowerCase();
+    if (pattern.endsWith("*")) {
+      // `kubernetes.container*` is meant for the metadata, but only top-level keys can match.
+      const isForMetadata = isOpen && lower.startsWith("kubernetes.") && record.hasAlways(["kubernetes"]);
+      if (isForMetadata)
+        rule.mark("differs", "it doesn't apply to a JSON line's keys that start with `kubernetes.`");
+      return (isForMetadata ? record.knownKeys : record.keys([])).filter(
+        (key) => key !== TIMESTAMP[0] && key.toLowerCase().startsWith(lower.slice(0, -1)),
+      );
+    }
+    if (isOpen) rule.mark("differs", "a line's key must have the same case: Fluent Bit ignores case here");
+    reportDottedKey(rule, record, pattern);
+    return [...new Set([pattern, ...record.knownKeys.filter((key) => key.toLowerCase() === lower)])];
+  });
+}
+
+function reportDottedKey(rule: Scope, record: RecordModel, key: string): void {
+  if (key.includes(".") && record.parsedRoot?.length === 0 && !record.has([key]))
+    rule.mark(
+      "differs",
+      "a key with a dot also selects a nested field of the line: Fluent Bit selects only top-level keys",
+    );
+}
+
 function modifyContent(filter: Scope, draft: Draft): void {
   const { record } = draft;
   if ((filter.text("context") ?? "body") !== "body" || filter.at("condition").exists)
     throw new Unsupported("the importer converts only unconditional changes of the body");
   const [action, key] = [filter.required("action").toLowerCase(), filter.required("key")];
+  if (action !== "insert") reportDottedKey(filter.at("key"), record, key);
   if (action === "delete") record.remove([key]);
   else if (action === "rename") {
     const [from, to] = [[key], [filter.required("value")]];
@@ -210,7 +248,10 @@ function sysinfo(filter: Scope, { record }: Draft): void {
 
 /** `Rate` is the average for each interval of the window. */
 function throttle(filter: Scope, draft: Draft): void {
-  draft.limitRate(Number(filter.required("rate")) / (seconds(filter.at("interval")) ?? 1), filter.at("rate"));
+  draft.limitRate(
+    Number(filter.text("rate") ?? 1) / (seconds(filter.at("interval")) ?? 1),
+    filter.either("rate", "name"),
+  );
   filter.at("window").mark("differs", "the rate is not averaged over a window");
   filter.at("print_status").mark("unnecessary", REASONS.process);
 }
@@ -271,11 +312,13 @@ function nest(filter: Scope, { record }: Draft): void {
     record.move({ from: [parent, ...TIMESTAMP], to: TIMESTAMP });
     return;
   }
+  for (const key of filter.list("wildcard"))
+    if (!key.endsWith("*")) reportDottedKey(filter.at("wildcard"), record, key);
   const keys = filter
     .list("wildcard")
     .flatMap((pattern) =>
       pattern.endsWith("*")
-        ? keysWhere(filter.at("wildcard"), record, (key) => matchesWildcard(pattern, key))
+        ? keysWhere(filter.at("wildcard"), record, (key) => key.startsWith(pattern.slice(0, -1)))
         : pattern,
     );
   // The parent may itself be one of the keys, so it moves first.
@@ -339,6 +382,8 @@ function kubernetes(filter: Scope, draft: Draft, root: Scope): void {
   if (filter.flag("namespace_metadata_only")) record.removeUnparsed(["kubernetes"]);
   for (const name of ["owner_references", "use_journal", "dummy_meta", "use_tag_for_meta"])
     if (!filter.isOn(name)) filter.text(name);
+  if (!filter.isOn("aws_use_pod_association") && !filter.isOn("use_pod_association"))
+    filter.markRest("unnecessary", "pod association is off", POD_ASSOCIATION);
   const exclude = filter.at("k8s-logging.exclude");
   if (exclude.flag()) {
     const name = `kubernetes.annotations.${EXCLUDE_ANNOTATION}`;

@@ -1,6 +1,15 @@
 import { MAX_LINE_BYTES_DEFAULT, MAX_LINE_BYTES_MAX } from "../../../../conf/collect/common-fields.ts";
 import { commaList, REASONS, type Scope, Unsupported } from "../source/options.ts";
-import { convertEncoding, convertGlob, type Draft, FILE_PATH, type Settings } from "../target/draft.ts";
+import {
+  convertEncoding,
+  convertGlob,
+  type Draft,
+  FILE_PATH,
+  GZIP_NOTE,
+  OLD_FILE_NOTE,
+  type Settings,
+} from "../target/draft.ts";
+import { excludedGlobs } from "../target/wildcards.ts";
 import { decodersOf } from "./decoders.ts";
 import {
   applyMultiline,
@@ -37,9 +46,17 @@ export function sourcesOf(input: Scope, directory: string): Settings[] {
   input.markRest("unnecessary", REASONS.state, /^db(\.|$)/);
   input.markRest("unnecessary", REASONS.tuning, TUNING);
   input.markRest("unnecessary", "logagent has no tags", /^tag_regex$/);
+  input.markRest("differs", "the entry has no rate limit: set `rateLimit`", /^rate_gate(\.|$)/);
+  input.markRest("unnecessary", REASONS.process, /^rate_window$/);
+  if (!input.flag("routable", true)) throw new Unsupported("only the stream processor gets its records");
   if (name === "systemd") return [journalSource(input)];
   if (name === "syslog") return [syslogSource(input)];
   if (name !== "tail") throw new Unsupported("the importer converts only tail, systemd and syslog inputs");
+  input.markRest(
+    "unnecessary",
+    "the tail input ignores it",
+    /^(host|port|listen|ipv6|net|tls|windows)(\.|$)/,
+  );
   const paths = input.at("path");
   // Fluent Bit's glob(3) has no `**`.
   const globs = paths
@@ -47,6 +64,8 @@ export function sourcesOf(input: Scope, directory: string): Settings[] {
     .flatMap(commaList)
     .map((glob) => glob.replace(/\*{2,}/g, "*"));
   if (globs.length === 0) throw new Unsupported("the input has no Path");
+  for (const glob of globs)
+    if (/(\.gz|\*)$/.test(glob)) paths.mark(glob.endsWith("*") ? "differs" : "unsupported", GZIP_NOTE);
   return globs.map((glob) => ({ path: convertGlob(glob, paths, directory) }));
 }
 
@@ -60,17 +79,30 @@ export function convertTail(input: Scope, draft: Draft, context: TailContext): v
   const { settings, record } = draft;
   draft.hasState = input.at("db").exists;
   if (!input.flag("read_from_head")) settings.from = "end";
-  if (input.isOn("read_newly_discovered_files_from_head"))
-    input.text("read_newly_discovered_files_from_head");
-  const excluded = input.at("exclude_path").attempt((scope) => scope.list().flatMap(commaList)) ?? [];
-  if (excluded.length > 0)
-    settings.excludePaths = [...(settings.excludePaths ?? []), ...excluded.flatMap(excludedGlob)];
+  const newFiles = input.at("read_newly_discovered_files_from_head");
+  if (!newFiles.flag("", true) && settings.from === "end")
+    newFiles.mark("unsupported", "logagent reads a file that appears later from its beginning");
+  const excluded = input.at("exclude_path").attempt((scope) =>
+    scope
+      .list()
+      .flatMap(commaList)
+      .flatMap((pattern) => excludedGlobs(pattern, settings.path ?? "")),
+  );
+  if (excluded?.length) settings.excludePaths = [...(settings.excludePaths ?? []), ...excluded];
   settings.ignoreOlderThanSeconds = input.at("ignore_older").attempt(seconds);
+  if (settings.ignoreOlderThanSeconds !== undefined) input.at("ignore_older").mark("differs", OLD_FILE_NOTE);
+  input
+    .at("path")
+    .mark(
+      "differs",
+      "a byte order mark and the CR of an empty line are removed, and invalid UTF-8 becomes U+FFFD",
+    );
   settings.encoding = input.either("generic.encoding", "unicode.encoding").attempt(convertEncoding);
   settings.container = "none";
   if (input.flag("skip_empty_lines"))
     draft.drop({ kind: "line", pattern: "^$" }, input.at("skip_empty_lines"));
-  if (!input.isOn("exit_on_eof")) input.text("exit_on_eof");
+  if (input.flag("exit_on_eof"))
+    input.at("exit_on_eof").mark("unsupported", "the agent keeps following its files");
   input.at("buffer_max_size").attempt((size) => convertLineLimit(size, settings));
   input.markRest("differs", LONG_LINE_NOTE, /^(skip|truncate)_long_lines$/);
 
@@ -237,12 +269,6 @@ function journalSource(input: Scope): Settings {
     },
     from: input.flag("read_from_tail") ? "end" : undefined,
   };
-}
-
-/** Fluent Bit matches the whole path with fnmatch(3), where `*` also matches a slash. */
-function excludedGlob(pattern: string): string[] {
-  if (pattern.startsWith("*")) return [`/**/${pattern}`];
-  return pattern.startsWith("/") ? [pattern] : [];
 }
 
 export function seconds(scope: Scope): number | undefined {

@@ -4,6 +4,7 @@ import { convertBrokers, convertLibrdkafka, KEY_NOTE, requireBrokers, type Sink 
 import { testField } from "../target/predicates.ts";
 import { TIMESTAMP } from "./filters.ts";
 
+const OTHER_FORMATS = /^(msgpack|gelf|avro|otlp_)/i;
 const JAVA_PROPERTIES =
   /^(buffer\.memory|max\.(request\.size|block\.ms)|send\.buffer\.bytes|(key|value)\.serializer|auto\.create\.topics\.enable|sasl\.jaas\.config|ssl\.truststore\.\w+)$/;
 
@@ -38,7 +39,7 @@ export function convertKafka(output: Scope, directory: string): Sink {
   output.markRest("unnecessary", REASONS.retries, /^(retry_limit|queue_full_retries)$/);
   output.markRest("unnecessary", REASONS.tuning, /^(workers$|storage\.|net\.)/);
   output.markRest("unnecessary", "only consumers use it", /^group_id$/);
-  output.markRest("unnecessary", "the kafka output ignores it", /^(host|port)$/);
+  output.markRest("unnecessary", "the kafka output ignores it", /^(host|port|ipv6)$/);
   return requireBrokers(sink, output);
 }
 
@@ -59,21 +60,38 @@ export function convertRecords(output: Scope, draft: Draft): void {
   output.at("format").attempt((format) => {
     const name = format.text()?.toLowerCase() ?? "json";
     if (name === "raw") draft.shipOnly([output.required("raw_log_key")]);
-    else if (/^(msgpack|gelf|avro|otlp_)/.test(name))
-      throw new Unsupported("logagent writes only JSON and raw lines");
+    else if (OTHER_FORMATS.test(name)) throw new Unsupported("logagent writes only JSON and raw lines");
     else if (name !== "json")
       format.mark("converted", "Fluent Bit writes JSON for a format that it doesn't know");
   });
+  if (!OTHER_FORMATS.test(output.peek("format") ?? ""))
+    output.markRest("unnecessary", "this Format doesn't use it", /^(gelf_|schema|serializer\.|otlp_)/);
   output.markRest("unnecessary", "this Format doesn't use it", /^raw_log_key$/);
-  output
-    .at("timestamp_key")
-    .attempt((key) => draft.record.move({ from: TIMESTAMP, to: [key.text() ?? "@timestamp"] }));
+  output.at("timestamp_key").attempt(() => convertTimestampKey(output, draft));
   if (draft.record.has(TIMESTAMP)) draft.record.move({ from: TIMESTAMP, to: ["@timestamp"] });
   const timeFormat = output.at("timestamp_format");
   if (/^iso8601(_ns)?$/i.test(timeFormat.peek() ?? "")) {
     draft.settings.timestampFormat = "iso8601";
     timeFormat.mark("differs", "the fraction has 3, 6 or 9 digits, as the time requires");
   } else timeFormat.mark("converted");
+}
+
+/** Fluent Bit writes the time first, so a field of the same name replaces it. */
+function convertTimestampKey(output: Scope, { record }: Draft): void {
+  const to = [output.text("timestamp_key") ?? "@timestamp"];
+  if (record.hasAlways(to)) {
+    record.remove(TIMESTAMP);
+    return;
+  }
+  const isRaw = output.peek("format")?.toLowerCase() === "raw";
+  if (!isRaw && record.candidates(to).some(({ kind }) => kind === "parsed"))
+    output
+      .either("timestamp_key", "name")
+      .mark(
+        "differs",
+        "a line's own field of the name Timestamp_Key (`@timestamp` by default) gets a leading underscore: in Fluent Bit, it replaces the record's time",
+      );
+  record.move({ from: TIMESTAMP, to });
 }
 
 /** The first topic is the default. With Topic_Key, a record can choose another one from the list. */

@@ -135,7 +135,9 @@ function parseLine(
   if (first === undefined) throw new Unsupported("it names no parser");
   // Regular expressions that set the time alike share one `parse`.
   const kindOf = (parser: Scope) =>
-    ["format", "time_key", "time_format", "time_keep", "time_offset"].map((name) => parser.text(name)).join();
+    ["format", "time_key", "time_format", "time_keep", "time_offset", "time_zone"]
+      .map((name) => parser.text(name))
+      .join();
   const isAlike = new Set(parsers.map(kindOf)).size === 1 && first.peek("format")?.toLowerCase() === "regex";
   const parse = convertParsers(isAlike ? parsers : [first], draft, isFirstLine ? "firstLine" : "line");
   draft.parsing.parseLine(parse, target);
@@ -253,6 +255,14 @@ function convertParsers(
   for (const parser of parsers) {
     parser.text("name");
     if (format === "json") parser.at("types").mark("unnecessary", "Fluent Bit ignores it for JSON");
+    if (format === "logfmt")
+      parser
+        .at("format")
+        .mark(
+          "differs",
+          "`key=` is an empty string and not `true`, and a line without any `=` fails to parse",
+        );
+    if (format !== "logfmt" || !parser.isOn("logfmt_no_bare_keys")) parser.text("logfmt_no_bare_keys");
     if (format !== "regex")
       parser.markRest("unnecessary", "only the regex format has it", /^(regex|skip_empty_values)$/);
   }
@@ -340,6 +350,7 @@ function convertTime(
 ): void {
   const format = parser.text("time_format");
   const key = parser.text("time_key") ?? "time";
+  const zone = parser.text("time_zone");
   parser.text("time_strict");
   parser.text("time_system_timezone");
   const origin = draft.record.find([...target, key]);
@@ -354,7 +365,7 @@ function convertTime(
   settings.timePattern = convertTimeFormat(format);
   settings.timeField = key;
   const offset = parser.text("time_offset")?.replace(/^([+-]\d\d):?(\d\d)$/, "$1:$2");
-  settings.timeZone = parser.flag("time_system_timezone") ? undefined : (offset ?? "UTC");
+  settings.timeZone = parser.flag("time_system_timezone") ? undefined : (zone ?? offset ?? "UTC");
   if (parser.flag("time_keep")) return;
   // Fluent Bit removes the field only if it matches the format, and JSON logs rarely match that of the stock parser.
   if (keepsField || (parser.peek("format") === "json" && format === ACCESS_LOG_TIME))

@@ -4,7 +4,7 @@ import type { Scope } from "../source/options.ts";
 import { matchesWildcard } from "../target/wildcards.ts";
 
 const COMMON =
-  "name tag match* alias log* processors routes routable host port listen ipv6 tls net storage thread* mem_buf_limit rate_* retry_limit workers";
+  "name tag match* alias log* processors routes routable host port listen ipv6 tls net storage mem_buf_limit rate_* retry_limit workers";
 const KNOWN: ReadonlyMap<string, string> = new Map(
   Object.entries({
     tail: `path exclude_path key read_from_head read_newly_discovered_files_from_head refresh_interval watcher_interval
@@ -12,11 +12,12 @@ const KNOWN: ReadonlyMap<string, string> = new Map(
     docker_mode_parser path_key offset_key ignore_older ignore_active_older_files buffer_chunk_size
     buffer_max_size static_batch_size event_batch_size skip_long_lines exit_on_eof skip_empty_lines
     truncate_long_lines file_cache_advise inotify_watcher windows parser tag_regex db multiline multiline_flush
-    parser_firstline parser_* unicode generic`,
+    parser_firstline parser_* unicode generic thread*`,
     kafka: `topic_key dynamic_topic format otlp_logs_partition_by_resource message_key message_key_field timestamp_key
     timestamp_format queue_full_retries serializer topics brokers client_id group_id rdkafka raw_log_key gelf_*
     schema* aws_*`,
-    systemd: "path max_fields max_entries systemd_filter* read_from_tail lowercase strip_underscores db",
+    systemd:
+      "path max_fields max_entries systemd_filter* read_from_tail lowercase strip_underscores db thread*",
     record_modifier: "record remove_key allowlist_key whitelist_key uuid_key",
     multiline: "debug_flush buffer mode flush_ms multiline emitter_*",
     "[multiline_parser]": "type rule rules parser negate key_* flush_timeout",

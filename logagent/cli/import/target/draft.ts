@@ -59,6 +59,10 @@ export interface Settings {
 export const SYSLOG_ZONE_NOTE =
   "with `timeZone`, a timestamp in the text of a message can replace that of its header";
 
+export const GZIP_NOTE = "logagent reads a gzip file only to finish a rotated log";
+
+export const OLD_FILE_NOTE = "once an old file is written to again, its earlier lines are shipped too";
+
 /** The path of the file, in `fields` and `key`. */
 export const FILE_PATH = formatVariables(["file"]);
 

@@ -28,6 +28,12 @@ const PARSERS = String.raw`
     Time_Offset +0200
     Types       code:integer
 [PARSER]
+    Name        zoned
+    Format      regex
+    Regex       ^(?<time>\S+ \S+) (?<text>.+)$
+    Time_Format %Y-%m-%d %H:%M:%S
+    Time_Zone   Europe/Berlin
+[PARSER]
     Name        pair
     Format      regex
     Regex       ^(?<name>\w+)=(?<value>.+)$
@@ -450,6 +456,68 @@ const CASES: readonly FluentBitCase[] = [
     hasInput: false,
     lines: ["two"],
     records: [{ log: "two" }],
+  },
+  {
+    name: "time-zone",
+    input: ["Parser zoned"],
+    lines: ["2024-07-04 05:06:07 one"],
+    records: [{ "@timestamp": 1720062367, text: "one" }],
+  },
+  {
+    name: "own-time",
+    filters: [["Name modify", "Add at noon"]],
+    output: ["Timestamp_Key at"],
+    lines: ["one"],
+    records: [{ at: "noon", log: "one" }],
+  },
+  {
+    name: "line-time",
+    input: ["Parser object"],
+    lines: ['{"@timestamp":"noon"}'],
+    records: [{ "@timestamp": "noon" }],
+    differently: [{ "_@timestamp": "noon" }],
+  },
+  {
+    name: "any-case",
+    input: ["Parser pair"],
+    filters: [
+      ["Name record_modifier", "Record Env prod", "Record zone a", "Record other b"],
+      ["Name record_modifier", "Allowlist_key NAME", "Allowlist_key VAL*", "Whitelist_key env"],
+      ["Name record_modifier", "Remove_key Value"],
+    ],
+    lines: ["a=b"],
+    records: [{ name: "a", Env: "prod" }],
+  },
+  {
+    name: "literal-star",
+    input: ["Parser pair"],
+    filters: [
+      ["Name modify", "Remove_wildcard na*"],
+      ["Name nest", "Operation nest", "Wildcard *a*", "Nest_under all"],
+    ],
+    lines: ["a=b"],
+    records: [{ name: "a", value: "b" }],
+  },
+  {
+    name: "replaced",
+    input: ["Parser object"],
+    filters: [["Name record_modifier", "Record a new"]],
+    lines: ['{"a":1,"b":2}'],
+    records: [{ a: "new", b: 2 }],
+  },
+  {
+    name: "emptied",
+    input: ["Parser object"],
+    filters: [["Name record_modifier", "Allowlist_key a"]],
+    lines: ['{"b":1}', '{"a":2}'],
+    records: [{ a: 2 }],
+    differently: [{}, { a: 2 }],
+  },
+  {
+    name: "bytes",
+    lines: ["\ufeffone\r", "\r"],
+    records: [{ log: "\ufeffone" }, { log: "\r" }],
+    differently: [{ log: "one" }, { log: "" }],
   },
   {
     name: "raw",

@@ -71,3 +71,57 @@ test("importFluentBit() joins lines after one of several start rules", () => {
     continuation: "(?:^ )",
   });
 });
+
+test("importFluentBit() lets the `*` of Exclude_Path match a slash", () => {
+  const excluded = (path: string, pattern: string) =>
+    whole(fluentBit(TAIL.replace("/var/log/a.log", path) + lines(`Exclude_Path ${pattern}`) + KAFKA))[0]
+      .excludePaths;
+  assert.deepEqual(excluded("/l/*/*.log", "*debug*"), ["/**/*debug*", "/**/*debug*/**/*"]);
+  assert.deepEqual(excluded("/l/*.log", "*debug*"), ["/**/*debug*"]);
+  assert.deepEqual(excluded("/l/a/*", "/l/*.gz"), ["/l/*.gz", "/l/*/**/*.gz"]);
+  // The name of a directory matches no file.
+  assert.equal(excluded("/l/*/*.log", "/l/a"), undefined);
+});
+
+test("importFluentBit() reports how a rule or parser differs on a line's own keys", () => {
+  const json = TAIL + lines("Parser json");
+  for (const [config, expected] of [
+    [json + filter("record_modifier", "Remove_key password"), /^differs .*remove_key: .*same case/m],
+    [json + filter("record_modifier", "Allowlist_key a"), /^differs .*allowlist_key: .*no field left/m],
+    [json + filter("record_modifier", "Remove_key a.b"), /^differs .*remove_key: .*nested field/m],
+    [json + filter("modify", "Rename a.b c"), /^differs .*rename: .*nested field/m],
+    [json, /^differs .*output\.0\.name: .*@timestamp/m],
+    [TAIL + lines("Parser logfmt"), /^differs .*parser: .*empty string/m],
+    [TAIL + lines("Ignore_Older 1d"), /^differs .*ignore_older: .*earlier lines/m],
+  ] as const)
+    assert.match(fluentBit(config + KAFKA).everything, expected);
+});
+
+test("importFluentBit() converts a Remove_key pattern beside merged JSON only if it names the metadata", () => {
+  const unsupported = (pattern: string) =>
+    fluentBit(
+      TAIL.replace("a.log", "containers/*.log") +
+        lines("Tag kube.*", "multiline.parser cri") +
+        filter("kubernetes", "Merge_Log On") +
+        filter("record_modifier", `Remove_key ${pattern}`) +
+        KAFKA,
+    ).unsupported;
+  assert.deepEqual(unsupported("kubernetes.container*"), []);
+  assert.ok(unsupported("user.*").includes("filter.1.remove_key"));
+});
+
+test("importFluentBit() skips the options that have no effect, and refuses them where they have one", () => {
+  const newFiles = "Read_Newly_Discovered_Files_From_Head Off";
+  const input = lines("Routable On", "Windows.Path_Encoding utf-8", "Read_from_Head On", newFiles);
+  const output = lines("Gelf_Host_Key host", "Schema_Id 1");
+  assert.deepEqual(whole(fluentBit(TAIL + input + filter("throttle") + KAFKA + output))[0].rateLimit, {
+    linesPerSecond: 1,
+  });
+  for (const option of [newFiles, "Routable Off", "Exit_On_Eof On"])
+    assert.notDeepEqual(fluentBit(TAIL + lines(option) + KAFKA).unsupported, []);
+  assert.ok(fluentBit(TAIL + KAFKA + lines("Threaded On")).differs.includes("output.0.threaded"));
+});
+
+test("importFluentBit() refuses a Path of gzip files", () => {
+  assert.deepEqual(fluentBit(TAIL.replace("a.log", "*.gz") + KAFKA).unsupported, ["input.0.path"]);
+});
