@@ -6,6 +6,7 @@ import { after, test } from "node:test";
 import type { Comparison } from "../../integration/logagent/import/comparison.ts";
 import { FILEBEAT } from "../../integration/logagent/import/filebeat-cases.ts";
 import { FLUENT_BIT } from "../../integration/logagent/import/fluent-bit-cases.ts";
+import { VECTOR } from "../../integration/logagent/import/vector-cases.ts";
 import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { runBin, spawnBin, startProcess, temporaryFolder } from "../../support/process.ts";
@@ -28,6 +29,7 @@ const SHIPPERS: readonly Shipper[] = [
     // The importer doesn't get the stock parsers, so that its own definitions of them are compared.
     args: (config) => ["-R", process.env.FLUENT_BIT_PARSERS ?? "/etc/fluent-bit/parsers.conf", "-c", config],
   },
+  { variable: "VECTOR", comparison: VECTOR, args: (config) => ["--config", config] },
 ];
 
 const supplied = SHIPPERS.flatMap((one) => {

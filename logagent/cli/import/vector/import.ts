@@ -1,11 +1,20 @@
-// Vector's behaviour is taken from the documentation and source of vectordotdev/vector.
+// Follows the source of Vector 0.56. test/interop/import compares the file source and the kafka sink with the real program.
 
+import { resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import { type ConfigFile, openConfig } from "../source/config-files.ts";
 import { commaList, importError, type Option, REASONS, Scope, Unsupported } from "../source/options.ts";
 import { type Environment, expandOption, HOSTNAME } from "../source/variables.ts";
 import { yamlOptions } from "../source/yaml-options.ts";
-import { convertEncoding, convertGlob, Draft, FILE_PATH, type Settings } from "../target/draft.ts";
+import {
+  convertEncoding,
+  convertGlob,
+  Draft,
+  FILE_PATH,
+  GZIP_NOTE,
+  OLD_FILE_NOTE,
+  type Settings,
+} from "../target/draft.ts";
 import {
   convertBrokers,
   convertCompression,
@@ -23,8 +32,8 @@ import { addPodMetadata, addRelatedMetadata } from "../target/metadata.ts";
 import type { Conversion } from "../target/plan.ts";
 import { POD_LOGS } from "../target/pod-globs.ts";
 import { checkedPattern, not, type Predicate } from "../target/predicates.ts";
-import type { Path } from "../target/record.ts";
-import { matchesWildcard } from "../target/wildcards.ts";
+import { type Path, refuseSecret } from "../target/record.ts";
+import { excludedGlobs, matchesWildcard } from "../target/wildcards.ts";
 import { convertJournald, convertSyslog } from "./message-sources.ts";
 import { convertTransform, expandTemplate, pathOf, refusalOf } from "./transforms.ts";
 
@@ -43,7 +52,13 @@ const SELECTOR_FIELDS = new Map([
   ["metadata.namespace", "namespace"],
   ["spec.nodeName", "node"],
 ]);
+const MULTILINE_TIMEOUT_MS_MIN = 100;
+const LEGACY_MULTILINE_TIMEOUT_MS = 1000;
+const FIRST_LINE_NOTE = "lines are also joined to a first line that doesn't match it";
 const DATA_DIRECTORY_DEFAULT = "/var/lib/vector";
+
+/** Where `log_schema` puts the line and its timestamp. */
+type SchemaPaths = Readonly<Record<"line" | "time", Path>>;
 
 export function importVector(file: string, environment: Environment): Conversion {
   const { main, directory } = openConfig(file, /\.(toml|ya?ml|json)$/);
@@ -64,10 +79,10 @@ export function importVector(file: string, environment: Environment): Conversion
     const transforms = upstream.filter(({ key }) => key.startsWith("transforms."));
     const convertAlong = (source: Scope, chain: readonly Scope[] | undefined) =>
       (source.attempt(() => convertSource(source, sink, directory)) ?? []).map((draft) => {
-        const line = applyLogSchema(root.at("log_schema"), draft);
+        const paths = applyLogSchema(root.at("log_schema"), draft);
         if (chain === undefined) draft.record.setIncomplete();
-        for (const transform of chain ?? []) convertTransform(transform, draft, line);
-        convertRecords(output, draft, line);
+        for (const transform of chain ?? []) convertTransform(transform, draft, paths.line);
+        convertRecords(output, draft, paths);
         return draft;
       });
     if (!transforms.some(refusalOf))
@@ -107,16 +122,25 @@ function chainsTo(
     );
 }
 
-/** `log_schema` renames the fields of all sources, unless a source has its own key. Returns the path of the line. */
-function applyLogSchema(schema: Scope, { input, record }: Draft): Path {
+/** `log_schema` renames the fields of all sources, unless a source has its own key. */
+function applyLogSchema(schema: Scope, draft: Draft): SchemaPaths {
   for (const field of ["message", "timestamp", "host", "source_type"])
     schema.at(`${field}_key`).attempt((key) => {
       const name = key.text();
-      if (name === undefined || input.at(key.name).exists) return;
-      if (name === "") record.remove([field]);
-      else record.move({ from: [field], to: pathOf(name) });
+      if (!draft.input.at(key.name).exists) renameField(draft, field, name);
     });
-  return pathOf(schema.peek("message_key") ?? "message");
+  return {
+    line: pathOf(schema.peek("message_key") ?? "message"),
+    time: pathOf(schema.peek("timestamp_key") || "timestamp"),
+  };
+}
+
+/** Applies an option such as `host_key`. An empty name removes the field. */
+function renameField({ record }: Draft, field: string, name = field): void {
+  const to = pathOf(name);
+  if (to.length === 0) record.remove([field]);
+  else if (to.join(".") !== field && record.has(to)) throw new Unsupported("another field has this name");
+  else record.move({ from: [field], to });
 }
 
 /** The TOML parser keeps no positions, so these options have no line. */
@@ -163,6 +187,8 @@ function convertSource(source: Scope, sink: Sink, directory: string): Draft[] {
   };
   source.markRest("unnecessary", REASONS.tuning, SOURCE_TUNING);
   source.markRest("unnecessary", REASONS.state, /^data_dir$/);
+  source.markRest("unnecessary", REASONS.process, /^(graph|proxy)\./);
+  convertNamespace(source.at("log_namespace"));
   const type = source.text("type");
   if (type === "journald") return [convertJournald(source, start)];
   if (type === "syslog") return [convertSyslog(source, start)];
@@ -178,56 +204,100 @@ function convertSource(source: Scope, sink: Sink, directory: string): Draft[] {
   }
   if (type !== "file")
     throw new Unsupported("the importer converts only file, kubernetes_logs, journald and syslog sources");
-  const globsOf = (scope: Scope) => scope.list().map((glob) => convertGlob(glob, scope, directory));
-  const excludePaths = globsOf(source.at("exclude"));
-  return globsOf(source.at("include")).map((path) =>
-    convertFile(source, start({ path, ...(excludePaths.length > 0 && { excludePaths }) })),
-  );
+  const include = source.at("include");
+  return include.list().map((glob) => {
+    const path = convertGlob(glob, include, directory);
+    if (/[*?[]/.test(glob))
+      include.mark("differs", "wildcards are case-sensitive, and skip names that start with a dot");
+    if (/(\.gz|\*)$/.test(glob)) include.mark(glob.endsWith("*") ? "differs" : "unsupported", GZIP_NOTE);
+    const excludePaths = source.list("exclude").flatMap((pattern) => {
+      // Vector matches it against the path as `include` spells it.
+      const isRelative = !glob.startsWith("/") && !/^[*/]/.test(pattern);
+      return excludedGlobs(isRelative ? resolve(directory, pattern) : pattern, path);
+    });
+    return convertFile(source, start({ path, ...(excludePaths.length > 0 && { excludePaths }) }));
+  });
+}
+
+function convertNamespace(option: Scope): void {
+  if (option.isOn())
+    option.mark("unsupported", "the records have the fields of Vector's default log namespace");
+  else option.mark("converted");
+}
+
+function convertIgnoreOlder(option: Scope, { settings }: Draft): void {
+  settings.ignoreOlderThanSeconds = option.integer() || undefined;
+  option.mark("differs", OLD_FILE_NOTE);
 }
 
 function convertFile(source: Scope, draft: Draft): Draft {
   const { settings, record } = draft;
   settings.container = "none";
   if (source.text("read_from") === "end") settings.from = "end";
-  settings.ignoreOlderThanSeconds = source.either("ignore_older_secs", "ignore_older").integer() || undefined;
+  convertIgnoreOlder(source.either("ignore_older_secs", "ignore_older"), draft);
   settings.encoding = source.at("encoding.charset").attempt(convertEncoding);
   for (const name of ["ignore_checkpoints", "start_at_beginning"])
     if (source.flag(name))
       source.at(name).mark("differs", "logagent doesn't read the files again at each start");
   source.at("ignore_not_found").mark("unnecessary", "a missing file is not an error");
   source.at("max_line_bytes").mark("differs", SIZE_NOTE);
-  if (source.peek("line_delimiter") === "\n") source.text("line_delimiter");
-  for (const field of ["file", "host"]) {
-    const key = source.text(`${field}_key`) ?? field;
-    if (key === "") record.remove([field]);
-    else record.move({ from: [field], to: pathOf(key) });
-  }
-  const offsetKey = source.text("offset_key");
-  if (offsetKey) {
-    settings.offsetField = pathOf(offsetKey).join(".");
+  if (!source.at("max_line_bytes").exists)
+    source.at("type").mark("differs", "a line above 100 KiB is shipped, not dropped");
+  if (!source.at("encoding.charset").exists)
+    source.at("type").mark("differs", "a byte order mark is removed, and selects the encoding");
+  source.at("line_delimiter").attempt((option) => {
+    const delimiter = option.text() ?? "\n";
+    if (delimiter === "\n") source.at("type").mark("differs", "a line that ends in CRLF loses its CR");
+    else if (delimiter === "\r\n") option.mark("differs", "an LF without a CR also ends a line");
+    else throw new Unsupported("logagent ends a line only at LF or CRLF");
+  });
+  source.either("remove_after_secs", "remove_after").mark("unsupported", "logagent never deletes a log");
+  for (const field of ["host", "file"])
+    source.at(`${field}_key`).attempt((key) => renameField(draft, field, key.text()));
+  source.at("offset_key").attempt((key) => {
+    const path = pathOf(key.text() ?? "");
+    if (path.length === 0) return;
+    if (record.has(path) || path.some((name) => name.includes(".")))
+      throw new Unsupported("the offset needs an unused name without a literal dot");
+    settings.offsetField = path.join(".");
     record.addFromSchema({ [settings.offsetField]: {} });
-  }
+  });
   source.at("message_start_indicator").attempt((start) => {
     if (!start.exists) return;
     settings.multiline = {
-      start: checkedPattern(start.required()),
-      timeoutMs: source.integer("multi_line_timeout"),
+      start: multilinePattern(start),
+      timeoutMs: multilineTimeout(source.at("multi_line_timeout")) ?? LEGACY_MULTILINE_TIMEOUT_MS,
     };
+    start.mark("differs", FIRST_LINE_NOTE);
   });
   source.markRest("unnecessary", "it applies only to message_start_indicator", /^multi_line_timeout$/);
   source.at("multiline").attempt((multiline) => {
     if (!multiline.exists) return;
     const mode = MULTILINE_MODES[multiline.required("mode")];
     if (mode === undefined) throw new Unsupported("logagent has no such multiline mode");
-    const pattern = checkedPattern(multiline.required("condition_pattern"));
-    settings.multiline = { [mode]: pattern, timeoutMs: multiline.integer("timeout_ms") };
-    multiline
-      .at("start_pattern")
-      .mark("differs", "lines are also joined to a first line that doesn't match it");
+    const condition = multiline.at("condition_pattern");
+    settings.multiline = {
+      [mode]: multilinePattern(condition),
+      timeoutMs: multilineTimeout(multiline.at("timeout_ms")),
+    };
+    multiline.at("start_pattern").mark("differs", FIRST_LINE_NOTE);
+    if (mode === "end") condition.mark("differs", "a first line that matches it is a whole record");
   });
-  // Vector skips empty lines.
-  draft.drop({ kind: "line", pattern: "^$" }, source);
   return draft;
+}
+
+function multilinePattern(option: Scope): string {
+  const pattern = checkedPattern(option.required());
+  option.mark("differs", "a record above `multiline.maxLines` or `.maxBytes` is split into parts");
+  if (/\\[bdsw]/i.test(pattern)) option.mark("differs", "\\b, \\d, \\s and \\w know only ASCII");
+  return pattern;
+}
+
+function multilineTimeout(option: Scope): number | undefined {
+  const timeoutMs = option.integer();
+  if (timeoutMs === undefined || timeoutMs >= MULTILINE_TIMEOUT_MS_MIN) return timeoutMs;
+  option.mark("differs", `it is raised to ${MULTILINE_TIMEOUT_MS_MIN} ms`);
+  return MULTILINE_TIMEOUT_MS_MIN;
 }
 
 function convertPods(source: Scope, draft: Draft): Draft {
@@ -244,7 +314,12 @@ function convertPods(source: Scope, draft: Draft): Draft {
     };
     draft.drop(isExcluded, source.at("type"));
     convertSelector(source.at("extra_namespace_label_selector"), draft, (key) => `namespaceLabels.${key}`);
-  }
+  } else
+    source.markRest(
+      "unnecessary",
+      "Vector doesn't watch namespaces without insert_namespace_fields",
+      /^extra_namespace_label_selector$/,
+    );
   convertSelector(source.at("extra_field_selector"), draft, (key) => SELECTOR_FIELDS.get(key));
   source.at("type").mark("differs", "the annotation vector.dev/exclude-containers is not followed");
   for (const kind of ["", "pod_", "namespace_", "node_"])
@@ -257,7 +332,7 @@ function convertPods(source: Scope, draft: Draft): Draft {
   const excluded = source.list("exclude_paths_glob_patterns");
   if (excluded.length > 0)
     draft.settings.excludePaths = excluded.map((glob) => glob.replace(/^(?=\*\*\/)/, "/"));
-  draft.settings.ignoreOlderThanSeconds = source.integer("ignore_older_secs") || undefined;
+  convertIgnoreOlder(source.at("ignore_older_secs"), draft);
   source.markRest("differs", SIZE_NOTE, /^max_(merged_)?line_bytes$/);
   source.markRest("unnecessary", REASONS.tuning, /^(use_apiserver_cache|delay_deletion_ms)$/);
   source.markRest("unnecessary", "the runtime's timestamps have a zone", /^timezone$/);
@@ -266,7 +341,14 @@ function convertPods(source: Scope, draft: Draft): Draft {
     selector: [source.text("extra_label_selector"), "vector.dev/exclude!=true"].filter(Boolean).join(","),
   };
   if (source.text("read_from") === "end") draft.settings.from = "end";
-  if (source.isOn("auto_partial_merge")) source.text("auto_partial_merge");
+  if (!source.flag("auto_partial_merge", true))
+    source.at("auto_partial_merge").mark("unsupported", "logagent always joins the parts of a line");
+  source.at("ingestion_timestamp_field").attempt((field) => {
+    if (field.text()) throw new Unsupported("a record has only the runtime's timestamp");
+  });
+  source
+    .at("kube_config_file")
+    .mark("unsupported", "set the API server and its credentials in the agent config's `kubernetes` section");
   source
     .at("self_node_name")
     .mark("unnecessary", "the agent config's `kubernetes.nodeName` defaults to the host name");
@@ -316,11 +398,14 @@ function convertKafka(output: Scope, directory: string): Sink {
   output.markRest("unnecessary", REASONS.acks, /^acknowledgements/);
   output.markRest("unnecessary", REASONS.retries, /^message_timeout_ms$/);
   output.markRest("unnecessary", REASONS.tuning, /^(batch|buffer|healthcheck|socket_timeout_ms)/);
+  output.markRest("unnecessary", REASONS.process, /^graph\./);
+  output.markRest("unnecessary", "the kafka sink ignores it", /^proxy\./);
+  output.markRest("differs", "the sink has no rate limit: set `rateLimit` in its entries", /^rate_limit_/);
   return requireBrokers(convertLibrdkafka(output.at("librdkafka_options"), base, directory), output);
 }
 
 /** Converts the options of the sink that depend on a source's fields. */
-function convertRecords(output: Scope, draft: Draft, line: Path): void {
+function convertRecords(output: Scope, draft: Draft, { line, time }: SchemaPaths): void {
   const { settings, record } = draft;
   output.at("topic").attempt((topic) => {
     settings.topic = expandTemplate(topic.required(), draft);
@@ -331,21 +416,48 @@ function convertRecords(output: Scope, draft: Draft, line: Path): void {
     if (key.exists && draft.setKeyField(pathOf(key.required()))) key.mark("differs", KEY_NOTE);
   });
   if (!draft.hasKey) settings.partitioner = "round-robin";
+  output.either("headers_key", "headers_field").attempt((key) => {
+    if (key.exists) convertHeaders(pathOf(key.required()), draft);
+  });
 
   const encoding = output.at("encoding");
   encoding.attempt(() => {
     const codec = encoding.text("codec") ?? encoding.text();
-    const [kept, dropped] = [encoding.list("only_fields"), encoding.list("except_fields")];
+    const [dropped, kept] = [encoding.at("except_fields"), encoding.at("only_fields")];
+    for (const path of dropped.list().map(pathOf)) {
+      record.remove(path);
+      if (path.length > 1) dropped.mark("differs", "an object that has no field left may be omitted");
+    }
+    if (kept.exists) record.keep(kept.list().map(pathOf));
     if (codec === "text" || codec === "raw_message") {
       draft.shipOnly(line);
+      encoding.markRest("unnecessary", "this codec doesn't use it", /^(timestamp_format$|json\.)/);
       return;
     }
     if (codec !== "json") throw new Unsupported("logagent writes only JSON and raw lines");
-    if (kept.length > 0) record.keep(kept.map(pathOf));
-    for (const name of dropped) record.remove(pathOf(name));
-    if (encoding.peek("timestamp_format") === "rfc3339") encoding.text("timestamp_format");
-    if (!encoding.isOn("json.pretty")) encoding.text("json.pretty");
+    const format = encoding.at("timestamp_format");
+    if (!record.has(time)) format.mark("unnecessary", "the records have no timestamp");
+    else if ((format.text() ?? "rfc3339") !== "rfc3339")
+      format.mark("unsupported", "the `vector` schema writes the timestamp only in RFC 3339");
+    if (record.has(time) && settings.kubernetes === undefined)
+      encoding.at("codec").mark("differs", "the read time has milliseconds, not nanoseconds");
+    if (encoding.flag("json.pretty")) encoding.at("json.pretty").mark("differs", "the JSON is not indented");
   });
+}
+
+/** Each string in the object at `path` is a header. */
+function convertHeaders(path: Path, draft: Draft): void {
+  const { record, settings } = draft;
+  if (record.find(path) === undefined) return;
+  const pairs = record.keys(path).map((name) => {
+    const origin = record.find([...path, name]);
+    const text = origin?.kind === "static" ? origin.value : origin?.kind === "schema" && origin.text;
+    if (typeof text !== "string" || text.includes(FILE_PATH))
+      throw new Unsupported(`logagent cannot use ${name} as a header`);
+    refuseSecret([name], text);
+    return [name, text] as const;
+  });
+  if (pairs.length > 0) settings.customHeaders = Object.fromEntries(pairs);
 }
 
 function claimRest(root: Scope): void {
@@ -363,9 +475,10 @@ function claimRest(root: Scope): void {
     if (component.at("type").options.every(({ verdict }) => verdict === undefined))
       component.markRest("unnecessary", REASONS.unused);
   root.markRest("unnecessary", REASONS.state, /^data_dir$/);
+  convertNamespace(root.at("schema.log_namespace"));
   root.markRest(
     "unnecessary",
     REASONS.process,
-    /^(api|healthchecks|acknowledgements|expire_metrics\w*|tests|timezone)(\.|$)/,
+    /^(api|healthchecks|acknowledgements|expire_metrics\w*|tests|timezone|telemetry|proxy|wildcard_matching|schema|\w+_ewma_\w+|metrics_storage_refresh_period|log_schema\.metadata_key)(\.|$)/,
   );
 }

@@ -7,6 +7,7 @@ import { eventually, runBin, spawnBin, temporaryFolder } from "../../../support/
 import type { Comparison } from "./comparison.ts";
 import { FILEBEAT } from "./filebeat-cases.ts";
 import { FLUENT_BIT } from "./fluent-bit-cases.ts";
+import { VECTOR } from "./vector-cases.ts";
 
 const BROKER = "kafka.invalid:9092";
 
@@ -51,7 +52,7 @@ function writeFiles(files: Readonly<Record<string, string>>): string {
   return folder;
 }
 
-const COMPARISONS: readonly Comparison[] = [FILEBEAT, FLUENT_BIT];
+const COMPARISONS: readonly Comparison[] = [FILEBEAT, FLUENT_BIT, VECTOR];
 
 for (const { shipper, cases, writeConfig, normalized } of COMPARISONS)
   test(`an imported ${shipper} config ships the records of the real program`, async () => {
@@ -234,7 +235,9 @@ encoding = { codec = "json", except_fields = ["source_type"] }
   assert.equal((await importInto(folder, "vector", join(folder, "vector.toml"))).code, 0);
   await using _agent = await startAgent(folder);
   const expected = { text: "one", host: hostname(), from: join(folder, "app.log") };
-  await eventually(() => assert.deepEqual(records(folder, "logs-file"), [expected]));
+  await eventually(() =>
+    assert.deepEqual(records(folder, "logs-file"), [expected, { ...expected, text: "" }]),
+  );
 });
 
 test("import exits with 3 if it wrote an incomplete config, and with 1 if it wrote nothing", async () => {

@@ -77,3 +77,66 @@ test("importVector() keeps the lowest of several rates, and refuses an invalid o
   assert.deepEqual(whole(vector(FILE, throttle(5), throttle(1)))[0].rateLimit, { linesPerSecond: 2 });
   assert.ok(vector(FILE, throttle(0)).unsupported.includes("transforms.c1.window_secs"));
 });
+
+function withSink(source: object, sink: object, global: object = {}) {
+  const out = {
+    type: "kafka",
+    inputs: ["in"],
+    bootstrap_servers: "k",
+    topic: "t",
+    encoding: { codec: "json" },
+  };
+  const config = { ...global, sources: { in: { ...FILE, ...source } }, sinks: { out: { ...out, ...sink } } };
+  return convert(importVector, { "vector.json": JSON.stringify(config) });
+}
+
+test("importVector() reports where the file source reads other lines", () => {
+  const haltWith = { mode: "halt_with", start_pattern: "^", condition_pattern: "\\w;$", timeout_ms: 10 };
+  for (const [source, expected] of [
+    [{}, /^differs .*type: .*100 KiB.*byte order mark.*CRLF/m],
+    [{ include: ["/l/*.log"] }, /^differs .*include: .*dot/m],
+    [{ line_delimiter: "\r\n" }, /^differs .*line_delimiter/m],
+    [{ line_delimiter: ";" }, /^unsupported .*line_delimiter/m],
+    [{ ignore_older_secs: 60 }, /^differs .*ignore_older_secs/m],
+    [{ message_start_indicator: "^a" }, /^differs .*message_start_indicator: .*first line/m],
+    [{ multiline: haltWith }, /^differs .*condition_pattern: .*ASCII.*first line/m],
+    [{ multiline: haltWith }, /^differs .*timeout_ms: .*100 ms/m],
+  ] as const)
+    assert.match(withSink(source, {}).everything, expected);
+});
+
+test("importVector() converts headers_key if the headers are the same for all lines", () => {
+  const [entry] = whole(withSink({ host_key: "meta.node" }, { headers_key: "meta" }));
+  assert.deepEqual(entry.customHeaders, { node: "${hostname}" });
+  assert.deepEqual(withSink({ offset_key: "meta.at" }, { headers_key: "meta" }).unsupported, [
+    "sinks.out.headers_key",
+  ]);
+});
+
+test("importVector() refuses another log namespace, and a Unix timestamp that is shipped", () => {
+  whole(withSink({ log_namespace: false }, {}, { schema: { log_namespace: false } }));
+  assert.deepEqual(withSink({}, {}, { schema: { log_namespace: true } }).unsupported, [
+    "schema.log_namespace",
+  ]);
+  const encoding = { codec: "json", timestamp_format: "unix" };
+  assert.deepEqual(withSink({}, { encoding }, { log_schema: { timestamp_key: "at" } }).unsupported, [
+    "sinks.out.encoding.timestamp_format",
+  ]);
+});
+
+test("importVector() refuses the text codec if a field list removes the line", () => {
+  const { unsupported } = withSink({}, { encoding: { codec: "text", except_fields: ["message"] } });
+  assert.ok(unsupported.includes("sinks.out.encoding.codec"));
+});
+
+test("importVector() gives the file the name that host_key has freed, and refuses a name that is taken", () => {
+  const [entry] = whole(withSink({ file_key: "host", host_key: "node" }, {}));
+  assert.deepEqual(entry.renameFields, { host: "node", file: "host" });
+  for (const source of [{ file_key: "source_type" }, { offset_key: "host" }, { offset_key: '"a.b"' }])
+    assert.deepEqual(withSink(source, {}).unsupported, [`sources.in.${Object.keys(source)[0]}`]);
+});
+
+test("importVector() refuses gzip files, and an empty only_fields", () => {
+  assert.deepEqual(withSink({ include: ["/l/*.gz"] }, {}).unsupported, ["sources.in.include"]);
+  assert.notDeepEqual(withSink({}, { encoding: { codec: "json", only_fields: [] } }).unsupported, []);
+});
