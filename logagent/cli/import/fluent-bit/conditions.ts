@@ -3,7 +3,7 @@ import { type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import { allOf, anyOf, mapFields, matchesPattern, type Predicate, testField } from "../target/predicates.ts";
 import type { Path } from "../target/record.ts";
-import { convertRegex } from "./regex.ts";
+import { convertRegex, reportUnicode } from "./regex.ts";
 
 const ANY_VALUE = /^\^?(\.\*|\(\.\*\))\$?$/;
 const NO_FINAL_NEWLINE = String.raw`[^\n]$|^$`;
@@ -22,6 +22,7 @@ export function matchesRule(
 ): Predicate {
   const { record, settings } = draft;
   const pattern = convertRegex(regex, { isMultiline: settings.multiline !== undefined });
+  reportUnicode(regex, rule);
   const matches = testField(record, pathOf(key), ANY_VALUE.test(regex) ? { exists: true } : { pattern });
   return mapFields(matches, (one) => {
     const { name, test } = one;

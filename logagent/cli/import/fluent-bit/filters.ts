@@ -68,7 +68,7 @@ function modify(filter: Scope, draft: Draft): void {
   const applies = allOf(
     filter
       .list("condition")
-      .map(words)
+      .map(modifyWords)
       .filter((condition) => !isImplied(condition, filter))
       .map((condition) => modifyCondition(condition, draft)),
   );
@@ -84,11 +84,11 @@ function modify(filter: Scope, draft: Draft): void {
     if (!MODIFY_RULE.test(rule.name)) continue;
     draft.step(rule, () => {
       for (const text of rule.list()) {
-        const [key = "", value = ""] = words(text);
+        const [key = "", value = ""] = modifyWords(text);
         if (!/^(remove_|move_|add$)/.test(rule.name)) reportDottedKey(rule, record, key);
         if (rule.name === "set") record.overwrite([key], value);
         else if (rule.name === "add") record.setDefault([key], value, rule);
-        else if (rule.name === "remove") record.remove([key]);
+        else if (rule.name === "remove") removeKey(rule, record, key);
         else if (rule.name === "remove_wildcard" && key.includes("*"))
           rule.mark(
             "differs",
@@ -144,7 +144,7 @@ function renameOrCopy(rule: Scope, draft: Draft, { from, to }: Record<"from" | "
 function isImplied([type = "", key]: readonly string[], filter: Scope): boolean {
   const implies = (rule: Scope) =>
     IMPLIED_CONDITIONS.get(rule.name) === type.toLowerCase() &&
-    rule.list().every((text) => words(text)[0] === key);
+    rule.list().every((text) => modifyWords(text)[0] === key);
   return filter.each().every((rule) => !MODIFY_RULE.test(rule.name) || implies(rule));
 }
 
@@ -173,7 +173,7 @@ function modifyCondition([type = "", key = "", value = ""]: readonly string[], {
 function modifyRecord(filter: Scope, { record }: Draft): void {
   const removing = filter.at("remove_key");
   const allowing = [filter.at("allowlist_key"), filter.at("whitelist_key")].filter(({ exists }) => exists);
-  for (const key of selectedKeys(removing, record)) record.remove([key]);
+  for (const key of selectedKeys(removing, record)) removeKey(removing, record, key);
   const allowed = allowing.flatMap((rule) => selectedKeys(rule, record));
   if (allowing.length > 0) record.keep([TIMESTAMP, ...allowed.map((key) => [key])]);
   const mayBeEmpty = !record.knownKeys.some((key) => key !== TIMESTAMP[0] && record.hasAlways([key]));
@@ -210,6 +210,12 @@ function selectedKeys(rule: Scope, record: RecordModel): string[] {
     reportDottedKey(rule, record, pattern);
     return [...new Set([pattern, ...record.knownKeys.filter((key) => key.toLowerCase() === lower)])];
   });
+}
+
+function removeKey(rule: Scope, record: RecordModel, key: string): void {
+  if (record.candidates([key]).some(({ kind }) => kind === "failedLine"))
+    rule.mark("differs", `a line that fails to parse keeps its text in ${key}`);
+  record.remove([key]);
 }
 
 function reportDottedKey(rule: Scope, record: RecordModel, key: string): void {
@@ -275,8 +281,8 @@ function grep(filter: Scope, draft: Draft): void {
     .filter(({ name }) => name === "regex" || name === "exclude")
     .flatMap((rule) =>
       rule.list().map((text) => {
-        const [, key = "", quoted = ""] = /^(\S+)\s+(.*)$/s.exec(text) ?? [];
-        const regex = quoted.replace(/^(["'])(.*)\1$/s, "$2");
+        // Quotes are part of the regular expression.
+        const [, key = "", regex = ""] = /^(\S+)\s+(.*)$/s.exec(text) ?? [];
         return { keeps: rule.name === "regex", matches: matchesRule({ key, regex }, draft, rule) };
       }),
     );
@@ -350,7 +356,11 @@ function parse(filter: Scope, draft: Draft, root: Scope): void {
   const others = record.keys([]).filter((key) => key !== TIMESTAMP[0] && key !== path[0]);
   applyParsers(parsers, draft, { use: filter.at("parser") });
   if (!preserves) record.removeLine();
-  if (!reserves) for (const key of others) record.removeUnparsed([key]);
+  if (reserves || others.length === 0) return;
+  for (const key of others) record.removeUnparsed([key]);
+  filter
+    .either("reserve_data", "key_name")
+    .mark("differs", `without Reserve_Data, a line that fails to parse also loses ${others.join(", ")}`);
 }
 
 function multiline(filter: Scope, draft: Draft, root: Scope): void {
@@ -457,8 +467,15 @@ function mayFindPod(filter: Scope, draft: Draft, root: Scope): boolean {
   return isCustom || isPodLog(draft) || hasFileName || /<|[0-9a-z]{64}/.test(tag);
 }
 
-/** Splits a rule into words. Quotes keep a value with spaces together. */
+/** Splits a rule into words. Double quotes keep a value with spaces together. */
 export function words(text: string): string[] {
+  return [...text.matchAll(/"((?:\\.|[^"\\])*)"|\S+/g)].map(
+    ([whole, quoted]) => quoted?.replace(/\\(["\\])/g, "$1") ?? whole,
+  );
+}
+
+/** Only the modify filter also knows single quotes. */
+function modifyWords(text: string): string[] {
   return [...text.matchAll(/"((?:\\.|[^"\\])*)"|'([^']*)'(?=\s|$)|\S+/g)].map(
     ([whole, double, single]) => double?.replace(/\\(["\\])/g, "$1") ?? single ?? whole,
   );

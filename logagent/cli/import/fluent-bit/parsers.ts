@@ -8,7 +8,7 @@ import { isDockerLog, isPodLog } from "../target/metadata.ts";
 import type { Decoding } from "../target/parsing.ts";
 import type { Path } from "../target/record.ts";
 import { decodersOf } from "./decoders.ts";
-import { convertRegex, convertTimeFormat, negatedPattern } from "./regex.ts";
+import { convertRegex, convertTimeFormat, negatedPattern, reportUnicode } from "./regex.ts";
 
 const TYPES: Readonly<Record<string, FieldType>> = {
   string: "string",
@@ -312,6 +312,7 @@ function parserPattern(
   { isMultiline, isFirstLine }: Record<"isMultiline" | "isFirstLine", boolean>,
 ): string {
   let pattern = convertRegex(parser.required("regex"), { keepsNames: true, limits: EXPRESSION_LIMITS });
+  reportUnicode(parser.required("regex"), parser.at("regex"));
   if (isFirstLine) {
     const joined = pattern.replace(/(\(\?P<\w+>(?:\\.|[^()|\\])*)\.([*+])\)\$?$/, "$1(?s:.$2))$");
     if (joined === pattern)

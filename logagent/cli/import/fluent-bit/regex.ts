@@ -1,6 +1,6 @@
 // Onigmo (Ruby syntax) and strptime, which Fluent Bit uses, as RE2.
 import type { PatternLimits } from "../../../../base/patterns/linear-pattern.ts";
-import { Unsupported } from "../source/options.ts";
+import { type Scope, Unsupported } from "../source/options.ts";
 import { checkedPattern } from "../target/predicates.ts";
 import { escapeRegex } from "../target/wildcards.ts";
 
@@ -44,6 +44,12 @@ interface RegexOptions {
   readonly isMultiline?: boolean;
   readonly keepsNames?: boolean;
   readonly limits?: PatternLimits;
+}
+
+/** Onigmo's `\w`, `\d` and `\s` match only ASCII, as in RE2, but its word boundaries and POSIX classes know Unicode. */
+export function reportUnicode(written: string, option: Scope): void {
+  if (/\\[bB]|\[:\^?\w+:\]/.test(written.replaceAll("\\\\", "")))
+    option.mark("differs", "\\b and classes such as [[:alpha:]] know only ASCII letters");
 }
 
 /** Throws Unsupported for lookaround, backreferences and anything else that RE2 lacks or reads differently. */

@@ -514,6 +514,26 @@ const CASES: readonly FluentBitCase[] = [
     differently: [{}, { a: 2 }],
   },
   {
+    name: "quotes",
+    filters: [
+      ["Name grep", 'Exclude log "a b"'],
+      ["Name modify", "Add one 'x'"],
+      ["Name record_modifier", "Record two 'y'"],
+    ],
+    lines: ['"a b"', "a b"],
+    records: [{ log: "a b", one: "x", two: "'y'" }],
+  },
+  {
+    name: "unreserved",
+    filters: [
+      ["Name modify", "Add env prod"],
+      ["Name parser", "Key_Name log", "Parser pair"],
+    ],
+    lines: ["plain"],
+    records: [{ log: "plain", env: "prod" }],
+    differently: [{ log: "plain", parse_error: true }],
+  },
+  {
     name: "bytes",
     lines: ["\ufeffone\r", "\r"],
     records: [{ log: "\ufeffone" }, { log: "\r" }],

@@ -83,14 +83,20 @@ test("importFluentBit() lets the `*` of Exclude_Path match a slash", () => {
   assert.equal(excluded("/l/*/*.log", "/l/a"), undefined);
 });
 
-test("importFluentBit() reports how a rule or parser differs on a line's own keys", () => {
+test("importFluentBit() reports the differences that depend on the lines or files", () => {
   const json = TAIL + lines("Parser json");
   for (const [config, expected] of [
     [json + filter("record_modifier", "Remove_key password"), /^differs .*remove_key: .*same case/m],
     [json + filter("record_modifier", "Allowlist_key a"), /^differs .*allowlist_key: .*no field left/m],
     [json + filter("record_modifier", "Remove_key a.b"), /^differs .*remove_key: .*nested field/m],
     [json + filter("modify", "Rename a.b c"), /^differs .*rename: .*nested field/m],
+    [json + filter("modify", "Remove log"), /^differs .*remove: .*keeps its text/m],
     [json, /^differs .*output\.0\.name: .*@timestamp/m],
+    [TAIL + filter("grep", "Regex log \\bERROR"), /^differs .*regex: .*ASCII/m],
+    [
+      TAIL + lines("Path_Key file") + filter("parser", "Key_Name log", "Parser json"),
+      /^differs .*key_name: .*also loses file/m,
+    ],
     [TAIL + lines("Parser logfmt"), /^differs .*parser: .*empty string/m],
     [TAIL + lines("Ignore_Older 1d"), /^differs .*ignore_older: .*earlier lines/m],
   ] as const)
