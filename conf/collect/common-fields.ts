@@ -321,7 +321,15 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
     ...(entry.lineTime === true ? ["lineTime"] : []),
     ...ofTime,
     ...(
-      ["keepFields", "dropFields", "renameFields", "copyFields", "containerTimeField", "offsetField"] as const
+      [
+        "keepFields",
+        "dropFields",
+        "renameFields",
+        "copyFields",
+        "overwriteFields",
+        "containerTimeField",
+        "offsetField",
+      ] as const
     ).filter((name) => entry[name] !== undefined),
     ...(["target", "keepLine"] as const).flatMap((name) => (entry.parse?.[name] ? [`parse.${name}`] : [])),
   ];

@@ -104,6 +104,9 @@ export const fieldRules = {
     .describe(
       "Fields to add to the JSON record with the value of another. `keepFields`, `dropFields` and `renameFields` don't apply to the copies. Requires the `json` format.",
     ),
+  overwriteFields: namesField.describe(
+    "Fields of the JSON record that a parsed field of the same name replaces, by their names after any rename. Otherwise, both are kept, and one gets a leading underscore. Requires `parse` and the `json` format.",
+  ),
   routes: z
     .array(routeSchema)
     .min(1)
@@ -157,6 +160,8 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
   if (context.issues.length > 0) return;
   if (parse !== undefined && jsonField !== undefined)
     refuse(["jsonField"], 'it to be omitted with "parse": use "parse.target" instead');
+  if (parse === undefined && entry.overwriteFields !== undefined)
+    refuse(["overwriteFields"], '"parse" to be set with it');
   const parsers = [parse, ...Object.values(entry.kubernetes?.parsers?.byName ?? {})];
   if (entry.redact?.length && parsers.some((one) => one?.decode?.some((rule) => rule.unescape)))
     refuse(

@@ -10,7 +10,7 @@ import type { Attributes } from "./schemas/attributes.ts";
 import { ecsSchema } from "./schemas/ecs.ts";
 import { filebeatSchema } from "./schemas/filebeat.ts";
 import { fluentBitSchema } from "./schemas/fluent-bit.ts";
-import { avoiding, jsonObject, type Member, member, reshape } from "./schemas/layout.ts";
+import { avoiding, jsonObject, type Member, member, reshape, withoutOverwritten } from "./schemas/layout.ts";
 import { logagentSchema } from "./schemas/logagent.ts";
 import { MetadataNames } from "./schemas/metadata-names.ts";
 import { otelSchema } from "./schemas/otel.ts";
@@ -214,7 +214,10 @@ export class JsonEncoder {
     const parsed = parsedMembers(shape, parse?.target).map((one) =>
       parse?.target === undefined ? { ...one, path: avoiding(reserved, one.path) } : { ...one, reserved },
     );
-    const members = reshape([...own, ...stamp, ...offset, ...parsed], rules);
+    const members = reshape(
+      [...withoutOverwritten({ own: [...own, ...stamp, ...offset], parsed }, rules), ...parsed],
+      rules,
+    );
     if (template !== undefined)
       return textRecord(template, members, (variant & (HAS_PARSE_ERROR | IS_PARTIAL_MATCH)) !== 0);
     return this.#schema.serialize?.(members, contents) ?? jsonObject(members);

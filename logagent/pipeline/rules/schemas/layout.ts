@@ -14,6 +14,8 @@ export interface Member {
   readonly reserved?: ReadonlySet<string | undefined>;
 }
 
+type Rename = readonly [from: string, to: string];
+
 type Tree = Map<string, Tree | Member>;
 
 /** A member at a dotted path. */
@@ -23,9 +25,8 @@ export function member(name: string, value: Value | undefined): Member {
 
 /** Resolves collisions, and then applies `copyFields`, `keepFields`, `dropFields` and `renameFields`. */
 export function reshape(members: readonly Member[], rules: FieldRules): readonly Member[] {
-  const { keepFields, dropFields = [], renameFields = {}, copyFields = [] } = rules;
-  // The most specific name wins.
-  const renames = Object.entries(renameFields).sort(([a], [b]) => b.length - a.length);
+  const { keepFields, dropFields = [], copyFields = [] } = rules;
+  const renames = renamesOf(rules);
   const [staying, moved]: [Member[], Member[]] = [[], []];
   for (const [index, one] of withoutCollisions(members).entries()) {
     for (const copy of copyFields) {
@@ -33,18 +34,36 @@ export function reshape(members: readonly Member[], rules: FieldRules): readonly
       if (below !== undefined) moved.push({ ...one, path: [...copy.to.split("."), ...below] });
     }
     const isIn = (name: string) => pathBelow(one.path, name) !== undefined;
-    const [from, to] = renames.find(([name]) => isIn(name)) ?? [];
+    const rename = renames.find(([name]) => isIn(name));
     // A name also covers the members that lost it in a collision, unless they are renamed.
     const covers = (name: string) =>
-      isIn(name) || (from === undefined && pathBelow(members[index]!.path, name) !== undefined);
-    const isKept = (keepFields?.some(covers) ?? true) || from !== undefined;
+      isIn(name) || (rename === undefined && pathBelow(members[index]!.path, name) !== undefined);
+    const isKept = (keepFields?.some(covers) ?? true) || rename !== undefined;
     if (!one.isRequired && (!isKept || dropFields.some(covers))) continue;
-    const path =
-      from === undefined ? [] : [...(to ? to.split(".") : []), ...(pathBelow(one.path, from) ?? [])];
-    if (path.length === 0) staying.push(one);
-    else moved.push({ ...one, path: to === "" && path.length > 1 ? avoiding(one.reserved, path) : path });
+    const path = rename && renamedPath(one, rename);
+    if (path === undefined) staying.push(one);
+    else moved.push({ ...one, path });
   }
   return moved.length === 0 ? staying : withoutCollisions([...staying, ...moved]);
+}
+
+/** Removes the members that `overwriteFields` lets a parsed one replace. */
+export function withoutOverwritten(
+  { own, parsed }: Readonly<Record<"own" | "parsed", readonly Member[]>>,
+  rules: FieldRules,
+): readonly Member[] {
+  if (rules.overwriteFields === undefined) return own;
+  const renames = renamesOf(rules);
+  // The parsed members that are left after the other rules, under their final names.
+  const shipped = reshape(parsed, rules);
+  const replaced = rules.overwriteFields
+    .map((name) => name.split("."))
+    .filter((keys) => shipped.some(({ path }) => startsWith(path, keys)));
+  return own.filter((one) => {
+    const rename = renames.find(([name]) => pathBelow(one.path, name) !== undefined);
+    const path = (rename && renamedPath(one, rename)) ?? one.path;
+    return one.isRequired || !replaced.some((keys) => startsWith(path, keys));
+  });
 }
 
 /** The path, with a leading underscore if its first key is reserved. */
@@ -77,6 +96,22 @@ export function otlpKeyValues(members: readonly Member[]): readonly Piece[] {
     return ["[", ...commaSeparated(pairs), "]"];
   };
   return list(treeOf(members));
+}
+
+/** The most specific name comes first. */
+function renamesOf({ renameFields = {} }: FieldRules): readonly Rename[] {
+  return Object.entries(renameFields).sort(([a], [b]) => b.length - a.length);
+}
+
+/** Undefined for a value that is not an object and is renamed to the top level. */
+function renamedPath({ path, reserved }: Member, [from, to]: Rename): readonly string[] | undefined {
+  const below = pathBelow(path, from) ?? [];
+  if (to !== "") return [...to.split("."), ...below];
+  return below.length > 1 ? avoiding(reserved, below) : below.length === 1 ? below : undefined;
+}
+
+function startsWith(path: readonly string[], keys: readonly string[]): boolean {
+  return keys.every((key, depth) => path[depth] === key);
 }
 
 /**

@@ -35,6 +35,43 @@ suite("reshaping", () => {
     });
   });
 
+  test("overwriteFields lets a line replace only the listed fields", () => {
+    const fields = { env: "prod", team: { name: "web" } };
+    const overwriteFields = ["env", "team.name"];
+    for (const rules of [
+      { parse: JSON_LINES },
+      { parse: { ...JSON_LINES, target: "app" }, renameFields: { app: "" } },
+    ]) {
+      const shipped = (line: object, more = {}) => {
+        const { time, ip, path, offset, pos, ...rest } = recordOf(
+          { ...rules, fields, overwriteFields, ...more },
+          JSON.stringify(line),
+        );
+        return rest;
+      };
+      assert.deepEqual(shipped({ env: "dev", team: { name: "db" }, host: "a" }), {
+        env: "dev",
+        team: { name: "db" },
+        host: "web-1",
+        _host: "a",
+      });
+      assert.deepEqual(shipped({ a: 1 }), { ...fields, host: "web-1", a: 1 });
+    }
+  });
+
+  test("overwriteFields keeps a field if the line's own is dropped or renamed", () => {
+    const entry = {
+      parse: { ...JSON_LINES, target: "app" },
+      fields: { env: "prod" },
+      overwriteFields: ["env"],
+    };
+    for (const rules of [
+      { dropFields: ["app.env"], renameFields: { app: "" } },
+      { renameFields: { app: "", "app.env": "own" } },
+    ])
+      assert.equal(recordOf({ ...entry, ...rules }, '{"env":"dev"}').env, "prod");
+  });
+
   test("a line can't add a label to its pod's metadata", () => {
     const metadata = { kubernetes: { namespace: "a", pod: "b", container: "c", labels: { app: "shop" } } };
     const line = Buffer.from('{"kubernetes.labels.tier":"gold"}\n');
