@@ -140,6 +140,8 @@ function addBeatFields(root: Scope, { input, record }: Draft): void {
     else {
       record.addFromSchema({ [field]: { text } });
       if (name && path[1] === "name") record.set(path, name);
+      // Filebeat doesn't replace a line's own value. ECS loggers write these two.
+      if (field === "ecs.version" || field === "host.name") record.allowOverwrite(path);
     }
   }
   // Filebeat 8 removed this field.

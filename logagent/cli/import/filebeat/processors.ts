@@ -109,6 +109,10 @@ export function parseJson(
   draft.parsing.parseLine({ preset: "json" }, target);
   // An input decodes before Filebeat adds `fields`, and a processor afterwards.
   if (keepsLine && overwrites) {
+    record.keepReplaceableLine();
+    options
+      .at("overwrite_keys")
+      .mark("differs", "if a line's JSON has no `message`, later steps don't copy or parse the line");
     record.demoteStatics(options.at("overwrite_keys"));
     record.setCandidates(["message"], [...record.candidates(["message"]), ...line], options);
   }
@@ -120,8 +124,6 @@ export function parseJson(
       record.removeParsed([name]);
     options.mark("differs", "a key that the record has already gets a leading underscore");
   }
-  if (keepsLine && overwrites)
-    options.mark("differs", "a JSON line without `message` gives a record without it");
   claimDecoderOptions(options, draft);
 }
 

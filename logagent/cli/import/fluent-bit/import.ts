@@ -19,6 +19,11 @@ import { claimUnknown } from "./unknown-options.ts";
 /** Inputs that are not converted, and whose tag comes from the config and not from a sender. */
 const FIXED_TAG_INPUTS = /^(cpu|mem|disk|netif|proc|thermal|kmsg|dummy|random|exec|head|health|\w+_metrics)$/;
 
+const NO_DATABASE_NOTE =
+  "An input has no DB, so there are no offsets to take over. See the guide Cut over from another shipper.";
+const TEXT_NOTE =
+  "A file's byte order mark and the CR of an empty line are removed, and invalid UTF-8 becomes U+FFFD.";
+
 interface Flow {
   readonly input: Scope;
   readonly settings: Settings;
@@ -102,11 +107,7 @@ export function importFluentBit(file: string, environment: Environment): Convers
     options,
     drafts,
     states: [...new Set(databases.map((path) => resolve(files.directory, path)))],
-    notes: hasNoDatabase
-      ? [
-          "An input has no DB, so there are no offsets to take over. See the guide Cut over from another shipper.",
-        ]
-      : [],
+    notes: [...(hasNoDatabase ? [NO_DATABASE_NOTE] : []), TEXT_NOTE],
   };
 }
 

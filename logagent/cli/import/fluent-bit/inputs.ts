@@ -91,12 +91,6 @@ export function convertTail(input: Scope, draft: Draft, context: TailContext): v
   if (excluded?.length) settings.excludePaths = [...(settings.excludePaths ?? []), ...excluded];
   settings.ignoreOlderThanSeconds = input.at("ignore_older").attempt(seconds);
   if (settings.ignoreOlderThanSeconds !== undefined) input.at("ignore_older").mark("differs", OLD_FILE_NOTE);
-  input
-    .at("path")
-    .mark(
-      "differs",
-      "a byte order mark and the CR of an empty line are removed, and invalid UTF-8 becomes U+FFFD",
-    );
   settings.encoding = input.either("generic.encoding", "unicode.encoding").attempt(convertEncoding);
   settings.container = "none";
   if (input.flag("skip_empty_lines"))

@@ -83,15 +83,8 @@ function convertTimestampKey(output: Scope, { record }: Draft): void {
     record.remove(TIMESTAMP);
     return;
   }
-  const isRaw = output.peek("format")?.toLowerCase() === "raw";
-  if (!isRaw && record.candidates(to).some(({ kind }) => kind === "parsed"))
-    output
-      .either("timestamp_key", "name")
-      .mark(
-        "differs",
-        "a line's own field of the name Timestamp_Key (`@timestamp` by default) gets a leading underscore: in Fluent Bit, it replaces the record's time",
-      );
   record.move({ from: TIMESTAMP, to });
+  record.allowOverwrite(to);
 }
 
 /** The first topic is the default. With Topic_Key, a record can choose another one from the list. */

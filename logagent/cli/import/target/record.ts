@@ -62,6 +62,7 @@ export interface RecordRules {
   readonly dropFields: readonly string[];
   readonly copyFields: readonly Move[];
   readonly renameFields: Record<string, string>;
+  readonly overwriteFields: readonly string[];
   readonly parse: { readonly target: string | undefined; readonly keepLine: true | undefined };
 }
 
@@ -82,6 +83,10 @@ export class RecordModel {
   #choices: Choice[] = [];
   /** Where the old shipper has a line that failed to parse, if it removes the other lines. */
   #failedLines: { readonly path: Path }[] = [];
+  /** Whether the lines that parse also keep their text there, unless they have a field of that name. */
+  #keepsReplaceableLine = false;
+  /** The fields that a line's own field of the same name replaces. */
+  readonly #replaceable: Field[] = [];
   /** The parsed fields that conditions test, by name. */
   readonly tested = new Map<string, Extract<Origin, { kind: "parsed" }>>();
   /** Tells the lines that fail to parse by their text. Undefined if no regular expression can. */
@@ -197,7 +202,23 @@ export class RecordModel {
   /** Notes that the old shipper lets parsed fields replace the static fields so far. */
   demoteStatics(addedBy: Scope): void {
     for (const { path, origin } of this.#fields)
-      if (origin.kind === "static") this.setCandidates(path, [...this.#membersOfOpen(path), origin], addedBy);
+      if (origin.kind === "static") {
+        this.setCandidates(path, [...this.#membersOfOpen(path), origin], addedBy);
+        this.allowOverwrite(path);
+      }
+  }
+
+  /** Lets a line's own field replace this one in the record, unless a later step moves it. */
+  allowOverwrite(path: Path): void {
+    const fields = this.#fields.filter((field) => isSame(field.path, path));
+    const own = fields.filter(({ origin }) => origin.kind !== "parsed");
+    if (own.length < fields.length || this.#membersOfOpen(path).some(({ kind }) => kind === "parsed"))
+      this.#replaceable.push(...own);
+  }
+
+  /** After {@link removeLine}, keeps the line in the records whose parsed fields don't replace it. */
+  keepReplaceableLine(): void {
+    this.#keepsReplaceableLine = true;
   }
 
   /** The step that makes this field's origin depend on the line, if any. */
@@ -384,6 +405,10 @@ export class RecordModel {
     const live = named.filter((one) => one === named.find(({ from }) => from === one.from));
     const hasParser = this.#provided.some(({ kind }) => kind === "parsed");
     const hasLine = this.#isLive(this.#line);
+    const replaceableLines = this.#keepsReplaceableLine ? this.#failedLines : [];
+    const replaceable = this.#fields.filter((field) =>
+      this.#replaceable.some(({ path, origin }) => origin === field.origin && isSame(path, field.path)),
+    );
     const dead = this.#provided
       .filter((origin) => !this.#isLive(origin) && !(hasParser && origin === this.#line))
       .map(nameOf);
@@ -396,13 +421,18 @@ export class RecordModel {
       from === to && !moves.some((outer) => outer.from !== outer.to && from.startsWith(`${outer.from}.`));
     return {
       fields: statics.fields,
-      keepFields: dead.some(hasLiveMember) ? [...live, ...statics.moves].map(({ from }) => from) : [],
+      keepFields: dead.some(hasLiveMember)
+        ? [...live, ...statics.moves, ...(replaceableLines.length > 0 ? failedLine : [])].map(
+            ({ from }) => from,
+          )
+        : [],
       dropFields: dead.filter((name) => !hasLiveMember(name)),
       copyFields: named.filter((one) => !live.includes(one)),
       renameFields: Object.fromEntries(
         moves.filter((move) => !stays(move)).map(({ from, to }) => [from, to]),
       ),
-      parse: { target: target || undefined, keepLine: hasLine || undefined },
+      overwriteFields: [...replaceableLines, ...replaceable].map(({ path }) => path.join(".")),
+      parse: { target: target || undefined, keepLine: hasLine || replaceableLines.length > 0 || undefined },
     };
   }
 

@@ -218,7 +218,7 @@ const CASES: readonly FilebeatCase[] = [
     ],
     records: [
       { env: "prod", tags: ["t"] },
-      { tags: ["x", "t"], env: "prod" },
+      { env: "prod", tags: ["x", "t"] },
       { tags: ["t"], env: "prod" },
       { env: "prod", host: { ip: "1" }, tags: ["t"] },
       { env: "prod", log: { level: "info" }, tags: ["t"] },
@@ -232,7 +232,7 @@ const CASES: readonly FilebeatCase[] = [
       { host: { ip: "1" }, env: "prod", tags: ["t"] },
       { log: { level: "info" }, env: "prod", tags: ["t"] },
       { env: "prod", tags: ["t"], _log: "text" },
-      { ecs: { _version: "1.2.0" }, env: "prod", tags: ["t"] },
+      { env: "prod", tags: ["t"], ecs: { version: "1.2.0" } },
     ],
   },
   {
@@ -248,7 +248,7 @@ const CASES: readonly FilebeatCase[] = [
     ],
     records: [
       { "@timestamp": "2024-03-04T03:06:07.500Z", message: "m" },
-      { "log.level": "INFO", "ecs.version": "1.2.0" },
+      { "ecs.version": "1.2.0", "log.level": "INFO" },
       { log: { level: "info" } },
       { host: { name: "h" } },
       {},
@@ -258,7 +258,7 @@ const CASES: readonly FilebeatCase[] = [
       { "@timestamp": "2024-03-04T03:06:07.500Z", message: "m" },
       { "log.level": "INFO", "_ecs.version": "1.2.0" },
       { log: { level: "info" } },
-      { host: { _name: "h" } },
+      { host: { name: "h" } },
       { _host: "h" },
       { _input: "i" },
     ],
@@ -880,6 +880,82 @@ const CASES: readonly FilebeatCase[] = [
     lines: ["INFO a", " at b", "ERR c", " at d"],
     records: [{ log: { flags: ["multiline"] }, message: "ERR c\n at d" }],
   },
+  {
+    name: "decode-overwrite",
+    input:
+      'fields: {env: prod}, fields_under_root: true, processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite}}]',
+    lines: [
+      '{"@timestamp":"2024-03-04T05:06:07Z","message":"m","env":"dev"}',
+      '{"a":1}',
+      '{"message":{"a":1}}',
+    ],
+    records: [
+      { "@timestamp": "2024-03-04T05:06:07.000Z", message: "m", env: "dev" },
+      { message: '{"a":1}', env: "prod", a: 1 },
+      { env: "prod", message: { a: 1 } },
+    ],
+  },
+  {
+    name: "decode-overwrite-drop",
+    input:
+      'processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {drop_fields.fields: [message]}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-drop}}]',
+    lines: ['{"a":1,"message":"m"}', '{"a":2}'],
+    records: [{ a: 1 }, { a: 2 }],
+  },
+  {
+    name: "decode-overwrite-rename",
+    input:
+      'processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {rename.fields: [{from: message, to: text}]}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-rename}}]',
+    lines: ['{"a":1,"message":"m"}', '{"a":2}'],
+    records: [
+      { text: "m", a: 1 },
+      { text: '{"a":2}', a: 2 },
+    ],
+  },
+  {
+    name: "decode-overwrite-include",
+    input:
+      'processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {include_fields.fields: [message, a]}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-include}}]',
+    lines: ['{"a":1,"b":1,"message":"m"}', '{"a":2}'],
+    records: [
+      { message: "m", a: 1, lacks: ["input.type", "log.file.path", "log.offset"] },
+      { message: '{"a":2}', a: 2, lacks: ["input.type", "log.file.path", "log.offset"] },
+    ],
+  },
+  {
+    name: "decode-overwrite-exclude",
+    input:
+      'processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {include_fields.fields: [a]}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-exclude}}]',
+    lines: ['{"a":1,"message":"m"}', '{"a":2}'],
+    records: [
+      { a: 1, lacks: ["input.type", "log.file.path", "log.offset"] },
+      { a: 2, lacks: ["input.type", "log.file.path", "log.offset"] },
+    ],
+  },
+  {
+    name: "decode-overwrite-copy",
+    input:
+      'processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {copy_fields.fields: [{from: message, to: text}]}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-copy}}]',
+    lines: ['{"a":1,"message":"m"}', '{"a":2}'],
+    records: [
+      { a: 1, text: "m", message: "m" },
+      { text: '{"a":2}', message: '{"a":2}', a: 2 },
+    ],
+    differently: [
+      { a: 1, text: "m", message: "m" },
+      { message: '{"a":2}', a: 2 },
+    ],
+  },
+  {
+    name: "decode-overwrite-set",
+    input:
+      'processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {add_fields: {target: "", fields.message: hidden}}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-set}}]',
+    lines: ['{"a":1,"message":"m"}', '{"a":2}'],
+    records: [
+      { message: "hidden", a: 1 },
+      { message: "hidden", a: 2 },
+    ],
+  },
 ];
 
 export const FILEBEAT: Comparison<FilebeatCase> = {
@@ -895,7 +971,7 @@ function writeConfig(folder: string, brokers: string): string {
     mkdirSync(dirname(logOf(folder, one)), { recursive: true });
     writeFileSync(logOf(folder, one), lines.map((line) => `${line}\n`).join(""));
     const type = /^(input_)?type:/.test(input) ? "" : "type: log, ";
-    // No processor can remove `@metadata.pipeline`, so it selects the topic.
+    // No processor can remove `@metadata.pipeline`, so it selects the topic. A case sets it again if a line could.
     return `- {id: ${name}, pipeline: ${name}, paths: [${logOf(folder, one)}], ${type}${input}}\n`;
   });
   const file = join(folder, "filebeat.yml");

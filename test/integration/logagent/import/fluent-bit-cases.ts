@@ -475,7 +475,6 @@ const CASES: readonly FluentBitCase[] = [
     input: ["Parser object"],
     lines: ['{"@timestamp":"noon"}'],
     records: [{ "@timestamp": "noon" }],
-    differently: [{ "_@timestamp": "noon" }],
   },
   {
     name: "any-case",

@@ -367,7 +367,7 @@ suite("importFluentBit()", () => {
     const { entries, differs } = fluentBit(
       `${TAIL}[FILTER]\n  Name record_modifier\n  Match *\n  Record a 1 # one\n  Record b "2 3"\n${KAFKA}`,
     );
-    assert.deepEqual([entries[0].fields, differs], [{ b: "2 3" }, ["input.0.path", "filter.0.record"]]);
+    assert.deepEqual([entries[0].fields, differs], [{ b: "2 3" }, ["filter.0.record"]]);
   });
 
   test("converts a negated continuation rule, or reports all of the parser", () => {
@@ -403,10 +403,7 @@ suite("importFluentBit()", () => {
 
   test("leaves out an input that no Kafka output matches, unless a filter may change its tag", () => {
     const text = `${TAIL}[INPUT]\n  Name cpu\n${KAFKA.replace("*", "tail.*")}`;
-    assert.deepEqual(
-      [fluentBit(text).unsupported, fluentBit(text).differs],
-      [[], ["input.0.path", "input.1.name"]],
-    );
+    assert.deepEqual([fluentBit(text).unsupported, fluentBit(text).differs], [[], ["input.1.name"]]);
     assert.ok(
       fluentBit(
         `${text}[FILTER]\n  Name rewrite_tag\n  Match cpu.*\n  Rule $a b tail.c false\n`,

@@ -91,7 +91,6 @@ test("importFluentBit() reports the differences that depend on the lines or file
     [json + filter("record_modifier", "Remove_key a.b"), /^differs .*remove_key: .*nested field/m],
     [json + filter("modify", "Rename a.b c"), /^differs .*rename: .*nested field/m],
     [json + filter("modify", "Remove log"), /^differs .*remove: .*keeps its text/m],
-    [json, /^differs .*output\.0\.name: .*@timestamp/m],
     [TAIL + filter("grep", "Regex log \\bERROR"), /^differs .*regex: .*ASCII/m],
     [
       TAIL + lines("Path_Key file") + filter("parser", "Key_Name log", "Parser json"),
