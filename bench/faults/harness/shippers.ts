@@ -47,9 +47,9 @@ export function agents({ program, store }: { readonly program: string; readonly 
   return [agent("logagent, exactly once", { delivery: "exactly-once" }), agent("logagent", {})];
 }
 
-const { FLUENT_BIT, OTELCOL } = process.env;
+const { FLUENT_BIT, OTELCOL, FILEBEAT, VECTOR } = process.env;
 
-/** Debian 12 has neither Fluent Bit nor the OpenTelemetry Collector, so they take part only if a variable names them. */
+/** A peer that Debian 12 does not have takes part only if a variable names its program. */
 export const PEERS: readonly Shipper[] = [
   { name: "rsyslog", start: (job) => startRsyslog(configFor(job, "rsyslog.conf"), { logFile: job.logFile }) },
   {
@@ -66,6 +66,10 @@ export const PEERS: readonly Shipper[] = [
   ...(OTELCOL === undefined
     ? []
     : [{ ...supplied("OTel Collector", { program: OTELCOL, config: "otelcol.yaml" }), quotesLines: true }]),
+  ...(FILEBEAT === undefined
+    ? []
+    : [supplied("Filebeat", { program: FILEBEAT, config: "filebeat.yml", flag: "-c" })]),
+  ...(VECTOR === undefined ? [] : [supplied("Vector", { program: VECTOR, config: "vector.yaml" })]),
   {
     name: "tail + kafkajs",
     start: ({ logs, broker, topic, logFile }) =>
@@ -87,11 +91,11 @@ export function fromScript(program: string): Shipper {
 
 function supplied(
   name: string,
-  { program, config }: Readonly<Record<"program" | "config", string>>,
+  { program, config, flag = "--config" }: Readonly<{ program: string; config: string; flag?: string }>,
 ): Shipper {
   return {
     name,
-    start: (job) => startProcess(program, ["--config", configFor(job, config)], { logFile: job.logFile }),
+    start: (job) => startProcess(program, [flag, configFor(job, config)], { logFile: job.logFile }),
   };
 }
 

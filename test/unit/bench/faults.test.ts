@@ -28,6 +28,8 @@ suite("the no-loss table", () => {
       "syslog-ng",
       "Fluent Bit",
       "OTel Collector",
+      "Filebeat",
+      "Vector",
       "tail + kafkajs",
     ];
     assert.deepEqual(
