@@ -106,6 +106,10 @@ const decodeRule = z.strictObject({
     .describe(
       "What to remove from a line whose string is decoded: that top-level `field`, all other top-level fields (`others`), or both.",
     ),
+  expandKeys: z.boolean().optional().meta({
+    description: "Turn the decoded keys with dots into nested objects.",
+    default: false,
+  }),
   overwrite: z.boolean().optional().meta({
     description:
       "Replace the line's fields of the same name. Otherwise, the new field gets a leading underscore.",
@@ -127,7 +131,7 @@ const parseFields = formatFields.extend({
     ),
   expandKeys: z.boolean().optional().meta({
     description:
-      'Turn JSON keys with dots into nested objects, so that `{"log.level": "info"}` becomes `{"log": {"level": "info"}}`. Requires the `json` preset or `decode`.',
+      'Turn JSON keys with dots into nested objects, so that `{"log.level": "info"}` becomes `{"log": {"level": "info"}}`. Requires the `json` preset.',
     default: false,
   }),
   keepLine: z
@@ -142,11 +146,11 @@ export type DecodeRule = z.output<typeof decodeRule>;
 
 export const parseField = parseFields.superRefine((parse, context) => {
   checkFormat(parse, context);
-  if (parse.expandKeys && parse.preset !== "json" && parse.decode === undefined)
+  if (parse.expandKeys && parse.preset !== "json")
     context.addIssue({
       code: "custom",
       path: ["expandKeys"],
-      message: 'the "json" preset or "decode" to be set with it',
+      message: 'the "json" preset to be set with it',
     });
   for (const [index, { field, remove, parser, target, ...rule }] of (parse.decode ?? []).entries()) {
     const refuse = (name: string, message: string) =>

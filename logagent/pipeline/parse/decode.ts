@@ -1,4 +1,4 @@
-// `parse.decode`: string fields that are parsed in turn.
+// `parse.decode` and `parse.expandKeys`, which change the structure of a parsed line.
 import { getOrCompute } from "../../../base/memoize.ts";
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { LINE_FIELD } from "../../../conf/collect/conditions.ts";
@@ -7,6 +7,7 @@ import type { DecodeRule } from "../../../conf/collect/parse/parse-field.ts";
 import { Text } from "../encode/byte-writer.ts";
 import { convertTypes } from "./convert.ts";
 import { Fields, JSON_STRING, type Parser, STRING } from "./fields.ts";
+import { JSON_DEPTH_MAX } from "./json.ts";
 
 type Rule = DecodeRule & { readonly read: Parser | undefined };
 type JsonObject = Record<string, unknown>;
@@ -42,7 +43,7 @@ const { rawJSON, isRawJSON } = JSON as unknown as {
  */
 export function withDecoding(
   { json, lineParser }: { readonly json: Parser; readonly lineParser: Parser | undefined },
-  rules: readonly Rule[],
+  { rules, expandKeys }: { readonly rules: readonly Rule[]; readonly expandKeys: boolean },
   droppedNames: readonly string[],
 ): Parser {
   const rewritten = new Text();
@@ -55,8 +56,10 @@ export function withDecoding(
     if (error !== undefined && !readsFailures) return error;
     meter.spend((line.end - line.start) * STEPS_PER_BYTE * (rules.length + 1));
     const isParsed = error === undefined;
-    const root = !isParsed ? Object.create(null) : lineParser ? objectOf(fields) : objectIn(line.toString());
-    if (root === undefined || !applyRules(root, rules, { line, isParsed, meter })) return error;
+    const own = !isParsed ? Object.create(null) : lineParser ? objectOf(fields) : objectIn(line.toString());
+    if (own === undefined) return error;
+    const root = expandKeys ? expanded(own) : own;
+    if (!applyRules(root, rules, { line, isParsed, meter }) && !(expandKeys && isParsed)) return error;
     for (const name of droppedNames) dropCollided(root, name);
     rewritten.moveTo(Buffer.from(JSON.stringify(root)));
     const isPartial = isParsed && fields.isPartial;
@@ -103,8 +106,9 @@ function applyRules(
       isChanged ||= text.includes("\\");
       continue;
     }
-    const object = parsedBy(rule, text, meter);
-    if (object === undefined) continue;
+    const parsed = parsedBy(rule, text, meter);
+    if (parsed === undefined) continue;
+    const object = rule.expandKeys ? expanded(parsed) : parsed;
     isChanged = true;
     if (isFallback) put(root, path, text, true);
     if (remove !== undefined)
@@ -127,6 +131,27 @@ function parsedBy({ read }: Rule, text: string, meter: Meter): JsonObject | unde
   return read(value, innerFields, meter) === undefined && !innerFields.isPartial
     ? objectOf(innerFields)
     : undefined;
+}
+
+/** Copies `source` into `target`, and nests its keys with dots. A key with an empty part stays whole, and so does one that is too deep. */
+function expanded(source: JsonObject, target: JsonObject = Object.create(null), level = 0): JsonObject {
+  for (const [key, value] of Object.entries(source)) {
+    const parts = key.split(".");
+    const path = parts.includes("") || level + parts.length > JSON_DEPTH_MAX ? [key] : parts;
+    if (isObject(value) && level < JSON_DEPTH_MAX)
+      expanded(value, path.reduce(objectAt, target), level + path.length);
+    else put(target, path, value, false);
+  }
+  return target;
+}
+
+/** The object at a key, which is created if necessary. */
+function objectAt(parent: JsonObject, key: string): JsonObject {
+  const known = parent[key];
+  if (isObject(known)) return known;
+  const created: JsonObject = Object.create(null);
+  put(parent, [key], created, false);
+  return created;
 }
 
 function unescaped(text: string): string {

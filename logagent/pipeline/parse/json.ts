@@ -35,24 +35,13 @@ const LITERALS = ["true", "false", "null"].map((word) => Buffer.from(word));
 const FAILED = -1;
 
 /** Parses a line that is a JSON object (RFC 8259). It also rejects what is valid but breaks common consumers. */
-export function jsonParser(naming: Omit<FieldNaming, "pathOf">, expandsKeys = false): Parser {
-  const shapes = new ShapeTree(
-    expandsKeys
-      ? { ...naming, pathOf: expandedPath, isOpened: () => true }
-      : { ...naming, pathOf: (key) => [unescapeJson(key)] },
-  );
+export function jsonParser(naming: Omit<FieldNaming, "pathOf">): Parser {
+  const shapes = new ShapeTree({ ...naming, pathOf: (key) => [unescapeJson(key)] });
   const scanner = new JsonScanner();
   return (line, fields) => {
     fields.begin(line, shapes);
     return scanner.scan(line, fields);
   };
-}
-
-/** A key stays whole if it has an empty part, or would be nested too deeply. */
-function expandedPath(key: Buffer, level: number): readonly string[] {
-  const name = unescapeJson(key);
-  const path = name.split(".");
-  return path.includes("") || level + path.length > JSON_DEPTH_MAX ? [name] : path;
 }
 
 /** The end of the JSON number at `start`, or -1 if there is none or it overflows a double. */

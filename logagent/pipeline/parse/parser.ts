@@ -41,13 +41,13 @@ function parserOf(
   naming: Omit<FieldNaming, "pathOf">,
   droppedNames: readonly string[],
 ): Parser {
-  const { decode, ...plain } = parse;
-  if (decode !== undefined) {
+  const { decode = [], expandKeys = false, ...plain } = parse;
+  if (decode.length > 0 || expandKeys) {
     const lineParser = parse.preset === "json" ? undefined : parserOf(plain, naming, []);
     const rules = decode.map((rule) => ({ ...rule, read: rule.parser && compileParser(rule.parser, []) }));
-    return withDecoding({ json: jsonParser(naming, parse.expandKeys), lineParser }, rules, droppedNames);
+    return withDecoding({ json: jsonParser(naming), lineParser }, { rules, expandKeys }, droppedNames);
   }
-  if (parse.preset === "json") return jsonParser(naming, parse.expandKeys);
+  if (parse.preset === "json") return jsonParser(naming);
   if (parse.preset === "logfmt") return logfmtParser(naming);
   if (parse.columns !== undefined) return delimitedParser(parse, naming);
   return patternParser(expressionsOf(parse), naming);

@@ -10,8 +10,8 @@ const NO_KEY = Buffer.alloc(0);
 
 /** How a parser names and types its fields. */
 export interface FieldNaming {
-  /** Decodes a key as it is written in the line or the config. `level` is the length of its object's path. */
-  pathOf(key: Buffer, level: number): readonly string[];
+  /** Decodes a key as it is written in the line or the config. */
+  pathOf(key: Buffer): readonly string[];
   typeOf(name: string): FieldType | undefined;
   /** Whether a nested object must be split into its members. Otherwise it is one field. */
   isOpened?(name: string): boolean;
@@ -39,8 +39,6 @@ export class Shape {
   readonly type: FieldType | undefined;
   readonly #tree: ShapeTree;
   readonly #key: Buffer;
-  /** The opened object that has the field. */
-  readonly #object: Shape | undefined;
   readonly #scanned: Shape[] = [];
   /** The last result of `plusNamed`, and its argument. */
   #named: { readonly key: Buffer; readonly shape: Shape } | undefined;
@@ -55,12 +53,7 @@ export class Shape {
     this.parent = parent;
     this.depth = depth;
     this.index = parent === undefined ? -1 : parent.index + 1;
-    // The previous field is this one's object, or else it is in that object at some depth.
-    let object = parent;
-    while (object !== undefined && object.depth >= depth) object = object.#object;
-    this.#object = object;
-    const outer = object?.path ?? [];
-    this.path = parent === undefined ? [] : [...outer, ...naming.pathOf(key, outer.length)];
+    this.path = parent === undefined ? [] : [...parent.path.slice(0, depth), ...naming.pathOf(key)];
     this.name = this.path.join(".");
     this.type = naming.typeOf(this.name);
     this.isOpened = naming.isOpened?.(this.name) ?? false;

@@ -97,12 +97,11 @@ export class JsonEncoder {
     const renamed = Object.entries(renameFields).flatMap(([from, to]) => [to === "" ? `${from}.` : from, to]);
     const copied = this.#entry.copyFields?.flatMap(({ from, to }) => [from, to]) ?? [];
     const prefix = parse?.target === undefined ? "" : `${parse.target}.`;
-    // A renamed object is merged with the fields at its new place, so it needs their names under its old one.
+    // A renamed object is merged with the schema's fields at its new place, so it needs their names under its old one.
+    const finalNames = own.map((name) => (Object.hasOwn(renameFields, name) ? renameFields[name]! : name));
     const merged = Object.entries(renameFields).flatMap(([from, to]) =>
-      [...own, ...renamed, ...copied].flatMap((name) =>
-        to === "" || name.startsWith(`${to}.`)
-          ? `${from}.${to === "" ? name : name.slice(to.length + 1)}`
-          : [],
+      finalNames.flatMap((name) =>
+        to === "" ? `${from}.${name}` : name.startsWith(`${to}.`) ? from + name.slice(to.length) : [],
       ),
     );
     const inRecord = [
@@ -211,9 +210,11 @@ export class JsonEncoder {
     const rules = { ...this.#entry, keepFields: keepFields?.concat(line.map(({ path }) => path.join("."))) };
     // A line's objects are not merged with the metadata, so that it can't add labels.
     const reserved = new Set(contents.metadata.map(({ path }) => path[0]));
-    const parsed = parsedMembers(shape, parse?.target).map((one) =>
-      parse?.target === undefined ? { ...one, path: avoiding(reserved, one.path) } : { ...one, reserved },
-    );
+    const parsed = parsedMembers(shape, parse?.target).map((one) => ({
+      ...one,
+      path: parse?.target === undefined ? avoiding(reserved, one.path) : one.path,
+      reserved,
+    }));
     const members = reshape(
       [...withoutOverwritten({ own: [...own, ...stamp, ...offset], parsed }, rules), ...parsed],
       rules,

@@ -35,9 +35,10 @@ export function reshape(members: readonly Member[], rules: FieldRules): readonly
     }
     const isIn = (name: string) => pathBelow(one.path, name) !== undefined;
     const rename = renames.find(([name]) => isIn(name));
-    // A name also covers the members that lost it in a collision, unless they are renamed.
+    // A name also covers the members that lost it in a collision, unless they are renamed by their new name.
+    const wasIn = (name: string) => pathBelow(members[index]!.path, name) !== undefined;
     const covers = (name: string) =>
-      isIn(name) || (rename === undefined && pathBelow(members[index]!.path, name) !== undefined);
+      isIn(name) || (wasIn(name) && (rename === undefined || wasIn(rename[0])));
     const isKept = (keepFields?.some(covers) ?? true) || rename !== undefined;
     if (!one.isRequired && (!isKept || dropFields.some(covers))) continue;
     const path = rename && renamedPath(one, rename);

@@ -27,6 +27,37 @@ suite("the json parser", () => {
     assert.deepEqual(expanded(whole), whole);
   });
 
+  test("keeps a line's keys if expandKeys would nest it too deeply", () => {
+    const line = { [`${"a.".repeat(15)}b`]: { c: { d: { e: { f: 1 } } } } };
+    assert.deepEqual(parsed({ ...JSON_LINES, expandKeys: true }, JSON.stringify(line)), line);
+  });
+
+  test("expands keys before the other rules, so that none of them misses a field", () => {
+    const parse = { ...JSON_LINES, expandKeys: true, decode: [{ field: "http.body" }] };
+    const wide = Object.fromEntries(Array.from({ length: 1001 }, (_, index) => [`k${index}`, 1]));
+    const line = { "http.body": '{"password":"x","a.b":1}', user: "bob", "user.password": "x", wide };
+    const [text = ""] = shippedTexts(
+      { parse, dropFields: ["http.body.password", "user.password"] },
+      JSON.stringify(line),
+    );
+    assert.doesNotMatch(text, /password/);
+    assert.partialDeepStrictEqual(JSON.parse(text), { http: { body: { "a.b": 1 } }, user: "bob", wide });
+    assert.deepEqual(
+      shippedTexts({ parse, excludeWhen: [{ user: { exists: true } }] }, '{"user.name":"x"}'),
+      [],
+    );
+  });
+
+  test("drops a repeated key of an object that is renamed", () => {
+    const rules = { renameFields: { app: "" }, dropFields: ["app.password"] };
+    const [text = ""] = shippedTexts(
+      { parse: { ...JSON_LINES, target: "app" }, ...rules },
+      '{"password":1,"password":2,"a":3}',
+    );
+    assert.doesNotMatch(text, /password/);
+    assert.equal(JSON.parse(text).a, 3);
+  });
+
   test("merges a renamed object with the fields at its new place", () => {
     const rules = { schema: "filebeat", keepFields: ["log.offset"], renameFields: { app: "" } };
     assert.deepEqual(parsed({ ...JSON_LINES, target: "app" }, '{"log":{"level":"info"}}', rules), {

@@ -79,8 +79,16 @@ suite("reshaping", () => {
     for (const rules of [{ parse }, { parse: { ...parse, target: "app" }, renameFields: { app: "" } }]) {
       const record = JSON.parse(ship(entryOf(rules), line, { metadata }).records[0]?.value ?? "");
       assert.deepEqual(record.kubernetes.labels, { app: "shop" });
-      assert.deepEqual(record._kubernetes, { labels: { tier: "gold" } });
+      assert.equal(record._kubernetes.labels.tier, "gold");
     }
+    const nested = Buffer.from('{"d":{"kubernetes":{"labels":{"tier":"gold"}},"labels":{"tier":"gold"}}}\n');
+    const entry = entryOf({
+      parse: JSON_LINES,
+      renameFields: { d: "", "kubernetes.pod": "labels.pod" },
+      copyFields: [{ from: "kubernetes.labels.app", to: "app" }],
+    });
+    const record = JSON.parse(ship(entry, nested, { metadata }).records[0]?.value ?? "");
+    assert.deepEqual([record.kubernetes.labels, record.labels], [{ app: "shop" }, { pod: "b" }]);
   });
 
   test("objects with the same name are merged, and a dotted key counts as nested", () => {
