@@ -10,7 +10,7 @@ import { checkMetadataFields, metadataFields } from "../metadata-fields.ts";
 import { pathWarnings } from "../warnings.ts";
 import type { EntryFinding, InputSchema } from "./input-schema.ts";
 
-const EXCLUDED_PATTERNS_MAX = 64;
+export const EXCLUDED_PATTERNS_MAX = 64;
 const DAY_MS = 86_400_000;
 const YEAR_SECONDS = 31_536_000;
 

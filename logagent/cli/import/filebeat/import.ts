@@ -31,9 +31,11 @@ const NOTES = [
 export function importFilebeat(file: string, environment: Environment): Conversion {
   const files = openConfig(file, /^filebeat.*\.ya?ml$/);
   const written = readOptions(files.main);
-  const variables = { ...configVariables(written, files), ...environment };
+  const references = referableValues(written, files);
   const expand = (options: readonly Option[]) =>
-    options.map((option) => expandVariables(option, { ...variables, ...discoveryVariables(option) }));
+    options.map((option) =>
+      expandVariables(option, references, { ...environment, ...discoveryVariables(option) }),
+    );
   const main = expand(written);
   const external = ["inputs", "prospectors", "modules"].flatMap((kind) =>
     externalItems(new Scope(main).at(`filebeat.config.${kind}`), files),
@@ -78,13 +80,13 @@ export function importFilebeat(file: string, environment: Environment): Conversi
 }
 
 /** A variable can name another option. */
-function configVariables(options: readonly Option[], { directory }: ConfigFiles): Environment {
+function referableValues(options: readonly Option[], { directory }: ConfigFiles): Record<string, unknown> {
   const plain = options.filter(({ value }) => value !== null && !String(value).includes("${"));
   const names = plain.filter(({ key }) => !/password|passphrase|secret|token|\.key$/i.test(key));
   return {
     "path.home": resolve(directory),
     "path.config": resolve(directory),
-    ...Object.fromEntries(names.map(({ key, value }) => [key, String(value)])),
+    ...Object.fromEntries(names.map(({ key, value }) => [key, value])),
   };
 }
 
@@ -133,17 +135,14 @@ function addBeatFields(root: Scope, { input, record }: Draft): void {
     "agent.type": "filebeat",
     "agent.version": VERSION,
   };
-  for (const [field, text] of Object.entries(builtIn)) {
-    const path = pathOf(field);
-    // A field that the input has set stays.
-    if (record.has(path)) record.add(undefined, { kind: "schema", name: field });
-    else {
-      record.addFromSchema({ [field]: { text } });
-      if (name && path[1] === "name") record.set(path, name);
-      // Filebeat doesn't replace a line's own value. ECS loggers write these two.
-      if (field === "ecs.version" || field === "host.name") record.allowOverwrite(path);
-    }
-  }
+  // Filebeat replaces neither a field that the input has set, nor a line's own. ECS loggers write the two below.
+  const unset = Object.keys(builtIn).filter((field) => !record.has(pathOf(field)));
+  for (const [field, text] of Object.entries(builtIn))
+    record.add(unset.includes(field) ? pathOf(field) : undefined, { kind: "schema", name: field, text });
+  for (const field of ["host.name", "agent.name"])
+    if (name && unset.includes(field)) record.set(pathOf(field), name);
+  for (const field of ["ecs.version", "host.name"])
+    if (unset.includes(field)) record.allowOverwrite(pathOf(field));
   // Filebeat 8 removed this field.
   if (readsField(root, "agent.hostname")) record.set(["agent", "hostname"], ofHost.text);
   if (input.flag("publisher_pipeline.disable_host")) record.remove(["host"]);

@@ -178,7 +178,10 @@ function convertFile(input: Scope, type: string, draft: Draft, root: Scope): voi
     if (messageKey !== undefined && !joinsDockerLines)
       json
         .at("message_key")
-        .mark("differs", "its value keeps a trailing newline, and a line without it gets no empty one");
+        .mark(
+          "differs",
+          "its value keeps its type and a trailing newline, and a line without it gets no empty one",
+        );
     if (isFilestream && messageKey !== undefined && messageKey !== "message")
       record.copy({ from: pathOf(messageKey), to: ["message"] });
     claimUnknown(json, "json");

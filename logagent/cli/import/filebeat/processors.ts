@@ -19,6 +19,8 @@ type Processor = (options: Scope, draft: Draft) => void;
 
 /** Filebeat adds these when it encodes an event, so no processor removes them. */
 const PROTECTED = ["@timestamp", "@metadata", "type"];
+const COLLISION_NOTE =
+  "a key that the record has already gets a leading underscore, unless it is in `overwriteFields`";
 const CONVERT_TYPES: ReadonlyMap<string, FieldType> = new Map([
   ["string", "string"],
   ["integer", "integer"],
@@ -106,13 +108,19 @@ export function parseJson(
   const overwrites = options.flag("overwrite_keys") && target.length === 0;
   const line = record.candidates(["message"]);
   if (!keepsLine || overwrites) record.removeLine();
-  draft.parsing.parseLine({ preset: "json" }, target);
+  draft.parsing.parseLine(
+    { preset: "json", ...(options.flag("expand_keys") && { expandKeys: true }) },
+    target,
+  );
   // An input decodes before Filebeat adds `fields`, and a processor afterwards.
   if (keepsLine && overwrites) {
     record.keepReplaceableLine();
     options
       .at("overwrite_keys")
-      .mark("differs", "if a line's JSON has no `message`, later steps don't copy or parse the line");
+      .mark(
+        "differs",
+        "a later step that copies or parses `message` skips the lines whose JSON has no `message`",
+      );
     record.demoteStatics(options.at("overwrite_keys"));
     record.setCandidates(["message"], [...record.candidates(["message"]), ...line], options);
   }
@@ -122,9 +130,9 @@ export function parseJson(
     // Filebeat never copies these two, and keeps its own `message` unless it may overwrite it.
     for (const name of ["@timestamp", "@metadata", ...(keepsLine && !overwrites ? ["message"] : [])])
       record.removeParsed([name]);
-    options.mark("differs", "a key that the record has already gets a leading underscore");
+    options.mark("differs", COLLISION_NOTE);
   }
-  claimDecoderOptions(options, draft);
+  claimDecoderOptions(options);
 }
 
 /** With `isFollowed`, the item is in a branch of an `if`, and its failure would skip the rest of that branch. */
@@ -346,6 +354,7 @@ function decodeField(options: Scope, draft: Draft, { path, target }: Record<"pat
   draft.parsing.decode(path, {
     target,
     overwrite: overwritesKeys || target.length > 0,
+    expandKeys: options.flag("expand_keys"),
     discarded: keepsMessage ? ["message"] : [],
   });
   if (target.length === 0) {
@@ -354,14 +363,13 @@ function decodeField(options: Scope, draft: Draft, { path, target }: Record<"pat
       draft.record.demoteStatics(options.at("overwrite_keys"));
     }
     for (const name of ["@timestamp", "@metadata"]) draft.record.removeParsed([name]);
-    options.mark("differs", "a key that the record has already gets a leading underscore");
+    options.mark("differs", COLLISION_NOTE);
   }
   options.mark("differs", "a string that is not a JSON object stays as it is, without `error`");
-  claimDecoderOptions(options, draft);
+  claimDecoderOptions(options);
 }
 
-function claimDecoderOptions(options: Scope, { parsing }: Draft): void {
-  if (options.flag("expand_keys")) parsing.expandKeys();
+function claimDecoderOptions(options: Scope): void {
   options.at("document_id").mark("unsupported", "logagent doesn't set `@metadata._id`");
 }
 

@@ -8,6 +8,9 @@ import { yamlOptions } from "../source/yaml-options.ts";
 /** `${NAME}`, `${NAME:default}` and `${NAME:?message}`. A default may contain one further variable. */
 const VARIABLE =
   /\$(?<escaped>\$\{)|\$\{(?<name>[\w.-]+)(?::\?[^}]*|:(?<fallback>(?:\$\{[^}]*\}|[^}])*))?\}/g;
+/** The options that can be lists, or whose type matters. A value from the keystore is never parsed, so the others stay text. */
+const TYPED_OPTIONS =
+  /(^|\.)((fields|labels|equals)\.|(paths|hosts|tags|ids|fields|certificate_authorities|(in|ex)clude_(lines|files))$)/;
 /** An item of a comma-separated list. */
 const ITEM = /\s*(?:"([^"]*)"|'([^']*)'|([^,]+))\s*(?:,|$)/g;
 
@@ -21,14 +24,22 @@ export function readOptions(file: ConfigFile): Option[] {
   });
 }
 
-/** Filebeat parses a value again after it has expanded a variable, so the result can be a list, number or boolean. */
-export function expandVariables(option: Option, variables: Environment): Option {
-  const expanded = expandOption(option, VARIABLE, variables);
-  const written = [option.value].flat();
-  const items = [expanded.value]
-    .flat()
-    .map((item, index) => (/(?<!\$)\$\{/.test(String(written[index])) ? parseValue(String(item)) : item));
-  return { ...expanded, value: Array.isArray(option.value) ? items.flat() : items[0] };
+/**
+ * Expands the variables of the environment, and the references to other options. Filebeat parses a value from the
+ * environment, so it can be a list, number or boolean.
+ */
+export function expandVariables(
+  option: Option,
+  references: Readonly<Record<string, unknown>>,
+  environment: Environment,
+): Option {
+  const { key, value } = option;
+  const texts = Object.entries(references).map(([name, one]) => [name, String(one)]);
+  const expanded = expandOption(option, VARIABLE, { ...Object.fromEntries(texts), ...environment });
+  if (typeof value !== "string" || !/(?<!\$)\$\{/.test(value)) return expanded;
+  const name = /^\$\{([\w.-]+)(?::.*)?\}$/.exec(value)?.[1] ?? "";
+  if (Object.hasOwn(references, name) && !environment[name]) return { ...expanded, value: references[name] };
+  return TYPED_OPTIONS.test(key) ? { ...expanded, value: parseValue(String(expanded.value)) } : expanded;
 }
 
 function parseValue(text: string): unknown {

@@ -5,11 +5,11 @@ import {
   convertGlob,
   type Draft,
   FILE_PATH,
-  GZIP_NOTE,
   OLD_FILE_NOTE,
+  reportGzip,
   type Settings,
 } from "../target/draft.ts";
-import { excludedGlobs } from "../target/wildcards.ts";
+import { convertExcludes } from "../target/excludes.ts";
 import { decodersOf } from "./decoders.ts";
 import {
   applyMultiline,
@@ -58,15 +58,24 @@ export function sourcesOf(input: Scope, directory: string): Settings[] {
     /^(host|port|listen|ipv6|net|tls|windows)(\.|$)/,
   );
   const paths = input.at("path");
-  // Fluent Bit's glob(3) has no `**`.
-  const globs = paths
+  const globs = patternsOf(paths);
+  if (globs.length === 0) throw new Unsupported("the input has no Path");
+  return globs.map((written) => {
+    reportGzip(written, paths);
+    const path = convertGlob(written, paths, directory);
+    const excludePaths = input
+      .at("exclude_path")
+      .attempt((option) => convertExcludes(option, patternsOf(option), { written, path, directory }));
+    return { path, ...(excludePaths?.length && { excludePaths }) };
+  });
+}
+
+/** Fluent Bit's glob(3) and fnmatch(3) have no `**`. */
+function patternsOf(option: Scope): string[] {
+  return option
     .list()
     .flatMap(commaList)
-    .map((glob) => glob.replace(/\*{2,}/g, "*"));
-  if (globs.length === 0) throw new Unsupported("the input has no Path");
-  for (const glob of globs)
-    if (/(\.gz|\*)$/.test(glob)) paths.mark(glob.endsWith("*") ? "differs" : "unsupported", GZIP_NOTE);
-  return globs.map((glob) => ({ path: convertGlob(glob, paths, directory) }));
+    .map((pattern) => pattern.replace(/\*{2,}/g, "*"));
 }
 
 interface TailContext {
@@ -82,13 +91,6 @@ export function convertTail(input: Scope, draft: Draft, context: TailContext): v
   const newFiles = input.at("read_newly_discovered_files_from_head");
   if (!newFiles.flag("", true) && settings.from === "end")
     newFiles.mark("unsupported", "logagent reads a file that appears later from its beginning");
-  const excluded = input.at("exclude_path").attempt((scope) =>
-    scope
-      .list()
-      .flatMap(commaList)
-      .flatMap((pattern) => excludedGlobs(pattern, settings.path ?? "")),
-  );
-  if (excluded?.length) settings.excludePaths = [...(settings.excludePaths ?? []), ...excluded];
   settings.ignoreOlderThanSeconds = input.at("ignore_older").attempt(seconds);
   if (settings.ignoreOlderThanSeconds !== undefined) input.at("ignore_older").mark("differs", OLD_FILE_NOTE);
   settings.encoding = input.either("generic.encoding", "unicode.encoding").attempt(convertEncoding);

@@ -25,7 +25,8 @@ export function splitSource(settings: Settings, tag: string, plugins: readonly S
     return isExact ? { plugin, path: directory + file } : [];
   });
   const paths = [...new Set(selections.map(({ path }) => path))];
-  const rest = paths.length > 0 ? { ...settings, excludePaths: paths } : settings;
+  const rest =
+    paths.length > 0 ? { ...settings, excludePaths: [...paths, ...(settings.excludePaths ?? [])] } : settings;
   return [
     ...paths.map((path) => ({ settings: { ...settings, path }, skipped: [] })),
     { settings: rest, skipped: selections.map(({ plugin }) => plugin) },

@@ -59,8 +59,6 @@ export interface Settings {
 export const SYSLOG_ZONE_NOTE =
   "with `timeZone`, a timestamp in the text of a message can replace that of its header";
 
-export const GZIP_NOTE = "logagent reads a gzip file only to finish a rotated log";
-
 export const OLD_FILE_NOTE = "once an old file is written to again, its earlier lines are shipped too";
 
 /** The path of the file, in `fields` and `key`. */
@@ -366,6 +364,13 @@ export function convertGlob(glob: string, scope: Scope, directory: string): stri
   if (!isAbsolute(escaped))
     scope.mark("differs", "a relative path now starts at the config's directory, not the working directory");
   return resolve(directory, escaped);
+}
+
+/** For a shipper that decompresses the files that its glob matches. */
+export function reportGzip(glob: string, scope: Scope): void {
+  const note = "logagent reads a gzip file only to finish a rotated log";
+  if (glob.endsWith(".gz")) scope.mark("unsupported", note);
+  else if (glob.endsWith("*")) scope.mark("differs", note);
 }
 
 export function convertEncoding(scope: Scope): string | undefined {

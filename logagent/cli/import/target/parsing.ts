@@ -18,6 +18,7 @@ export interface Decoding {
   readonly remove?: ("field" | "others")[];
   readonly target: Path;
   readonly overwrite: boolean;
+  readonly expandKeys?: boolean;
   /** Keys that the old shipper discards in this step, as it did when it parsed the line. */
   readonly discarded?: readonly string[];
 }
@@ -94,6 +95,7 @@ export class Parsing {
       ...(parser && { parser }),
       target: holder ?? target.slice(root.length).join("."),
       overwrite,
+      ...(decoding.expandKeys && { expandKeys: true }),
       ...(remove.length > 0 && { remove }),
     };
     this.#requireUnused(
@@ -139,11 +141,6 @@ export class Parsing {
   /** Replaces the backslash escapes in a field of the line's parser. */
   unescape(field: string): void {
     this.#addRule({ field, unescape: true });
-  }
-
-  /** Turns the JSON keys with dots into nested objects. */
-  expandKeys(): void {
-    this.#parse = { ...this.#parse, expandKeys: true };
   }
 
   /** Notes that a pod can choose another parser instead of the steps so far. */

@@ -316,7 +316,8 @@ export class RecordModel {
   keep(paths: readonly Path[]): void {
     if (this.#unknownNames !== undefined)
       throw new Unsupported("it depends on an earlier step that was not converted");
-    for (const path of paths) if (!this.#hasExactly(path)) this.#split(path);
+    const isReplaceable = (path: Path) => this.#replaceable.some((field) => isSame(field.path, path));
+    for (const path of paths) if (!this.#hasExactly(path) || isReplaceable(path)) this.#split(path);
     this.#fields = this.#fields.filter((field) => paths.some((path) => startsWith(field.path, path)));
     this.#keepCandidates((own) => paths.some((path) => startsWith(own, path)));
   }

@@ -1,9 +1,5 @@
 // Comparisons of patterns, for deciding at import time what the old shipper decided for each file or record.
 import { compileGlob, matchesAny } from "../../../../base/patterns/glob.ts";
-import { Unsupported } from "../source/options.ts";
-
-/** Each `*` of an excluded pattern doubles its globs. */
-const STARS_MAX = 8;
 
 export function escapeRegex(text: string): string {
   return text.replace(/[\\^$.|?*+()[\]{}]/g, "\\$&");
@@ -56,23 +52,6 @@ export function matchesAllOf(glob: string, matches: (path: string) => boolean): 
       ),
     ),
   );
-}
-
-/**
- * The `excludePaths` for a pattern of Fluent Bit or Vector. They match it against the whole path, and its `*` also matches
- * a slash. `path` is the entry's glob.
- */
-export function excludedGlobs(written: string, path: string): string[] {
-  const pattern = written.replace(/\{([^{}]*,[^{}]*)\}/g, "\\{$1\\}").replace(/^\*\*\//, "/**/");
-  if (!/^[*/]/.test(pattern)) return [];
-  // In `excludePaths`, a directory's name would also exclude its files.
-  if (!/[*?[]/.test(pattern)) return globsOverlap(pattern.replace(/\/$/, ""), path) ? [pattern] : [];
-  const [, root = "", below = pattern] = /^(\*+)(.*)$/s.exec(pattern) ?? [];
-  const [start = "", ...rest] = below.split(/(?<!\*)\*(?!\*)/);
-  if (rest.length > STARS_MAX) throw new Unsupported(`a pattern has more than ${STARS_MAX} wildcards`);
-  let globs = [root === "" ? start : `/**/*${start}`];
-  for (const text of rest) globs = globs.flatMap((glob) => [`${glob}*${text}`, `${glob}*/**/*${text}`]);
-  return globs.filter((glob, index) => index === 0 || globsOverlap(glob, path));
 }
 
 /** Expands `{a,b}`. */

@@ -1,6 +1,5 @@
 // Follows the source of Vector 0.56. test/interop/import compares the file source and the kafka sink with the real program.
 
-import { resolve } from "node:path";
 import { parse, TomlError } from "smol-toml";
 import { type ConfigFile, openConfig } from "../source/config-files.ts";
 import { commaList, importError, type Option, REASONS, Scope, Unsupported } from "../source/options.ts";
@@ -11,10 +10,11 @@ import {
   convertGlob,
   Draft,
   FILE_PATH,
-  GZIP_NOTE,
   OLD_FILE_NOTE,
+  reportGzip,
   type Settings,
 } from "../target/draft.ts";
+import { convertExcludes } from "../target/excludes.ts";
 import {
   convertBrokers,
   convertCompression,
@@ -33,7 +33,7 @@ import type { Conversion } from "../target/plan.ts";
 import { POD_LOGS } from "../target/pod-globs.ts";
 import { checkedPattern, not, type Predicate } from "../target/predicates.ts";
 import { type Path, refuseSecret } from "../target/record.ts";
-import { excludedGlobs, matchesWildcard } from "../target/wildcards.ts";
+import { matchesWildcard } from "../target/wildcards.ts";
 import { convertJournald, convertSyslog } from "./message-sources.ts";
 import { convertTransform, expandTemplate, pathOf, refusalOf } from "./transforms.ts";
 
@@ -209,11 +209,11 @@ function convertSource(source: Scope, sink: Sink, directory: string): Draft[] {
     const path = convertGlob(glob, include, directory);
     if (/[*?[]/.test(glob))
       include.mark("differs", "wildcards are case-sensitive, and skip names that start with a dot");
-    if (/(\.gz|\*)$/.test(glob)) include.mark(glob.endsWith("*") ? "differs" : "unsupported", GZIP_NOTE);
-    const excludePaths = source.list("exclude").flatMap((pattern) => {
-      // Vector matches it against the path as `include` spells it.
-      const isRelative = !glob.startsWith("/") && !/^[*/]/.test(pattern);
-      return excludedGlobs(isRelative ? resolve(directory, pattern) : pattern, path);
+    reportGzip(glob, include);
+    const excludePaths = convertExcludes(source.at("exclude"), source.list("exclude"), {
+      written: glob,
+      path,
+      directory,
     });
     return convertFile(source, start({ path, ...(excludePaths.length > 0 && { excludePaths }) }));
   });

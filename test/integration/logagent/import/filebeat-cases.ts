@@ -956,6 +956,23 @@ const CASES: readonly FilebeatCase[] = [
       { message: "hidden", a: 2 },
     ],
   },
+  {
+    name: "decode-overwrite-keep",
+    input:
+      'fields: {env: prod}, fields_under_root: true, processors: [{decode_json_fields: {fields: [message], target: "", overwrite_keys: true}}, {include_fields.fields: [message, env]}, {add_fields: {target: "@metadata", fields.pipeline: decode-overwrite-keep}}]',
+    lines: ['{"message":"m","env":"dev"}', '{"message":"m"}'],
+    records: [
+      { message: "m", env: "dev", lacks: ["input.type", "log.file.path", "log.offset"] },
+      { message: "m", env: "prod", lacks: ["input.type", "log.file.path", "log.offset"] },
+    ],
+  },
+  {
+    name: "expand-one-decoder",
+    input:
+      "json: {keys_under_root: true, expand_keys: true}, processors: [{decode_json_fields.fields: [http.body]}, {decode_json_fields: {fields: [extra], expand_keys: true}}]",
+    lines: [String.raw`{"http.body": "{\"a.b\":1}", "extra": "{\"c.d\":2}"}`],
+    records: [{ http: { body: { "a.b": 1 } }, extra: { c: { d: 2 } } }],
+  },
 ];
 
 export const FILEBEAT: Comparison<FilebeatCase> = {

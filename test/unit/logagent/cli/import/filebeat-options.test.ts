@@ -206,3 +206,16 @@ test("importFilebeat() ignores inputs that are indented below `filebeat.config`,
   assert.equal(whole(result).length, 1);
   assert.deepEqual(result.unnecessary, ["filebeat.config.filebeat.inputs.0.paths"]);
 });
+
+test("importFilebeat() doesn't parse the value of another option, or of a variable in a pattern", () => {
+  const [entry] = whole(
+    filebeat(
+      `card: 'c[0-9]{2,4}'\ncode: '010'\n${INPUT}  exclude_lines: "\${card}"\n  include_lines: ["\${LEVEL}"]\n  fields.code: "\${code}"\n${OUTPUT}`,
+      { LEVEL: "x{1,2}" },
+    ),
+  );
+  assert.deepEqual(
+    [entry.exclude, entry.include, entry.fields.code],
+    [["^$", "c[0-9]{2,4}"], ["x{1,2}"], "010"],
+  );
+});

@@ -130,3 +130,17 @@ test("importFluentBit() skips the options that have no effect, and refuses them 
 test("importFluentBit() refuses a Path of gzip files", () => {
   assert.deepEqual(fluentBit(TAIL.replace("a.log", "*.gz") + KAFKA).unsupported, ["input.0.path"]);
 });
+
+test("importFluentBit() excludes by a relative pattern, by `**`, and by many wildcards", () => {
+  const excluding = (path: string, pattern: string) =>
+    fluentBit(`[INPUT]\n  Name tail\n  Path ${path}\n  Exclude_Path ${pattern}\n${KAFKA}`);
+  const [relative] = whole(excluding("logs/*.log", "logs/secret.log"));
+  assert.deepEqual(relative.excludePaths, [relative.path.replace("*", "secret")]);
+  assert.deepEqual(whole(excluding("/l/*/*.log", "/l/**.log"))[0].excludePaths, [
+    "/l/*.log",
+    "/l/*/**/*.log",
+  ]);
+  const many = excluding("/l/*/*/*/*/*/*/*/*.log", "/l/*_*_*_*_*_*_*.log");
+  assert.deepEqual(whole(many)[0].excludePaths, ["/l/*_*_*_*_*_*_*.log"]);
+  assert.deepEqual(many.differs, ["input.0.exclude_path"]);
+});
