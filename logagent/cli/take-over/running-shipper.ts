@@ -6,8 +6,8 @@ import { statOf } from "../../inputs/file/fs/stat.ts";
 import { keyOf } from "../../state/checkpoints/checkpoint.ts";
 
 /**
- * Describes a process with one of these names that has one of these files open, or whose open files are hidden from this
- * user. Another instance, which reads other files, may keep running.
+ * Describes a process whose name contains one of these names, such as `filebeat-8.19`, and that has one of these files open, or
+ * whose open files are hidden from this user. Another instance, which reads other files, may keep running.
  */
 export function findRunningShipper({
   names,
@@ -20,7 +20,7 @@ export function findRunningShipper({
   }
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     const [, name = "", state] = /^\d+ \((.*)\) (\S)/s.exec(textOf(`/proc/${pid}/stat`) ?? "") ?? [];
-    if (!names.includes(name) || state === "Z") continue;
+    if (!names.some((one) => name.includes(one)) || state === "Z") continue;
     const descriptors = unlessSystemError(() => readdirSync(`/proc/${pid}/fd`));
     if (descriptors === undefined)
       return `process ${pid} (${name}) is running, and only root can see what it reads`;

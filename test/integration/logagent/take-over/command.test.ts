@@ -57,16 +57,17 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), offset]]);
   });
 
-  test("refuses while the old shipper has one of the files open", async () => {
-    const { host, log } = hostWithLog();
-    const args = vector("checksum")(host.state, log.positions);
-    const script = `process.title = "vector"; fs.openSync(${JSON.stringify(log.path())}); console.log("ready"); setInterval(() => {}, 1e6)`;
-    await using shipper = await startProcess(process.execPath, ["-e", script], { readyLine: "ready" });
-    const { code, stderr } = await host.takeOver(...args);
-    assert.equal(code, 1);
-    assert.match(stderr, new RegExp(`process ${shipper.pid} `));
-    assert.equal(fs.existsSync(host.dataDir), false);
-  });
+  for (const name of ["vector", "vector-0.56"])
+    test(`refuses while the old shipper, named ${name}, has one of the files open`, async () => {
+      const { host, log } = hostWithLog();
+      const args = vector("checksum")(host.state, log.positions);
+      const script = `process.title = "${name}"; fs.openSync(${JSON.stringify(log.path())}); console.log("ready"); setInterval(() => {}, 1e6)`;
+      await using shipper = await startProcess(process.execPath, ["-e", script], { readyLine: "ready" });
+      const { code, stderr } = await host.takeOver(...args);
+      assert.equal(code, 1);
+      assert.match(stderr, new RegExp(`process ${shipper.pid} `));
+      assert.equal(fs.existsSync(host.dataDir), false);
+    });
 
   test("writes the checkpoints of each sink, from --collect, as the owner of the data directory", async () => {
     const { host, log, offset } = hostWithLog();
