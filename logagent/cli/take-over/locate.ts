@@ -117,6 +117,12 @@ export class Locator {
     const plain = this.filesOf(path).filter(
       (file) => !isCompressedName(file.path) && existed(file, position),
     );
+    // If the shipper's glob matches rotated names, the position is that of the rotated file, and not of the live one.
+    if (plain.some(({ logPath }) => logPath !== path))
+      return plain.filter(
+        ({ path: now, stats }) =>
+          now === path && (!wasRenamed(stats) || msOf(stats.ctimeNs) <= position.existedAtMs),
+      );
     const wasAtPath = (file: LogFile) =>
       file.role === "rotated" && msOf(file.stats.ctimeNs) >= position.existedAtMs;
     const file = plain.find(({ role }) => role === "live") ?? plain.findLast(wasAtPath);

@@ -21,6 +21,9 @@ const LOG_FILE = "log.json";
 const SNAPSHOT_NAME = /^(\d+)\.json$/;
 /** Where the registry may be, below the directory that the user names. */
 const PLACES = ["", "filebeat", "registry/filebeat"];
+/** `filestream::<input ID>::<identity>::<value>`. A container parser appends the stream that it selects. */
+const FILESTREAM_KEY =
+  /^filestream::.*?::(native|inode_marker|path|fingerprint)::(.+?)(?:-stdout|-stderr)?$/s;
 const FINGERPRINT_BYTES = 1024;
 /** A `ttl` of 0 marks a removed state, and -2 one that no `log` input has claimed since the last start. */
 const STALE_TTLS: readonly unknown[] = [0, -2];
@@ -54,13 +57,15 @@ const filestreamState = z.object({
   cursor: z.object({ offset }).nullish(),
   updated: timeMs.optional(),
   ttl: z.unknown().optional(),
-  meta: z.object({
-    source: z.string(),
-    identifier_name: z.enum(["native", "inode_marker", "path", "fingerprint"]),
-    /** A file that is too short for a full fingerprint has its bytes here, in hex, or else their number. */
-    fingerprint: z.string().optional(),
-    fingerprint_len: offset.optional(),
-  }),
+  /** Null if Filebeat has started the state without a "create" event, as it does after a rename with `path` identity. */
+  meta: z
+    .object({
+      source: z.string(),
+      /** A file that is too short for a full fingerprint has its bytes here, in hex, or else their number. */
+      fingerprint: z.string().optional(),
+      fingerprint_len: offset.optional(),
+    })
+    .nullish(),
 });
 
 const snapshot = z.array(z.looseObject({ _key: z.string().optional() }));
@@ -159,7 +164,6 @@ function ofLogInput(state: unknown): Position | undefined {
   );
 }
 
-/** The key is `filestream::<input ID>::<identity>::<value>`. A container parser appends `-stdout` or `-stderr`. */
 function ofFilestream(
   key: string,
   state: unknown,
@@ -168,30 +172,30 @@ function ofFilestream(
   const { data } = filestreamState.safeParse(state);
   if (data === undefined) return undefined;
   const { meta, cursor, updated, ttl } = data;
+  const [, identity, value = ""] = FILESTREAM_KEY.exec(key) ?? [];
   const position = {
-    path: meta.source,
+    path: meta?.source,
     offset: cursor?.offset ?? 0,
     updatedAtMs: updated,
     isStale: STALE_TTLS.includes(ttl),
   };
-  switch (meta.identifier_name) {
+  switch (identity) {
     case "path":
-      return position;
+      return { ...position, path: position.path ?? value };
     case "native":
     case "inode_marker": {
-      const [, ino, dev] = /::(?:native|inode_marker)::(\d+)-(\d+\b)?/.exec(key) ?? [];
+      const [, ino, dev] = /^(\d+)-(\d+\b)?/.exec(value) ?? [];
       if (ino === undefined) return undefined;
-      const hasDevice = meta.identifier_name === "native" && dev !== undefined;
+      const hasDevice = identity === "native" && dev !== undefined;
       return { ...position, ino: BigInt(ino), dev: hasDevice ? BigInt(dev) : undefined };
     }
     case "fingerprint": {
-      const [, value] = /::fingerprint::([\da-f]{64})/.exec(key) ?? [];
-      const shortBytes = meta.fingerprint_len ?? (meta.fingerprint?.length ?? 0) / 2;
+      const shortBytes = meta?.fingerprint_len ?? (meta?.fingerprint?.length ?? 0) / 2;
       const method = shortBytes > 0 ? methods.short(shortBytes) : methods.full;
-      return value === undefined ? undefined : { ...position, fingerprint: { method, value } };
+      return /^[\da-f]{64}$/.test(value) ? { ...position, fingerprint: { method, value } } : undefined;
     }
     default:
-      return meta.identifier_name satisfies never;
+      return undefined;
   }
 }
 

@@ -179,6 +179,28 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     assert.deepEqual([code, offsetsIn(host.dataDir)], [3, [[log.path(), offset / 2]]]);
   });
 
+  test("Filebeat: applies the path identity of a rotated name to that file, also without metadata", async () => {
+    const { host, log } = hostWithLog();
+    host.configure([{ path: log.path("app.log*"), topic: "app" }]);
+    log.rename("app.log", "app.log.1");
+    log.write(50);
+    await nextTick();
+    const [rotated, live] = [log.ship("app.log.1"), log.ship()];
+    const [key, state] = filestreamState("path")(rotated);
+    const changes = [[key, { ...state, meta: null }], filestreamState("path")(live)] as const;
+    const { code, stderr } = await host.takeOver(
+      "filebeat",
+      writeState(host, "log.json", registryLog(changes)),
+    );
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(
+      offsetsIn(host.dataDir)
+        .map(([, offset]) => offset)
+        .sort(),
+      [rotated.sent.byteLength, live.sent.byteLength].sort(),
+    );
+  });
+
   test("Filebeat: reads the single file of version 6, although the device has changed", async () => {
     const { host, log, position, offset } = hostWithLog();
     const [, state] = logInputState({ ...position, dev: 1n });
