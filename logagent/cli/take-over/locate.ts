@@ -13,6 +13,8 @@ import type { Contents } from "./contents.ts";
 import type { FingerprintMethod, SavedPosition } from "./saved-state.ts";
 
 const NEWLINE = 10;
+const UTF_16_BOMS = ["fffe", "feff"];
+const BOM_BYTES = 2;
 
 /** Where reading resumes in a file. */
 export interface Match {
@@ -28,6 +30,8 @@ export interface Match {
 
 export type Location =
   | ({ readonly result: "found" } & Match)
+  /** The file has the position's identity, but no line ends at the offset, and it may have been truncated. It starts at 0. */
+  | ({ readonly result: "inside-line" } & Match)
   /** Several different files have its fingerprint. */
   | { readonly result: "ambiguous"; readonly files: readonly LogFile[] }
   /** `logFile` is a file of its log, if that is known. */
@@ -85,13 +89,32 @@ export class Locator {
     if (new Set(differing.map(({ file }) => file.logPath)).size > 1)
       return { result: "ambiguous", files: differing.map(({ file }) => file) };
     const copy =
-      differing.find(({ size }) => size === position.offset) ??
+      differing.find(({ size, offset }) => size === Math.max(offset, position.offset)) ??
       differing.find(({ file }) => !this.#isPredecessor(file, position, savedAtMs)) ??
       differing[0];
     if (copy !== undefined) return { result: "found", ...copy };
-    if (original === undefined || (await this.#wasTruncated(original, { position, copies, savedAtMs })))
+    const location: Extract<Location, Match> | undefined =
+      original === undefined
+        ? await this.#locateInsideLine(position, named)
+        : { result: "found", ...original };
+    if (location === undefined || (await this.#wasTruncated(location.file, { position, copies, savedAtMs })))
       return { result: "missing", logFile };
-    return { result: "found", ...original };
+    return location;
+  }
+
+  /** Without a line end at the offset, only a hash or the file's mtime shows that it still has the same content. */
+  async #locateInsideLine(
+    position: SavedPosition,
+    named: readonly LogFile[],
+  ): Promise<Extract<Location, Match> | undefined> {
+    if (position.mayBeTooLow !== true) return undefined;
+    const isOriginal = (file: LogFile) => existed(file, position) && !isCompressedName(file.path);
+    const files = named.filter((file) => isOriginal(file) || (position.fingerprint && file.role !== "live"));
+    const [match, ...others] = await this.#matches({ ...position, mayBeInsideLine: true }, files, "original");
+    if (match === undefined || areDifferent([match, ...others])) return undefined;
+    if (position.fingerprint !== undefined || msOf(match.file.stats.mtimeNs) <= position.existedAtMs)
+      return { result: "found", ...match, kind: isOriginal(match.file) ? "original" : "copy" };
+    return { result: "inside-line", ...match, offset: 0, tail: hashOf(Buffer.alloc(0)) };
   }
 
   /** The files that have the position's fingerprint or inode number, or else its path. */
@@ -182,7 +205,7 @@ export class Locator {
 
   /** Whether the log has a new copy with other content, and the state has no hash that would vouch for the live file. */
   async #wasTruncated(
-    original: Match,
+    original: LogFile,
     facts: {
       readonly position: SavedPosition;
       readonly copies: readonly LogFile[];
@@ -190,8 +213,8 @@ export class Locator {
     },
   ): Promise<boolean> {
     const { position, copies, savedAtMs } = facts;
-    if (position.fingerprint !== undefined || position.offset === 0) return false;
-    const head = await this.#contents.head(original.file, TAIL_BYTES);
+    if (position.fingerprint !== undefined || position.offset === 0 || original.role !== "live") return false;
+    const head = await this.#contents.head(original, TAIL_BYTES);
     for (const copy of copies.filter(({ stats }) => msOf(lastWriteNs(stats)) > savedAtMs)) {
       const ofCopy = await this.#contents.head(copy, TAIL_BYTES);
       if (ofCopy === undefined || !head?.subarray(0, ofCopy.byteLength).equals(ofCopy)) return true;
@@ -203,21 +226,33 @@ export class Locator {
   async #matches(position: SavedPosition, files: readonly LogFile[], kind: Match["kind"]): Promise<Match[]> {
     const matches: Match[] = [];
     for (const file of files) {
-      const sample = await this.#contents.sample(file, position.offset);
-      if (sample === undefined || sample.size < position.offset) continue;
+      const saved = await this.#offsetIn(file, position);
+      const sample = await this.#contents.sample(file, saved);
+      if (sample === undefined || sample.size < saved) continue;
       const { size, head, before } = sample;
       if (position.isTail?.(before) === false) continue;
-      const unfinished = before.byteLength - lastLineEnd(before, position.offset);
-      const isAtEnd = size === position.offset;
+      const unfinished = before.byteLength - lastLineEnd(before, saved);
+      const isAtEnd = size === saved;
       if (unfinished > 0 && !isAtEnd && !(position.mayBeInsideLine === true && kind === "original")) continue;
       // A shipper sends the last line of a rotated file even without a newline, unless it saves how far it has read.
       const isSent = isAtEnd && file.role !== "live" && position.mayBeInsideLine !== true;
       const rewound = isSent ? 0 : unfinished;
-      const offset = position.offset - rewound;
+      const offset = saved - rewound;
       const tail = before.subarray(0, before.byteLength - rewound).subarray(-TAIL_BYTES);
       matches.push({ file, kind, offset, size, fingerprint: hashOf(head), tail: hashOf(tail) });
     }
     return matches;
+  }
+
+  /** Adds a UTF-16 BOM that the shipper has not counted. Such an offset is just before a newline, so no text is skipped. */
+  async #offsetIn(file: LogFile, { offset, mayBeTooLow }: SavedPosition): Promise<number> {
+    if (mayBeTooLow !== true || offset === 0) return offset;
+    const bom = await this.#contents.head(file, BOM_BYTES);
+    if (!UTF_16_BOMS.includes(bom?.toString("hex") ?? "")) return offset;
+    const end = offset + BOM_BYTES;
+    const { size = 0, before } = (await this.#contents.sample(file, end)) ?? {};
+    const newline = bom?.[0] === 0xff ? "0a00" : "000a";
+    return size >= end && before?.subarray(-BOM_BYTES).toString("hex") === newline ? end : offset;
   }
 }
 

@@ -121,7 +121,7 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
       if (path !== undefined && isCompressedName(path)) continue;
       const location = await locator.locate(position, savedAtMs);
       const file =
-        location.result === "found"
+        "file" in location
           ? location.file
           : location.result === "missing"
             ? location.logFile
@@ -130,7 +130,11 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
       if (entry !== undefined)
         savedAtMsOf.set(entry, Math.min(savedAtMs, savedAtMsOf.get(entry) ?? savedAtMs));
       if (location.result === "missing" && !isStale) unresolvedLogs.add(file?.logPath ?? path);
-      if (location.result === "found") found.push({ ...location, position, savedAtMs });
+      if (location.result === "inside-line")
+        warnings.push(
+          `Offset ${offset} is inside a line of ${location.file.path}: the file was truncated, or the shipper has miscounted. It starts at 0, so lines may be repeated`,
+        );
+      if ("file" in location) found.push({ ...location, position, savedAtMs });
       else if (location.result === "ambiguous")
         warnings.push(
           `Offset ${offset} is not used, because these files have the same fingerprint: ${someOf(location.files.map((one) => one.path))}`,

@@ -88,7 +88,8 @@ export function readFilebeat(path: string, options: FingerprintOptions): SavedSt
   for (const [key, state] of states) {
     const position = key.startsWith("filestream::") ? ofFilestream(key, state, methods) : ofLogInput(state);
     if (position === undefined) unknown.push(key);
-    else positions.push({ ...position, existedAtMs: position.updatedAtMs ?? writtenAtMs });
+    // Filebeat does not count a BOM, or some of the lines that it drops (elastic/beats#28317, #39653, #50304).
+    else positions.push({ ...position, mayBeTooLow: true, existedAtMs: position.updatedAtMs ?? writtenAtMs });
   }
   if (unknown.length > 0)
     warnings.push(

@@ -201,6 +201,44 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     );
   });
 
+  for (const order of ["le", "be"])
+    test(`Filebeat: adds the BOM that filestream does not count in UTF-16${order.toUpperCase()}`, async () => {
+      const { host, log } = hostWithLog({ encoding: `utf-16${order}` });
+      const encode = (text: string) => {
+        const bytes = Buffer.from(text, "utf16le");
+        return order === "le" ? bytes : bytes.swap16();
+      };
+      fs.writeFileSync(log.path(), encode("\ufeffone\ntwo\n"));
+      const { sent, ...position } = log.ship();
+      await nextTick();
+      fs.appendFileSync(log.path(), encode("three\n"));
+      const args = filebeat(filestreamState("native"))(host.state, [{ ...position, sent: sent.subarray(2) }]);
+      const { code } = await host.takeOver(...args);
+      assert.deepEqual([code, offsetsIn(host.dataDir)], [0, [[log.path(), sent.byteLength]]]);
+    });
+
+  for (const [identity, isWrittenSince, isTrusted] of [
+    ["fingerprint", true, true],
+    ["native", false, true],
+    ["native", true, false],
+  ] as const)
+    test(`Filebeat: ships the rest of a rotated file from a miscounted offset: ${identity} identity, ${isWrittenSince ? "" : "not "}written since`, async () => {
+      const { host, log, position } = hostWithLog();
+      const lines = fs.readFileSync(log.path(), "utf8").split("\n").slice(0, -1);
+      await nextTick();
+      const miscounted = { ...position, sent: position.sent.subarray(0, -7), atMs: Date.now() };
+      const args = filebeat(filestreamState(identity))(host.state, [miscounted]);
+      await nextTick();
+      log.unsent = lines.slice(isTrusted ? 29 : 0);
+      if (isWrittenSince) log.write(2);
+      log.rename("app.log", "app.log.1");
+      log.write(1);
+      const { code, stderr } = await host.takeOver(...args);
+      assert.deepEqual([code, /inside a line/.test(stderr)], isTrusted ? [0, false] : [3, true], stderr);
+      await using _agent = await host.startAgent();
+      await eventually(() => assert.deepEqual(host.shipped(log), log.unsent));
+    });
+
   test("Filebeat: reads the single file of version 6, although the device has changed", async () => {
     const { host, log, position, offset } = hostWithLog();
     const [, state] = logInputState({ ...position, dev: 1n });
