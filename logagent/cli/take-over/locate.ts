@@ -10,7 +10,7 @@ import type { LogFile } from "../../inputs/file/log-files.ts";
 import { byAge } from "../../inputs/file/stream/age.ts";
 import type { BytesHash } from "../../state/checkpoints/checkpoint.ts";
 import type { Contents } from "./contents.ts";
-import type { FingerprintMethod, SavedPosition } from "./saved-state.ts";
+import type { FingerprintMethod, SavedPosition, SavedState } from "./saved-state.ts";
 
 const NEWLINE = 10;
 const UTF_16_BOMS = ["fffe", "feff"];
@@ -36,6 +36,16 @@ export type Location =
   | { readonly result: "ambiguous"; readonly files: readonly LogFile[] }
   /** `logFile` is a file of its log, if that is known. */
   | { readonly result: "missing"; readonly logFile: LogFile | undefined };
+
+/** What a state's other positions with the same path tell about a position. */
+interface History {
+  /** The state was saved at this time. */
+  readonly savedAtMs: number;
+  /** The files that were at the path earlier. */
+  readonly earlier: readonly LogFile[];
+  /** Another file may have come to the path while the shipper ran. */
+  readonly mayBeReplaced: boolean;
+}
 
 export class Locator {
   readonly #files: readonly LogFile[];
@@ -63,8 +73,30 @@ export class Locator {
     return logPaths.map((logPath) => this.#byLog.get(logPath)).find((files) => files !== undefined) ?? [];
   }
 
-  /** `savedAtMs` is that of the position's state. */
-  async locate(position: SavedPosition, savedAtMs: number): Promise<Location> {
+  /** A state keeps the positions of rotated files for a while, so it may have several with one path. */
+  async locateAll({ positions, savedAtMs }: SavedState): Promise<ReadonlyMap<SavedPosition, Location>> {
+    const locations = new Map<SavedPosition, Location>();
+    const sequenceOf = ({ sequence = 0 }: SavedPosition) => sequence;
+    for (const [path, ofPath] of Map.groupBy(positions, (position) => position.path)) {
+      // The agent does not continue in files that were compressed all along.
+      if (path !== undefined && isCompressedName(path)) continue;
+      for (const position of ofPath.sort((a, b) => sequenceOf(a) - sequenceOf(b))) {
+        const others = path === undefined ? [] : ofPath.filter((other) => haveOtherInodes(other, position));
+        const earlier = others
+          .filter((other) => sequenceOf(other) < sequenceOf(position))
+          .map((other) => locations.get(other))
+          .flatMap((location) => (location?.result === "found" ? [location.file] : []));
+        const mayBeReplaced = others.some((other) => sequenceOf(other) >= sequenceOf(position));
+        locations.set(position, await this.#locate(position, { savedAtMs, earlier, mayBeReplaced }));
+      }
+    }
+    return locations;
+  }
+
+  async #locate(position: SavedPosition, history: History): Promise<Location> {
+    const { savedAtMs, earlier } = history;
+    // The file may have been rotated while the shipper still updated other positions.
+    const sinceMs = Math.min(savedAtMs, position.updatedAtMs ?? savedAtMs);
     const named = await this.#identify(position);
     const originals = await this.#matches(
       position,
@@ -79,19 +111,34 @@ export class Locator {
     const logFile = original?.file ?? survivor ?? this.filesOf(position.path)[0];
     const copies =
       position.fingerprint === undefined
-        ? this.#copiesSince(savedAtMs, logFile, {
+        ? this.#copiesSince(sinceMs, logFile, {
             isTruncated: survivor !== undefined,
           })
         : named.filter((file) => isCopyFor(position, { file, original }));
-    const fitting = await this.#matches(position, position.offset === 0 ? [] : copies, "copy");
+    const archives = this.#archivesOf(logFile);
+    const tooYoung = new Set(position.fingerprint === undefined ? startedAfter(sinceMs, archives) : []);
+    const possible = copies.filter((file) => !tooYoung.has(file));
+    const fitting = await this.#matches(position, position.offset === 0 ? [] : possible, "copy");
     // The live file may have been truncated, and have grown past the offset again. A copy with its bytes is only a backup.
     const differing = fitting.filter(({ tail }) => tail.hash !== original?.tail.hash);
     if (new Set(differing.map(({ file }) => file.logPath)).size > 1)
       return { result: "ambiguous", files: differing.map(({ file }) => file) };
+    const later = differing.filter(({ file }) => earlier.every((other) => byAge(other, file) < 0));
+    const isAtEnd = ({ size, offset }: Match) => size === Math.max(offset, position.offset);
+    // The shipper may have updated the position after the file was compressed, because it still had the file open.
+    const before =
+      history.mayBeReplaced && survivor === undefined && position.offset > 0
+        ? archives.filter(({ stats }) => msOf(createdNs(stats)) < sinceMs - KERNEL_TICK_MS).slice(-1)
+        : [];
+    const inBefore = await this.#matches(position, before, "copy");
     const copy =
-      differing.find(({ size, offset }) => size === Math.max(offset, position.offset)) ??
-      differing.find(({ file }) => !this.#isPredecessor(file, position, savedAtMs)) ??
-      differing[0];
+      later.find(isAtEnd) ??
+      differing.find(isAtEnd) ??
+      inBefore.find(isAtEnd) ??
+      later.find(({ file }) => !this.#isPredecessor(file, position, savedAtMs)) ??
+      later[0] ??
+      differing[0] ??
+      inBefore[0];
     if (copy !== undefined) return { result: "found", ...copy };
     const location: Extract<Location, Match> | undefined =
       original === undefined
@@ -168,15 +215,15 @@ export class Locator {
   }
 
   /**
-   * The files of a log that may have been copied from a file since the state was saved, oldest first. `isTruncated`: that
+   * The files of a log that may have been copied from a file since this time, oldest first. `isTruncated`: that
    * file still exists. Otherwise it was renamed and compressed, and the plain files are its successors.
    */
   #copiesSince(
-    savedAtMs: number,
+    sinceMs: number,
     logFile: LogFile | undefined,
     { isTruncated }: { readonly isTruncated: boolean },
   ): readonly LogFile[] {
-    const isSince = (ns: bigint) => msOf(ns) >= savedAtMs - KERNEL_TICK_MS;
+    const isSince = (ns: bigint) => msOf(ns) >= sinceMs - KERNEL_TICK_MS;
     const created = this.filesOf(logFile?.logPath).filter(
       ({ role, stats }) => role === "rotated" && isSince(createdNs(stats)),
     );
@@ -187,6 +234,13 @@ export class Locator {
     return created.filter((file) => !archives.includes(file) || isSince(lastWriteNs(file.stats)));
   }
 
+  /** The rotated archives of a file's log, oldest first. */
+  #archivesOf(logFile: LogFile | undefined): readonly LogFile[] {
+    return this.filesOf(logFile?.logPath).filter(
+      ({ role, path }) => role === "rotated" && isCompressedName(path),
+    );
+  }
+
   /**
    * Whether an archive holds the file before the position's. With `delaycompress`, that file was still plain at the stop, and
    * is the first to be compressed afterward. This needs a state that tells whether the position's file was live.
@@ -195,7 +249,7 @@ export class Locator {
     if (position.isRotated !== false || msOf(lastWriteNs(archive.stats)) >= position.existedAtMs)
       return false;
     const rotated = this.filesOf(archive.logPath).filter(({ role }) => role === "rotated");
-    const archives = rotated.filter(({ path }) => isCompressedName(path));
+    const archives = this.#archivesOf(archive);
     const firstSince = archives.findIndex(
       ({ stats }) => msOf(createdNs(stats)) >= savedAtMs - KERNEL_TICK_MS,
     );
@@ -254,6 +308,20 @@ export class Locator {
     const newline = bom?.[0] === 0xff ? "0a00" : "000a";
     return size >= end && before?.subarray(-BOM_BYTES).toString("hex") === newline ? end : offset;
   }
+}
+
+/** Whether two positions certainly belong to different files. */
+export function haveOtherInodes(a: SavedPosition, b: SavedPosition): boolean {
+  return a.ino !== undefined && b.ino !== undefined && a.ino !== b.ino;
+}
+
+/** The archives, oldest first, that follow one whose file was still written after this time. */
+function startedAfter(atMs: number, archives: readonly LogFile[]): readonly LogFile[] {
+  // If the compressor has not kept the mtime, the time of the last write is unknown.
+  const last = archives.findIndex(
+    ({ stats }) => stats.mtimeNs < stats.birthtimeNs && msOf(stats.mtimeNs) > atMs + KERNEL_TICK_MS,
+  );
+  return last === -1 ? [] : archives.slice(last + 1);
 }
 
 /** The index after the last newline in bytes that end at `offset`. In UTF-16LE, a zero byte completes the newline. */

@@ -13,7 +13,7 @@ import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { Contents } from "./contents.ts";
-import { Locator, type Match } from "./locate.ts";
+import { haveOtherInodes, Locator, type Match } from "./locate.ts";
 import type { SavedPosition, SavedState } from "./saved-state.ts";
 
 /** Of two positions in one file, one that has not moved for this much longer belongs to an input that was removed. */
@@ -114,12 +114,10 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
   /** The logs that have a position without a file. Undefined stands for any log. */
   const unresolvedLogs = new Set<string | undefined>();
   let nameless = 0;
-  for (const { positions, savedAtMs } of states)
-    for (const position of positions) {
+  for (const state of states)
+    for (const [position, location] of await locator.locateAll(state)) {
       const { path, offset, isStale = false } = position;
-      // The agent does not continue in files that were compressed all along.
-      if (path !== undefined && isCompressedName(path)) continue;
-      const location = await locator.locate(position, savedAtMs);
+      const { savedAtMs } = state;
       const file =
         "file" in location
           ? location.file
@@ -158,7 +156,11 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
 /** Leaves out the positions in a file that others have replaced. Several inputs may still read one file. */
 function inUse(inFile: readonly Found[]): Found[] {
   const current = inFile.filter(({ position }) => position.isStale !== true);
-  const usable = current.length > 0 ? current : inFile;
+  // If two files' positions have led to one archive, either may be the right one.
+  const usable = inFile.filter(
+    (one) =>
+      current.includes(one) || current.every(({ position }) => haveOtherInodes(position, one.position)),
+  );
   const latestMs = Math.max(...usable.map(({ position }) => position.updatedAtMs ?? 0));
   return usable.filter(({ position }) => (position.updatedAtMs ?? latestMs) > latestMs - ABANDONED_AFTER_MS);
 }

@@ -33,6 +33,8 @@ export interface SavedPosition {
   readonly existedAtMs: number;
   /** When the offset last changed, if the shipper saves that. */
   readonly updatedAtMs?: number | undefined;
+  /** Of two files that were at one path, the one with the higher number came later. Equal numbers tell nothing. */
+  readonly sequence?: number;
   /** The shipper no longer uses this position. */
   readonly isStale?: boolean;
 }

@@ -73,7 +73,8 @@ const action = z.object({ op: z.enum(["set", "remove"]), id: integer });
 const change = z.object({ k: z.string(), v: z.unknown().optional() });
 
 interface Registry {
-  readonly states: Map<string, unknown>;
+  /** `sequence` is the line of log.json that created the state, or 0 for the snapshot. */
+  readonly states: Map<string, { readonly state: unknown; readonly sequence: number }>;
   readonly files: string[];
   readonly warnings: string[];
 }
@@ -85,11 +86,18 @@ export function readFilebeat(path: string, options: FingerprintOptions): SavedSt
   const writtenAtMs = savedAtMsOf(files, []);
   const positions: SavedPosition[] = [];
   const unknown: string[] = [];
-  for (const [key, state] of states) {
+  for (const [key, { state, sequence }] of states) {
     const position = key.startsWith("filestream::") ? ofFilestream(key, state, methods) : ofLogInput(state);
     if (position === undefined) unknown.push(key);
-    // Filebeat does not count a BOM, or some of the lines that it drops (elastic/beats#28317, #39653, #50304).
-    else positions.push({ ...position, mayBeTooLow: true, existedAtMs: position.updatedAtMs ?? writtenAtMs });
+    else
+      positions.push({
+        ...position,
+        // Filebeat does not count a BOM, or some of the lines that it drops (elastic/beats#28317, #39653, #50304).
+        mayBeTooLow: true,
+        existedAtMs: position.updatedAtMs ?? writtenAtMs,
+        // The snapshot has no order, but a removed file is older than the others.
+        sequence: sequence === 0 && position.isStale ? -1 : sequence,
+      });
   }
   if (unknown.length > 0)
     warnings.push(
@@ -116,7 +124,9 @@ function readSnapshot(file: string): Registry {
   const parsed = snapshot.safeParse(parseExactJson(readFileSync(file, "utf8")));
   if (!parsed.success)
     throw stateError(file, "expected a Filebeat registry, which is a JSON array of objects");
-  const states = new Map(parsed.data.map((state, index) => [state._key ?? `number ${index + 1}`, state]));
+  const states = new Map(
+    parsed.data.map((state, index) => [state._key ?? `number ${index + 1}`, { state, sequence: 0 }]),
+  );
   return { states, files: [file], warnings: [] };
 }
 
@@ -143,10 +153,17 @@ function readSnapshotAndLog(folder: string): Registry {
     }
     // A crash may have come between writing the snapshot and truncating the log.
     if (header.id <= newest) continue;
-    if (header.op === "set") registry.states.set(body.k, body.v);
-    else registry.states.delete(body.k);
+    const known = registry.states.get(body.k);
+    // A new file may reuse the inode, and so the key, of a removed one.
+    const isNew = known === undefined || (isRemoved(known.state) && !isRemoved(body.v));
+    if (header.op === "remove") registry.states.delete(body.k);
+    else registry.states.set(body.k, { state: body.v, sequence: isNew ? at + 1 : known.sequence });
   }
   return registry;
+}
+
+function isRemoved(state: unknown): boolean {
+  return typeof state === "object" && state !== null && "ttl" in state && state.ttl === 0;
 }
 
 type Position = Omit<SavedPosition, "existedAtMs">;

@@ -11,8 +11,8 @@ interface Scenario {
   /** Default: `app.log`. */
   readonly glob?: string;
   readonly rotated?: string;
-  /** The only format whose state has enough evidence. */
-  readonly onlyFrom?: string;
+  /** The only formats whose states have enough evidence. */
+  readonly onlyFrom?: RegExp;
   /** While the old shipper runs. Default: it ships 30 lines, and 5 more are written. */
   readonly before?: readonly Step[];
   /** Between its stop and the take-over. */
@@ -45,6 +45,29 @@ const delaycompress = (oldest: number): readonly Step[] => [
   },
   rotateTo("app.log.1"),
 ];
+
+/** Filebeat keeps the position of a rotated file, under the live file's path. */
+const KEEPS_OLD_POSITIONS = /log input|native|fingerprint/;
+const shipAll = (count: number) => (log: Log) => {
+  log.write(count);
+  log.ship();
+};
+/** The unsent lines of the previous file stay unsent. */
+const shipSomeOfNext: Step = (log) => {
+  const unsent = [...log.unsent];
+  shipSome(log);
+  log.unsent.unshift(...unsent);
+};
+/** The `log` input renews a state's timestamp even if its offset has not changed. */
+const touchPositions: Step = (log) => {
+  for (const position of log.positions) position.atMs = Date.now();
+};
+/** Keeps the inode in use, as the shipper's descriptor does. Otherwise the next file may get its number. */
+const holdOpen: Step = (log) => fs.openSync(log.path(), "r");
+const renameTo =
+  (name: string): Step =>
+  (log) =>
+    log.rename("app.log", name);
 
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
   grown: { stopped: [writeMore] },
@@ -80,7 +103,7 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     stopped: [(log) => log.compress("app.log.1", "app.log.2.gz"), rotateTo("app.log.1")],
   },
   "shipped-file-and-live-file-compressed": {
-    onlyFrom: "Fluent Bit's database",
+    onlyFrom: /Fluent Bit/,
     before: [
       (log) => log.write(50, "app.log.2"),
       (log) => log.compress("app.log.2"),
@@ -88,6 +111,56 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
       shipSome,
     ],
     stopped: [...delaycompress(2), ...delaycompress(3)],
+  },
+  // Every offset also fits the file that was live at the stop.
+  "three-positions-compressed": {
+    onlyFrom: KEEPS_OLD_POSITIONS,
+    before: [
+      ...[shipAll(60), holdOpen, renameTo("app.log.1")],
+      ...[
+        shipAll(40),
+        holdOpen,
+        (log: Log) => log.compress("app.log.1", "app.log.2.gz"),
+        renameTo("app.log.1"),
+      ],
+      ...[shipSome, holdOpen],
+    ],
+    stopped: [(log) => log.write(50), ...delaycompress(2), ...delaycompress(3)],
+  },
+  "two-unfinished-files-compressed": {
+    onlyFrom: KEEPS_OLD_POSITIONS,
+    before: [...[shipAll(40), holdOpen, writeMore, renameTo("app.log.1")], shipSomeOfNext, holdOpen],
+    stopped: [(log) => log.write(50), ...delaycompress(1), ...delaycompress(2)],
+  },
+  "finished-after-compression": {
+    onlyFrom: KEEPS_OLD_POSITIONS,
+    before: [
+      ...[shipAll(20), holdOpen, renameTo("app.log.1"), (log: Log) => log.compress("app.log.1")],
+      touchPositions,
+      ...[shipSome, holdOpen],
+    ],
+    stopped: [
+      (log) => log.rename("app.log.1.gz", "app.log.2.gz"),
+      rotateTo("app.log.1"),
+      (log) => log.compress("app.log.1"),
+    ],
+  },
+  "unfinished-after-compression": {
+    onlyFrom: KEEPS_OLD_POSITIONS,
+    before: [
+      ...[shipSome, holdOpen, renameTo("app.log.1"), (log: Log) => log.compress("app.log.1")],
+      shipSomeOfNext,
+      touchPositions,
+    ],
+  },
+  // The other logs keep the state up to date.
+  "compressed-before-the-stop": {
+    onlyFrom: /Filebeat|filestream|checksums/,
+    before: [shipSome, holdOpen, renameTo("app.log.1"), (log) => log.compress("app.log.1"), writeMore],
+  },
+  "copytruncated-before-the-stop": {
+    onlyFrom: /Filebeat|filestream|Vector/,
+    before: [shipSome, copyTo("app.log.1")],
   },
   copytruncated: { stopped: [copyTo("app.log.1")] },
   "copytruncated-twice": { stopped: [copyTo("app.log.1"), shift, copyTo("app.log.1")] },
@@ -136,7 +209,7 @@ describe("take-over ships exactly the unsent lines after every kind of rotation"
       const host = new Host();
       const cases = Object.entries(SCENARIOS)
         .filter(([name]) => format !== "Vector's inodes" || !NEEDS_PATH_OR_HASH.includes(name))
-        .filter(([, { onlyFrom = format }]) => onlyFrom === format)
+        .filter(([, { onlyFrom }]) => onlyFrom?.test(format) ?? true)
         .map(([name, scenario]) => ({ log: new Log(host.logs, name), before: [shipSome], ...scenario }));
       const play = async (phase: "before" | "stopped" | "later") => {
         for (let at = 0; cases.some((one) => at < (one[phase]?.length ?? 0)); at += 1) {

@@ -49,12 +49,12 @@ export function registryLog(changes: readonly (readonly [string, object?])[], fi
   return lines.map((line) => `${JSON.stringify(line)}\n`).join("");
 }
 
-/** Half of the states are in the snapshot, and the others in the log. */
+/** The older half of the states are in the snapshot, and the others in the log. */
 export function filebeat(stateOf: (position: Position) => readonly [string, object]): StateWriter {
   return (folder, positions) => {
     const registry = join(folder, "registry/filebeat");
     mkdirSync(registry, { recursive: true });
-    const states = positions.map(stateOf);
+    const states = positions.toSorted((a, b) => a.atMs - b.atMs).map(stateOf);
     const snapshot = states.splice(0, states.length >> 1).map(([_key, state]) => ({ _key, ...state }));
     writeFileSync(join(registry, "700.json"), JSON.stringify(snapshot));
     writeFileSync(join(registry, "log.json"), registryLog(states, 701));
