@@ -113,7 +113,7 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
   const [uncollected, missing, warnings]: [string[], string[], string[]] = [[], [], []];
   /** The logs that have a position without a file. Undefined stands for any log. */
   const unresolvedLogs = new Set<string | undefined>();
-  let nameless = 0;
+  const nameless: SavedPosition[] = [];
   for (const state of states)
     for (const [position, location] of await locator.locateAll(state)) {
       const { path, offset, isStale = false } = position;
@@ -140,15 +140,20 @@ async function locateAll(states: readonly SavedState[], locator: Locator, { owne
       else if (isStale) continue;
       else if (entry !== undefined) missing.push(`${path ?? file?.logPath} at offset ${offset}`);
       else if (path !== undefined) uncollected.push(path);
-      else nameless += 1;
+      else nameless.push(position);
     }
   if (missing.length > 0)
     warnings.push(
       `No file fits ${counted(missing.length, "position")}: ${someOf(missing)}. If such a file was deleted or truncated, its lines after the offset are lost`,
     );
-  if (nameless > 0)
+  const hashed = nameless.filter(({ fingerprint }) => fingerprint !== undefined).length;
+  if (hashed > 0)
     warnings.push(
-      `No file fits ${counted(nameless, "position")} without a path. The files were deleted, no entry matches them, or the fingerprint options differ from the shipper's`,
+      `No file fits ${counted(hashed, "position")} without a path. The files were deleted, no entry matches them, or the fingerprint options differ from the shipper's`,
+    );
+  if (nameless.length > hashed)
+    warnings.push(
+      `No file fits ${counted(nameless.length - hashed, "position")} with only an inode. The files were compressed, deleted or truncated, or no entry matches them. An archive is shipped from its start if it is listed above, and otherwise not at all`,
     );
   return { found, savedAtMsOf, unresolvedLogs, uncollected, warnings };
 }

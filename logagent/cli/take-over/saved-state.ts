@@ -1,5 +1,5 @@
 // What another shipper has saved about its files, in one form for all shippers.
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { CodedError, errorCode, fileProblem } from "../../../base/errors.ts";
 
 export interface SavedState {
@@ -74,6 +74,14 @@ export function savedAtMsOf(files: readonly string[], positions: readonly SavedP
   const writtenMs = Math.max(...files.map((file) => statSync(file).mtimeMs));
   const updatedMs = positions.reduce((latest, { updatedAtMs = 0 }) => Math.max(latest, updatedAtMs), 0);
   return updatedMs > 0 ? Math.min(updatedMs, writtenMs) : writtenMs;
+}
+
+/** A shipper advances its positions when the lines are in its disk queue, which may be long before Kafka has them. */
+export function diskQueueWarnings(folder: string): readonly string[] {
+  if (!existsSync(folder)) return [];
+  return [
+    `${folder} is a disk queue, and its lines count as shipped. If it had not drained at the stop, they are lost unless the old shipper runs again`,
+  ];
 }
 
 /** Parses JSON with exact 64-bit integers: those that a number cannot hold become bigints. Undefined if it is invalid. */

@@ -8,6 +8,7 @@ import { errorCode } from "../../../../base/errors.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import { counted, someOf } from "../../../../base/text/format.ts";
 import {
+  diskQueueWarnings,
   type FingerprintMethod,
   type FingerprintOptions,
   parseExactJson,
@@ -103,6 +104,8 @@ export function readFilebeat(path: string, options: FingerprintOptions): SavedSt
     warnings.push(
       `Ignored ${counted(unknown.length, "registry entry", "registry entries")} of another input type or an unknown format: ${someOf(unknown)}`,
     );
+  // The registry is in `registry/filebeat` of `path.data`.
+  warnings.push(...diskQueueWarnings(join(files[0] ?? path, "../../../diskqueue")));
   return { positions, files, warnings, savedAtMs: savedAtMsOf(files, positions) };
 }
 

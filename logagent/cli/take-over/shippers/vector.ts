@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { z } from "zod";
 import { counted } from "../../../../base/text/format.ts";
 import {
+  diskQueueWarnings,
   type FingerprintMethod,
   type FingerprintOptions,
   parseExactJson,
@@ -50,6 +51,8 @@ export function readVector(path: string, options: FingerprintOptions): SavedStat
   const unknown = checkpoints.length - positions.length;
   const warnings =
     unknown === 0 ? [] : [`Ignored ${counted(unknown, "checkpoint")} with an unknown kind of fingerprint`];
+  // Each source has a directory in `data_dir`.
+  warnings.push(...diskQueueWarnings(join(files[0] ?? path, "../../buffer/v2")));
   return { positions, files, warnings, savedAtMs: savedAtMsOf(files, positions) };
 }
 

@@ -136,6 +136,18 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     assert.match(stderr, /app\.log\.1.*"allow"/);
   });
 
+  for (const [writeTo, queue] of [
+    [filebeat(logInputState), "diskqueue"],
+    [vector("checksum"), "buffer/v2"],
+  ] as const)
+    test(`warns that the lines in ${queue} count as shipped`, async () => {
+      const { host, log } = hostWithLog();
+      const args = writeTo(host.state, log.positions);
+      fs.mkdirSync(join(host.state, queue), { recursive: true });
+      const { code, stderr } = await host.takeOver(...args);
+      assert.deepEqual([code, stderr.includes(join(host.state, queue))], [3, true]);
+    });
+
   test("names a state that it cannot read", async () => {
     const { host } = hostWithLog();
     const text = writeState(host, "notes.txt", "not a state\n".repeat(100));
@@ -279,6 +291,16 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     }
     const { code } = await host.takeOver(...args);
     assert.deepEqual([code, offsetsIn(host.dataDir)], [3, [[log.path(), offset]]]);
+  });
+
+  test("Vector: names compression, and not the fingerprint options, if an inode is gone", async () => {
+    const { host, log } = hostWithLog();
+    const args = vector("device_and_inode")(host.state, log.positions);
+    log.rename("app.log", "app.log.1");
+    log.write(1);
+    log.compress("app.log.1");
+    const { code, stderr } = await host.takeOver(...args);
+    assert.deepEqual([code, /compressed/.test(stderr), /fingerprint/.test(stderr)], [3, true, false]);
   });
 
   test("Vector: uses no position for logs that share their first line", async () => {
