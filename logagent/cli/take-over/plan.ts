@@ -14,6 +14,7 @@ import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { Contents } from "./contents.ts";
 import { haveOtherInodes, Locator, type Match } from "./locate.ts";
+import { beforePendingRecord } from "./pending-record.ts";
 import type { SavedPosition, SavedState } from "./saved-state.ts";
 
 /** Of two positions in one file, one that has not moved for this much longer belongs to an input that was removed. */
@@ -59,6 +60,8 @@ export async function makePlan(
     locator,
     deps,
   );
+  for (const [at, one] of found.entries())
+    if (one.position.mayBeInsideRecord === true) found[at] = await beforePendingRecord(one, contents);
   const [moved] = contents.moved;
   if (moved !== undefined)
     throw new CodedError("EROTATED", `${moved.path} was rotated during the take-over. Run the command again`);

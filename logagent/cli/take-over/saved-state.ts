@@ -27,6 +27,8 @@ export interface SavedPosition {
   readonly isTail?: (bytes: Buffer) => boolean;
   /** The shipper saves how far it has read, which may be inside a line that it has not sent. */
   readonly mayBeInsideLine?: boolean;
+  /** The offset includes the lines of a record that the shipper was still joining, and has not sent. */
+  readonly mayBeInsideRecord?: boolean;
   /** The shipper leaves some bytes out of its count, so the offset may be too low, and inside a line that it has sent. */
   readonly mayBeTooLow?: boolean;
   /** The file existed at this time, so a younger file with its inode number is another one. */

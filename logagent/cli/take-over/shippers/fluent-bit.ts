@@ -78,6 +78,7 @@ function toPosition(row: z.infer<typeof rows>[number], savedAtMs: number): Saved
     existedAtMs: Math.min((Number(row.created) + 1) * 1000, savedAtMs),
     // The versions that have markers save only the start of a line.
     mayBeInsideLine: markerBytes === 0,
+    mayBeInsideRecord: true,
     ...(hasMarker && {
       isTail: (bytes) => bytes.byteLength >= markerBytes && xxh3(bytes.subarray(-markerBytes)) === marker,
     }),

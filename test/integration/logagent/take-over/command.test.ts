@@ -274,6 +274,28 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), offset]]);
   });
 
+  const cri = (tag: string, text: string) => `2026-12-01T10:00:00.000000000Z stdout ${tag} ${text}\n`;
+  for (const [name, entry, complete, pending] of [
+    ["a multiline event", { multiline: { continuation: "^ " } }, "one\n at a\n", "two\n at b\n"],
+    ["an event after 2 MB", { multiline: { start: "^\\S" } }, "one\n at a\n".repeat(200_000), "two\n"],
+    ["a container's partial line", { container: "cri" }, cri("F", "one"), cri("P", "tw")],
+    ["nothing after a container's full line", { container: "cri" }, cri("F", "one"), ""],
+  ] as const)
+    test(`Fluent Bit: ships what it was still joining: ${name}`, async () => {
+      const { host, log } = hostWithLog(entry);
+      fs.writeFileSync(log.path(), complete + pending);
+      const { code, stderr } = await host.takeOver(...fluentBit(host.state, [log.ship()]));
+      assert.deepEqual([code, offsetsIn(host.dataDir)], [0, [[log.path(), complete.length]]], stderr);
+    });
+
+  test("Fluent Bit: does not repeat the last multiline event of a file that has long been idle", async () => {
+    const { host, log } = hostWithLog({ multiline: { continuation: "^ " } });
+    const position = log.ship();
+    fs.utimesSync(log.path(), new Date(), new Date(Date.now() - 120_000));
+    await host.takeOver(...fluentBit(host.state, [position]));
+    assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), position.sent.byteLength]]);
+  });
+
   test("Fluent Bit: checks the bytes before the offset against their marker", async () => {
     const { host, log, offset } = hostWithLog();
     log.write(3, "rewritten.log");
