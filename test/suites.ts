@@ -24,6 +24,9 @@ export interface Suite {
 
 const ensureBroker = async () => process.env.KAFKA_BROKERS || ensureKafka();
 
+/** Debian has no packages of these programs, so the user supplies them. */
+const hasOtherShipper = ["FILEBEAT", "FLUENT_BIT", "VECTOR"].some((variable) => process.env[variable]);
+
 const ONLY_NPM: Suite = { tools: [], downloads: [] };
 
 /** In the order in which their files start: the slow ones first, so that no core idles at the end. */
@@ -66,8 +69,7 @@ export const SUITES = {
       "test/interop/logging-libraries/run.ts",
       "test/interop/verify/run.ts",
       "test/interop/demo-in-browser.ts",
-      // Debian has no package of Fluent Bit, so the user supplies it.
-      ...(process.env.FLUENT_BIT === undefined ? [] : ["test/interop/take-over/run.ts"]),
+      ...(hasOtherShipper ? ["test/interop/take-over/run.ts"] : []),
     ],
   },
   install: {

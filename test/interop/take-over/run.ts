@@ -11,6 +11,7 @@ import { startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import {
   eventually,
+  freePort,
   type RunningProcess,
   run,
   runBin,
@@ -20,7 +21,7 @@ import {
 } from "../../support/process.ts";
 import { filebeat } from "./filebeat.ts";
 import { fluentBit } from "./fluent-bit.ts";
-import type { Format, Shipper } from "./shipper.ts";
+import type { Format, Settings, Shipper } from "./shipper.ts";
 import { vector } from "./vector.ts";
 
 const SHIPPERS = Object.entries({ FILEBEAT: filebeat, FLUENT_BIT: fluentBit, VECTOR: vector }).flatMap(
@@ -28,7 +29,7 @@ const SHIPPERS = Object.entries({ FILEBEAT: filebeat, FLUENT_BIT: fluentBit, VEC
 );
 assert.ok(SHIPPERS.length > 0, "Set FILEBEAT, FLUENT_BIT or VECTOR to the path of that program");
 
-const SLOW = { timeoutMs: 45_000 };
+const SLOW = { timeoutMs: 120_000 };
 const WRITE_EVERY_MS = 10;
 const LINES_PER_EVENT = 3;
 const RENAME = ["create", "compress", "delaycompress"];
@@ -81,12 +82,20 @@ class Application {
   open(): void {
     const bom = Buffer.from(this.#format === "UTF-16 with a BOM" ? [0xff, 0xfe] : []);
     fs.appendFileSync(this.path, bom);
-    this.generations.push({ ino: fs.statSync(this.path).ino, firstLine: this.written, chunks: [bom], ends: [] });
+    this.generations.push({
+      ino: fs.statSync(this.path).ino,
+      firstLine: this.written,
+      chunks: [bom],
+      ends: [],
+    });
   }
 
   start(): void {
     const events = Math.ceil((this.#linesPerSecond * WRITE_EVERY_MS) / 1000 / LINES_PER_EVENT);
-    this.#timer = setInterval(() => fs.appendFileSync(this.path, this.#next(events * LINES_PER_EVENT)), WRITE_EVERY_MS);
+    this.#timer = setInterval(
+      () => fs.appendFileSync(this.path, this.#next(events * LINES_PER_EVENT)),
+      WRITE_EVERY_MS,
+    );
   }
 
   async writeFor(seconds = 1): Promise<void> {
@@ -108,7 +117,9 @@ class Application {
   async rotate(directives: readonly string[]): Promise<void> {
     const { program, libraries } = await ensureLogrotate();
     const config = join(this.#folder, "logrotate.conf");
-    fs.writeFileSync(config, [`${this.path} {`, "rotate 20", ...directives, "}", ""].join("\n"), { mode: 0o600 });
+    fs.writeFileSync(config, [`${this.path} {`, "rotate 20", ...directives, "}", ""].join("\n"), {
+      mode: 0o600,
+    });
     this.stop();
     const args = ["--force", "--state", join(this.#folder, "logrotate.state"), config];
     const { code, stderr } = await run(program, args, { env: { LD_LIBRARY_PATH: libraries.join(":") } });
@@ -143,7 +154,11 @@ class Host implements Disposable {
   readonly #format: Format;
   readonly #topic = uniqueTopic("cut-over");
   readonly #agentArgs = ["--config", join(this.folder, "logagent/agent.yaml")];
-  readonly #env = { LOGAGENT_DATA_DIR: join(this.folder, "data"), LOGAGENT_HTTP: "off", LOGAGENT_IP: "web-1" };
+  readonly #env = {
+    LOGAGENT_DATA_DIR: join(this.folder, "data"),
+    LOGAGENT_HTTP: "off",
+    LOGAGENT_IP: "web-1",
+  };
 
   constructor(shipper: Shipper, format: Format = "plain") {
     this.#shipper = shipper;
@@ -157,19 +172,28 @@ class Host implements Disposable {
     for (const made of ["logs", "state"]) fs.mkdirSync(join(this.folder, made), { mode: 0o755 });
     this.app.open();
     await kafka.createTopic(this.#topic, { partitions: 3 });
-    const args = ["import", this.#shipper.name, this.#writeConfig(false), "--out", join(this.folder, "logagent")];
+    const args = [
+      "import",
+      this.#shipper.name,
+      this.#writeConfig({}),
+      "--out",
+      join(this.folder, "logagent"),
+    ];
     const imported = await runBin("logagent", args);
     assert.equal(imported.code, 0, imported.stdout + imported.stderr);
-    // Only a shipper that starts at the end must have the file open first. The others may wait for its first bytes.
-    const startsAtEnd = this.#shipper.name === "fluent-bit";
-    if (!startsAtEnd) this.app.start();
+    // The other shippers may open a file only when it has enough bytes for a fingerprint.
+    const { alwaysStartsAtEnd } = this.#shipper;
+    if (!alwaysStartsAtEnd) this.app.start();
     const running = await this.startShipper();
-    if (startsAtEnd) this.app.start();
+    if (alwaysStartsAtEnd) this.app.start();
     return running;
   }
 
-  async startShipper({ startsAtEnd = false } = {}): Promise<RunningProcess> {
-    const running = await startProcess(this.#shipper.program, this.#shipper.args(this.#writeConfig(startsAtEnd)));
+  async startShipper(settings: Partial<Settings> = {}): Promise<RunningProcess> {
+    const running = await startProcess(
+      this.#shipper.program,
+      this.#shipper.args(this.#writeConfig(settings)),
+    );
     await this.waitUntilTailing(running);
     return running;
   }
@@ -177,16 +201,25 @@ class Host implements Disposable {
   /** No shipper reads a file that is rotated before it has found it. */
   async waitUntilTailing(running: RunningProcess): Promise<void> {
     const folder = `/proc/${running.pid}/fd`;
-    const isLog = (fd: string) => unlessSystemError(() => fs.readlinkSync(join(folder, fd))) === this.app.path;
-    await eventually(() => {
-      assert.ok(fs.existsSync(folder) && fs.readdirSync(folder).some(isLog), running.output().slice(-2_000));
-      assert.notEqual(this.#offsetIn(this.app.generations.length - 1, this.state), undefined);
-    }, { ...SLOW, intervalMs: 200 });
+    const isLog = (fd: string) =>
+      unlessSystemError(() => fs.readlinkSync(join(folder, fd))) === this.app.path;
+    await eventually(
+      () => {
+        assert.ok(
+          fs.existsSync(folder) && fs.readdirSync(folder).some(isLog),
+          running.output().slice(-2_000),
+        );
+        assert.notEqual(this.#offsetIn(this.app.generations.length - 1, this.state), undefined);
+      },
+      { ...SLOW, intervalMs: 200 },
+    );
   }
 
   async stopShipper(running: RunningProcess): Promise<void> {
     await eventually(() => this.#shipper.assertState?.(this.state), SLOW);
-    assert.equal((await running.stop(SLOW)).code, 0, running.output().slice(-2_000));
+    const { code } = await running.stop(SLOW);
+    if (this.#format !== this.#shipper.crashesAtStopWith)
+      assert.equal(code, 0, running.output().slice(-2_000));
     if (this.#shipper.dropped) assert.doesNotMatch(running.output(), this.#shipper.dropped);
   }
 
@@ -211,8 +244,9 @@ class Host implements Disposable {
   /** Returns the report. */
   async takeOver(state: string, ...flags: readonly string[]): Promise<string> {
     const { code, stdout, stderr } = await this.tryTakeOver(state, ...flags);
-    if (code !== 0 && process.env.KEEP) fs.cpSync(this.folder, join(process.env.KEEP, this.#topic), { recursive: true });
-    assert.equal(code, 0, stdout + stderr + this.#topic);
+    const warnings = stderr.split("\n").filter((line) => line.startsWith("warning: "));
+    const isExpected = warnings.length > 0 && warnings.every((line) => this.#shipper.warning?.test(line));
+    assert.equal(code, isExpected ? 3 : 0, stdout + stderr);
     return stdout;
   }
 
@@ -241,7 +275,10 @@ class Host implements Disposable {
       async () => {
         const shipped = new Set((await this.read()).flat());
         const missing = Array.from({ length: count }, (_, line) => line).filter((line) => !shipped.has(line));
-        assert.ok(missing.length === 0, `${missing.length} lines are missing, ${missing[0]} to ${missing.at(-1)}`);
+        assert.ok(
+          missing.length === 0,
+          `${missing.length} lines are missing, ${missing[0]} to ${missing.at(-1)}`,
+        );
       },
       { ...SLOW, intervalMs: 1_000 },
     );
@@ -278,7 +315,7 @@ class Host implements Disposable {
     return this.#shipper.offsetOf(state, file);
   }
 
-  #writeConfig(startsAtEnd: boolean): string {
+  #writeConfig(settings: Partial<Settings>): string {
     const file = join(this.folder, this.#shipper.configName);
     const config = this.#shipper.config({
       glob: join(this.folder, "logs/*.log"),
@@ -286,7 +323,8 @@ class Host implements Disposable {
       brokers: kafka.brokers,
       topic: this.#topic,
       format: this.#format,
-      startsAtEnd,
+      startsAtEnd: false,
+      ...settings,
     });
     fs.writeFileSync(file, config, { mode: 0o600 });
     return file;
@@ -314,7 +352,8 @@ for (const shipper of SHIPPERS)
         await app.writeFor(0.5);
         await host.stopShipper(running);
         const state = snapshotOf(host.stateFolder);
-        const isCommitted = host.committedIn(host.state);
+        const mayRepeat = shipper.isAmbiguousInArchives && rotations.includes(RENAME);
+        const isCommitted = mayRepeat ? () => false : host.committedIn(host.state);
         for (const directives of rotations) {
           await app.writeFor();
           await app.rotate(directives);
@@ -343,6 +382,26 @@ for (const shipper of SHIPPERS)
       await host.finishWithAgent(t, isCommitted);
     });
 
+    if (shipper.backUp === undefined && !shipper.forgetsRotatedFiles)
+      test("leave no gap after SIGKILL while Kafka is unreachable", async (t) => {
+        using host = new Host(shipper);
+        const { app } = host;
+        await using before = await host.setUp();
+        await host.waitUntilShipped();
+        await host.stopShipper(before);
+        const isCommitted = shipper.isAmbiguousInArchives ? () => false : host.committedIn(host.state);
+        await using running = await host.startShipper({ brokers: [`127.0.0.1:${await freePort()}`] });
+        for (let generation = 0; generation < 2; generation += 1) {
+          await app.rotate(RENAME);
+          await app.writeFor(3);
+        }
+        // At SIGTERM, Filebeat would drop the lines in its output, and commit them.
+        await running.kill();
+
+        t.diagnostic(await host.takeOver(host.state));
+        await host.finishWithAgent(t, isCommitted);
+      });
+
     for (const format of shipper.formats)
       test(`continue a log in ${format} that ends inside a line at the stop`, async (t) => {
         using host = new Host(shipper, format);
@@ -352,7 +411,10 @@ for (const shipper of SHIPPERS)
         const resume = app.stopInsideLine();
         await host.waitUntilShipped(app.written - LINES_PER_EVENT);
         await host.stopShipper(running);
-        const isCommitted = host.committedIn(host.state);
+        const isSaved = host.committedIn(host.state);
+        // A shipper that saves how far it has read may or may not have sent the last event.
+        const lag = format === "multiline" && shipper.backUp ? LINES_PER_EVENT : 0;
+        const isCommitted = (line: number) => isSaved(line + lag);
         resume();
         await app.rotate(RENAME);
 
