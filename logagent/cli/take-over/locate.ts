@@ -42,7 +42,7 @@ interface History {
   /** The state was saved at this time. */
   readonly savedAtMs: number;
   /** The files that were at the path earlier. */
-  readonly earlier: readonly LogFile[];
+  readonly earlier: readonly (Match & { readonly position: SavedPosition })[];
   /** Another file may have come to the path while the shipper ran. */
   readonly mayBeReplaced: boolean;
 }
@@ -81,11 +81,13 @@ export class Locator {
       // The agent does not continue in files that were compressed all along.
       if (path !== undefined && isCompressedName(path)) continue;
       for (const position of ofPath.sort((a, b) => sequenceOf(a) - sequenceOf(b))) {
-        const others = path === undefined ? [] : ofPath.filter((other) => haveOtherInodes(other, position));
+        const others = path === undefined ? [] : ofPath.filter((other) => areOfOtherFiles(other, position));
         const earlier = others
           .filter((other) => sequenceOf(other) < sequenceOf(position))
-          .map((other) => locations.get(other))
-          .flatMap((location) => (location?.result === "found" ? [location.file] : []));
+          .flatMap((other) => {
+            const location = locations.get(other);
+            return location?.result === "found" ? [{ ...location, position: other }] : [];
+          });
         const mayBeReplaced = others.some((other) => sequenceOf(other) >= sequenceOf(position));
         locations.set(position, await this.#locate(position, { savedAtMs, earlier, mayBeReplaced }));
       }
@@ -123,7 +125,7 @@ export class Locator {
     const differing = fitting.filter(({ tail }) => tail.hash !== original?.tail.hash);
     if (new Set(differing.map(({ file }) => file.logPath)).size > 1)
       return { result: "ambiguous", files: differing.map(({ file }) => file) };
-    const later = differing.filter(({ file }) => earlier.every((other) => byAge(other, file) < 0));
+    const later = differing.filter(({ file }) => earlier.every((other) => byAge(other.file, file) < 0));
     const isAtEnd = ({ size, offset }: Match) => size === Math.max(offset, position.offset);
     // The shipper may have updated the position after the file was compressed, because it still had the file open.
     const before =
@@ -139,7 +141,18 @@ export class Locator {
       later[0] ??
       differing[0] ??
       inBefore[0];
-    if (copy !== undefined) return { result: "found", ...copy };
+    if (copy !== undefined) {
+      // If it also fits a newer copy, this one may be the file of an earlier position that was placed too early.
+      const rivals =
+        later.length > 1 && !isAtEnd(copy)
+          ? earlier.filter(
+              ({ kind, size, offset }) => kind === "copy" && offset < Math.min(size, copy.offset),
+            )
+          : [];
+      const matches = [copy];
+      for (const rival of rivals) matches.push(...(await this.#matches(rival.position, [copy.file], "copy")));
+      return { result: "found", ...matches.reduce((a, b) => (b.offset < a.offset ? b : a)) };
+    }
     const location: Extract<Location, Match> | undefined =
       original === undefined
         ? await this.#locateInsideLine(position, named)
@@ -311,8 +324,8 @@ export class Locator {
 }
 
 /** Whether two positions certainly belong to different files. */
-export function haveOtherInodes(a: SavedPosition, b: SavedPosition): boolean {
-  return a.ino !== undefined && b.ino !== undefined && a.ino !== b.ino;
+export function areOfOtherFiles(a: SavedPosition, b: SavedPosition): boolean {
+  return a.ino !== undefined && b.ino !== undefined && (a.ino !== b.ino || a.isReplaced !== b.isReplaced);
 }
 
 /** The archives, oldest first, that follow one whose file was still written after this time. */

@@ -13,7 +13,7 @@ import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { Contents } from "./contents.ts";
-import { haveOtherInodes, Locator, type Match } from "./locate.ts";
+import { areOfOtherFiles, Locator, type Match } from "./locate.ts";
 import { beforePendingRecord } from "./pending-record.ts";
 import type { SavedPosition, SavedState } from "./saved-state.ts";
 
@@ -167,7 +167,8 @@ function inUse(inFile: readonly Found[]): Found[] {
   // If two files' positions have led to one archive, either may be the right one.
   const usable = inFile.filter(
     (one) =>
-      current.includes(one) || current.every(({ position }) => haveOtherInodes(position, one.position)),
+      current.includes(one) ||
+      current.every(({ position }) => one.kind === "copy" && areOfOtherFiles(position, one.position)),
   );
   const latestMs = Math.max(...usable.map(({ position }) => position.updatedAtMs ?? 0));
   return usable.filter(({ position }) => (position.updatedAtMs ?? latestMs) > latestMs - ABANDONED_AFTER_MS);

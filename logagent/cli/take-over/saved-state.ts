@@ -37,6 +37,8 @@ export interface SavedPosition {
   readonly updatedAtMs?: number | undefined;
   /** Of two files that were at one path, the one with the higher number came later. Equal numbers tell nothing. */
   readonly sequence?: number;
+  /** The shipper has since given its identity to a new file, which has reused the inode. */
+  readonly isReplaced?: boolean;
   /** The shipper no longer uses this position. */
   readonly isStale?: boolean;
 }

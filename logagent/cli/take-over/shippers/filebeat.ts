@@ -73,21 +73,29 @@ const snapshot = z.array(z.looseObject({ _key: z.string().optional() }));
 const action = z.object({ op: z.enum(["set", "remove"]), id: integer });
 const change = z.object({ k: z.string(), v: z.unknown().optional() });
 
+interface Entry {
+  readonly state: unknown;
+  /** The line of log.json that created the state, or 0 for the snapshot. */
+  readonly sequence: number;
+  readonly isReplaced?: true;
+}
+
 interface Registry {
-  /** `sequence` is the line of log.json that created the state, or 0 for the snapshot. */
-  readonly states: Map<string, { readonly state: unknown; readonly sequence: number }>;
+  readonly states: Map<string, Entry>;
+  /** For each inode that a new file has reused, the removed state of the file before. It may have unsent lines. */
+  readonly replaced: Map<string, Entry>;
   readonly files: string[];
   readonly warnings: string[];
 }
 
 /** `path` is Filebeat's data directory, its registry directory, or a file in that. Throws CodedError "EBADSTATE". */
 export function readFilebeat(path: string, options: FingerprintOptions): SavedState {
-  const { states, files, warnings } = readRegistry(path);
+  const { states, replaced, files, warnings } = readRegistry(path);
   const methods = fingerprintMethods(options);
   const writtenAtMs = savedAtMsOf(files, []);
   const positions: SavedPosition[] = [];
   const unknown: string[] = [];
-  for (const [key, { state, sequence }] of states) {
+  for (const [key, { state, sequence, isReplaced = false }] of [...replaced, ...states]) {
     const position = key.startsWith("filestream::") ? ofFilestream(key, state, methods) : ofLogInput(state);
     if (position === undefined) unknown.push(key);
     else
@@ -95,6 +103,7 @@ export function readFilebeat(path: string, options: FingerprintOptions): SavedSt
         ...position,
         // Filebeat does not count a BOM, or some of the lines that it drops (elastic/beats#28317, #39653, #50304).
         mayBeTooLow: true,
+        isReplaced,
         existedAtMs: position.updatedAtMs ?? writtenAtMs,
         // The snapshot has no order, but a removed file is older than the others.
         sequence: sequence === 0 && position.isStale ? -1 : sequence,
@@ -130,7 +139,7 @@ function readSnapshot(file: string): Registry {
   const states = new Map(
     parsed.data.map((state, index) => [state._key ?? `number ${index + 1}`, { state, sequence: 0 }]),
   );
-  return { states, files: [file], warnings: [] };
+  return { states, replaced: new Map(), files: [file], warnings: [] };
 }
 
 /** Like Filebeat, this takes the snapshot with the highest ID. `active.dat` has an absolute path, which is wrong in a copy. */
@@ -139,7 +148,7 @@ function readSnapshotAndLog(folder: string): Registry {
   const newest = Math.max(0, ...ids.map(Number));
   const registry: Registry =
     ids.length === 0
-      ? { states: new Map(), files: [], warnings: [] }
+      ? { states: new Map(), replaced: new Map(), files: [], warnings: [] }
       : readSnapshot(join(folder, `${newest}.json`));
   const file = join(folder, LOG_FILE);
   registry.files.push(file);
@@ -159,6 +168,8 @@ function readSnapshotAndLog(folder: string): Registry {
     const known = registry.states.get(body.k);
     // A new file may reuse the inode, and so the key, of a removed one.
     const isNew = known === undefined || (isRemoved(known.state) && !isRemoved(body.v));
+    if (isNew && known !== undefined && body.k.includes("::native::"))
+      registry.replaced.set(body.k, { ...known, isReplaced: true });
     if (header.op === "remove") registry.states.delete(body.k);
     else registry.states.set(body.k, { state: body.v, sequence: isNew ? at + 1 : known.sequence });
   }

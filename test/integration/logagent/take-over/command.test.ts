@@ -4,6 +4,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { describe, test } from "node:test";
+import { gunzipSync } from "node:zlib";
 import { decodeCheckpoints } from "../../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { eventually, startProcess } from "../../../support/process.ts";
 import { Host, Log, nextTick } from "./fixture.ts";
@@ -250,6 +251,56 @@ describe("logagent take-over", { concurrency: 4 }, () => {
       await using _agent = await host.startAgent();
       await eventually(() => assert.deepEqual(host.shipped(log), log.unsent));
     });
+
+  test("Filebeat: keeps the removed state of a compressed file whose inode the live file has reused", async () => {
+    const { host, log, position, offset } = hostWithLog();
+    await nextTick();
+    log.rename("app.log", "app.log.1");
+    log.compress("app.log.1");
+    await nextTick();
+    log.write(3);
+    const live = log.ship();
+    const [key, old] = filestreamState("native")({ ...position, ino: live.ino });
+    const changes = [[key, old], [key, { ...old, ttl: 0 }], filestreamState("native")(live)] as const;
+    const { code } = await host.takeOver("filebeat", writeState(host, "log.json", registryLog(changes)));
+    const offsets = offsetsIn(host.dataDir).map(([, saved]) => saved);
+    assert.deepEqual([code, new Set(offsets)], [0, new Set([offset, live.sent.byteLength])]);
+  });
+
+  test("Filebeat: skips no line if two positions each fit two of three archives", async () => {
+    const { host, log } = hostWithLog();
+    const states = [];
+    for (const [name, lines] of [
+      ["app.log.3", 2],
+      ["app.log.2", 20],
+    ] as const) {
+      log.rename("app.log", name);
+      await nextTick();
+      log.write(lines);
+      states.push(logInputState(log.ship()));
+      log.write(30);
+    }
+    const unsent = log.unsent;
+    log.rename("app.log", "app.log.1");
+    log.write(1);
+    await nextTick();
+    for (const name of ["app.log.3", "app.log.2", "app.log.1"]) log.compress(name);
+    const expected = [
+      ...gunzipSync(fs.readFileSync(log.path("app.log.2.gz")))
+        .toString()
+        .split("\n")
+        .slice(2, -1),
+      ...unsent,
+    ];
+    await host.takeOver("filebeat", writeState(host, "log.json", registryLog(states)));
+    await using _agent = await host.startAgent();
+    await eventually(() =>
+      assert.deepEqual(
+        expected.filter((line) => !host.shipped(log).includes(line)),
+        [],
+      ),
+    );
+  });
 
   test("Filebeat: reads the single file of version 6, although the device has changed", async () => {
     const { host, log, position, offset } = hostWithLog();
