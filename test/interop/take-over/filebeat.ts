@@ -106,10 +106,12 @@ function common(
       const snapshot = read(read(join(state, "registry/filebeat/active.dat"))) || "[]";
       const changes = read(join(state, "registry/filebeat/log.json")).split("\n").slice(0, -1);
       const key = keyOf(file);
+      // The older file's state was removed before its key was used again.
+      const isReplaced = file.isInodeReused && key?.startsWith("native::");
       const last = [
         ...JSON.parse(snapshot).map((v: { _key: string }) => ({ k: v._key, v })),
         ...changes.map((line) => JSON.parse(line)),
-      ].findLast(({ k }) => key !== undefined && k?.includes(key));
+      ].findLast(({ k, v }) => key !== undefined && k?.includes(key) && (!isReplaced || v?.ttl === 0));
       return last?.v && (last.v.offset ?? last.v.cursor?.offset ?? 0);
     },
   };

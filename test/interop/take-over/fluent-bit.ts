@@ -48,7 +48,8 @@ export function fluentBit(program: string): readonly Shipper[] {
       return log.replace(/\n$/, "");
     },
     stateIn: (folder) => join(folder, "tail.db"),
-    offsetOf(state, { ino }) {
+    offsetOf(state, { ino, isInodeReused }) {
+      if (isInodeReused) return undefined;
       const copy = join(temporaryFolder("database"), "tail.db");
       for (const suffix of ["", "-wal"])
         if (existsSync(state + suffix)) copyFileSync(state + suffix, copy + suffix);

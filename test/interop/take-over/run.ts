@@ -310,9 +310,12 @@ class Host implements Disposable {
   #offsetIn(at: number, state: string): number | undefined {
     const { generations } = this.app;
     const { ino, chunks } = generations[at] ?? assert.fail(`no generation ${at}`);
-    if (generations.findLastIndex((one) => one.ino === ino) > at) return undefined;
-    const file = { ino, content: Buffer.concat(chunks.slice(0, 100)), isLive: at === generations.length - 1 };
-    return this.#shipper.offsetOf(state, file);
+    return this.#shipper.offsetOf(state, {
+      ino,
+      content: Buffer.concat(chunks.slice(0, 100)),
+      isLive: at === generations.length - 1,
+      isInodeReused: generations.findLastIndex((one) => one.ino === ino) > at,
+    });
   }
 
   #writeConfig(settings: Partial<Settings>): string {

@@ -19,6 +19,8 @@ export interface LogFile {
   readonly content: Buffer;
   /** Whether it is at the log's path. */
   readonly isLive: boolean;
+  /** Whether a newer file of the log has its inode number. */
+  readonly isInodeReused: boolean;
 }
 
 /** One way to configure a shipper. */

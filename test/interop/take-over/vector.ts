@@ -18,7 +18,7 @@ const OPTIONS: Partial<Record<Format, object>> = {
 };
 
 export function vector(program: string): readonly Shipper[] {
-  const withStrategy = (strategy: string, fingerprintOf: (file: LogFile) => string): Shipper => ({
+  const withStrategy = (strategy: string, fingerprintOf: (file: LogFile) => string | undefined): Shipper => ({
     name: "vector",
     title: `Vector's ${strategy} strategy`,
     program,
@@ -59,9 +59,11 @@ export function vector(program: string): readonly Shipper[] {
     },
     stateIn: (folder) => folder,
     offsetOf(state, file) {
+      const fingerprint = fingerprintOf(file);
+      if (fingerprint === undefined) return undefined;
       const path = join(state, "app/checkpoints.json");
       const text = existsSync(path) ? readFileSync(path, "utf8") : "";
-      const [, position] = new RegExp(`${fingerprintOf(file)}\\},"position":(\\d+)`).exec(text) ?? [];
+      const [, position] = new RegExp(`${fingerprint}\\},"position":(\\d+)`).exec(text) ?? [];
       return position === undefined ? undefined : Number(position);
     },
   });
@@ -74,7 +76,9 @@ export function vector(program: string): readonly Shipper[] {
       formats: ["multiline", "CRLF", "Latin-1", "UTF-16 with a BOM"],
     },
     {
-      ...withStrategy("device_and_inode", ({ ino }) => `,${ino}\\]`),
+      ...withStrategy("device_and_inode", ({ ino, isInodeReused }) =>
+        isInodeReused ? undefined : `,${ino}\\]`,
+      ),
       isAmbiguousInArchives: true,
       // Vector keeps the checkpoint of a compressed file for a minute.
       warning: /with only an inode/,
