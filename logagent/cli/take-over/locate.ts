@@ -120,12 +120,15 @@ export class Locator {
     const archives = this.#archivesOf(logFile);
     const tooYoung = new Set(position.fingerprint === undefined ? startedAfter(sinceMs, archives) : []);
     const possible = copies.filter((file) => !tooYoung.has(file));
-    const fitting = await this.#matches(position, position.offset === 0 ? [] : possible, "copy");
+    const isLater = (file: LogFile) => earlier.every((other) => byAge(other.file, file) < 0);
+    // Offset 0 fits every file, so only the order can lead to its archive.
+    const next = earlier.length > 0 && survivor === undefined ? possible.filter(isLater).slice(0, 1) : [];
+    const fitting = await this.#matches(position, position.offset === 0 ? next : possible, "copy");
     // The live file may have been truncated, and have grown past the offset again. A copy with its bytes is only a backup.
     const differing = fitting.filter(({ tail }) => tail.hash !== original?.tail.hash);
     if (new Set(differing.map(({ file }) => file.logPath)).size > 1)
       return { result: "ambiguous", files: differing.map(({ file }) => file) };
-    const later = differing.filter(({ file }) => earlier.every((other) => byAge(other.file, file) < 0));
+    const later = differing.filter(({ file }) => isLater(file));
     const isAtEnd = ({ size, offset }: Match) => size === Math.max(offset, position.offset);
     // The shipper may have updated the position after the file was compressed, because it still had the file open.
     const before =

@@ -132,6 +132,11 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     before: [...[shipAll(40), holdOpen, writeMore, renameTo("app.log.1")], shipSomeOfNext, holdOpen],
     stopped: [(log) => log.write(50), ...delaycompress(1), ...delaycompress(2)],
   },
+  "unread-file-compressed": {
+    onlyFrom: /log input|native/,
+    before: [...[shipAll(20), holdOpen, renameTo("app.log.1"), shipAll(0), holdOpen, writeMore]],
+    stopped: [...delaycompress(1), ...delaycompress(2)],
+  },
   "finished-after-compression": {
     onlyFrom: KEEPS_OLD_POSITIONS,
     before: [
