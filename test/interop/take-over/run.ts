@@ -68,13 +68,13 @@ class Application {
   written = 0;
   readonly #folder: string;
   readonly #format: Format;
-  readonly #linesPerSecond: number;
+  readonly #shipper: Shipper;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(folder: string, format: Format, linesPerSecond: number) {
+  constructor(folder: string, format: Format, shipper: Shipper) {
     this.#folder = folder;
     this.#format = format;
-    this.#linesPerSecond = linesPerSecond;
+    this.#shipper = shipper;
     this.path = join(folder, "logs/app.log");
   }
 
@@ -82,6 +82,8 @@ class Application {
   open(): void {
     const bom = Buffer.from(this.#format === "UTF-16 with a BOM" ? [0xff, 0xfe] : []);
     fs.appendFileSync(this.path, bom);
+    // An inode is not reused while it is open.
+    if (this.#shipper.needsUniqueInodes) fs.openSync(this.path, "r");
     this.generations.push({
       ino: fs.statSync(this.path).ino,
       firstLine: this.written,
@@ -91,7 +93,7 @@ class Application {
   }
 
   start(): void {
-    const events = Math.ceil((this.#linesPerSecond * WRITE_EVERY_MS) / 1000 / LINES_PER_EVENT);
+    const events = Math.ceil((this.#shipper.linesPerSecond * WRITE_EVERY_MS) / 1000 / LINES_PER_EVENT);
     this.#timer = setInterval(
       () => fs.appendFileSync(this.path, this.#next(events * LINES_PER_EVENT)),
       WRITE_EVERY_MS,
@@ -99,7 +101,7 @@ class Application {
   }
 
   async writeFor(seconds = 1): Promise<void> {
-    const until = this.written + seconds * this.#linesPerSecond;
+    const until = this.written + seconds * this.#shipper.linesPerSecond;
     while (this.written < until) await sleep(WRITE_EVERY_MS);
   }
 
@@ -163,7 +165,7 @@ class Host implements Disposable {
   constructor(shipper: Shipper, format: Format = "plain") {
     this.#shipper = shipper;
     this.#format = format;
-    this.app = new Application(this.folder, format, shipper.linesPerSecond);
+    this.app = new Application(this.folder, format, shipper);
     this.state = shipper.stateIn(this.stateFolder);
   }
 

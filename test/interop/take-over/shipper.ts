@@ -40,6 +40,8 @@ export interface Shipper {
   readonly warning?: RegExp;
   /** It skips what a file has at its start, even without `startsAtEnd`. */
   readonly alwaysStartsAtEnd?: true;
+  /** It applies an old offset to a new file with the same inode, and so loses lines by itself. */
+  readonly needsUniqueInodes?: true;
   /** It drops a file's position at a rotation, even if Kafka lacks lines of that file. */
   readonly forgetsRotatedFiles?: true;
   /** With this format, it may crash after SIGTERM. */

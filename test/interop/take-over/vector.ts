@@ -80,6 +80,8 @@ export function vector(program: string): readonly Shipper[] {
         isInodeReused ? undefined : `,${ino}\\]`,
       ),
       isAmbiguousInArchives: true,
+      // vectordotdev/vector#25079
+      needsUniqueInodes: true,
       // Vector keeps the checkpoint of a compressed file for a minute.
       warning: /with only an inode/,
     },
