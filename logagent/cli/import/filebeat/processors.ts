@@ -331,7 +331,10 @@ function convertFields(options: Scope, draft: Draft): void {
 
 function decodeJsonFields(options: Scope, draft: Draft): void {
   const { record } = draft;
-  const names = options.list("fields").filter((one) => record.find(pathOf(one)) !== undefined);
+  // Filebeat decodes only strings, and `@timestamp` is a time.
+  const names = options
+    .list("fields")
+    .filter((one) => one !== "@timestamp" && record.find(pathOf(one)) !== undefined);
   if (names.length === 0) {
     options.markRest("unnecessary", "the records have none of these fields");
     return;

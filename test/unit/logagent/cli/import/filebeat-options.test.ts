@@ -219,3 +219,12 @@ test("importFilebeat() doesn't parse the value of another option, or of a variab
     [["^$", "c[0-9]{2,4}"], ["x{1,2}"], "010"],
   );
 });
+
+test("importFilebeat() doesn't decode @timestamp, which is not a string", () => {
+  const [entry] = whole(
+    filebeat(
+      `${INPUT}  json.keys_under_root: true\n${OUTPUT}processors: [decode_json_fields: {fields: ["@timestamp", body], target: ""}]`,
+    ),
+  );
+  assert.equal(recordOf(entry, { body: '{"a":1}' }).a, 1);
+});
