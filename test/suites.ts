@@ -69,7 +69,7 @@ export const SUITES = {
       "test/interop/logging-libraries/run.ts",
       "test/interop/verify/run.ts",
       "test/interop/demo-in-browser.ts",
-      ...(hasOtherShipper ? ["test/interop/take-over/run.ts"] : []),
+      ...(hasOtherShipper ? ["test/interop/import/run.ts", "test/interop/take-over/run.ts"] : []),
     ],
   },
   install: {
