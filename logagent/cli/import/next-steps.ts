@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import { RELATED_KINDS } from "../../../conf/collect/metadata-fields.ts";
+import { command } from "../../diagnostics/checks/format.ts";
 import { countOf } from "./report.ts";
 import { NO_BROKER } from "./target/kafka.ts";
-import { AGENT_FILE, type Conversion, type Plan } from "./target/plan.ts";
+import { AGENT_FILE, COLLECT_FILE, type Conversion, type Plan } from "./target/plan.ts";
 
 /** What the operator does after the import, in order. */
 export function nextSteps(result: {
@@ -13,14 +14,16 @@ export function nextSteps(result: {
 }): string[] {
   const { shipper, conversion, plan, out } = result;
   const agentFile = join(out, AGENT_FILE);
-  const config = `--config ${agentFile}`;
+  const logagent = (...args: readonly string[]) => command("logagent", ...args, "--config", agentFile);
   const steps: string[] = [];
   if (plan.lacksBrokers)
     steps.push(
       `Replace ${NO_BROKER} in ${agentFile} with your brokers. Until then, that sink ships nothing.`,
     );
   if (countOf(conversion.options, "unsupported") > 0)
-    steps.push("Resolve the unsupported options. The written config leaves them out.");
+    steps.push(
+      `The written config leaves out the unsupported options. Add what you need of them to ${join(out, COLLECT_FILE)}.`,
+    );
   for (const name of plan.passwordFiles)
     steps.push(`Write the Kafka password to ${join(out, name)}, readable only by the agent.`);
   const watches = conversion.drafts.flatMap(({ settings }) => settings.kubernetes ?? []);
@@ -29,11 +32,11 @@ export function nextSteps(result: {
     steps.push(
       `On Kubernetes, let the agent's service account list and watch ${kinds.map((kind) => `${kind}s`).join(", ")}.`,
     );
-  steps.push(`logagent check ${config}`);
+  steps.push(logagent("check"));
   if (conversion.states.length === 0)
     return [
       ...steps,
-      `logagent run ${config}`,
+      logagent("run"),
       `Stop ${shipper} only after the agent has started. There are no positions to take over, so the other order can lose lines.`,
     ];
   // A take-over needs both shippers stopped, so these entries would skip what is written in between.
@@ -44,7 +47,8 @@ export function nextSteps(result: {
   return [
     ...steps,
     `Stop ${shipper}.`,
-    ...conversion.states.map((state) => `logagent take-over ${shipper} ${state} ${config}`),
-    `logagent run ${config}`,
+    // One command must get all states, or it would start the other states' files at the wrong offsets.
+    logagent("take-over", shipper, ...conversion.states, ...(conversion.takeOverFlags ?? [])),
+    logagent("run"),
   ];
 }

@@ -1,6 +1,7 @@
 // Filebeat's behaviour is taken from the documentation and source of elastic/beats.
 import { resolve } from "node:path";
 import { type ConfigFile, type ConfigFiles, canList, openConfig } from "../source/config-files.ts";
+import { fingerprintFlags } from "../source/fingerprints.ts";
 import { importError, type Option, REASONS, Scope, Unsupported } from "../source/options.ts";
 import type { Environment } from "../source/variables.ts";
 import type { Draft } from "../target/draft.ts";
@@ -24,9 +25,10 @@ const SOURCES = {
   modules: convertModule,
   "autodiscover.providers": convertProvider,
 };
-const NOTES = [
-  "The records have the layout of Filebeat 8, but `agent.id` is the agent ID, and `agent.ephemeral_id` and the file's inode are absent.",
-];
+const TIMESTAMP_NOTE =
+  "A Kafka record's timestamp is now the read time, not `@timestamp`. That affects retention, and seeking by time.";
+const LAYOUT_NOTE =
+  "The records have the layout of Filebeat 8, but `agent.id` is the agent ID, and `agent.ephemeral_id` and the file's inode are absent.";
 
 export function importFilebeat(file: string, environment: Environment): Conversion {
   const files = openConfig(file, /^filebeat.*\.ya?ml$/);
@@ -75,7 +77,16 @@ export function importFilebeat(file: string, environment: Environment): Conversi
     options,
     drafts,
     states,
-    notes: drafts.every(({ input }) => hasVersion6Layout(input, root)) ? [] : NOTES,
+    takeOverFlags: fingerprintFlags(
+      drafts.map(({ input }) => input).filter((input) => input.peek("type") === "filestream"),
+      { offset: "prospector.scanner.fingerprint.offset", length: "prospector.scanner.fingerprint.length" },
+    ),
+    notes: [
+      ...(drafts.every(({ input }) => hasVersion6Layout(input, root)) ? [] : [LAYOUT_NOTE]),
+      ...(drafts.some(({ settings }) => settings.timeField || (settings.container ?? "none") !== "none")
+        ? [TIMESTAMP_NOTE]
+        : []),
+    ],
   };
 }
 

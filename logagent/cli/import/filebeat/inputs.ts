@@ -36,7 +36,7 @@ const STATIC_OPTIONS = {
   "service.type": "service.type",
 };
 const TUNING =
-  /^(close[._](?!eof|reader\.on_eof)|clean_|scan[._]|backoff|max_backoff|harvester_|buffer_size|force_close_files|file_identity|take_over|allow_deprecated_|rotation\.|prospector\.scanner\.(check_interval|fingerprint|resend_on_touch))/;
+  /^(close[._](?!eof|reader\.on_eof)|clean_|scan[._]|backoff|max_backoff|harvester_|buffer_size|force_close_files|allow_deprecated_|rotation\.|prospector\.scanner\.(check_interval|resend_on_touch))/;
 /** Options of the `log` input that `filestream` has under other names. */
 const IGNORED_BY_FILESTREAM = /^(multiline\.|json\.|exclude_files$|tail_files$|symlinks$|max_bytes$)/;
 
@@ -80,6 +80,7 @@ export function convertEnabledInput(input: Scope, context: InputContext): Draft[
   input.markRest("unnecessary", "Filebeat ignores it", /^(enable|input_type)$/);
   if (!isVersion5(input))
     input.markRest("unnecessary", "Filebeat ignores it since version 6", /^document_type$/);
+  input.markRest("unnecessary", REASONS.state, /^(file_identity|take_over|prospector\.scanner\.fingerprint)/);
   input.markRest("unnecessary", REASONS.tuning, TUNING);
   if (input.flag("keep_null"))
     input.at("keep_null").mark("differs", "a static field without a value is omitted");

@@ -5,13 +5,18 @@ import { allOf, anyOf, mapFields, matchesPattern, type Predicate, testField } fr
 import type { Path } from "../target/record.ts";
 import { convertRegex, reportUnicode } from "./regex.ts";
 
+const AFTER_DOT = /^((?:[^.']|'[^']*')*)\..*/s;
 const ANY_VALUE = /^\^?(\.\*|\(\.\*\))\$?$/;
 const NO_FINAL_NEWLINE = String.raw`[^\n]$|^$`;
 
-/** A key, or a record accessor such as `$kubernetes['labels']['app']`. */
+/** A key, or a record accessor such as `$kubernetes['labels']['app']`. An accessor ends at a dot outside its quotes. */
 export function pathOf(key: string): Path {
   if (/\[\d+\](\[|$)/.test(key)) throw new Unsupported("logagent cannot select an element of a list");
-  return key.startsWith("$") || key.includes("['") ? key.replace(/^\$|'\]/g, "").split("['") : [key];
+  if (!key.startsWith("$") && !key.includes("['")) return [key];
+  return key
+    .replace(AFTER_DOT, "$1")
+    .replace(/^\$|'\]/g, "")
+    .split("['");
 }
 
 /** The records whose key matches. `rule` gets the differences. */
@@ -23,12 +28,19 @@ export function matchesRule(
   const { record, settings } = draft;
   const pattern = convertRegex(regex, { isMultiline: settings.multiline !== undefined });
   reportUnicode(regex, rule);
-  const matches = testField(record, pathOf(key), ANY_VALUE.test(regex) ? { exists: true } : { pattern });
+  const path = pathOf(key);
+  if (key.startsWith("$") && AFTER_DOT.test(key))
+    rule.mark(
+      "differs",
+      `it tests ${path.join(".")}, because Fluent Bit ignores a key's text from the first dot: write $a['b'] for a nested key`,
+    );
+  // Fluent Bit matches only strings.
+  if (record.isObject(path)) return false;
+  const matches = testField(record, path, ANY_VALUE.test(regex) ? { exists: true } : { pattern });
   return mapFields(matches, (one) => {
     const { name, test } = one;
     const origin = record.tested.get(name);
     if (origin === undefined || ("exists" in test && !test.exists)) return one;
-    // Fluent Bit matches only strings.
     if (draft.parsing.isTyped(name)) return false;
     if (!origin.isOpen) return one;
     rule.mark(

@@ -18,6 +18,7 @@ type Filter = (filter: Scope, draft: Draft, root: Scope) => void;
  */
 export const TIMESTAMP: Path = ["\0time"];
 
+const DEFAULT_NOTE = "if a later step moves the field, a line that has its own keeps both values";
 const KEPT_LOG: Path = ["\0log"];
 const MODIFY_RULE = /^(add|set|remove(_wildcard|_regex)?|(hard_)?(rename|copy)|move_to_(start|end))$/;
 /** What a rule of modify requires of its first key. */
@@ -99,8 +100,7 @@ function modify(filter: Scope, draft: Draft): void {
           removeWhere(rule, record, (name) => matchesPattern(convertRegex(key), name));
         else if (rule.name.startsWith("move_")) rule.mark("differs", "the fields are in another order");
         else renameOrCopy(rule, draft, { from: [key], to: [value] });
-        if (rule.name === "add" && draft.isParsed)
-          rule.mark("differs", "a parsed field of this name gets a leading underscore");
+        if (rule.name === "add" && draft.isParsed) rule.mark("differs", DEFAULT_NOTE);
       }
     });
   }
@@ -242,8 +242,7 @@ function modifyContent(filter: Scope, draft: Draft): void {
     const value = filter.required("value");
     if (action === "upsert") record.overwrite([key], value);
     else record.setDefault([key], value, filter);
-    if (action === "insert" && draft.isParsed)
-      filter.at("key").mark("differs", "a parsed field of this name gets a leading underscore");
+    if (action === "insert" && draft.isParsed) filter.at("key").mark("differs", DEFAULT_NOTE);
   } else throw new Unsupported("logagent has no equivalent of this action");
 }
 
@@ -282,7 +281,9 @@ function grep(filter: Scope, draft: Draft): void {
     .flatMap((rule) =>
       rule.list().map((text) => {
         // Quotes are part of the regular expression.
-        const [, key = "", regex = ""] = /^(\S+)\s+(.*)$/s.exec(text) ?? [];
+        const [, name = "", regex = ""] = /^\$?(\S+)\s+(.*)$/s.exec(text) ?? [];
+        // grep reads every key as a record accessor.
+        const key = `$${name}`;
         return { keeps: rule.name === "regex", matches: matchesRule({ key, regex }, draft, rule) };
       }),
     );

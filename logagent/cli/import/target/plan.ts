@@ -20,6 +20,7 @@ export interface Conversion {
   readonly drafts: readonly Draft[];
   /** The registries, databases or data directories for `logagent take-over`. */
   readonly states: readonly string[];
+  readonly takeOverFlags?: readonly string[];
   /** Differences that belong to no option. */
   readonly notes: readonly string[];
 }

@@ -195,7 +195,10 @@ export class RecordModel {
   /** Sets a static value that the old shipper uses only for records without the field. */
   setDefault(path: Path, value: string, addedBy: Scope): void {
     const own = this.candidates(path);
-    if (!this.has(path)) this.set(path, value);
+    if (!this.has(path)) {
+      this.set(path, value);
+      this.allowOverwrite(path);
+    }
     this.setCandidates(path, [...own, { kind: "static", value }], addedBy);
   }
 

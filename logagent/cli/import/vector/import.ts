@@ -2,6 +2,7 @@
 
 import { parse, TomlError } from "smol-toml";
 import { type ConfigFile, openConfig } from "../source/config-files.ts";
+import { fingerprintFlags } from "../source/fingerprints.ts";
 import { commaList, importError, type Option, REASONS, Scope, Unsupported } from "../source/options.ts";
 import { type Environment, expandOption, HOSTNAME } from "../source/variables.ts";
 import { yamlOptions } from "../source/yaml-options.ts";
@@ -97,10 +98,15 @@ export function importVector(file: string, environment: Environment): Conversion
       .flatMap((source) => convertAlong(source, undefined));
   });
   claimRest(root);
-  const states = drafts
-    .filter(({ hasState }) => hasState)
-    .map(({ input }) => input.peek("data_dir") ?? root.peek("data_dir") ?? DATA_DIRECTORY_DEFAULT);
-  return { options, drafts, states: [...new Set(states)], notes: [] };
+  const sources = drafts.filter(({ hasState }) => hasState).map(({ input }) => input);
+  const states = sources.map(
+    (source) => source.peek("data_dir") ?? root.peek("data_dir") ?? DATA_DIRECTORY_DEFAULT,
+  );
+  const takeOverFlags = fingerprintFlags(sources, {
+    offset: "fingerprint.ignored_header_bytes",
+    length: "fingerprint.lines",
+  });
+  return { options, drafts, states: [...new Set(states)], takeOverFlags, notes: [] };
 }
 
 /** Each way from a source to the consumer. `later` has the transforms from the consumer on. */

@@ -477,6 +477,20 @@ const CASES: readonly FluentBitCase[] = [
     records: [{ "@timestamp": "noon" }],
   },
   {
+    name: "dotted-key",
+    input: ["Parser object"],
+    filters: [["Name grep", "Exclude app.level DEBUG"]],
+    lines: ['{"app.level":"DEBUG"}', '{"app":"DEBUG"}', '{"app":{"level":"INFO"}}'],
+    records: [{ "app.level": "DEBUG" }, { app: { level: "INFO" } }],
+  },
+  {
+    name: "default",
+    input: ["Parser object"],
+    filters: [["Name modify", "Add env prod"]],
+    lines: ['{"env":"dev"}', '{"a":1}'],
+    records: [{ env: "dev" }, { a: 1, env: "prod" }],
+  },
+  {
     name: "any-case",
     input: ["Parser pair"],
     filters: [

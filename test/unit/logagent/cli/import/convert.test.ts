@@ -739,6 +739,20 @@ suite("nextSteps()", () => {
     assert.doesNotMatch(filebeat(`filebeat.inputs: [{type: journald}]\n${OUTPUT}`).steps.join(), /take-over/);
   });
 
+  test("passes all states and the fingerprint options to one take-over", () => {
+    const takeOvers = ({ steps }: { steps: string[] }) => steps.filter((step) => step.includes("take-over"));
+    const second = WITH_DB.replace("b.log", "c.log").replace("/b.db", "/my c.db");
+    assert.deepEqual(takeOvers(fluentBit(WITH_DB + second + KAFKA)), [
+      "logagent take-over old /b.db '/my c.db' --config out/agent.yaml",
+    ]);
+    const input =
+      "{type: filestream, paths: [/l/a], prospector.scanner.fingerprint: {offset: 8, length: 64}}";
+    assert.match(
+      takeOvers(filebeat(`filebeat.inputs: [${input}]\n${OUTPUT}`)).join(),
+      /--fingerprint-offset 8 --fingerprint-length 64/,
+    );
+  });
+
   test("starts with the brokers if they are a placeholder", () => {
     assert.match(fluentBit(TAIL + KAFKA.replace("k:9092", "<host>")).steps[0] ?? "", /broker\.invalid/);
   });
