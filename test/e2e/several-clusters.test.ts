@@ -103,6 +103,7 @@ test("a cluster that is down holds up no other, and gets every line when it is b
 
   const doctor = await runBin("logagent", ["doctor", "--sink", "dr", ...args]);
   assert.ok(doctor.stdout.includes(`${dr.brokers[0]}`), doctor.stdout);
+  assert.match(doctor.stdout, /sinks\.dr\./);
   await second.stop();
   for (const sink of ["default", "dr"]) {
     const { code, stdout } = await runBin("logagent", ["audit", "--sink", sink, "-o", "json", ...args]);

@@ -6,7 +6,7 @@ import { hostPortText } from "../../../base/net/address.ts";
 import { isStandalone, OPEN_FILES_DEFAULT_MAX } from "../../../conf/agent/config.ts";
 import { configOfSink, sinkNames } from "../../../conf/agent/sinks.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
-import { shipsTo } from "../../../conf/collect/sink-names.ts";
+import { DEFAULT_SINK, shipsTo } from "../../../conf/collect/sink-names.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "../../diagnostics/checks/finding.ts";
 import type { AllCommands } from "../../inputs/kinds.ts";
 import { transactionOptionsOf } from "../../outputs/transactions/names.ts";
@@ -59,9 +59,14 @@ export async function examine(
   const otherSinks = sinkNames(config)
     .filter((name) => name !== sink)
     .map((name) => skipped(`sink ${name}: run logagent doctor --sink ${name}`));
+  const ownSink =
+    sink === DEFAULT_SINK ? [] : [ok(`checking sink ${sink}: read sink.* in the advice as sinks.${sink}.*`)];
   const [{ entries: all, identity, reached }, cluster] = await Promise.all([
     isStandalone(config) ? examineStandalone(ofAgent) : examineStore(ofAgent),
-    examineSink({ ...ctx, report: (check, findings) => report(check, [...findings, ...otherSinks]) }),
+    examineSink({
+      ...ctx,
+      report: (check, findings) => report(check, [...ownSink, ...findings, ...otherSinks]),
+    }),
   ]);
   const entries = all?.filter((entry) => shipsTo(entry, sink));
   const certificates = examineCertificates(ctx, { reached, cluster });

@@ -193,7 +193,8 @@ export class FleetMember {
     const { config, log } = this.#deps;
     const before = this.#stored.content.ip;
     const candidate = this.#candidates.known.get(ip ?? "");
-    if (config.ip === "auto" && ip !== before) log.info({ ip, before }, "agent ID changed");
+    if (config.ip === "auto" && before !== undefined && ip !== before)
+      log.info({ ip, before }, "agent ID changed");
     await this.#endSession(signal);
     if (ip === undefined) {
       this.#stored.content = { ...this.#stored.content, ip };

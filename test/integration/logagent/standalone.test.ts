@@ -38,6 +38,7 @@ test("collectFile is reloaded, and a bad edit stops nothing, even across a resta
   writeFileSync(at("b.log"), "b1\n");
   await using first = await start();
   await expect("a", "a1\n");
+  assert.doesNotMatch(first.output(), /agent ID changed/);
 
   save(
     Buffer.from(
