@@ -7,7 +7,7 @@ import { LinePipeline } from "../../pipeline/rules/line-pipeline.ts";
 import type { Contents } from "./contents.ts";
 import type { Match } from "./locate.ts";
 
-/** A shipper has sent the last record of a file that was idle for this long. Fluent Bit's default timeout is 4 seconds. */
+/** A shipper has sent the last record of a file that it has finished, and that was idle for this long. Fluent Bit's default timeout is 4 seconds. */
 const FLUSHED_AFTER_MS = 60_000;
 const LINES_PER_RUN = 4096;
 
@@ -16,11 +16,13 @@ export async function beforePendingRecord<T extends Match & { readonly savedAtMs
   match: T,
   contents: Contents,
 ): Promise<T> {
-  const { file, offset, savedAtMs } = match;
+  const { file, offset, size, savedAtMs } = match;
   const { entry } = file.context;
   const joinsLines =
     entry.multiline !== undefined || containerFormat(entry.container, file.logPath) !== "none";
-  if (!joinsLines || msOf(file.stats.mtimeNs) < savedAtMs - FLUSHED_AFTER_MS) return match;
+  // In a backlog, the shipper was still reading, however old the file is.
+  const wasFlushed = offset === size && msOf(file.stats.mtimeNs) < savedAtMs - FLUSHED_AFTER_MS;
+  if (!joinsLines || wasFlushed) return match;
   const bytes = (await contents.sample(file, offset))?.before;
   if (bytes === undefined) return match;
 

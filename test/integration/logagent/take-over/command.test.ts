@@ -347,6 +347,17 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), position.sent.byteLength]]);
   });
 
+  test("Fluent Bit: ships the event that it was joining in the backlog of an idle file", async () => {
+    const { host, log } = hostWithLog({ multiline: { continuation: "^ " } });
+    const complete = "one\n at a\n";
+    fs.writeFileSync(log.path(), `${complete}two\n at b\n`);
+    const position = log.ship();
+    fs.appendFileSync(log.path(), " at c\nthree\n");
+    fs.utimesSync(log.path(), new Date(), new Date(Date.now() - 120_000));
+    await host.takeOver(...fluentBit(host.state, [position]));
+    assert.deepEqual(offsetsIn(host.dataDir), [[log.path(), complete.length]]);
+  });
+
   test("Fluent Bit: checks the bytes before the offset against their marker", async () => {
     const { host, log, offset } = hostWithLog();
     log.write(3, "rewritten.log");
