@@ -29,7 +29,8 @@ export interface Match {
 }
 
 export type Location =
-  | ({ readonly result: "found" } & Match)
+  /** `newerCopies` fit the position too. Each starts at 0, unless it has a position of its own. */
+  | ({ readonly result: "found"; readonly newerCopies?: readonly Match[] } & Match)
   /** The file has the position's identity, but no line ends at the offset, and it may have been truncated. It starts at 0. */
   | ({ readonly result: "inside-line" } & Match)
   /** Several different files have its fingerprint. */
@@ -136,31 +137,38 @@ export class Locator {
         ? archives.filter(({ stats }) => msOf(createdNs(stats)) < sinceMs - KERNEL_TICK_MS).slice(-1)
         : [];
     const inBefore = await this.#matches(position, before, "copy");
+    const oldest = later.find(({ file }) => !this.#isPredecessor(file, position, savedAtMs)) ?? later[0];
+    const isFinished =
+      oldest !== undefined &&
+      isAtEnd(oldest) &&
+      msOf(lastWriteNs(oldest.file.stats)) <= sinceMs + KERNEL_TICK_MS;
     const copy =
-      later.find(isAtEnd) ??
-      differing.find(isAtEnd) ??
-      inBefore.find(isAtEnd) ??
-      later.find(({ file }) => !this.#isPredecessor(file, position, savedAtMs)) ??
-      later[0] ??
+      (isFinished ? undefined : inBefore.find(({ file }) => isLater(file))) ??
+      (later.some(isAtEnd) ? undefined : differing.find(isAtEnd)) ??
+      oldest ??
       differing[0] ??
       inBefore[0];
     if (copy !== undefined) {
+      const newer = differing.filter(({ file }) => byAge(copy.file, file) < 0);
       // If it also fits a newer copy, this one may be the file of an earlier position that was placed too early.
-      const rivals =
-        later.length > 1 && !isAtEnd(copy)
-          ? earlier.filter(
-              ({ kind, size, offset }) => kind === "copy" && offset < Math.min(size, copy.offset),
-            )
-          : [];
+      const rivals = earlier.filter(
+        (other) =>
+          newer.length > 0 && other.kind === "copy" && !(isAtEnd(copy) && other.offset === other.size),
+      );
       const matches = [copy];
       for (const rival of rivals) matches.push(...(await this.#matches(rival.position, [copy.file], "copy")));
-      return { result: "found", ...matches.reduce((a, b) => (b.offset < a.offset ? b : a)) };
+      // The agent finds the files that were written after the stop by itself. A hash tells a duplicate by its tail.
+      const newerCopies = newer
+        .filter(({ tail }) => position.fingerprint === undefined || tail.hash !== copy.tail.hash)
+        .filter(({ file }) => msOf(lastWriteNs(file.stats)) <= savedAtMs)
+        .map((match) => ({ ...match, offset: 0, tail: hashOf(Buffer.alloc(0)) }));
+      return { result: "found", ...matches.reduce((a, b) => (b.offset < a.offset ? b : a)), newerCopies };
     }
     const location: Extract<Location, Match> | undefined =
       original === undefined
         ? await this.#locateInsideLine(position, named)
         : { result: "found", ...original };
-    if (location === undefined || (await this.#wasTruncated(location.file, { position, copies, savedAtMs })))
+    if (location === undefined || (await this.#wasTruncated(location.file, { position, copies, sinceMs })))
       return { result: "missing", logFile };
     return location;
   }
@@ -279,13 +287,13 @@ export class Locator {
     facts: {
       readonly position: SavedPosition;
       readonly copies: readonly LogFile[];
-      readonly savedAtMs: number;
+      readonly sinceMs: number;
     },
   ): Promise<boolean> {
-    const { position, copies, savedAtMs } = facts;
+    const { position, copies, sinceMs } = facts;
     if (position.fingerprint !== undefined || position.offset === 0 || original.role !== "live") return false;
     const head = await this.#contents.head(original, TAIL_BYTES);
-    for (const copy of copies.filter(({ stats }) => msOf(lastWriteNs(stats)) > savedAtMs)) {
+    for (const copy of copies.filter(({ stats }) => msOf(lastWriteNs(stats)) > sinceMs)) {
       const ofCopy = await this.#contents.head(copy, TAIL_BYTES);
       if (ofCopy === undefined || !head?.subarray(0, ofCopy.byteLength).equals(ofCopy)) return true;
     }
@@ -348,8 +356,8 @@ function lastLineEnd(bytes: Buffer, offset: number): number {
 }
 
 /** False if the file is younger than the position. Without creation times, any file may have existed. */
-function existed({ stats }: LogFile, { existedAtMs }: SavedPosition): boolean {
-  return msOf(stats.birthtimeNs) <= existedAtMs + KERNEL_TICK_MS;
+function existed({ stats }: LogFile, { existedAtMs, isReplaced }: SavedPosition): boolean {
+  return isReplaced !== true && msOf(stats.birthtimeNs) <= existedAtMs + KERNEL_TICK_MS;
 }
 
 /** A file with the position's fingerprint is a copy if it came later. A live file that came later only has the same header. */

@@ -39,6 +39,7 @@ export interface EntryPlan {
 interface Found extends Match {
   readonly position: SavedPosition;
   readonly savedAtMs: number;
+  readonly newerCopies?: readonly Match[];
 }
 
 /**
@@ -84,6 +85,9 @@ export async function makePlan(
         `${file.path} has several positions, from ${lowest.offset} to ${highest}. It starts at the lowest, so lines may be repeated`,
       );
   }
+  for (const { newerCopies = [], position, savedAtMs } of found)
+    for (const copy of newerCopies)
+      if (!chosen.has(copy.file)) chosen.set(copy.file, { ...copy, position, savedAtMs });
 
   const oldestMs = Math.min(...states.map(({ savedAtMs }) => savedAtMs));
   const plans = [...filesOf].map(([entry, files]): EntryPlan => {
@@ -170,8 +174,13 @@ function inUse(inFile: readonly Found[]): Found[] {
       current.includes(one) ||
       current.every(({ position }) => one.kind === "copy" && areOfOtherFiles(position, one.position)),
   );
-  const latestMs = Math.max(...usable.map(({ position }) => position.updatedAtMs ?? 0));
-  return usable.filter(({ position }) => (position.updatedAtMs ?? latestMs) > latestMs - ABANDONED_AFTER_MS);
+  const isAbandoned = ({ position }: Found) =>
+    usable.some(
+      (other) =>
+        !areOfOtherFiles(position, other.position) &&
+        (other.position.updatedAtMs ?? 0) - (position.updatedAtMs ?? Infinity) >= ABANDONED_AFTER_MS,
+    );
+  return usable.filter((one) => !isAbandoned(one));
 }
 
 /** `successors` are the files of its log that have no position. */
