@@ -97,7 +97,7 @@ export class Locator {
   }
 
   async #locate(position: SavedPosition, history: History): Promise<Location> {
-    const { savedAtMs, earlier } = history;
+    const { savedAtMs } = history;
     // The file may have been rotated while the shipper still updated other positions.
     const sinceMs = Math.min(savedAtMs, position.updatedAtMs ?? savedAtMs);
     const named = await this.#identify(position);
@@ -119,6 +119,16 @@ export class Locator {
           })
         : named.filter((file) => isCopyFor(position, { file, original }));
     const archives = this.#archivesOf(logFile);
+    // Without `delaycompress`, a file that was compressed after the stop was still live then, so it is not an earlier one.
+    const isDelayed =
+      this.filesOf(logFile?.logPath).findLast(({ role }) => role === "rotated") !== archives.at(-1);
+    const earlier = history.earlier.filter(
+      ({ file, offset, size }) =>
+        isDelayed ||
+        offset === size ||
+        !archives.includes(file) ||
+        msOf(createdNs(file.stats)) < savedAtMs - KERNEL_TICK_MS,
+    );
     const tooYoung = new Set(position.fingerprint === undefined ? startedAfter(sinceMs, archives) : []);
     const possible = copies.filter((file) => !tooYoung.has(file));
     const isLater = (file: LogFile) => earlier.every((other) => byAge(other.file, file) < 0);

@@ -153,6 +153,18 @@ describe("take-over skips no line if", { concurrency: 4 }, () => {
     await scenario.assertSkipsNothing([deleted, finished].map(logInputState));
   });
 
+  test("the position of a deleted file fits the archive that the next position has not finished", async () => {
+    const scenario = new Scenario();
+    const deleted = await scenario.write({ sent: 30, unsent: 0 });
+    fs.rmSync(scenario.log.path());
+    const behind = await scenario.write({ sent: 10, unsent: 25 });
+    scenario.log.rename("app.log", "app.log.2");
+    await scenario.write({ sent: 0, unsent: 40 });
+    scenario.log.rename("app.log", "app.log.1");
+    await scenario.compress("app.log.2", "app.log.1");
+    await scenario.assertSkipsNothing([deleted, behind].map(logInputState));
+  });
+
   test("the offset fits an older archive, and the position's own was last written before the stop", async () => {
     const scenario = new Scenario();
     await scenario.write({ sent: 50, unsent: 0 });
