@@ -1,11 +1,10 @@
 // Finds the start of a record that a shipper had read only in part: a multiline event, or a container's partial line.
 import { containerFormat } from "../../../conf/collect/containers.ts";
-import { hashOf, TAIL_BYTES } from "../../inputs/file/fs/hash.ts";
 import { msOf } from "../../inputs/file/fs/times.ts";
 import { LINE_START, NO_FLUSH } from "../../pipeline/framing/types.ts";
 import { LinePipeline } from "../../pipeline/rules/line-pipeline.ts";
 import type { Contents } from "./contents.ts";
-import type { Match } from "./locate.ts";
+import { type Match, tailOf } from "./match.ts";
 
 /** A shipper has sent the last record of a file that it has finished, and that was idle for this long. Fluent Bit's default timeout is 4 seconds. */
 const FLUSHED_AFTER_MS = 60_000;
@@ -57,5 +56,5 @@ export async function beforePendingRecord<T extends Match & { readonly savedAtMs
     if (output.spans.to === base + from) break;
     [from, position] = [output.spans.to - base, output.position];
   }
-  return { ...match, offset: base + from, tail: hashOf(bytes.subarray(0, from).subarray(-TAIL_BYTES)) };
+  return { ...match, offset: base + from, tail: tailOf(bytes.subarray(0, from)) };
 }

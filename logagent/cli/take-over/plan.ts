@@ -13,9 +13,11 @@ import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { Contents } from "./contents.ts";
-import { areOfOtherFiles, Locator, type Match } from "./locate.ts";
+import { FileIndex } from "./file-index.ts";
+import { Locator } from "./locate.ts";
+import type { Match } from "./match.ts";
 import { beforePendingRecord } from "./pending-record.ts";
-import type { SavedPosition, SavedState } from "./saved-state.ts";
+import { areOfDifferentFiles, type SavedPosition, type SavedState } from "./saved-state.ts";
 
 /** Of two positions in one file, one that has not moved for this much longer belongs to an input that was removed. */
 const ABANDONED_AFTER_MS = 3_600_000;
@@ -55,7 +57,8 @@ export async function makePlan(
   for (const entry of entries)
     filesOf.set(entry, await listLogFiles(new SourceContext(entry, deps), positions, { signal }));
   const contents = new Contents({ signal });
-  const locator = new Locator([...filesOf.values()].flat(), contents);
+  const index = new FileIndex([...filesOf.values()].flat(), contents);
+  const locator = new Locator(index, contents);
   const { found, savedAtMsOf, unresolvedLogs, uncollected, warnings } = await locateAll(
     states,
     locator,
@@ -96,7 +99,7 @@ export async function makePlan(
       // Without a hash of shipped bytes, a checkpoint would hide a `copytruncate` since the stop.
       if (match === undefined || (match.offset === 0 && file.role === "live")) return [];
       return toCheckpoint(match, {
-        successors: locator.filesOf(file.logPath).filter((one) => !chosen.has(one)),
+        successors: index.filesOf(file.logPath).filter((one) => !chosen.has(one)),
       });
     });
     // A state has no position for an entry whose files all came after it.
@@ -172,12 +175,12 @@ function inUse(inFile: readonly Found[]): Found[] {
   const usable = inFile.filter(
     (one) =>
       current.includes(one) ||
-      current.every(({ position }) => one.kind === "copy" && areOfOtherFiles(position, one.position)),
+      current.every(({ position }) => one.kind === "copy" && areOfDifferentFiles(position, one.position)),
   );
   const isAbandoned = ({ position }: Found) =>
     usable.some(
       (other) =>
-        !areOfOtherFiles(position, other.position) &&
+        !areOfDifferentFiles(position, other.position) &&
         (other.position.updatedAtMs ?? 0) - (position.updatedAtMs ?? Infinity) >= ABANDONED_AFTER_MS,
     );
   return usable.filter((one) => !isAbandoned(one));

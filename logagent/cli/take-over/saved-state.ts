@@ -56,6 +56,11 @@ export interface FingerprintOptions {
   readonly fingerprintLength?: number | undefined;
 }
 
+/** Whether two positions certainly belong to different files. */
+export function areOfDifferentFiles(a: SavedPosition, b: SavedPosition): boolean {
+  return a.ino !== undefined && b.ino !== undefined && (a.ino !== b.ino || a.isReplaced !== b.isReplaced);
+}
+
 export function stateError(path: string, why: string): CodedError {
   return new CodedError("EBADSTATE", `Cannot read the state in ${path}: ${why}`);
 }
