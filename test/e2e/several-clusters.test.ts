@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import events from "node:events";
 import { appendFileSync, renameSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import path from "node:path";
@@ -54,10 +55,7 @@ test("a cluster that is down holds up no other, and gets every line when it is b
     appendFileSync(at("app.log"), lines.join(""));
     appendFileSync(at("once.log"), `${round}\n`);
   };
-  const sendSyslog = (text: string) =>
-    new Promise<void>((resolve, reject) => {
-      connect(port, "127.0.0.1").on("error", reject).end(`${text}\n`, resolve);
-    });
+  const sendSyslog = (text: string) => events.once(connect(port, "127.0.0.1").end(`${text}\n`), "finish");
   const get = async (route: string) => (await fetch(`http://${http}${route}`)).text();
   const args = ["--config", at("agent.yaml")];
   const start = () => spawnBin("logagent", ["run", ...args], { readyLine: "agent is ready" });
@@ -94,8 +92,10 @@ test("a cluster that is down holds up no other, and gets every line when it is b
   for (const kafka of [main, dr]) assert.deepEqual(await linesUpTo(kafka, once, "2"), ["0", "1", "2"]);
 
   collect("dr");
+  // The old sink keeps the port for a moment, and ships what it accepts. The new task reports that as a problem.
   await eventually(
-    async () => assert.match(await get("/tasks"), new RegExp(`"dr/${syslog}"[^{]*"running"`)),
+    async () =>
+      assert.match(await get("/tasks"), new RegExp(`"dr/${syslog}"[^{]*"running","problems":\\[\\]`)),
     LONG_WAIT,
   );
   await eventually(() => sendSyslog("after"), LONG_WAIT);
