@@ -34,10 +34,11 @@ export function expandVariables(
   environment: Environment,
 ): Option {
   const { key, value } = option;
+  if (!String(value).includes("${")) return option;
   const texts = Object.entries(references).map(([name, one]) => [name, String(one)]);
   const expanded = expandOption(option, VARIABLE, { ...Object.fromEntries(texts), ...environment });
   if (typeof value !== "string" || !/(?<!\$)\$\{/.test(value)) return expanded;
-  const name = /^\$\{([\w.-]+)(?::.*)?\}$/.exec(value)?.[1] ?? "";
+  const name = /^\$\{([\w.-]+)(?::[^}]*)?\}$/.exec(value)?.[1] ?? "";
   if (Object.hasOwn(references, name) && !environment[name]) return { ...expanded, value: references[name] };
   return TYPED_OPTIONS.test(key) ? { ...expanded, value: parseValue(String(expanded.value)) } : expanded;
 }

@@ -168,6 +168,11 @@ test("importFilebeat() reads a list from a variable", () => {
   }
 });
 
+test("importFilebeat() expands the rest of a value that starts with a reference", () => {
+  const [entry] = whole(filebeat(`app: shop\n${INPUT}  fields.name: "\${app:x}-\${app}"\n${OUTPUT}`));
+  assert.equal(entry.fields.name, "shop-shop");
+});
+
 test("importFilebeat() never matches a label with a boolean, because labels are strings", () => {
   const dropping = (value: string) =>
     whole(
