@@ -1,8 +1,9 @@
 import { formatVariables } from "../../../../conf/collect/variables.ts";
+import { startsWith } from "../../../pipeline/rules/schemas/layout.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import { matchesPattern } from "../target/predicates.ts";
-import { type Path, startsWith } from "../target/record.ts";
+import type { Path } from "../target/record.ts";
 import { escapeRegex } from "../target/wildcards.ts";
 import { AlwaysFails, isAbsent } from "./failures.ts";
 import { pathOf } from "./values.ts";

@@ -470,14 +470,14 @@ function mayFindPod(filter: Scope, draft: Draft, root: Scope): boolean {
 
 /** Splits a rule into words. Double quotes keep a value with spaces together. */
 export function words(text: string): string[] {
-  return [...text.matchAll(/"((?:\\.|[^"\\])*)"|\S+/g)].map(
-    ([whole, quoted]) => quoted?.replace(/\\(["\\])/g, "$1") ?? whole,
-  );
+  return [...text.matchAll(/"((?:\\.|[^"\\])*)"|\S+/g)].map(unquoted);
 }
 
 /** Only the modify filter also knows single quotes. */
 function modifyWords(text: string): string[] {
-  return [...text.matchAll(/"((?:\\.|[^"\\])*)"|'([^']*)'(?=\s|$)|\S+/g)].map(
-    ([whole, double, single]) => double?.replace(/\\(["\\])/g, "$1") ?? single ?? whole,
-  );
+  return [...text.matchAll(/"((?:\\.|[^"\\])*)"|'([^']*)'(?=\s|$)|\S+/g)].map(unquoted);
+}
+
+function unquoted([whole, double, single]: RegExpExecArray): string {
+  return double?.replace(/\\(["\\])/g, "$1") ?? single ?? whole;
 }

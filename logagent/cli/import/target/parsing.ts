@@ -9,8 +9,9 @@ import {
   parsedNames,
   parseField,
 } from "../../../../conf/collect/parse/parse-field.ts";
+import { startsWith } from "../../../pipeline/rules/schemas/layout.ts";
 import { Unsupported } from "../source/options.ts";
-import { type Path, type RecordModel, startsWith } from "./record.ts";
+import type { Path, RecordModel } from "./record.ts";
 
 export interface Decoding {
   /** JSON by default. */

@@ -5,6 +5,7 @@ import { overlaps } from "../../../../conf/collect/common-fields.ts";
 import { isSection } from "../../../../conf/collect/entry.ts";
 import type { RelatedKind } from "../../../../conf/collect/metadata-fields.ts";
 import { ENVELOPE_FIELDS, stringsIn } from "../../../../conf/collect/static-fields.ts";
+import { startsWith } from "../../../pipeline/rules/schemas/layout.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
 import { isSecretName, isSecretValue } from "../source/secrets.ts";
 
@@ -602,10 +603,6 @@ function isOpen(origin: Origin): boolean {
 
 function head(name: string): string {
   return name.split(".")[0] ?? "";
-}
-
-export function startsWith(path: Path, prefix: Path): boolean {
-  return prefix.length <= path.length && prefix.every((key, depth) => path[depth] === key);
 }
 
 function isSame(a: Path, b: Path): boolean {

@@ -111,8 +111,8 @@ function renamedPath({ path, reserved }: Member, [from, to]: Rename): readonly s
   return below.length > 1 ? avoiding(reserved, below) : below.length === 1 ? below : undefined;
 }
 
-function startsWith(path: readonly string[], keys: readonly string[]): boolean {
-  return keys.every((key, depth) => path[depth] === key);
+export function startsWith(path: readonly string[], prefix: readonly string[]): boolean {
+  return prefix.every((key, depth) => path[depth] === key);
 }
 
 /**
