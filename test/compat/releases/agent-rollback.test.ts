@@ -7,6 +7,7 @@ import { runAtOnce } from "../../../base/async/steps.ts";
 import { decodeCheckpoints, encodeInSteps } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { dataPath } from "../../../logagent/state/data-files.ts";
+import { type Release, releasesFrom, VERSIONS } from "../../integration/upgrade/fixture.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
@@ -17,8 +18,12 @@ const TICK_MS = 30;
 /** 0.2.0 does not know this loss reason. */
 const NEW_REASON = "another file may have been at the path";
 
-test("0.2.0 resumes from today's data directory, and keeps the fields and loss reasons that it doesn't know", async () => {
-  const release = await checkOut("733b4158");
+for (const commit of releasesFrom("733b4158"))
+  test(`${VERSIONS[commit]} resumes from today's data directory, and keeps the fields and loss reasons that it doesn't know`, () =>
+    rollBackTo(commit));
+
+async function rollBackTo(commit: Release): Promise<void> {
+  const release = await checkOut(commit);
   await using store = await startLogstore();
   using client = openClient(store.endpoint);
   const dataDir = temporaryFolder("data");
@@ -81,4 +86,4 @@ test("0.2.0 resumes from today's data directory, and keeps the fields and loss r
 
   await ship("after the next upgrade");
   assert.deepEqual(await audit(), today);
-});
+}

@@ -7,11 +7,11 @@ import { eventually, run } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
 import { Server } from "./groups-fixture.ts";
 
-test("replay and verify report released agents as too old, which keep shipping, and the released logctl still works", async () => {
+test("replay and verify work with 0.3.0 and report earlier agents as too old, all keep shipping, and the released logctl still works", async () => {
   await using stack = new AsyncDisposableStack();
   const [fleet, folders] = await Promise.all([startFleet(), Promise.all(RELEASES.map(checkOut))]);
   const { brokers, store, ctl, json } = stack.use(fleet);
-  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "today"]];
+  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "old3", "today"]];
   const servers = await Promise.all(
     ids.map(async (ip, index) => {
       const server = stack.use(new Server({ ip, store: { endpoints: [store.endpoint] }, sink: { brokers } }));
@@ -33,13 +33,14 @@ test("replay and verify report released agents as too old, which keep shipping, 
   await ship("before");
 
   const selection = ["--group", "web", "--since", "1h"];
-  const tooOld = (fields: object) => ids.slice(0, -1).map((agent) => ({ agent, ...fields }));
+  const tooOld = (fields: object) => ids.slice(0, 2).map((agent) => ({ agent, ...fields }));
+  const able = (fields: object) => ids.slice(2).map((agent) => ({ agent, ...fields }));
   await eventually(async () => {
     assert.partialDeepStrictEqual(await json("verify", ...selection, "--brokers", `${brokers}`), {
       code: 3,
       hosts: [
         ...tooOld({ result: "unknown", unknown: ["its agent is too old: upgrade it"] }),
-        { agent: "today", result: "complete", files: [{ records: 2 }] },
+        ...able({ result: "complete", files: [{ records: 2 }] }),
       ],
     });
   }, PATIENT);
@@ -47,7 +48,7 @@ test("replay and verify report released agents as too old, which keep shipping, 
     await json("replay", ...selection, "--topic", await fleet.topic(), "--wait"),
     {
       code: 1,
-      hosts: [{ agent: "today", state: "done", records: 2 }, ...tooOld({ state: "too old" })],
+      hosts: [...able({ state: "done", records: 2 }), ...tooOld({ state: "too old" })],
     },
   );
   // An agent that is offline gets a request, whatever its version.
@@ -61,7 +62,10 @@ test("replay and verify report released agents as too old, which keep shipping, 
   const released = async (folder: string, ...args: string[]) => {
     const command = [path.join(folder, "ctl/bin.js"), "--endpoints", store.endpoint, ...args];
     const { code, stdout, stderr } = await run(process.execPath, command);
-    assert.deepEqual({ code, stderr }, { code: 0, stderr: "" });
+    assert.deepEqual(
+      { code, stderr: stderr.replace(/^Replay \w+ started .*\n/, "") },
+      { code: 0, stderr: "" },
+    );
     return stdout;
   };
   for (const folder of folders) {
@@ -73,6 +77,22 @@ test("replay and verify report released agents as too old, which keep shipping, 
       ids.map((id) => [id, "alive"]),
     );
   }
+  // The logctl of 0.3.0 verifies and replays what today's agent has shipped.
+  const ofToday = ["--host", "today", "--since", "1h", "-w", "json"];
+  const verified = await eventually(
+    () => released(folders[2]!, "verify", ...ofToday, "--brokers", `${brokers}`),
+    PATIENT,
+  );
+  assert.partialDeepStrictEqual(JSON.parse(verified), { hosts: [{ agent: "today", result: "complete" }] });
+  const replayed = await released(
+    folders[2]!,
+    "replay",
+    ...ofToday,
+    "--topic",
+    await fleet.topic(),
+    "--wait",
+  );
+  assert.partialDeepStrictEqual(JSON.parse(replayed), { state: "done", records: 4 });
   // 0.1.0 has no `export`.
   const exported = JSON.parse(await released(folders[1]!, "export", "-w", "json"));
   assert.deepEqual(exported, JSON.parse((await ctl("export", "-w", "json")).stdout));

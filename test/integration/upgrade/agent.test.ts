@@ -9,7 +9,7 @@ import { pino } from "pino";
 import { ClusterPin } from "../../../logagent/outputs/kafka/cluster/cluster-pin.ts";
 import type { KafkaOptions } from "../../../logagent/outputs/kafka/producer-settings.ts";
 import { eventually, freePort, runBin, spawnBin } from "../../support/process.ts";
-import { extractFixture, RELEASES, type Release, relocate } from "./fixture.ts";
+import { extractFixture, RELEASES, type Release, releasesFrom, relocate } from "./fixture.ts";
 
 /** Replays the recorded export from the cursor on, and then waits as `--follow` does. */
 const JOURNALCTL = `#!/bin/sh
@@ -101,39 +101,41 @@ suite("the agent after an upgrade", { concurrency: true }, () => {
     });
   }
 
-  suite("with the state that 733b4158 added", () => {
-    test("delivers the buffered syslog messages once, and then new ones", async () => {
-      const host = await upgradedHost("733b4158");
-      await using _agent = await host.start();
-      const buffered = "<13>syslog 4\n<13>syslog 5\n<13>syslog 6\n";
-      await host.shipped("syslog", buffered);
-      await eventually(() =>
-        once(createConnection(host.syslogPort, "127.0.0.1").end("<13>syslog 7\n"), "close"),
-      );
-      await host.shipped("syslog", `${buffered}<13>syslog 7\n`);
-    });
-
-    test("runs its group's journal entry from the stored cursor", async () => {
-      const host = await upgradedHost("733b4158");
-      await using _agent = await host.start();
-      await host.shipped("journal", "journal 4\njournal 5\njournal 6\n");
-    });
-
-    test("accepts only the pinned Kafka cluster", async () => {
-      const clusterFile = path.join(extractFixture("733b4158", "agent"), "data", "kafka-cluster.json");
-      const options: Partial<KafkaOptions> = {
-        clusterFile,
-        clusterId: "auto",
-        brokers: ["kafka.example:9092"],
-      };
-      const pin = new ClusterPin(options as KafkaOptions, {
-        logger: pino({ enabled: false }),
-        onReplaced: () => assert.fail("the pin was replaced"),
+  for (const release of releasesFrom("733b4158")) {
+    suite(`with the message inputs and cluster pin of ${release}`, () => {
+      test("delivers the buffered syslog messages once, and then new ones", async () => {
+        const host = await upgradedHost(release);
+        await using _agent = await host.start();
+        const buffered = "<13>syslog 4\n<13>syslog 5\n<13>syslog 6\n";
+        await host.shipped("syslog", buffered);
+        await eventually(() =>
+          once(createConnection(host.syslogPort, "127.0.0.1").end("<13>syslog 7\n"), "close"),
+        );
+        await host.shipped("syslog", `${buffered}<13>syslog 7\n`);
       });
-      await assert.rejects(pin.check("another-cluster", { isConfigured: true }), {
-        code: "INCONSISTENT_CLUSTER_ID",
+
+      test("runs its group's journal entry from the stored cursor", async () => {
+        const host = await upgradedHost(release);
+        await using _agent = await host.start();
+        await host.shipped("journal", "journal 4\njournal 5\njournal 6\n");
       });
-      await pin.check("pinned-cluster", { isConfigured: true });
+
+      test("accepts only the pinned Kafka cluster", async () => {
+        const clusterFile = path.join(extractFixture(release, "agent"), "data", "kafka-cluster.json");
+        const options: Partial<KafkaOptions> = {
+          clusterFile,
+          clusterId: "auto",
+          brokers: ["kafka.example:9092"],
+        };
+        const pin = new ClusterPin(options as KafkaOptions, {
+          logger: pino({ enabled: false }),
+          onReplaced: () => assert.fail("the pin was replaced"),
+        });
+        await assert.rejects(pin.check("another-cluster", { isConfigured: true }), {
+          code: "INCONSISTENT_CLUSTER_ID",
+        });
+        await pin.check("pinned-cluster", { isConfigured: true });
+      });
     });
-  });
+  }
 });

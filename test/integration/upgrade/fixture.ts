@@ -18,10 +18,19 @@ import path from "node:path";
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { temporaryFolder } from "../../support/process.ts";
 
-export const RELEASES = ["70310e8", "733b4158"] as const;
-export const VERSIONS: Readonly<Record<Release, string>> = { "70310e8": "0.1.0", "733b4158": "0.2.0" };
+export const RELEASES = ["70310e8", "733b4158", "4f441aa5"] as const;
+export const VERSIONS: Readonly<Record<Release, string>> = {
+  "70310e8": "0.1.0",
+  "733b4158": "0.2.0",
+  "4f441aa5": "0.3.0",
+};
 export type Release = (typeof RELEASES)[number];
-export type FixtureName = "store" | "snapshot" | "agent" | "positions" | "beginnings";
+export type FixtureName = "store" | "snapshot" | "agent" | "positions" | "beginnings" | "history";
+
+/** `first` and the releases after it. */
+export function releasesFrom(first: Release): readonly Release[] {
+  return RELEASES.slice(RELEASES.indexOf(first));
+}
 
 /** The made-up host on which the releases ran. */
 export const HOST = {
@@ -36,7 +45,7 @@ export const FIXTURES = path.join(import.meta.dirname, "fixtures");
 const SUFFIX = ".zst";
 const MANIFEST = "manifest";
 /** The agent's text files. They are the only files that are relocated. */
-const TEXT_FILE = /^data\/(?:checkpoints\/|.*\.json$)|^positions\.tsv$/;
+const TEXT_FILE = /^data\/(?:checkpoints\/|.*\.json$)|^\w+\.tsv$/;
 
 /** Where the files were when the release ran. */
 interface Manifest {

@@ -3,7 +3,7 @@
 //   node test/integration/upgrade/generate-fixtures.ts [RELEASE...]
 //
 // Run it to add a release or a scenario, never to make a test pass: the fixtures stand for data that users already have.
-// It needs git history, `ip`, user namespaces, and the etcdctl and systemd tools that the compat suite downloads.
+// It needs git history, `ip`, user namespaces, and the Kafka, etcdctl and systemd tools that the compat suite downloads.
 //
 // The releases record facts about their host, and LMDB even stores the boot id. So they run in namespaces, on a made-up
 // host, and their files are saved unedited.
@@ -23,12 +23,16 @@ import { createConnection } from "node:net";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pino } from "pino";
+import { systemClock } from "../../../base/async/clock.ts";
+import { ensureKafka } from "../../support/deps/programs.js";
 import { etcdctl, etcdProgram } from "../../support/etcd/etcd.ts";
 import { JOURNAL_ENV, JOURNAL_TOOLS, TestJournal } from "../../support/journal.ts";
+import { startKafka } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { mustRun } from "../../support/namespace.ts";
 import { eventually, type RunningProcess, run, startProcess } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
-import { FIXTURES, HOST, RELEASES, type Release, saveFixture } from "./fixture.ts";
+import { FIXTURES, HOST, RELEASES, type Release, releasesFrom, saveFixture } from "./fixture.ts";
 import {
   assertStoreState,
   CALL,
@@ -47,6 +51,24 @@ const SCRATCH = "/var/log";
 const ENDPOINT = `http://${HOST.address}:2379`;
 const AGENT_HTTP = "127.0.0.1:2381";
 
+/** The modules that the generator calls, by release. 0.1.0 has none of them. */
+const MODULES: Readonly<Partial<Record<Release, Modules>>> = {
+  "733b4158": {
+    ClusterPin: ["logagent/sink/kafka/cluster/cluster-pin.ts"],
+    DeliveryError: ["logagent/sink/destination.ts"],
+    ExactlyOnceFixture: ["test/logagent/positions/exactly-once-bed.ts", "ExactlyOnceBed"],
+  },
+  "4f441aa5": {
+    ClusterPin: ["logagent/outputs/kafka/cluster/cluster-pin.ts"],
+    DeliveryError: ["logagent/outputs/batching/destination.ts"],
+    ExactlyOnceFixture: ["test/unit/logagent/state/positions/exactly-once-fixture.ts"],
+    startReplay: ["ctl/fleet/replay/replay-store.ts"],
+  },
+};
+
+/** By today's name: the release's file, and its export if that had another name. */
+type Modules = Readonly<Record<string, readonly [file: string, name?: string]>>;
+
 interface Checkout {
   readonly release: Release;
   readonly folder: string;
@@ -57,8 +79,9 @@ const releases = RELEASES.filter((release) => names.length === 0 || names.includ
 assert.ok(releases.length >= names.length, `Unknown release, expected ${RELEASES.join(" or ")}`);
 
 if (process.env[IN_NAMESPACE] === undefined) {
-  // The made-up host has no network to download it from.
+  // The made-up host has no network to download them from.
   await etcdProgram("etcdctl");
+  await ensureKafka();
   const namespaces = ["--map-root-user", "--mount", "--net", "--uts", "--pid", "--fork", "--mount-proc"];
   const env = { ...process.env, [IN_NAMESPACE]: "1", PATH: `${process.env.PATH}:/usr/sbin:/sbin` };
   const command = [process.execPath, import.meta.filename, ...names];
@@ -73,6 +96,7 @@ if (process.env[IN_NAMESPACE] === undefined) {
     if (release === "70310e8") continue;
     await generatePositions(checkout);
     await generateBeginnings(checkout);
+    if (releasesFrom("4f441aa5").includes(release)) await generateHistory(checkout);
   }
 }
 
@@ -208,20 +232,7 @@ async function generateAgent(checkout: Checkout): Promise<void> {
     const entry = { journal: { name: "system", directory: journal.folder }, topic: "journal" };
     await client.put("/logagent/groups/all/collect_config", JSON.stringify([entry]), CALL);
   }
-  const config = path.join(SCRATCH, "agent.yaml");
-  writeFileSync(
-    config,
-    JSON.stringify({
-      store: { endpoints: [ENDPOINT] },
-      sink: { type: "file", path: out },
-      dataDir: path.join(root, "data"),
-      allow: [`${root}/logs/**`, `${root}/journal/**`],
-      http: AGENT_HTTP,
-      shutdown: { drainMs: 500 },
-    }),
-  );
-  const args = [path.join(checkout.folder, "logagent", "bin.js"), "run", "--config", config];
-  const startAgent = () => startProcess(process.execPath, args, { readyLine: "agent is ready" });
+  const startAgent = agentStarter(checkout, { root, sink: { type: "file", path: out } });
 
   writeFileSync(app, lines("app", 1, 3));
   writeFileSync(jobs, lines("jobs", 1, 1));
@@ -272,10 +283,10 @@ async function generateAgent(checkout: Checkout): Promise<void> {
 }
 
 /** Calls the code that the release runs when a broker first responds. */
-async function pinCluster({ folder }: Checkout, clusterFile: string): Promise<void> {
-  const module = await import(path.join(folder, "logagent", "sink", "kafka", "cluster", "cluster-pin.ts"));
+async function pinCluster(checkout: Checkout, clusterFile: string): Promise<void> {
+  const ClusterPin = await importFrom(checkout, "ClusterPin");
   const options = { clusterFile, clusterId: "auto", brokers: ["kafka.example:9092"] };
-  const pin = new module.ClusterPin(options, { logger: pino({ enabled: false }) });
+  const pin = new ClusterPin(options, { logger: pino({ enabled: false }) });
   await pin.check("pinned-cluster", { isConfigured: true });
   assert.ok(existsSync(clusterFile));
 }
@@ -306,7 +317,7 @@ async function generatePositions(checkout: Checkout): Promise<void> {
 /** Leaves a new `from: end` entry that was applied after line 3, and never reached a broker. Lines 4 to 6 came later. */
 async function generateBeginnings(checkout: Checkout): Promise<void> {
   await using harness = await exactlyOnceHarness(checkout);
-  const { DeliveryError } = await import(path.join(checkout.folder, "logagent", "sink", "destination.ts"));
+  const DeliveryError = await importFrom(checkout, "DeliveryError");
   harness.broker.hooks.fence = () => {
     throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "again" });
   };
@@ -319,10 +330,116 @@ async function generateBeginnings(checkout: Checkout): Promise<void> {
   saveFixture(checkout.release, "beginnings", harness.folder);
 }
 
+/**
+ * Leaves an agent that has shipped app.log and routed.log to Kafka, with its delivery log. records.tsv has the topic and
+ * the `pos` header of each record that Kafka got. keys.tsv has the agent's config and four replays of app.log, each named
+ * by its topic: `done` has finished, `stopped` has sent some lines, `canceled` never ran, and `repair` waits to send lines 2 and 3.
+ */
+async function generateHistory(checkout: Checkout): Promise<void> {
+  const root = emptyFolder("history");
+  mkdirSync(path.join(root, "logs"));
+  const [app, routed] = [path.join(root, "logs", "app.log"), path.join(root, "logs", "routed.log")];
+  const time = new Date(Date.now() - 60_000).toISOString();
+  await using kafka = await startKafka({ own: true });
+  const { brokers } = kafka;
+  for (const topic of ["app", "routed", "second", "done", "stopped"]) await kafka.createTopic(topic);
+  const consume = (topic: string, count: number) =>
+    consumeAll({ brokers, topic, until: (all) => all.length >= count, timeoutMs: 120_000 });
+  await using _store = await startStore(checkout, emptyFolder("history-store"));
+  using client = connect(ENDPOINT);
+  const entries = [
+    { path: app, topic: "app" },
+    {
+      path: routed,
+      topic: "routed",
+      delivery: "exactly-once",
+      parse: { pattern: "^routed (?<n>.+)" },
+      excludeWhen: [{ n: "3" }],
+      routes: [{ topic: "second", when: { n: "2" } }],
+    },
+  ];
+  await client.put(`/logagent/${HOST.address}/collect_config`, JSON.stringify(entries), CALL);
+  const logctl = async (...args: string[]) => {
+    const command = [path.join(checkout.folder, "ctl", "bin.js"), "--endpoints", ENDPOINT, "-w", "json"];
+    const { code, stdout, stderr } = await run(process.execPath, [...command, "replay", ...args]);
+    assert.equal(code, 0, stderr);
+    return JSON.parse(stdout);
+  };
+  const replay = (topic: string, ...args: string[]) =>
+    logctl("--host", HOST.address, "--path", app, "--since", "1h", "--topic", topic, ...args);
+  const startAgent = agentStarter(checkout, { root, sink: { brokers } });
+  {
+    writeFileSync(app, lines(`${time} app`, 1, 100));
+    writeFileSync(routed, lines("routed", 1, 4));
+    await using _agent = await startAgent();
+    await Promise.all([consume("app", 100), consume("routed", 2), consume("second", 1)]);
+  }
+  {
+    // The second start moves the segments of the first run from deliveries.recent.jsonl into the log.
+    appendFileSync(app, lines(`${time} app`, 101, 300));
+    appendFileSync(routed, lines("routed", 5, 5));
+    await using _agent = await startAgent();
+    const records = [];
+    for (const [topic, count] of Object.entries({ app: 300, routed: 3, second: 1 }))
+      for (const { headers } of await consume(topic, count)) records.push(`${topic}\t${headers.pos}\n`);
+    writeFileSync(path.join(root, "records.tsv"), records.join(""));
+    await replay("done", "--wait");
+    await replay("stopped", "--rate", "1kB");
+    await eventually(async () => assert.ok((await logctl("status")).records >= 2), { timeoutMs: 60_000 });
+  }
+  const { id, since, until, deadline } = await replay("canceled");
+  await logctl("cancel", id);
+
+  // `verify --repair` needs a running agent, which would finish the repair. This makes the call that it ends with.
+  const startReplay = await importFrom(checkout, "startReplay");
+  const fileId = (await consume("app", 1))[0]?.headers.pos?.split(":")[0];
+  const ranges = [[lines(`${time} app`, 1, 1).length, lines(`${time} app`, 1, 3).length]];
+  await startReplay(
+    { ...CALL, client, prefix: "/logagent", user: "root", clock: systemClock, random: { uint64: () => 1n } },
+    {
+      targets: [{ agent: HOST.address, state: "offline" }],
+      sink: "default",
+      sinceMs: Date.parse(since),
+      untilMs: Date.parse(until),
+      deadlineMs: Date.parse(deadline),
+      files: new Map([[HOST.address, [{ id: fileId, path: app, topic: "repair", ranges }]]]),
+    },
+  );
+  const { kvs } = await client.range("/", { ...CALL, prefix: true });
+  const rows = kvs
+    .toSorted((a, b) => a.createRevision - b.createRevision)
+    .map(({ key, value }) => `${key}\t${value}\n`);
+  writeFileSync(path.join(root, "keys.tsv"), rows.join(""));
+  saveFixture(checkout.release, "history", root);
+}
+
 /** The release's own test harness: its tasks, checkpoints and transactional sink, with an in-memory broker. */
-async function exactlyOnceHarness({ folder }: Checkout) {
-  const module = await import(path.join(folder, "test", "logagent", "positions", "exactly-once-bed.ts"));
-  return new module.ExactlyOnceBed();
+async function exactlyOnceHarness(checkout: Checkout) {
+  return new (await importFrom(checkout, "ExactlyOnceFixture"))();
+}
+
+async function importFrom({ release, folder }: Checkout, symbol: string) {
+  const [file, name = symbol] =
+    MODULES[release]?.[symbol] ?? assert.fail(`Add ${symbol} of ${release} to MODULES`);
+  return (await import(path.join(folder, file)))[name];
+}
+
+/** Writes the config of an agent, and returns a function that starts it. */
+function agentStarter(checkout: Checkout, { root, sink }: { readonly root: string; readonly sink: object }) {
+  const config = path.join(SCRATCH, "agent.yaml");
+  writeFileSync(
+    config,
+    JSON.stringify({
+      store: { endpoints: [ENDPOINT] },
+      sink,
+      dataDir: path.join(root, "data"),
+      allow: [`${root}/logs/**`, `${root}/journal/**`],
+      http: AGENT_HTTP,
+      shutdown: { drainMs: 500 },
+    }),
+  );
+  const args = [path.join(checkout.folder, "logagent", "bin.js"), "run", "--config", config];
+  return () => startProcess(process.execPath, args, { readyLine: "agent is ready" });
 }
 
 function startStore({ folder }: Checkout, root: string): Promise<RunningProcess> {
