@@ -233,12 +233,12 @@ export const recordFields = {
     )
     .optional()
     .describe(
-      "Field that holds the timestamp in parsed lines or JSON lines, such as `ts` or `meta.time`. By default, common field names are tried. Requires the `json` format.",
+      "Field that holds the timestamp in parsed lines or JSON lines, such as `ts` or `meta.time`. By default, common field names are tried. Applies to JSON records, and to replays of any file entry.",
     ),
   timePattern: timePatternField
     .optional()
     .describe(
-      "Regular expression (RE2) that locates the timestamp in a line or in `timeField`. Use the named group `time` for a format that the agent recognizes, or the groups `year`, `month`, `day`, `hour`, `minute`, `second`, `fraction`, `ampm` and `zone`. Requires the `json` format.",
+      "Regular expression (RE2) that locates the timestamp in a line or in `timeField`. Use the named group `time` for a format that the agent recognizes, or the groups `year`, `month`, `day`, `hour`, `minute`, `second`, `fraction`, `ampm` and `zone`. Applies to JSON records, and to replays of any file entry.",
     ),
   timeZone: z
     .string()
@@ -246,7 +246,7 @@ export const recordFields = {
     .refine(isTimeZone, 'a time zone such as "UTC", "Europe/Berlin" or "+08:00"')
     .optional()
     .describe(
-      "Time zone of timestamps that do not specify one, such as `UTC`, `Europe/Berlin` or `+08:00`. Defaults to the host's time zone. Requires the `json` format.",
+      "Time zone of timestamps that do not specify one, such as `UTC`, `Europe/Berlin` or `+08:00`. Defaults to the host's time zone. Applies to JSON records, and to replays of any file entry.",
     ),
   invalidUtf8: z.enum(["keep", "replace"]).optional().meta({
     description:
@@ -303,6 +303,21 @@ export function withFormat<Fields extends Shape>(entry: Fields): Fields {
   return { ...entry, format: isJson(entry) ? "json" : "raw" };
 }
 
+/** The entry's time options that none of its records use. They only select the lines of a replay. */
+export function replayTimeOptions(entry: Partial<Shape>): readonly string[] {
+  if (isJson(entry) && entry.lineTime !== false) return [];
+  return (["timeField", "timePattern", "timeZone"] as const).filter((name) => entry[name] !== undefined);
+}
+
+/** {@link checkRecordFields} for an input that cannot be replayed. */
+export function checkMessageFields(entry: Shape, context: z.RefinementCtx): void {
+  checkRecordFields(entry, context);
+  const message = isJson(entry)
+    ? 'it to be omitted when "lineTime" is false'
+    : '"format": "json" to be set with it';
+  for (const name of replayTimeOptions(entry)) context.addIssue({ code: "custom", path: [name], message });
+}
+
 /** Rejects fields that would have no effect, and names that would collide in a record. */
 export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void {
   const refuse = (path: string[], message: string) => context.addIssue({ code: "custom", path, message });
@@ -313,13 +328,9 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
     refuse(["format"], `"json", because "${makesJson}" implies JSON records: remove one of the two fields`);
 
   const statics = Object.keys(entry.fields);
-  const ofTime = (["timeField", "timePattern", "timeZone"] as const).filter(
-    (name) => entry[name] !== undefined,
-  );
   const needJson = [
     ...(statics.length > 0 ? ["fields"] : []),
     ...(entry.lineTime === true ? ["lineTime"] : []),
-    ...ofTime,
     ...(
       [
         "keepFields",
@@ -335,8 +346,6 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
   ];
   if (!isJson(entry))
     for (const name of needJson) refuse(name.split("."), '"format": "json" to be set with it');
-  else if (entry.lineTime === false)
-    for (const name of ofTime) refuse([name], 'it to be omitted when "lineTime" is false');
 
   if (entry.template !== undefined && entry.schema === "otel")
     refuse(["template"], 'it to be omitted with the schema "otel"');

@@ -1,6 +1,7 @@
 // The entries of a collect config, derived from the table of input kinds. `parseEntry` picks the right schema.
 
 import { z } from "zod";
+import { replayTimeOptions } from "./common-fields.ts";
 import type { EntryFields } from "./inputs/file.ts";
 import type { ConflictCheck, InputSchema, MessageSchema } from "./inputs/input-schema.ts";
 import { INPUT_SCHEMAS, KINDS, type Kind, MESSAGE_SOURCES, type MessageSource } from "./inputs/kinds.ts";
@@ -85,12 +86,26 @@ export function isDerivedPath(path: string): boolean {
   return MESSAGE_SOURCES.some((name) => path.startsWith(`${name}:`));
 }
 
+/** The agent accepts {@link replayTimeOptions}. */
+export const REPLAY_TIMES_FEATURE = "replay-times";
+
+/** What an agent's status says about the configs that it accepts. */
+export interface AgentSupport {
+  readonly knownFields: readonly string[];
+  readonly features?: readonly string[] | undefined;
+}
+
 /**
- * Describes a value that older agents reject although they know its field. Agents report only the fields that they
- * know, so each value is tied to a field that was added with it.
+ * Describes a value that older agents reject although they know its field. Each value is tied to a feature, or to a field
+ * that was added with it.
  */
-export function unsupportedValue(written: unknown, knownFields: readonly string[]): string | undefined {
+export function unsupportedValue(
+  written: unknown,
+  { knownFields, features }: AgentSupport,
+): string | undefined {
   if (!isSection(written)) return undefined;
+  const [timeOption] = features?.includes(REPLAY_TIMES_FEATURE) ? [] : replayTimeOptions(written);
+  if (timeOption !== undefined) return `"${timeOption}" for records without a line time`;
   const { schema, fields, compression } = written;
   if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))
     return `the compression "${compression}"`;

@@ -5,11 +5,14 @@ import type { FileEntry } from "../../conf/collect/entry.ts";
 import { Text } from "../pipeline/encode/byte-writer.ts";
 import { encodingOfFile, HEAD_BYTES } from "../pipeline/framing/file-encoding.ts";
 import { type LineCoding, lineCoding } from "../pipeline/framing/line-coding.ts";
+import { Fields, type Parser } from "../pipeline/parse/fields.ts";
+import { compileParser } from "../pipeline/parse/parser.ts";
 import { JsonLine } from "../pipeline/rules/json-line.ts";
 import { HourCache } from "../pipeline/rules/time/hour-cache.ts";
 import { AHEAD_MAX_MS, LineTimes } from "../pipeline/rules/time/line-times.ts";
 import { mayBeJson } from "../pipeline/rules/time/record-times.ts";
 import { Timestamp } from "../pipeline/rules/time/timestamp.ts";
+import { UNLIMITED } from "../pipeline/rules/work-budget.ts";
 
 /** A line is found even if it is this much out of order in its file. */
 export const DISORDER_MS = 5 * 60_000;
@@ -20,6 +23,8 @@ const SEARCH_BYTES_MAX = 16 * BLOCK_BYTES;
 const PROBE_LINES = 5;
 /** Only this much of a line is searched. Docker writes its timestamp after up to 16 KiB of escaped text. */
 const LINE_BYTES_MAX = 128 * 1024;
+
+const sharedFields = new Fields();
 
 export interface SearchedFile {
   /** Returns fewer bytes at the end of the file. */
@@ -38,6 +43,8 @@ export class LineSearch {
   readonly #times: LineTimes;
   /** Absent if only the full search applies. */
   readonly #hours: HourCache | undefined;
+  /** Set if the timestamp is in a field that the entry's `parse` produces. */
+  readonly #parser: Parser | undefined;
   readonly #line = new Text();
   readonly #time = new Timestamp();
   readonly #nowMs: number;
@@ -50,9 +57,11 @@ export class LineSearch {
     this.#coding = lineCoding(this.encoding);
     this.#decoder = new TextDecoder(this.encoding);
     // A container runtime's timestamp is exact, and the entry's time rules are for the text inside.
-    const rules: Pick<FileEntry, "timeField" | "timePattern" | "timeZone"> =
+    const rules: Pick<FileEntry, "timeField" | "timePattern" | "timeZone" | "parse"> =
       containerFormat(entry.container, file.logPath) === "none" ? entry : {};
     this.#times = new LineTimes(rules);
+    const { parse, timeField } = rules;
+    if (parse !== undefined && timeField !== undefined) this.#parser = compileParser(parse, [timeField]);
     if (this.encoding === UTF_8 && rules.timeField === undefined && rules.timePattern === undefined)
       this.#hours = new HourCache((parts) => this.#times.instantOf(parts, nowMs, file.mtimeMs));
   }
@@ -85,8 +94,16 @@ export class LineSearch {
     if (cached === "found" && time.seconds * 1000 <= this.#nowMs + AHEAD_MAX_MS)
       return time.seconds * 1000 + Math.floor(time.nanos / 1e6);
     const text = this.#decoder.decode(bytes.subarray(start, end));
-    const instant = this.#times.of(text, JsonLine.parse(text), this.#nowMs, this.#file.mtimeMs);
+    const instant = this.#times.of(text, this.#fieldsOf(text), this.#nowMs, this.#file.mtimeMs);
     return instant && instant.seconds * 1000 + Number(instant.fraction.padEnd(3, "0").slice(0, 3));
+  }
+
+  /** The result is valid until the next call. */
+  #fieldsOf(text: string): Pick<Fields, "textAt"> | undefined {
+    if (this.#parser === undefined) return JsonLine.parse(text);
+    const bytes = Buffer.from(text.replace(/\r$/, ""));
+    this.#line.moveTo(bytes, 0, bytes.length);
+    return this.#parser(this.#line, sharedFields, UNLIMITED) === undefined ? sharedFields : undefined;
   }
 
   /**

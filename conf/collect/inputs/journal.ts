@@ -2,7 +2,7 @@ import { z } from "zod";
 import { escapeGlob, GlobError } from "../../../base/patterns/glob.ts";
 import { shownValue } from "../../schema/field-issues.ts";
 import type { Allowed } from "../allow.ts";
-import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
+import { checkMessageFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
 import type { EntryFields } from "./file.ts";
 import type { EntryFinding, MessageSchema } from "./input-schema.ts";
 
@@ -64,7 +64,7 @@ const journalEntrySchema = z
       "Reads the systemd journal instead of files. A message must pass all the filters that are set; `{}` selects the whole journal.",
     ),
   })
-  .superRefine(checkRecordFields)
+  .superRefine(checkMessageFields)
   .overwrite(withFormat);
 
 export type Journal = z.output<typeof journalField>;

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { invariant } from "../../../base/invariant.ts";
 import { type HostPort, hostPortText, withoutBrackets } from "../../../base/net/address.ts";
 import { shownValue } from "../../schema/field-issues.ts";
-import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
+import { checkMessageFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
 import { interpolate, type Variables, variablesIn } from "../variables.ts";
 import type { EntryFields } from "./file.ts";
 import type { ConflictCheck, MessageSchema } from "./input-schema.ts";
@@ -63,7 +63,7 @@ export const syslogEntrySchema = z
     path: ["sinks"],
     error: "one sink, because a port has one buffer: use a second port for a second sink",
   })
-  .superRefine(checkRecordFields)
+  .superRefine(checkMessageFields)
   .overwrite(withFormat);
 
 export type SyslogEntry = EntryFields & Source;

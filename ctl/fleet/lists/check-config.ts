@@ -1,4 +1,5 @@
 import {
+  type AgentSupport,
   decidingTexts,
   entrySchema,
   messageSourceOf,
@@ -33,12 +34,12 @@ function checksOfAgent({ variables, ...rules }: StatusAccepts): readonly EntryCh
 /** Throws CommandFailed if the config has a field that this agent doesn't know. */
 export function checkKnownFields(
   value: Uint8Array,
-  agent: { readonly ip: string; readonly version: string; readonly knownFields: readonly string[] },
+  agent: AgentSupport & { readonly ip: string; readonly version: string },
 ): void {
   for (const [index, entry] of readEntries(value).entries()) {
     if (typeof entry !== "object" || entry === null) continue;
     const unknown = Object.keys(entry).find((field) => !agent.knownFields.includes(field));
-    const unsupported = unknown === undefined ? unsupportedValue(entry, agent.knownFields) : undefined;
+    const unsupported = unknown === undefined ? unsupportedValue(entry, agent) : undefined;
     if (unsupported !== undefined)
       throw new CommandFailed(
         `entry ${index + 1} has ${unsupported}, which agent ${agent.ip} (version ${agent.version}) does not support: upgrade the agent first`,

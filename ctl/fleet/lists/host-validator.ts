@@ -183,11 +183,12 @@ export class HostValidator {
   }
 
   #rulesOf(status: FleetHost["status"]): Rules {
-    const { accepts, knownFields, version } = status ?? {};
+    const { accepts, knownFields, features, version } = status ?? {};
     const all = Object.entries(accepts?.variables ?? {});
     const inputs = JSON.stringify([
       version,
       knownFields,
+      features,
       accepts?.allow,
       accepts?.sink,
       accepts?.positionsTopic,
@@ -243,8 +244,7 @@ function conflictRefusal(
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {
   if (status === undefined || !isSection(written)) return undefined;
   const field = Object.keys(written).find((name) => !status.knownFields.includes(name));
-  const unsupported =
-    field === undefined ? unsupportedValue(written, status.knownFields) : `the field "${field}"`;
+  const unsupported = field === undefined ? unsupportedValue(written, status) : `the field "${field}"`;
   return unsupported && `agent version ${status.version} does not support ${unsupported}`;
 }
 

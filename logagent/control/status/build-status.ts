@@ -1,3 +1,4 @@
+import { REPLAY_TIMES_FEATURE } from "../../../conf/collect/entry.ts";
 import type { ListRules } from "../../../conf/collect/list-checks.ts";
 import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import {
@@ -59,7 +60,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     losses: newestLosses(view, tasks),
     ...parseFailuresOf(tasks),
     knownFields: [...LIST_FIELDS],
-    features: [HISTORY_FEATURE],
+    features: [HISTORY_FEATURE, REPLAY_TIMES_FEATURE],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
     ...detailsOf(view),

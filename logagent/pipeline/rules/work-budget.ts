@@ -24,8 +24,9 @@ const STEPS_PER_RECORD = 256;
 const TIME_PATTERN_BYTES = 4096;
 
 /** The cost of a record in steps, by size. Patterns charge separately. */
-export function recordCost({ timePattern }: Entry): (bytes: number) => number {
-  const timeSteps = timePattern === undefined ? 0 : compilePattern(timePattern).steps;
+export function recordCost({ timePattern, format, lineTime }: Entry): (bytes: number) => number {
+  const hasLineTime = format === "json" && lineTime !== false;
+  const timeSteps = timePattern === undefined || !hasLineTime ? 0 : compilePattern(timePattern).steps;
   return (bytes) =>
     STEPS_PER_RECORD + Math.max(bytes * STEPS_PER_BYTE, Math.min(bytes, TIME_PATTERN_BYTES) * timeSteps);
 }

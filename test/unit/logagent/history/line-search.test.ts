@@ -40,3 +40,17 @@ test("lines and times are found in UTF-16", () => {
   assert.equal(search.offsetOf(START_MS + 1_500_000, "early"), 2 + 1_500 * 200);
   assert.equal(search.lineStart(2 + 1_500 * 200 + 33), 2 + 1_500 * 200);
 });
+
+for (const [line, fields] of [
+  ["2026-01-01 08:00:00 INFO up", { timeZone: "Asia/Shanghai" }],
+  ["2026-01-01 08:00:00 INFO up", { timeZone: "+08:00", format: "json", lineTime: false }],
+  ["took 1s at 1767225600", { timePattern: "at (?P<time>\\d+)" }],
+  ['{"time":"2020-05-05T00:00:00Z","meta":{"at":1767225600}}', { timeField: "meta.at" }],
+  [
+    'due=2020-05-05T00:00:00Z at="2026-01-01 01:00:00"\r',
+    { timeField: "at", timeZone: "Europe/Berlin", format: "raw", parse: { preset: "logfmt" } },
+  ],
+] as const)
+  test(`firstMs() follows ${JSON.stringify(fields)}`, () => {
+    assert.equal(searchOf(Buffer.from(`${line}\n`), fields).search.firstMs(), START_MS);
+  });

@@ -110,7 +110,7 @@ test("invalidUtf8 replaces bytes in raw records only if it is set", () => {
 
 test("fields that would have no effect or duplicate a name are rejected", () => {
   for (const fields of [
-    { timeZone: "UTC" },
+    { lineTime: true },
     { format: "json", timeZone: "CST" },
     { format: "json", timePattern: "%Y-%m-%d" },
     { jsonField: "line" },

@@ -104,7 +104,7 @@ test("nested options are withheld from an agent that doesn't know them", () => {
     kubernetes: one,
   }));
   for (const entry of [{ parse: { decode: [] } }, ...kubernetes]) {
-    assert.notEqual(unsupportedValue(entry, older), undefined);
-    assert.equal(unsupportedValue(entry, LIST_FIELDS), undefined);
+    assert.notEqual(unsupportedValue(entry, { knownFields: older }), undefined);
+    assert.equal(unsupportedValue(entry, { knownFields: LIST_FIELDS }), undefined);
   }
 });
