@@ -1,3 +1,4 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { CodedError, errorCode } from "../../../../base/errors.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
@@ -13,7 +14,7 @@ import { CODES } from "../error-codes.ts";
 import { protocolError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
 import type { Api } from "../protocol/api.ts";
-import { FETCH, LIST_OFFSETS } from "../protocol/fetch.ts";
+import { FETCH, LIST_OFFSETS, type PartitionEnds } from "../protocol/fetch.ts";
 import { METADATA } from "../protocol/metadata.ts";
 import { DESCRIBE_CONFIGS } from "../protocol/topic-admin.ts";
 import type { HasErrorCode } from "../protocol/transactions.ts";
@@ -27,7 +28,12 @@ import { Retrier } from "../transactions/retrier.ts";
 import { eachPosition, type PositionVisitor } from "./scan-positions.ts";
 
 const FETCH_BYTES_MAX = 1024 * 1024;
-const FETCH_WAIT_MS = 200;
+/**
+ * A fetch waits for this share of the request timeout, which leaves room for the others on its connection. Only offsets
+ * that exist are fetched, so it normally returns at once. But before KIP-1018, a broker cancels a read from tiered
+ * storage when the wait is over.
+ */
+const FETCH_WAIT_SHARE = 1 / 6;
 /** Allows for a leader election. */
 const RETRY_MS = 15_000;
 /** Longer than the default timeout of an agent's transaction, after which the brokers abort it. */
@@ -55,28 +61,52 @@ export interface Retention {
   readonly isCompacted: boolean;
 }
 
+/** The start of a partition. */
+export interface PartitionStart {
+  /** The log start offset. */
+  readonly offset: number;
+  /** The timestamp of the first record. Undefined if there is none. */
+  readonly oldestMs: number | undefined;
+}
+
 /** A `read_committed` consumer without a group, which reads only the `pos` headers. Methods reject with DeliveryError. */
 export class TopicReader implements Disposable {
   readonly #cluster: Cluster;
   readonly #deps: SinkDeps;
   readonly #signal: AbortSignal;
+  readonly #fetchWaitMs: number;
 
   constructor(
     sink: KafkaOptions,
-    { signal, variables }: { readonly signal: AbortSignal } & Pick<SinkDeps, "variables">,
+    { signal, variables, clock = systemClock }: Abortable & Partial<Pick<SinkDeps, "variables" | "clock">>,
   ) {
     const logger = createLogger({ name: "consumer", level: "fatal" });
     const options = { ...sink, clusterId: "any" };
-    const deps = { clock: systemClock, random: systemRandom, logger, variables };
+    const deps = { clock, random: systemRandom, logger, variables };
     const pin = new ClusterPin(options, { logger, onReplaced: () => undefined });
     this.#cluster = new Cluster(sink.brokers, { deps, pin, dialer: new Dialer(options, deps) });
     this.#deps = deps;
     this.#signal = signal;
+    this.#fetchWaitMs = Math.ceil(sink.requestTimeoutMs * FETCH_WAIT_SHARE);
     signal.addEventListener("abort", () => this[Symbol.dispose](), { once: true });
   }
 
   clusterId(): Promise<string> {
     return this.#cluster.request(async (connection) => (await connection.request(METADATA, [])).clusterId);
+  }
+
+  async exists(topic: string): Promise<boolean> {
+    return (await this.#partitionsOf(topic)).length > 0;
+  }
+
+  /** For each partition. Empty if the topic doesn't exist. */
+  async startsOf(topic: string): Promise<readonly PartitionStart[]> {
+    const starts = (await this.#partitionsOf(topic)).map(async (target) => {
+      const { offset } = await this.#request(LIST_OFFSETS, { ...target, edge: "start" });
+      const oldest = await this.#request(LIST_OFFSETS, { ...target, edge: 0 });
+      return { offset, oldestMs: oldest.offset < 0 ? undefined : oldest.timestampMs };
+    });
+    return await Promise.all(starts);
   }
 
   /**
@@ -105,20 +135,23 @@ export class TopicReader implements Disposable {
     const configs = await this.#cluster
       .request((connection) => connection.request(DESCRIBE_CONFIGS, { topics: [topic], keys }))
       .catch(() => undefined);
-    const [retentionMs, retentionBytes, policy = ""] = keys.map((key) => configs?.get(topic)?.get(key));
+    const [retentionMs, retentionBytes, policy = "delete"] = keys.map((key) => configs?.get(topic)?.get(key));
+    const isCompacted = policy.includes("compact");
+    // The brokers apply both limits only under the delete policy (UnifiedLog.deleteOldSegments).
+    if (!policy.includes("delete")) return { expiredMs: 0, mayBeExpiredMs: 0, isCompacted };
     const nowMs = this.#deps.clock.wallMs();
     const byTimeMs = Number(retentionMs) > 0 ? nowMs - Number(retentionMs) : 0;
     // With a size limit, or an unknown config, only the oldest remaining record shows how far retention has come.
-    const horizons = (retentionBytes === "-1" ? [] : await this.#partitionsOf(topic)).map(async (target) => {
-      if ((await this.#request(LIST_OFFSETS, { ...target, edge: "start" })).offset === 0) return 0;
-      const oldest = await this.#request(LIST_OFFSETS, { ...target, edge: 0 });
-      return oldest.offset < 0 && retentionMs === undefined ? nowMs : oldest.timestampMs;
-    });
-    const [lowestMs = 0, ...others] = (await Promise.all(horizons)).sort((a, b) => a - b);
+    const starts = retentionBytes === "-1" ? [] : await this.startsOf(topic);
+    const [lowestMs = 0, ...others] = starts
+      .map(({ offset, oldestMs }) =>
+        offset === 0 ? 0 : (oldestMs ?? (retentionMs === undefined ? nowMs : 0)),
+      )
+      .sort((a, b) => a - b);
     return {
       expiredMs: Math.max(byTimeMs, lowestMs),
       mayBeExpiredMs: Math.max(byTimeMs, others.at(-1) ?? lowestMs),
-      isCompacted: policy.includes("compact"),
+      isCompacted,
     };
   }
 
@@ -133,11 +166,12 @@ export class TopicReader implements Disposable {
     let [records, advancedAtMs] = [0, clock.monotonicMs()];
     for (let offset = range.from; offset < to; ) {
       const before = offset;
+      let ends: PartitionEnds | undefined;
       try {
-        const request = { topic, partition, offset, bytesMax: FETCH_BYTES_MAX, waitMs: FETCH_WAIT_MS };
-        for await (const { batch, isVisible, nextOffset } of committedBatches(
-          await this.#request(FETCH, request),
-        )) {
+        const request = { topic, partition, offset, bytesMax: FETCH_BYTES_MAX, waitMs: this.#fetchWaitMs };
+        const fetched = await this.#request(FETCH, request);
+        ends = fetched;
+        for await (const { batch, isVisible, nextOffset } of committedBatches(fetched)) {
           if (offset >= to) break;
           visitor.onBatch({ from: offset, to: nextOffset, baseTimestampMs: baseTimestampMs(batch) });
           if (isVisible) {
@@ -153,11 +187,9 @@ export class TopicReader implements Disposable {
         offset = start > offset ? start : to;
       }
       if (offset > before) advancedAtMs = clock.monotonicMs();
-      else if (clock.monotonicMs() - advancedAtMs >= STALLED_MS) {
-        const why = `a transaction stays open at offset ${offset}. Run kafka-transactions.sh find-hanging`;
-        throw new DeliveryError("OPEN_TRANSACTION", `Cannot read ${topic}-${partition}: ${why}`, {
-          remedy: "wait",
-        });
+      else if (ends !== undefined && clock.monotonicMs() - advancedAtMs >= STALLED_MS) {
+        const [code, why] = whyStalled(offset, ends);
+        throw new DeliveryError(code, `Cannot read ${topic}-${partition}: ${why}`, { remedy: "wait" });
       }
     }
     return records;
@@ -205,4 +237,21 @@ export class TopicReader implements Disposable {
     const retrier = new Retrier(this.#deps, RETRY_MS);
     return requestLeader(api, request, { cluster: this.#cluster, retrier, signal: this.#signal, errorOf });
   }
+}
+
+function whyStalled(
+  offset: number,
+  { highWatermark, lastStableOffset }: PartitionEnds,
+): readonly [code: string, why: string] {
+  if (lastStableOffset < 0 || lastStableOffset > offset)
+    return [
+      "FETCH_STALLED",
+      `the broker returns no records at offset ${offset}, although it has them. With tiered storage, raise the broker's remote.fetch.max.wait.ms, or if it has no such setting, sink.requestTimeoutMs in --kafka-config`,
+    ];
+  if (highWatermark <= offset)
+    return ["LOG_TRUNCATED", `it was truncated to offset ${highWatermark} while it was read. Try again`];
+  return [
+    "OPEN_TRANSACTION",
+    `a transaction stays open at offset ${lastStableOffset}. Run kafka-transactions.sh find-hanging`,
+  ];
 }

@@ -46,12 +46,19 @@ export interface Fetched {
   readonly aborted: readonly AbortedTransaction[];
 }
 
-const NOTHING: Fetched = { batches: Buffer.alloc(0), aborted: [] };
+/** Where a partition ends. Both are -1 if the broker doesn't say. */
+export interface PartitionEnds {
+  readonly highWatermark: number;
+  /** The first offset of the oldest open transaction, or else the high watermark. */
+  readonly lastStableOffset: number;
+}
+
+const NOTHING = { batches: Buffer.alloc(0), aborted: [], highWatermark: -1, lastStableOffset: -1 };
 
 /** Reads one partition with `read_committed`, without a fetch session. */
 export const FETCH: Api<
   SendTarget & { readonly offset: number; readonly bytesMax: number; readonly waitMs: number },
-  Fetched & { readonly errorCode: number }
+  Fetched & PartitionEnds & { readonly errorCode: number }
 > = {
   name: "Fetch",
   key: 1,
@@ -75,11 +82,12 @@ export const FETCH: Api<
     reader.string(); // name
     reader.skip(8); // partition count, partition index
     const errorCode = reader.int16();
-    reader.skip(version >= 5 ? 24 : 16); // high watermark, last stable offset, log start offset
+    const [highWatermark, lastStableOffset] = [Number(reader.int64()), Number(reader.int64())];
+    if (version >= 5) reader.skip(8); // log start offset
     const aborted = reader.structs(() => ({
       producerId: reader.int64(),
       firstOffset: Number(reader.int64()),
     }));
-    return { errorCode, aborted, batches: reader.bytes() };
+    return { errorCode, highWatermark, lastStableOffset, aborted, batches: reader.bytes() };
   },
 };
