@@ -170,6 +170,8 @@ export const agentStatusSchema = z.object({
 
 /** The agent runs replays, and responds to the queries of `logctl verify`. */
 export const HISTORY_FEATURE = "history";
+/** The agent responds to the `topic` query, and can repair one route of an entry. */
+export const HISTORY_TOPICS_FEATURE = "history-topics";
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
 export type ConfigFailure = z.output<typeof configFailureSchema>;

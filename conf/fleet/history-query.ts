@@ -26,12 +26,16 @@ const querySchema = z.discriminatedUnion("kind", [
   /** What is not acknowledged yet, by any sink. */
   z.object({ kind: z.literal("backlog") }),
   /** What a replay would send. */
-  selectionSchema.extend({ kind: z.literal("plan") }),
+  selectionSchema.extend({ kind: z.literal("plan"), topic: z.string().optional() }),
+  /** Whether a replay can write to a topic. */
+  z.object({ kind: z.literal("topic"), sink: z.string(), topic: z.string() }),
 ]);
 
 const deliveredFileSchema = z.object({
   id: z.string(),
   path: z.string(),
+  /** Whether its entry has exactly-once delivery. 0.3.0 doesn't say. */
+  isExactlyOnce: z.boolean().optional(),
   /** Merged as far as possible. */
   segments: z.array(segmentSchema),
   /** Bytes that the agent has seen, and that are not acknowledged yet. */
@@ -62,6 +66,7 @@ export const HISTORY_RESULTS = {
   /** See base/offset-list.ts. Absent if the file is gone, or the offsets don't fit into a response. */
   offsets: z.object({ encoded: z.array(z.string()).optional() }),
   backlog: z.object({ reasons: z.array(z.string()) }),
+  topic: z.object({ problem: z.string().optional() }),
   plan: z.object({
     fileCount: count,
     bytes: count,

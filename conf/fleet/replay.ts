@@ -26,10 +26,23 @@ export const selectionSchema = z.object({
   untilMs: z.number(),
 });
 
+/** One of an entry's topics. Its records alternate with those of the others. */
+const routeSchema = z.object({
+  name: topic,
+  /** Among the entry's distinct topics, when the records were first sent. */
+  index: count,
+  /** If the current rules choose another number of records, nothing is sent. */
+  records: count.optional(),
+});
+
 const fileRangesSchema = z.object({
   id: z.string(),
   path: z.string(),
-  topic: topic.optional(),
+  /**
+   * A name gets all records of the ranges, and a route only its own. If absent, each record follows the current routes.
+   * 0.3.0 would ignore a new field and send everything, but it rejects a request with a route here.
+   */
+  topic: z.union([topic, routeSchema]).optional(),
   /** Ascending. A record is sent if its offset is in one of them. */
   ranges: z.array(z.tuple([count, count])).min(1),
 });
@@ -37,6 +50,8 @@ const fileRangesSchema = z.object({
 const requestSchema = selectionSchema.extend({
   /** For a repair: sent in place of the time range. */
   files: z.array(fileRangesSchema).max(REPLAY_FILES_MAX).optional(),
+  /** For a repair: whether it may duplicate the records of exactly-once entries. Absent if `logctl` is 0.3.0. */
+  allowsDuplicates: z.boolean().optional(),
   /** Replaces the entries' topics and routes. */
   topic: topic.optional(),
   /** This host's share of the rate limit. */
@@ -63,6 +78,7 @@ export const replayProgressSchema = z.object({
 
 export type Selection = Readonly<z.output<typeof selectionSchema>>;
 export type FileRanges = Readonly<z.output<typeof fileRangesSchema>>;
+export type RepairedRoute = Readonly<z.output<typeof routeSchema>>;
 export type ReplayRequest = Readonly<z.output<typeof requestSchema>>;
 export type ReplayProgress = z.output<typeof replayProgressSchema>;
 

@@ -15,6 +15,8 @@ export const segmentSchema = z.object({
   records: count,
   /** See {@link addToChecksum}. It shows when a duplicate, or a record in the wrong topic, makes up for a missing one. */
   checksum: count,
+  /** With several topics: the `records` and `checksum` of each. Absent if 0.3.0 logged a part of the segment. */
+  byTopic: z.array(z.tuple([count, count])).optional(),
   /** Records that the entry's rules dropped. */
   filtered: count,
   /** Those of `records` that the sink rejected permanently. */
@@ -56,6 +58,19 @@ export function checksumOfKeys(keys: readonly number[]): number {
     .reduce((sum, { offset, topicIndex }) => addToChecksum(sum, offset, topicIndex), 0);
 }
 
+/** The `records`, `checksum` and `byTopic` of a segment with these keys. */
+export function countsOfKeys(
+  keys: readonly number[],
+  topics: readonly string[],
+): Pick<Segment, "records" | "checksum" | "byTopic"> {
+  const ofTopics = Map.groupBy(keys, (key) => splitRecordKey(key).topicIndex);
+  const byTopic = topics.map((_, index): [number, number] => {
+    const own = ofTopics.get(index) ?? [];
+    return [own.length, checksumOfKeys(own)];
+  });
+  return { records: keys.length, checksum: checksumOfKeys(keys), ...(topics.length > 1 && { byTopic }) };
+}
+
 export function canMerge(first: Segment, second: Segment): boolean {
   return (
     first.to === second.from &&
@@ -74,6 +89,12 @@ export function merged<First extends Segment>(first: First, second: Segment): Fi
     lastMs: Math.max(first.lastMs, second.lastMs),
     records: first.records + second.records,
     checksum: (first.checksum + second.checksum) >>> 0,
+    ...(first.byTopic && {
+      byTopic: second.byTopic?.map(([records, checksum], index) => {
+        const [moreRecords = 0, otherChecksum = 0] = first.byTopic?.[index] ?? [];
+        return [records + moreRecords, (checksum + otherChecksum) >>> 0];
+      }),
+    }),
     filtered: first.filtered + second.filtered,
     rejected: first.rejected + second.rejected,
   };

@@ -34,9 +34,10 @@ import { fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
 const DEADLINE_MS = { default: 24 * 3_600_000, max: 30 * 24 * 3_600_000 } as const;
 /** A dry run decompresses the archives that overlap the range. */
 const DRY_RUN_TIMEOUT_MS = 10 * 60_000;
+const TOPIC_CHECK = { hostsMax: 3, timeoutMs: 5_000 } as const;
 
 interface Flags extends TargetFlags {
-  readonly topic?: string;
+  readonly topic?: string | undefined;
   readonly rate?: number;
   readonly deadline?: number;
   readonly dryRun: boolean;
@@ -97,7 +98,7 @@ async function start(run: Run, flags: Flags): Promise<void> {
   if (deadline <= 0 || deadline > DEADLINE_MS.max)
     throw new UsageError("--deadline must be between 1s and 720h");
   const { targets } = await readTargets(context, flags);
-  if (flags.dryRun) return await dryRun(run, targets, selection);
+  if (flags.dryRun) return await dryRun(run, targets, { ...selection, topic });
   const agents = (state: Target["state"]) => targets.flatMap((one) => (one.state === state ? one.agent : []));
   const warn = (text: string, some: readonly string[]) =>
     some.length > 0 && io.err(printable(`Warning: ${text}: ${someOf(some)}`).concat("\n"));
@@ -105,6 +106,7 @@ async function start(run: Run, flags: Flags): Promise<void> {
     throw new CommandFailed(
       printable(`these agents are too old to replay, so upgrade them: ${someOf(agents("too old"))}`),
     );
+  if (topic !== undefined) await rejectMissingTopic(run, targets, { sink: selection.sink, topic });
   warn("these agents are too old to replay, and are left out", agents("too old"));
   warn("these agents are offline, and join if they return before the deadline", agents("offline"));
   const record = await startReplay(context, {
@@ -121,10 +123,30 @@ async function start(run: Run, flags: Flags): Promise<void> {
   else context.report(`To follow it, run logctl replay status ${record.id} --wait`);
 }
 
+/** Hosts may ship to different clusters, so this fails only if all that are asked agree. Each agent also checks for itself. */
+async function rejectMissingTopic(
+  { context }: Run,
+  targets: readonly Target[],
+  query: { readonly sink: string; readonly topic: string },
+): Promise<void> {
+  const ask = agentQueries(context, TOPIC_CHECK.timeoutMs);
+  const asked = targets.filter(({ knowsTopics }) => knowsTopics).slice(0, TOPIC_CHECK.hostsMax);
+  const problems = await Promise.all(
+    asked.map(({ agent }) =>
+      ask(agent, { kind: "topic", ...query }).then(
+        ({ problem }) => problem,
+        (error) => void noResponseReason(error),
+      ),
+    ),
+  );
+  if (problems[0] !== undefined && !problems.includes(undefined))
+    throw new CommandFailed(printable(`no replay was started. ${problems[0]}: create it first`));
+}
+
 async function dryRun(
   { session, context }: Run,
   targets: readonly Target[],
-  selection: Selection,
+  selection: Selection & Pick<Flags, "topic">,
 ): Promise<void> {
   const ask = agentQueries(context, DRY_RUN_TIMEOUT_MS);
   const planOf = async ({ agent, state }: Target): Promise<HostPlan> => {

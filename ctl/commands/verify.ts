@@ -1,6 +1,5 @@
 import type { Command } from "commander";
 import { printable } from "../../base/text/printable.ts";
-import { type FileRanges, REPLAY_FILES_MAX, type Selection } from "../../conf/fleet/replay.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { withRetries } from "../fleet/context.ts";
@@ -8,29 +7,18 @@ import { agentQueries } from "../fleet/queries/ask-agent.ts";
 import { addTargetOptions, readTargets, selectionOf, type TargetFlags } from "../fleet/queries/targets.ts";
 import { rangeText } from "../fleet/queries/time-range.ts";
 import { rateOption } from "../fleet/replay/rate-option.ts";
-import type { ReplayStatus } from "../fleet/replay/replay-status.ts";
-import { startReplay } from "../fleet/replay/replay-store.ts";
-import { statusText } from "../fleet/replay/replay-text.ts";
-import { waitForReplay } from "../fleet/replay/wait-for-replay.ts";
 import { durationOption } from "../fleet/rollout/cli/options.ts";
 import { fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
 import { type DrainState, waitUntilDrained } from "../fleet/verify/drained.ts";
 import type { KafkaFlags } from "../fleet/verify/open-topics.ts";
-import {
-  fileVerdict,
-  type HostReport,
-  hostVerdict,
-  type Verdict,
-  worstVerdict,
-} from "../fleet/verify/report.ts";
+import { repair } from "../fleet/verify/repair.ts";
+import { fileVerdict, hostVerdict, type Verdict, worstVerdict } from "../fleet/verify/report.ts";
 import { reportText } from "../fleet/verify/report-text.ts";
-import { verify } from "../fleet/verify/verify.ts";
+import { type Verification, verify } from "../fleet/verify/verify.ts";
 
 const TIMEOUT_DEFAULT_MS = 60_000;
 /** An agent with journal or syslog entries takes 6 s to respond. */
 const DRAINED_RESPONSE_MS = 10_000;
-/** A repair that an agent has not finished by then is given up, so that cron jobs don't pile up. */
-const REPAIR_MS = 3_600_000;
 const EXIT_CODES: Readonly<Record<Verdict | DrainState["result"], number>> = {
   complete: 0,
   expired: 0,
@@ -43,6 +31,7 @@ const EXIT_CODES: Readonly<Record<Verdict | DrainState["result"], number>> = {
 
 interface Flags extends TargetFlags, KafkaFlags {
   readonly repair: boolean;
+  readonly allowDuplicates: boolean;
   readonly rate?: number;
   readonly drained: boolean;
   readonly files: boolean;
@@ -60,8 +49,13 @@ export function addVerify(program: Command, session: Session): void {
       "--kafka-config <file>",
       "agent config whose sink has the brokers, TLS and SASL settings to read with",
     )
-    .option("--files", "show a row for each file", false)
-    .option("--repair", "send the missing ranges again, wait for them, and verify again", false)
+    .option("--files", "show a row and the byte ranges for each file", false)
+    .option("--repair", "send the missing records again, wait for them, and verify again", false)
+    .option(
+      "--allow-duplicates",
+      "with --repair: also send inexact ranges of exactly-once entries, or to topics that may be intact",
+      false,
+    )
     .option(
       "--rate <bytes>",
       "with --repair: bytes per second for all hosts together, such as 20MB",
@@ -92,58 +86,29 @@ async function verifyRange(run: Run, flags: Flags): Promise<void> {
   const ask = agentQueries(withRetries(context), flags.timeout ?? TIMEOUT_DEFAULT_MS);
   const check = async () => {
     const { targets, mayBeMember } = await readTargets(context, flags);
-    return await verify(targets, selection, { ask, topics, mayBeMember, nowMs: context.clock.wallMs });
+    const deps = { ask, topics, mayBeMember, nowMs: context.clock.wallMs };
+    return { ...(await verify(targets, selection, deps)), targets };
   };
+  const show = (verification: Verification) =>
+    io.out(reportText(verification, { byFile: flags.files, isRepairing: flags.repair }));
   const isJson = session.formatName === "json";
   if (!isJson) io.out(`Verifying what was read from ${rangeText(selection)}\n`);
-  let { hosts, recordsRead } = await check();
-  let repair: ReplayStatus | null = null;
-  if (flags.repair && hosts.some((host) => hostVerdict(host) === "missing")) {
-    io.out(reportText(hosts, { byFile: flags.files, isRepairing: true }));
-    repair = await repairHosts(run, hosts, { ...selection, bytesPerSecond: flags.rate });
-    io.out(statusText(repair));
-    ({ hosts, recordsRead } = await check());
-  }
+  const { rate: bytesPerSecond, allowDuplicates: allowsDuplicates } = flags;
+  const { verification, rounds, duplicates, withheld } = flags.repair
+    ? await repair(context, { selection, bytesPerSecond, allowsDuplicates, check, onMissing: show, io })
+    : { verification: await check(), rounds: [], duplicates: 0, withheld: [] };
+  const { hosts, recordsRead } = verification;
   const result = worstVerdict(hosts.map(hostVerdict));
   session.exitCode = EXIT_CODES[result];
-  if (!isJson) return io.out(reportText(hosts, { byFile: flags.files, isRepairing: flags.repair }));
+  if (!isJson) return show(verification);
   const withResults = hosts.map((host) => {
     const files = host.files.map((file) => ({ ...file, result: fileVerdict(file) }));
     return { ...host, result: hostVerdict(host), files };
   });
   const [since, until] = [selection.sinceMs, selection.untilMs].map((ms) => new Date(ms));
-  session.io.out(`${JSON.stringify({ result, since, until, recordsRead, hosts: withResults, repair })}\n`);
-}
-
-async function repairHosts(
-  { context, io }: Run,
-  hosts: readonly HostReport[],
-  options: Selection & { readonly bytesPerSecond: number | undefined },
-): Promise<ReplayStatus> {
-  const files = new Map(
-    hosts.map((host) => [host.agent, missingRanges(host)] as const).filter(([, some]) => some.length > 0),
-  );
-  const targets = [...files.keys()].map((agent) => ({ agent, state: "online" as const }));
-  const record = await startReplay(context, {
-    ...options,
-    targets,
-    files,
-    deadlineMs: context.clock.wallMs() + REPAIR_MS,
-  });
-  context.report(`Repair ${record.id} started`);
-  return await waitForReplay(context, record, io);
-}
-
-/** Ranges that went to one topic go there again, even if the entry has another one by now. */
-function missingRanges({ files }: HostReport): readonly FileRanges[] {
-  const all = files.flatMap(({ id, path, missing }) =>
-    [...Map.groupBy(missing, ({ topics }) => (topics.length === 1 ? topics[0] : undefined))].map(
-      ([topic, some]) => {
-        return { id, path, topic, ranges: some.map(({ from, to }): [number, number] => [from, to]) };
-      },
-    ),
-  );
-  return all.slice(0, REPLAY_FILES_MAX);
+  const found = { result, since, until, recordsRead, topics: verification.topics, hosts: withResults };
+  const repaired = { repair: rounds.at(-1) ?? null, repairs: { rounds, duplicates, withheld } };
+  session.io.out(`${JSON.stringify({ ...found, ...repaired })}\n`);
 }
 
 async function drained({ session, context }: Run, flags: Flags): Promise<void> {

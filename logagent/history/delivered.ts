@@ -5,7 +5,7 @@ import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
 import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
-import { canMerge, checksumOfKeys, merged, type Segment } from "../../conf/fleet/segment.ts";
+import { canMerge, countsOfKeys, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
@@ -96,10 +96,9 @@ export async function withGapsCounted(
   for (const segment of segments) {
     const offsets =
       isCountable(segment) && rules.headers ? await recordKeys(file, segment, options) : undefined;
-    const checksum = checksumOfKeys(offsets ?? []);
     counted.push(
       offsets
-        ? { ...segment, topics, records: offsets.length, checksum, unknown: undefined, isRecounted: true }
+        ? { ...segment, topics, ...countsOfKeys(offsets, topics), unknown: undefined, isRecounted: true }
         : segment,
     );
   }

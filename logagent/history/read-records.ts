@@ -124,6 +124,13 @@ export class RecordReader {
     }
   }
 
+  /** The entry's distinct topics, and the index among them of each route's topic. Route 0 is the entry's own topic. */
+  get routing(): { readonly topics: readonly string[]; readonly indexOfRoute: readonly number[] } {
+    const all = topicsOfEntry({ ...this.settings.rules, topic: this.settings.texts.topic });
+    const topics = [...new Set(all)];
+    return { topics, indexOfRoute: all.map((topic) => topics.indexOf(topic)) };
+  }
+
   get #leadBytes(): number {
     const { multiline, container } = this.settings.rules;
     const rowBytes = containerFormat(container, this.#file.logPath) === "none" ? 0 : ROWS_LEAD_BYTES;
@@ -140,8 +147,7 @@ export async function recordKeys(
   const keys: number[] = [];
   try {
     const reader = new RecordReader(file);
-    const routeTopics = topicsOfEntry({ ...reader.settings.rules, topic: reader.settings.texts.topic });
-    const indexOfRoute = routeTopics.map((topic) => [...new Set(routeTopics)].indexOf(topic));
+    const { indexOfRoute } = reader.routing;
     for await (const { spans } of reader.runs(range, options)) {
       for (const [record, position] of (spans.positions ?? spans.starts).subarray(0, spans.count).entries()) {
         const offset = spans.base + position;

@@ -35,7 +35,7 @@ export interface ReplaySource extends PlannedFile {
   readonly ranges: readonly (readonly [from: number, to: number])[];
   /** If set, only those of them with a time in this range. `startsInRange` is for lines before the first timestamp. */
   readonly times?: Pick<Selection, "sinceMs" | "untilMs"> & { readonly startsInRange: boolean };
-  readonly topic?: string | undefined;
+  readonly topic?: FileRanges["topic"];
 }
 
 /** Complete once the sources are exhausted. */

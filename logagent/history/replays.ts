@@ -9,6 +9,7 @@ import type { StoreClient } from "../../store/client/client.ts";
 import type { KeyValue } from "../../store/client/types.ts";
 import { topicProblems } from "../outputs/output.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
+import { missingTopicsOf } from "./missing-topics.ts";
 import { runReplay } from "./run-replay.ts";
 import { leftOut, sinkNamed } from "./scope.ts";
 
@@ -16,6 +17,8 @@ import { leftOut, sinkNamed } from "./scope.ts";
 const RUNNING_MAX = 2;
 /** After a crash, the records of about this long are sent again. */
 const SAVE_MS = 1_000;
+const OLD_REPAIR =
+  'a range with records "somewhere in" it is sent whole, which causes duplicates. A newer logctl counts them';
 
 export interface ReplaysDeps {
   readonly keys: HostKeys;
@@ -96,11 +99,17 @@ export class Replays {
       const onTopics = (topics: readonly string[]) => {
         blockedBy = () => topicProblems(runtime.sink, topics)[0]?.message;
       };
-      log.info({ isResumed: progress.state === "running" }, "replay started");
-      if (progress.state === "waiting" && request.files === undefined)
-        progress.notes = leftOut(sinks, request);
+      const isResumed = progress.state === "running";
+      log.info({ isResumed }, "replay started");
+      if (request.files === undefined && !isResumed) progress.notes = leftOut(sinks, request);
+      if (request.files !== undefined && request.allowsDuplicates === undefined)
+        progress.notes = [OLD_REPAIR];
       progress.state = "running";
-      await runReplay({ id, request, runtime, clock, progress, onTopics, signal });
+      // After a crash, a repair must know that it may have sent records.
+      while (request.files !== undefined && !(await this.#save(replay, progressText(progress), signal)))
+        await clock.sleep(SAVE_MS, { signal });
+      const sending = { id, request, runtime, clock, progress, isResumed, onTopics, signal };
+      await runReplay({ ...sending, missingTopics: missingTopicsOf(runtime, { signal }) });
       progress.state = "done";
       log.info({ records: progress.records, problems: progress.problems.length }, "replay finished");
     };

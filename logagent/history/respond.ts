@@ -23,10 +23,11 @@ import type { SinkRuntime } from "../sink-runtime.ts";
 import { dataPath } from "../state/data-files.ts";
 import { whyNotDrained } from "./backlog.ts";
 import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
+import { missingTopicsOf } from "./missing-topics.ts";
 import { recordKeys } from "./read-records.ts";
 import { planReplay } from "./run-replay.ts";
 import { leftOut, sinkNamed, startingEntries } from "./scope.ts";
-import { findStored } from "./stored-files.ts";
+import { contextOf, findStored } from "./stored-files.ts";
 
 /** How long a query waits for tasks that are starting. */
 const START = { waitMs: 10_000, pollMs: 100 } as const;
@@ -59,8 +60,8 @@ export function respondToHistoryQuery(query: HistoryQuery, deps: HistoryDeps): L
     queue = response;
     return response;
   };
-  // A shutdown hook must not wait for another user's dry run.
-  return { text: WORKING, run: query.kind === "backlog" ? respond : run };
+  // A shutdown hook, or the start of a replay, must not wait for another user's dry run.
+  return { text: WORKING, run: query.kind === "backlog" || query.kind === "topic" ? respond : run };
 }
 
 async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Promise<ResultOf<HistoryKind>> {
@@ -71,6 +72,8 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
     return { reasons: shortened(reasons) };
   }
   const runtime = sinkNamed(deps.sinks, query.sink);
+  const missingTopics = missingTopicsOf(runtime, deps);
+  if (query.kind === "topic") return { problem: (await missingTopics([query.topic]))[0] };
   for (let ms = 0; ms < START.waitMs && startingEntries(runtime).length > 0; ms += START.pollMs)
     await deps.clock.sleep(START.pollMs, deps);
   switch (query.kind) {
@@ -89,7 +92,7 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
       return encoded !== undefined && pageOf(encoded).length === encoded.length ? { encoded } : {};
     }
     case "plan": {
-      const plan = await planReplay(runtime, query, deps);
+      const plan = await planReplay(runtime, query, { ...deps, missingTopics });
       const starting = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
       const problems = shortened([...starting, ...plan.problems]);
       return {
@@ -111,8 +114,10 @@ async function deliveries(
 ): Promise<ResultOf<"deliveries">> {
   const { files: all, coveredSinceMs } = await deliveredFiles(runtime, query, deps);
   const counted: DeliveredFile[] = [];
-  for (const file of pageOf(all, PAGE_BYTES * GROWTH_SHARE))
-    counted.push({ ...file, segments: await withGapsCounted(runtime, file, deps) });
+  for (const file of pageOf(all, PAGE_BYTES * GROWTH_SHARE)) {
+    const isExactlyOnce = contextOf(runtime.scanned, file.path)?.entry.delivery === "exactly-once";
+    counted.push({ ...file, isExactlyOnce, segments: await withGapsCounted(runtime, file, deps) });
+  }
   const files = pageOf(counted);
   if (files.length === 0 && all[0] !== undefined)
     throw new CodedError(

@@ -1,4 +1,4 @@
-import { CodedError, errorCode } from "../../base/errors.ts";
+import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { someOf } from "../../base/text/format.ts";
 import type { PlannedFile, ResultOf } from "../../conf/fleet/history-query.ts";
 import { REPLAY_FILES_MAX, type Selection } from "../../conf/fleet/replay.ts";
@@ -14,24 +14,30 @@ const RESTARTS_MAX = 20;
 /** What a replay would send. Throws CodedError "ETOOMANY". */
 export async function planReplay(
   runtime: SinkRuntime,
-  selection: Selection,
-  { signal }: { readonly signal: AbortSignal },
+  selection: Selection & { readonly topic?: string | undefined },
+  { signal, missingTopics }: Pick<Sending, "signal" | "missingTopics">,
 ): Promise<ResultOf<"plan">> {
   const findings: Findings = { problems: [], notes: [] };
   const files: PlannedFile[] = [];
-  for await (const { path, bytes, chosenBy } of timeSources(selection, {
+  const topics = new Set<string>();
+  for await (const { path, bytes, chosenBy, reader } of timeSources(selection, {
     runtime,
     finished: new Set(),
     findings,
     signal,
   })) {
-    if (bytes > 0) files.push({ path, bytes, chosenBy });
+    if (bytes === 0) continue;
+    files.push({ path, bytes, chosenBy });
+    for (const topic of reader.routing.topics) topics.add(topic);
     if (files.length > REPLAY_FILES_MAX)
       throw new CodedError(
         "ETOOMANY",
         `more than ${REPLAY_FILES_MAX} files have such lines: use --path or a shorter range`,
       );
   }
+  findings.problems.unshift(
+    ...(await missingTopics(selection.topic === undefined ? [...topics] : [selection.topic])),
+  );
   const untimed = files.flatMap(({ path, chosenBy }) => (chosenBy === "file times" ? path : []));
   if (untimed.length > 0)
     findings.notes.unshift(
@@ -48,6 +54,8 @@ export async function planReplay(
 /** Runs a replay from its progress to its end, and updates the progress. Throws CodedError, or the signal's reason. */
 export async function runReplay(sending: Sending): Promise<void> {
   const { request, runtime, progress, signal } = sending;
+  const [missing] = request.topic === undefined ? [] : await sending.missingTopics([request.topic]);
+  if (missing !== undefined) throw new CodedError("ENOTSENT", missing);
   await tasksStarted(sending);
   if (progress.totalBytes === undefined) {
     const ranges = request.files?.flatMap((file) => file.ranges);
@@ -57,20 +65,24 @@ export async function runReplay(sending: Sending): Promise<void> {
   }
   const finished = new Set(progress.finished);
   for (let restarts = 0; ; restarts += 1) {
-    const search = { runtime, finished, findings: { problems: [], notes: [] }, signal };
+    const findings: Findings = { problems: [], notes: [] };
+    const search = { runtime, finished, findings, signal };
     try {
       for await (const source of request.files
         ? rangeSources(request.files, search)
         : timeSources(request, search)) {
         const before = progress.records;
         const isResumed = progress.cursor?.file === source.key;
-        await sendSource(source, sending);
+        await sendSource(source, sending).catch((error) => {
+          if (errorCode(error) !== "ENOTSENT") throw error;
+          findings.problems.push(errorMessage(error));
+        });
         // A file that gave no record costs little to read again, and there can be many.
         if (progress.records > before || isResumed) progress.finished = [...finished.add(source.key)];
       }
       // An entry that was being replaced may have been left out.
       if (startingEntries(runtime).length === 0)
-        return void progress.problems.push(...search.findings.problems);
+        return void progress.problems.push(...new Set(findings.problems));
     } catch (error) {
       if (errorCode(error) !== "EMOVED" || restarts >= RESTARTS_MAX) throw error;
     }

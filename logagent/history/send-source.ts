@@ -4,12 +4,18 @@ import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { Wakeable } from "../../base/async/wakeable.ts";
 import { CodedError } from "../../base/errors.ts";
-import { REPLAY_HEADER, type ReplayProgress, type ReplayRequest } from "../../conf/fleet/replay.ts";
+import {
+  REPLAY_HEADER,
+  type RepairedRoute,
+  type ReplayProgress,
+  type ReplayRequest,
+} from "../../conf/fleet/replay.ts";
 import { deliveryOf } from "../inputs/file/reader/ship.ts";
 import { someLines } from "../outputs/batching/partitioner.ts";
 import type { ShippedFile } from "../outputs/output.ts";
 import type { LineSpans } from "../pipeline/framing/types.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
+import type { MissingTopics } from "./missing-topics.ts";
 import type { RecordRun } from "./read-records.ts";
 import type { ReplaySource } from "./replay-sources.ts";
 
@@ -31,19 +37,23 @@ export interface Sending extends Abortable {
   readonly clock: Clock;
   /** Updated whenever records are acknowledged. */
   readonly progress: ReplayProgress;
+  /** An earlier run of the agent has sent records of it, possibly more than the progress says. */
+  readonly isResumed: boolean;
+  readonly missingTopics: MissingTopics;
   /** Called with the topics that the next records wait for. */
   readonly onTopics: (topics: readonly string[]) => void;
 }
 
 /**
  * Only one run is in flight at a time, which leaves the sink to live lines and makes the cursor exact. Throws CodedError
- * "EMOVED" if the entry or the file changes meanwhile. The cursor then says where to continue.
+ * "EMOVED" if the entry or the file changes meanwhile. The cursor then says where to continue. Throws "ENOTSENT" if
+ * the file cannot be sent as requested.
  */
 export async function sendSource(source: ReplaySource, sending: Sending): Promise<void> {
   const { id, request, runtime, clock, progress, signal } = sending;
   const { file, reader } = source;
   const { rules, texts } = reader.settings;
-  const topic = request.topic ?? source.topic;
+  const topic = request.topic ?? (typeof source.topic === "object" ? source.topic.name : source.topic);
   const settings = {
     ...reader.settings,
     rules: topic === undefined ? rules : { ...rules, routes: undefined },
@@ -54,11 +64,13 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
     },
   };
   const topics = [settings.texts.topic, ...(settings.rules.routes ?? []).map((route) => route.topic)];
+  const risk = riskOfDuplicates(source, sending);
+  if (risk !== undefined) throw notSent(source, risk);
+  const topicIndex =
+    typeof source.topic === "object" ? await findRoute(source, source.topic, sending) : undefined;
   const acks = new ReplayAcks(source, sending);
-  const selector = new RecordSelector(
-    source,
-    progress.cursor?.file === source.key ? progress.cursor : undefined,
-  );
+  const cursor = progress.cursor?.file === source.key ? progress.cursor : undefined;
+  const selector = new RecordSelector(source, { topicIndex, cursor });
   const { bytesPerSecond = Number.POSITIVE_INFINITY } = request;
   const linesMax = Math.ceil((bytesPerSecond * RUN.ms) / 1000 / RUN.lineBytes);
   let dueMs = clock.monotonicMs();
@@ -70,6 +82,8 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
           throw new CodedError("EMOVED", `the entry ${file.context.entry.path} has changed`);
         const selected = await selector.select(run);
         const bytes = selected.reduce((sum, { from, to }) => sum + to - from, 0);
+        const [missing] = bytes > 0 ? await sending.missingTopics(topics) : [];
+        if (missing !== undefined) throw new CodedError("ENOTSENT", missing);
         const { heldBytes, limitBytes } = runtime.sink;
         dueMs = Math.max(dueMs + (bytes / bytesPerSecond) * 1000, clock.monotonicMs());
         if (bytes > 0 && heldBytes > limitBytes * LIVE_SHARE_MAX) dueMs += YIELD_MS;
@@ -95,6 +109,47 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
   }
 }
 
+function notSent({ path }: ReplaySource, why: string): CodedError {
+  return new CodedError("ENOTSENT", `${path}: ${why}`);
+}
+
+/** Why a repair could duplicate the records of an exactly-once entry, in ways that `logctl` hasn't counted. */
+function riskOfDuplicates(
+  { file, topic }: ReplaySource,
+  { request, isResumed }: Sending,
+): string | undefined {
+  const { delivery, headers } = file.context.entry;
+  if (request.files === undefined || request.allowsDuplicates || delivery !== "exactly-once")
+    return undefined;
+  if (isResumed) return "the agent has restarted, and only a new verification shows what is still missing";
+  if (!headers)
+    return 'its entry now has "headers": false, so every later repair would send the records again';
+  if (request.allowsDuplicates === undefined && topic === undefined)
+    return "this repair would write to all topics of an exactly-once entry: upgrade logctl";
+  return undefined;
+}
+
+/** The index of a route's topic under the current rules. A renamed topic is recognized by its position and its count. */
+async function findRoute(source: ReplaySource, route: RepairedRoute, options: Abortable): Promise<number> {
+  const { name, index, records } = route;
+  const named = source.reader.routing.topics.indexOf(name);
+  if (records === undefined && named === -1)
+    throw notSent(source, `its entry no longer has the topic ${name}`);
+  if (records === undefined) return named;
+  const topicIndex = named === -1 ? index : named;
+  const selector = new RecordSelector(source, { topicIndex, cursor: undefined });
+  let found = 0;
+  for (const range of readRanges(source.ranges, 0))
+    for await (const run of source.reader.runs(range, options))
+      for (const { count } of await selector.select(run)) found += count;
+  if (found === records) return topicIndex;
+  const remedy = named === -1 ? "Restore them" : "Restore them, or use --allow-duplicates";
+  throw notSent(
+    source,
+    `${name} lacks ${records} records, but the entry's current rules make ${found}. ${remedy}`,
+  );
+}
+
 /** Picks the records of a source from consecutive runs. */
 class RecordSelector {
   /** The records before it have been dealt with. */
@@ -102,10 +157,20 @@ class RecordSelector {
   /** Whether the last timestamp was in the time range. Records without one follow it. */
   isInRange: boolean;
   readonly #source: ReplaySource;
+  /** By route. If set, only the records of these routes are selected. */
+  readonly #isRouteWanted: readonly boolean[] | undefined;
   #range = 0;
 
-  constructor(source: ReplaySource, cursor: ReplayProgress["cursor"]) {
+  constructor(
+    source: ReplaySource,
+    {
+      topicIndex,
+      cursor,
+    }: { readonly topicIndex: number | undefined; readonly cursor: ReplayProgress["cursor"] },
+  ) {
     this.#source = source;
+    if (topicIndex !== undefined)
+      this.#isRouteWanted = source.reader.routing.indexOfRoute.map((index) => index === topicIndex);
     this.offset = cursor?.offset ?? 0;
     this.isInRange = cursor?.isInRange ?? source.times?.startsInRange ?? true;
   }
@@ -113,12 +178,13 @@ class RecordSelector {
   /** Returns each stretch of consecutive selected records. */
   async select({ spans, chunk }: RecordRun): Promise<readonly LineSpans[]> {
     const { ranges, times, reader } = this.#source;
-    const { base, count, starts, positions = starts, parts = [] } = spans;
+    const { base, count, starts, positions = starts, parts = [], routes } = spans;
     const continued = new Set(parts.flatMap(({ record, part }) => (part > 1 ? record : [])));
     const isSelected = (record: number): boolean => {
       const offset = base + positions[record]!;
       while (offset >= (ranges[this.#range]?.[1] ?? Number.POSITIVE_INFINITY)) this.#range += 1;
       if (offset < Math.max(this.offset, ranges[this.#range]?.[0] ?? Number.POSITIVE_INFINITY)) return false;
+      if (this.#isRouteWanted?.[routes?.[record] ?? 0] === false) return false;
       const ms =
         times === undefined || continued.has(record)
           ? undefined

@@ -125,13 +125,21 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   };
 }
 
+/** That of the running entry that ships the log at this path. */
+export function contextOf(
+  contexts: ReadonlyMap<string, SourceContext>,
+  path: string,
+): SourceContext | undefined {
+  return contexts.values().find((one) => one.matches(path));
+}
+
 /** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. */
 export async function findStored(
   contexts: ReadonlyMap<string, SourceContext>,
   wanted: { readonly id: string; readonly path: string },
   options: Abortable,
 ): Promise<StoredFile | undefined> {
-  const context = contexts.values().find((one) => one.matches(wanted.path));
+  const context = contextOf(contexts, wanted.path);
   const checkpoint = context?.deps.checkpoints.get(wanted.id);
   if (context === undefined || checkpoint === undefined) return undefined;
   const { fingerprint } = checkpoint;

@@ -4,7 +4,7 @@ import { errorMessage } from "../../../base/errors.ts";
 import { compileGlob } from "../../../base/patterns/glob.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { DEFAULT_SINK } from "../../../conf/collect/sink-names.ts";
-import { HISTORY_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
+import { HISTORY_FEATURE, HISTORY_TOPICS_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import type { Selection } from "../../../conf/fleet/replay.ts";
 import { splitList } from "../../../conf/schema/coerce.ts";
@@ -35,6 +35,8 @@ export interface TargetFlags {
 export interface Target {
   readonly agent: string;
   readonly state: "online" | "offline" | "too old";
+  /** See {@link HISTORY_TOPICS_FEATURE}. */
+  readonly knowsTopics: boolean;
 }
 
 type Source = FleetSource & { readonly client: Pick<StoreClient, "txn"> };
@@ -94,9 +96,10 @@ export async function readTargets(
     for (const { id } of members) ids.add(id);
   }
   const addresses = new Set(reports.flatMap(({ status }) => status?.address ?? []));
-  const isOffline = (agent: string) => stateOf(byId.get(agent) ?? []) === "offline" && !addresses.has(agent);
+  const isOffline = (agent: string) =>
+    stateOf(byId.get(agent) ?? []).state === "offline" && !addresses.has(agent);
   return {
-    targets: [...ids].sort(byName).map((agent) => ({ agent, state: stateOf(byId.get(agent) ?? []) })),
+    targets: [...ids].sort(byName).map((agent) => ({ agent, ...stateOf(byId.get(agent) ?? []) })),
     mayBeMember: (agent) => groups.length > 0 && !ids.has(agent) && isOffline(agent),
   };
 }
@@ -121,10 +124,11 @@ async function readStatuses(
   return fleetReport(prefix, kvs, nowMs);
 }
 
-function stateOf(reports: readonly AgentReport[]): Target["state"] {
+function stateOf(reports: readonly AgentReport[]): Omit<Target, "agent"> {
   const status = reports.find(({ state }) => state === "alive")?.status;
-  if (status === undefined) return "offline";
-  return status.features?.includes(HISTORY_FEATURE) ? "online" : "too old";
+  const has = (feature: string) => status?.features?.includes(feature) === true;
+  const state = status === undefined ? "offline" : has(HISTORY_FEATURE) ? "online" : "too old";
+  return { state, knowsTopics: has(HISTORY_TOPICS_FEATURE) };
 }
 
 /** A machine that runs under another ID has a second row for its address. */

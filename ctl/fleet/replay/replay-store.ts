@@ -50,13 +50,14 @@ export interface StoredReplay {
 }
 
 export interface NewReplay extends Selection {
-  readonly targets: readonly Target[];
+  readonly targets: readonly Pick<Target, "agent" | "state">[];
   readonly topic?: string | undefined;
   /** For all hosts together. */
   readonly bytesPerSecond?: number | undefined;
   readonly deadlineMs: number;
   /** For a repair: by agent ID. */
   readonly files?: ReadonlyMap<string, readonly FileRanges[]>;
+  readonly allowsDuplicates?: boolean;
 }
 
 type Context = Pick<FleetContext, "client" | "prefix" | "signal">;
@@ -68,7 +69,7 @@ export function replaysPrefix(prefix: string): string {
 /** Throws CommandFailed if the user lacks a permission. No host then has a request. */
 export async function startReplay(context: FleetContext, replay: NewReplay): Promise<ReplayRecord> {
   const { client, prefix, user, clock, random, signal } = context;
-  const { targets, files, ...shared } = replay;
+  const { targets, files, allowsDuplicates, ...shared } = replay;
   const agentsThat = (isOld: boolean) =>
     targets.flatMap(({ agent, state }) => ((state === "too old") === isOld ? agent : []));
   const id = random.uint64().toString(16).padStart(16, "0");
@@ -93,7 +94,7 @@ export async function startReplay(context: FleetContext, replay: NewReplay): Pro
   });
   const ofHosts = record.agents.map((agent) => {
     const keys = hostKeys(prefix, agent);
-    const request = { ...shared, bytesPerSecond, files: files?.get(agent) };
+    const request = { ...shared, bytesPerSecond, allowsDuplicates, files: files?.get(agent) };
     return {
       compare: [],
       success: [put(replayRequestsPrefix(keys) + id, request), put(replayProgressKey(keys, id), NOT_STARTED)],

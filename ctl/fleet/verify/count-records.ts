@@ -6,7 +6,7 @@ import { type OtherFileVisitor, PartitionCounter, type Tally } from "./tally.ts"
 /** Each holds one fetch response and one uncompressed batch. */
 const PARTITIONS_AT_ONCE = 4;
 
-export type Topics = Pick<TopicReader, "clusterId" | "rangesOf" | "retentionOf" | "read">;
+export type Topics = Pick<TopicReader, "clusterId" | "rangesOf" | "retentionOf" | "startsOf" | "read">;
 
 /** Returns the number of records that were read. */
 export async function countRecords(

@@ -5,15 +5,18 @@ import { formatBytes } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
 import {
   type AbsentRange,
+  type Cause,
   type FileReport,
   fileVerdict,
-  type HostReport,
   hostVerdict,
+  recordsIn,
+  type TopicReport,
   type Verdict,
   worstVerdict,
 } from "./report.ts";
+import type { Verification } from "./verify.ts";
 
-/** Per file and kind. `-w json` has all. */
+/** Of each kind: in all, or with `--files` for each file. `-w json` has all. */
 const RANGES_SHOWN_MAX = 10;
 const COUNT_COLUMNS = ["records", "duplicates", "filtered", "missing", "expired", "on the way"];
 
@@ -25,9 +28,17 @@ const SUMMARIES: Readonly<Record<Verdict, string>> = {
   missing: "Missing: Kafka lacks records that it had acknowledged",
 };
 
-/** A row for each host, or with `byFile` for each file, and then every finding. */
+const CAUSES: Readonly<Record<Cause, string>> = {
+  "no-topic": "The topic does not exist: create it before a repair.",
+  recreated: "It has nothing that old, so it was probably deleted and created again.",
+  "records-deleted":
+    "Its oldest records were probably deleted, by DeleteRecords or by an earlier, shorter retention.",
+  "replica-lost": "It has older records, so an unclean leader election or a lost disk is the likely cause.",
+};
+
+/** A total for each topic that lacks records, a row for each host or with `byFile` for each file, and then the findings. */
 export function reportText(
-  hosts: readonly HostReport[],
+  { topics, hosts }: Pick<Verification, "topics" | "hosts">,
   { byFile, isRepairing }: { readonly byFile: boolean; readonly isRepairing: boolean },
 ): string {
   const header = ["host", byFile ? "file" : "files", "result", ...COUNT_COLUMNS];
@@ -36,11 +47,14 @@ export function reportText(
       ? host.files.map((file) => [host.agent, nameOf(file), fileVerdict(file), ...counts([file])])
       : [[host.agent, byFile ? "" : String(host.files.length), hostVerdict(host), ...counts(host.files)]],
   );
-  const findings = hosts.flatMap(({ agent, unknown, notes, files }) => [
-    ...unknown.map((reason) => `${agent}: unknown: ${reason}`),
-    ...files.flatMap((file) => findingsOf(file).map((finding) => `${agent}: ${nameOf(file)}: ${finding}`)),
-    ...notes.map((note) => `${agent}: note: ${note}`),
-  ]);
+  const ofFiles = hosts.flatMap(({ agent, files }) =>
+    files.map((file) => findingsOf(file).map((one) => ({ ...one, place: `${agent}: ${nameOf(file)}` }))),
+  );
+  const findings = [
+    ...hosts.flatMap(({ agent, unknown }) => unknown.map((reason) => `${agent}: unknown: ${reason}`)),
+    ...(byFile ? ofFiles : [ofFiles.flat()]).flatMap((some) => firstFindings(some, { byFile })),
+    ...hosts.flatMap(({ agent, notes }) => notes.map((note) => `${agent}: note: ${note}`)),
+  ];
   const verdict = worstVerdict(hosts.map(hostVerdict));
   const isEmpty = verdict === "complete" && hosts.every(({ files }) => files.length === 0);
   const mayHaveLost = hosts.some(({ files }) => files.some(({ lost }) => lost.length > 0));
@@ -53,7 +67,24 @@ export function reportText(
   const hint = hints[verdict] ?? "";
   const summary = isEmpty ? "The agents have read no matching file in this range" : SUMMARIES[verdict] + hint;
   const table = drawTextTable({ header, rows }, ["files", ...COUNT_COLUMNS]);
-  return table + [...findings, summary].map((line) => `${printable(line)}\n`).join("");
+  const text = (lines: readonly string[]) => lines.map((line) => `${printable(line)}\n`).join("");
+  return text(topics.map(topicLine)) + table + text([...findings, summary]);
+}
+
+function topicLine({ topics, result, records, isExact, hosts, cause }: TopicReport): string {
+  const amount = `${isExact ? "" : "at least "}${counted(records, "record")} of ${counted(hosts, "host")}`;
+  return `Topic ${topics.join(" or ")}: ${amount} ${result}.${cause === null ? "" : ` ${CAUSES[cause]}`}`;
+}
+
+function firstFindings(
+  findings: readonly (Finding & { readonly place: string })[],
+  { byFile }: { readonly byFile: boolean },
+): readonly string[] {
+  return [...Map.groupBy(findings, ({ kind }) => kind)].flatMap(([kind, all]) => {
+    const shown = all.slice(0, RANGES_SHOWN_MAX).map(({ place, text }) => `${place}: ${kind}: ${text}`);
+    const more = `${kind}: ${counted(all.length - shown.length, "more range")} (${byFile ? "" : "--files lists some of each file, and "}-w json lists all)`;
+    return all.length > shown.length ? [...shown, more] : shown;
+  });
 }
 
 function nameOf({ path, id }: FileReport): string {
@@ -62,8 +93,6 @@ function nameOf({ path, id }: FileReport): string {
 
 function counts(files: readonly FileReport[]): readonly string[] {
   const sum = (of: (file: FileReport) => number) => files.reduce((total, file) => total + of(file), 0);
-  const recordsIn = (ranges: readonly AbsentRange[]) =>
-    ranges.reduce((total, { records }) => total + records, 0);
   return [
     ...(["records", "duplicates", "filtered"] as const).map((name) => String(sum((file) => file[name]))),
     ...(["missing", "expired"] as const).map((name) => String(sum((file) => recordsIn(file[name])))),
@@ -71,15 +100,15 @@ function counts(files: readonly FileReport[]): readonly string[] {
   ];
 }
 
-function findingsOf({ missing, expired, unknown, lost, rejected }: FileReport): readonly string[] {
+interface Finding {
+  readonly kind: string;
+  readonly text: string;
+}
+
+function findingsOf({ missing, expired, unknown, lost, rejected }: FileReport): readonly Finding[] {
   const absent = ({ from, to, records, isExact, topics }: AbsentRange) =>
     `${isExact ? "" : "at least "}${counted(records, "record")} ${isExact ? "at" : "somewhere in"} bytes ${from}-${to}, topic ${topics.join(" or ")}`;
-  const some = (kind: string, texts: readonly string[]) => [
-    ...texts.slice(0, RANGES_SHOWN_MAX).map((text) => `${kind}: ${text}`),
-    ...(texts.length > RANGES_SHOWN_MAX
-      ? [`${kind}: ${texts.length - RANGES_SHOWN_MAX} more ranges (-w json lists all)`]
-      : []),
-  ];
+  const some = (kind: string, texts: readonly string[]) => texts.map((text) => ({ kind, text }));
   const losses = lost.map(
     ({ from, to, reason }) =>
       `${to === "unknown" ? `possibly bytes after ${from}` : `bytes ${from}-${to}`}: ${describeLossReason(reason)}`,
@@ -87,9 +116,10 @@ function findingsOf({ missing, expired, unknown, lost, rejected }: FileReport): 
   return [
     ...some("missing", missing.map(absent)),
     ...some("reported lost", losses),
-    ...(rejected > 0
-      ? [`reported lost: Kafka rejected ${counted(rejected, "record")}; see the agent's dead letters`]
-      : []),
+    ...some(
+      "reported lost",
+      rejected > 0 ? [`Kafka rejected ${counted(rejected, "record")}; see the agent's dead letters`] : [],
+    ),
     ...some(
       "unknown",
       unknown.map(({ from, to, reason }) => `bytes ${from}-${to}: ${reason}`),

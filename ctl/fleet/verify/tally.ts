@@ -1,5 +1,5 @@
 /** Counts the records of segments while partitions are read. It keeps nothing per record, unless a count is exact. */
-import { addToChecksum, recordKey, type Segment } from "../../../conf/fleet/segment.ts";
+import { addToChecksum, recordKey, type Segment, splitRecordKey } from "../../../conf/fleet/segment.ts";
 import type { BatchInfo } from "../../../logagent/outputs/kafka/consumer/topic-reader.ts";
 
 type HeaderOf = (name: string) => string | undefined;
@@ -17,6 +17,16 @@ interface Share {
   to: number;
   /** The highest file offset so far. */
   highest: number;
+}
+
+/** One topic's part of a segment. */
+export interface TopicCount {
+  readonly topic: string;
+  /** Distinct records in Kafka. */
+  readonly found: number;
+  /** Undefined if the delivery log doesn't say. */
+  readonly expected: number | undefined;
+  readonly matches: boolean;
 }
 
 /** What Kafka has of one segment. */
@@ -52,6 +62,32 @@ export class Tally {
     return rejected === 0 && counts.some((one) => one.records === records && one.checksum === checksum);
   }
 
+  /** Requires an exact count. */
+  byTopic(): readonly TopicCount[] {
+    const {
+      from,
+      topics,
+      records,
+      checksum,
+      byTopic = topics.length === 1 ? [[records, checksum]] : [],
+    } = this.segment;
+    const counts = topics.map(() => ({
+      all: { records: 0, checksum: 0 },
+      original: { records: 0, checksum: 0 },
+    }));
+    for (const [key, isOriginal] of this.found ?? []) {
+      const place = splitRecordKey(key);
+      const { all, original } = counts[place.topicIndex]!;
+      countRecord(all, from + place.offset, place);
+      if (isOriginal) countRecord(original, from + place.offset, place);
+    }
+    return counts.map(({ all, original }, index) => {
+      const [expected, sum] = byTopic[index] ?? [];
+      const matches = [all, original].some((one) => one.records === expected && one.checksum === sum);
+      return { topic: topics[index]!, found: all.records, expected, matches };
+    });
+  }
+
   /**
    * A file's lines reach a partition in order, and a line that is sent again goes to the same partition. So an offset
    * above the partition's highest is new.
@@ -77,7 +113,11 @@ export class Tally {
   }
 }
 
-function countRecord(count: { records: number; checksum: number }, offset: number, share: Share): void {
+function countRecord(
+  count: { records: number; checksum: number },
+  offset: number,
+  share: Pick<Share, "topicIndex">,
+): void {
   count.records += 1;
   count.checksum = addToChecksum(count.checksum, offset, share.topicIndex);
 }

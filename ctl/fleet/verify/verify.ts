@@ -4,26 +4,38 @@
  *
  * 1. One count for each file, over the part of the topics that has the range's timestamps. Usually this is the only pass.
  * 2. One count for each segment of the files that differ, up to the end of the topics, where late records and repairs are.
- * 3. The set of offsets of each segment that still differs. The agent's offsets for it then give the exact ranges.
+ * 3. The set of offsets of each segment that still differs. It shows which topics lack records. Unless they lack
+ *    all, the agent's offsets for the segment give the exact ranges.
  */
 import { getOrCompute } from "../../../base/memoize.ts";
 import { decodeOffsets } from "../../../base/offset-list.ts";
 import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
 import { pathMatcher, type Selection } from "../../../conf/fleet/replay.ts";
-import { checksumOfKeys, recordKey, type Segment, splitRecordKey } from "../../../conf/fleet/segment.ts";
+import { checksumOfKeys, type Segment } from "../../../conf/fleet/segment.ts";
 import type { Retention } from "../../../logagent/outputs/kafka/consumer/topic-reader.ts";
 import { type AskAgent, noResponseReason } from "../queries/ask-agent.ts";
 import { type Target, UNAVAILABLE } from "../queries/targets.ts";
 import { timeText } from "../queries/time-range.ts";
+import { rangesByCounts, rangesByKeys } from "./absent-ranges.ts";
 import { countRecords, rangesByTime, rangesFound, type Topics } from "./count-records.ts";
-import { type AbsentRange, type FileReport, type HostReport, joinRanges, newFileReport } from "./report.ts";
+import {
+  type AbsentRange,
+  type Cause,
+  type FileReport,
+  type HostReport,
+  joinRanges,
+  likelyCause,
+  newFileReport,
+  type TopicReport,
+  topicReports,
+} from "./report.ts";
 import { type OtherFileVisitor, Tally } from "./tally.ts";
 
 /** A record's timestamp is its read time, unless the topic uses LogAppendTime or has rejected the timestamp. */
 const MARGIN_MS = { first: 60_000, second: 3_600_000 } as const;
 /** The offsets that the third pass keeps at a time. It is repeated for more. */
 const EXACT_RECORDS_MAX = 500_000;
-/** Per host. Beyond these, whole segments are reported, and the ranges still fit into a repair's request. */
+/** Per host. Beyond these, whole segments are reported. */
 const REFINED = { segmentsMax: 500, rangesMax: 10_000 } as const;
 /** Bounds what one agent's responses can make `logctl` hold. */
 const PAGES_MAX = 1_000;
@@ -49,6 +61,7 @@ export interface VerifyDeps {
 }
 
 export interface Verification {
+  readonly topics: readonly TopicReport[];
   readonly hosts: readonly HostReport[];
   /** In all passes. */
   readonly recordsRead: number;
@@ -56,6 +69,7 @@ export interface Verification {
 
 /** A segment under examination. */
 interface Check {
+  readonly target: Target;
   readonly host: HostReport;
   readonly file: FileReport;
   readonly tally: Tally;
@@ -77,6 +91,8 @@ class Verifier {
   readonly #refined = new Map<HostReport, { segments: number; ranges: number }>();
   /** The hosts that have stopped responding, with the reason. They are not asked again. */
   readonly #silent = new Map<HostReport, string>();
+  /** By topic: the `firstMs` of the newest segment with missing records. */
+  readonly #missingAtMs = new Map<string, number>();
   readonly #strangers = new Set<string>();
   readonly #isWanted: (path: string) => boolean;
   /** The largest difference between an agent's clock and ours. */
@@ -119,7 +135,10 @@ class Verifier {
     const hosts: HostReport[] = [...asked.map(({ host }) => host), ...strangers];
     for (const { missing, expired } of hosts.flatMap((host) => host.files))
       [missing, expired].forEach(joinRanges);
-    return { hosts, recordsRead: this.#recordsRead };
+    const causes = new Map<string, Cause>();
+    for (const [topic, atMs] of this.#missingAtMs)
+      causes.set(topic, likelyCause(await topics.startsOf(topic), atMs));
+    return { topics: topicReports(hosts, causes), hosts, recordsRead: this.#recordsRead };
   }
 
   async #count(
@@ -137,10 +156,8 @@ class Verifier {
     if (this.#deps.mayBeMember?.(agent) && this.#isWanted(headerOf("path") ?? "")) this.#strangers.add(agent);
   };
 
-  async #askDeliveries(
-    { agent, state }: Target,
-    clusterId: string,
-  ): Promise<{ host: HostReport; checks: Check[] }> {
+  async #askDeliveries(target: Target, clusterId: string): Promise<{ host: HostReport; checks: Check[] }> {
+    const { agent, state } = target;
     const { ask, nowMs } = this.#deps;
     const host: HostReport = { agent, unknown: [], notes: [], files: [] };
     const failed = (reason: string) => ({ host: { ...host, unknown: [reason] }, checks: [] });
@@ -174,13 +191,13 @@ class Verifier {
     const checks = delivered.flatMap((one) => {
       const file = newFileReport(one);
       host.files.push(file);
-      return checksOf({ host, file }, one.segments);
+      return checksOf({ target, host, file }, one.segments);
     });
     return { host, checks };
   }
 
   /** Replaces a merged segment by those of the delivery log. */
-  async #split({ host, file, tally: { segment } }: Check): Promise<readonly Check[]> {
+  async #split({ target, host, file, tally: { segment } }: Check): Promise<readonly Check[]> {
     const segments: Segment[] = [];
     const range = { sink: this.#selection.sink, file: file.id, path: file.path, to: segment.to };
     try {
@@ -202,7 +219,8 @@ class Verifier {
     }
     // The agent may also have rotated its delivery log in the meantime.
     const isCovered = segments.every((one, index) => one.from === (segments[index - 1]?.to ?? segment.from));
-    if (isCovered && (segments.at(-1)?.to ?? 0) >= segment.to) return checksOf({ host, file }, segments);
+    if (isCovered && (segments.at(-1)?.to ?? 0) >= segment.to)
+      return checksOf({ target, host, file }, segments);
     const reason = `Kafka's records differ from the agent's count, and ${this.#silent.get(host) ?? "its delivery log has changed"}`;
     file.unknown.push({ from: segment.from, to: segment.to, reason });
     return [];
@@ -211,38 +229,39 @@ class Verifier {
   /** Reports a segment whose exact count differs from the agent's. */
   async #explain(check: Check): Promise<readonly never[]> {
     const { file, tally } = check;
-    const { from, to, topics, firstMs, records, rejected, isRecounted } = tally.segment;
+    const { from, to, firstMs, rejected, isRecounted } = tally.segment;
     addCounts(check);
-    const absent = records - rejected - tally.records;
-    const isAllAbsent = tally.records === 0 && topics.length === 1;
-    const exact = isAllAbsent || rejected > 0 ? undefined : await this.#exactRanges(check);
-    const unknown = (reason: string) => void file.unknown.push({ from, to, reason });
-    // Kafka has more records if the bytes were also shipped or replayed under other rules.
-    if (exact === undefined && absent < 0) unknown(EXTRA_RECORDS);
-    // The checksum differs, so with as many records as expected, at least one is the wrong one.
-    const atLeast = absent === 0 && rejected === 0 ? 1 : absent;
-    const ranges =
-      exact ?? (atLeast > 0 ? [{ from, to, records: atLeast, isExact: tally.records === 0, topics }] : []);
-    if (ranges.length === 0) return [];
-    const retentions = await Promise.all(topics.map((topic) => this.#retentionOf(topic)));
-    if (retentions.every(({ expiredMs }) => firstMs <= expiredMs)) file.expired.push(...ranges);
-    else if (retentions.some(({ mayBeExpiredMs }) => firstMs <= mayBeExpiredMs)) unknown(PARTLY_EXPIRED);
-    else if (retentions.some(({ isCompacted }) => isCompacted)) unknown("the topic is compacted");
-    else if (isRecounted) unknown(RECOUNT_DIFFERS);
-    else file.missing.push(...ranges);
+    const counted = rangesByCounts(tally);
+    const isSettled =
+      !counted.hasExtraRecords &&
+      counted.ranges.every(({ isExact, topics }) => isExact && topics.length === 1);
+    const exact = isSettled || rejected > 0 ? undefined : await this.#exactRanges(check);
+    const reasons = new Set(exact === undefined && counted.hasExtraRecords ? [EXTRA_RECORDS] : []);
+    for (const range of exact ?? counted.ranges) {
+      const retentions = await Promise.all(range.topics.map((topic) => this.#retentionOf(topic)));
+      if (retentions.every(({ expiredMs }) => firstMs <= expiredMs)) file.expired.push(range);
+      else if (retentions.some(({ mayBeExpiredMs }) => firstMs <= mayBeExpiredMs))
+        reasons.add(PARTLY_EXPIRED);
+      else if (retentions.some(({ isCompacted }) => isCompacted)) reasons.add("the topic is compacted");
+      else if (isRecounted) reasons.add(RECOUNT_DIFFERS);
+      else {
+        file.missing.push(range);
+        for (const topic of range.topics)
+          this.#missingAtMs.set(topic, Math.max(firstMs, this.#missingAtMs.get(topic) ?? 0));
+      }
+    }
+    for (const reason of reasons) file.unknown.push({ from, to, reason });
     return [];
   }
 
   /** Undefined if the agent can't reproduce the segment's records: its file is gone, or the rules have changed. */
-  async #exactRanges({
-    host,
-    file,
-    tally: { segment, found },
-  }: Check): Promise<readonly AbsentRange[] | undefined> {
+  async #exactRanges({ target, host, file, tally }: Check): Promise<readonly AbsentRange[] | undefined> {
+    const { segment } = tally;
     const used = getOrCompute(this.#refined, host, () => ({ segments: 0, ranges: 0 }));
-    if (used.segments >= REFINED.segmentsMax || this.#silent.has(host)) return undefined;
+    if (used.segments >= REFINED.segmentsMax || used.ranges >= REFINED.rangesMax || this.#silent.has(host))
+      return undefined;
     used.segments += 1;
-    const { from, to, topics } = segment;
+    const { from, to } = segment;
     const query = {
       kind: "offsets",
       sink: this.#selection.sink,
@@ -257,19 +276,9 @@ class Verifier {
     });
     const keys = response?.encoded && decodeOffsets(response.encoded);
     if (keys?.length !== segment.records || checksumOfKeys(keys) !== segment.checksum) return undefined;
-    const records = keys.map(splitRecordKey);
-    const ranges = records.flatMap(({ offset, topicIndex }, index) => {
-      if (found?.has(recordKey(offset - from, topicIndex))) return [];
-      const range = { from: index === 0 ? from : offset, to: records[index + 1]?.offset ?? to };
-      return { ...range, records: 1, isExact: true, topics: topics.slice(topicIndex, topicIndex + 1) };
-    });
-    joinRanges(ranges);
-    if (used.ranges + ranges.length <= REFINED.rangesMax) {
-      used.ranges += ranges.length;
-      return ranges;
-    }
-    used.segments = REFINED.segmentsMax;
-    return undefined;
+    const ranges = rangesByKeys(tally, keys, { spansRoutes: target.knowsTopics });
+    used.ranges += ranges.length;
+    return ranges;
   }
 
   #retentionOf(topic: string): Promise<Retention> {

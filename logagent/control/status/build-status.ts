@@ -4,6 +4,7 @@ import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import {
   type AgentStatus,
   HISTORY_FEATURE,
+  HISTORY_TOPICS_FEATURE,
   STATUS_ACCEPTS_BYTES_MAX,
   STATUS_BYTES_MAX,
   STATUS_CONFLICTS_MAX,
@@ -60,7 +61,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     losses: newestLosses(view, tasks),
     ...parseFailuresOf(tasks),
     knownFields: [...LIST_FIELDS],
-    features: [HISTORY_FEATURE, REPLAY_TIMES_FEATURE],
+    features: [HISTORY_FEATURE, HISTORY_TOPICS_FEATURE, REPLAY_TIMES_FEATURE],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
     ...detailsOf(view),

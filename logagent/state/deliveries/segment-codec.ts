@@ -14,7 +14,9 @@ export interface FileSegment extends Segment {
 const count = z.int().min(0);
 const headerSchema = z.object({ version: z.literal(VERSION), sinceMs: z.number() });
 const numbers = z.tuple([count, count, z.number(), z.number(), count, count, count, count]);
-const lineSchema = z.tuple([z.string(), z.string(), z.array(z.string()), numbers, z.string().optional()]);
+/** Why the records can't be counted, or else their counts by topic. */
+const detail = z.union([z.string(), z.array(z.tuple([count, count]))]);
+const lineSchema = z.tuple([z.string(), z.string(), z.array(z.string()), numbers, detail.optional()]);
 
 export function encodeHeader(sinceMs: number): string {
   return JSON.stringify({ version: VERSION, sinceMs });
@@ -26,10 +28,10 @@ export function decodeHeader(line: string): number | undefined {
 }
 
 export function encodeSegment(segment: FileSegment): string {
-  const { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, unknown } =
-    segment;
+  const { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected } = segment;
+  const last = segment.unknown ?? segment.byTopic;
   const values = [from, to, firstMs, lastMs - firstMs, records, checksum, filtered, rejected];
-  return `${JSON.stringify([file, path, topics, values, ...(unknown === undefined ? [] : [unknown])])}\n`;
+  return `${JSON.stringify([file, path, topics, values, ...(last === undefined ? [] : [last])])}\n`;
 }
 
 export function decodeSegments(text: string, isWanted?: (file: string) => boolean): FileSegment[] {
@@ -41,8 +43,8 @@ export function decodeSegment(line: string, isWanted?: (file: string) => boolean
   if (!line.startsWith('["') || isWanted?.(line.slice(2, line.indexOf('"', 2))) === false) return undefined;
   const { data } = lineSchema.safeParse(tryParseJson(line));
   if (data === undefined) return undefined;
-  const [file, path, topics, [from, to, firstMs, forMs, records, checksum, filtered, rejected], unknown] =
-    data;
+  const [file, path, topics, [from, to, firstMs, forMs, records, checksum, filtered, rejected], last] = data;
   const lastMs = firstMs + forMs;
-  return { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, unknown };
+  const more = Array.isArray(last) ? { unknown: undefined, byTopic: last } : { unknown: last };
+  return { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, ...more };
 }

@@ -13,10 +13,16 @@ export function segmentOf(
   if (loggedTo > from) while (first < count && base + positions[first]! < loggedTo) first++;
   const topics = topicsOf(delivery);
   const indexOfRoute = delivery.topics?.map((topic) => topics.indexOf(topic)) ?? [];
+  const byTopic = topics.length > 1 ? topics.map((): [number, number] => [0, 0]) : undefined;
   let checksum = 0;
   for (let record = first; record < count; record++) {
     const topicIndex = routes === undefined ? 0 : (indexOfRoute[routes[record]!] ?? 0);
-    checksum = addToChecksum(checksum, base + positions[record]!, topicIndex);
+    const hash = addToChecksum(0, base + positions[record]!, topicIndex);
+    checksum = (checksum + hash) >>> 0;
+    const own = byTopic?.[topicIndex];
+    if (own === undefined) continue;
+    own[0] += 1;
+    own[1] = (own[1] + hash) >>> 0;
   }
   return {
     file: file.id,
@@ -28,6 +34,7 @@ export function segmentOf(
     lastMs: Math.floor(readAtMs),
     records: count - first,
     checksum,
+    ...(byTopic && { byTopic }),
     filtered,
     rejected: 0,
     unknown: headers ? undefined : "no-headers",

@@ -52,9 +52,9 @@ export async function startFleet() {
       return name;
     },
     /** Starts an agent that is in a group of its own name. */
-    async host() {
+    async host(sink: object = {}) {
       const ip = uniqueTopic("host");
-      const agent = await startAgent({ endpoint, sink: { brokers }, more: { ip, groups: [ip] } });
+      const agent = await startAgent({ endpoint, sink: { brokers, ...sink }, more: { ip, groups: [ip] } });
       const collect = async (...entries: object[]) => {
         const put = await ctl("put", `/logagent/${ip}/collect_config`, JSON.stringify(entries));
         assert.equal(put.code, 0, put.text);
@@ -106,3 +106,14 @@ export const numbered = (from: number, to: number, line = (n: number) => `line $
 
 export const offsetOf = ({ headers }: ConsumedRecord) => Number(headers.pos?.split(":")[1]);
 export const textOf = ({ value }: ConsumedRecord) => value.toString();
+
+/** Lines with the levels `info` and `error` in turn. */
+export const alternating = (count: number) =>
+  numbered(0, count, (n) => `level=${n % 2 ? "error" : "info"} n=${n}`);
+
+/** The fields of an entry that routes some levels of {@link alternating} to another topic. */
+export const routedTo = (topic: string, level = ["error"]) => ({
+  format: "raw",
+  parse: { preset: "logfmt" },
+  routes: [{ topic, when: { level } }],
+});

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { appendFileSync, copyFileSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
+import { uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { numbered, PATIENT, rotate, startFleet, textOf, writeLines } from "./fixture.ts";
@@ -184,4 +185,47 @@ test("an old date in a stack trace doesn't hide its lines, even without multilin
   await host.collect({ path: log, topic, from: "end" });
   await fleet.json("replay", "--host", host.ip, ...between(3600, 7200), "--wait");
   assert.deepEqual((await everything(topic)).map(textOf), events(60, 120));
+});
+
+test("a replay to a topic that does not exist says so, and does not wait for it", async () => {
+  await using host = await fleet.host();
+  const [topic, absent] = [await fleet.topic(), uniqueTopic("absent")];
+  for (const name of ["a", "b"]) writeLines(`${host.logs}/${name}.log`, [lineAt(1)]);
+  await host.collect(
+    { path: `${host.logs}/a.log`, topic: absent, from: "end" },
+    { path: `${host.logs}/b.log`, topic, from: "end" },
+  );
+  const args = ["replay", "--host", host.ip, ...between(0, 10)];
+  const missing = RegExp(`Topic ${absent} does not exist`);
+  const history = async () => (await fleet.ctl("replay", "history")).stdout;
+  const before = await history();
+  const refused = await fleet.ctl(...args, "--topic", absent);
+  assert.deepEqual([refused.code, await history()], [1, before]);
+  assert.match(refused.stderr, missing);
+  assert.match((await fleet.ctl(...args, "--topic", absent, "--dry-run")).stdout, missing);
+  assert.match((await fleet.ctl(...args, "--dry-run")).stdout, missing);
+  assert.doesNotMatch((await fleet.ctl(...args, "--topic", topic, "--dry-run")).stdout, missing);
+
+  // The other entry is still sent.
+  const partial = await fleet.json(...args, "--wait");
+  assert.partialDeepStrictEqual(partial, { code: 1, state: "incomplete", records: 1 });
+  assert.match(partial.hosts[0].problems.join(), missing);
+
+  await host.running().stop();
+  const { id } = await fleet.json(...args, "--topic", absent);
+  await host.restart();
+  const late = await fleet.json("replay", "status", id, "--wait");
+  assert.partialDeepStrictEqual(late, { code: 1, hosts: [{ state: "failed" }] });
+  assert.match(late.hosts[0].problems.join(), missing);
+});
+
+test("a replay creates its topic if the sink creates topics, and reads a raw log in the entry's time zone", async () => {
+  await using host = await fleet.host({ createTopics: true });
+  const [topic, again, log] = [await fleet.topic(), uniqueTopic("absent"), path.join(host.logs, "app.log")];
+  const inTokyo = (hour: number) => `${timeAt((hour + 9) * 3600).slice(0, -1)} hour ${hour}`;
+  writeLines(log, numbered(0, 24, inTokyo));
+  await host.collect({ path: log, topic, from: "end", timeZone: "Asia/Tokyo" });
+  const args = ["--host", host.ip, ...between(10 * 3600, 12 * 3600), "--topic", again, "--wait"];
+  assert.partialDeepStrictEqual(await fleet.json("replay", ...args), { code: 0 });
+  assert.deepEqual((await everything(again)).map(textOf), numbered(10, 12, inTokyo));
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, cpSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, cpSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { encodeHeader } from "../../../logagent/state/deliveries/segment-codec.ts";
@@ -247,8 +247,21 @@ test("a record counts only in the topic of its route, and is repaired there", as
   await fleet.json("replay", "--host", host.ip, "--since", "1h", "--topic", topic, "--wait");
   const { code, hosts } = await host.verify();
   assert.deepEqual(
-    [code, hosts[0].files[0].missing.map(({ topics }: { topics: string[] }) => topics)],
-    [1, [[audit], [audit], [audit]]],
+    [code, hosts[0].files[0].missing],
+    [
+      1,
+      [
+        {
+          from: 0,
+          to: statSync(log).size,
+          records: 3,
+          isExact: true,
+          present: 0,
+          topics: [audit],
+          routes: [1],
+        },
+      ],
+    ],
   );
 
   await fleet.keepOnly(topic, []);
