@@ -1,4 +1,5 @@
 import { CommanderError } from "commander";
+import { watchFlags } from "../base/flag-rules.ts";
 import { arrangeArguments } from "./cli/arguments.ts";
 import { arrangeHelp } from "./cli/help.ts";
 import { type Io, processIo } from "./cli/io.ts";
@@ -37,6 +38,10 @@ export async function run(argv: readonly string[], io: Io): Promise<number> {
     await addVerbs(program, session, argv);
     const { words, execArgs } = arrangeArguments(program, argv);
     session.execArgs = execArgs;
+    watchFlags(program, ({ message, isLenient }) => {
+      if (!isLenient) throw new UsageError(message);
+      io.err(`Warning: ${message}\n`);
+    });
     program.hook("preAction", () => session.loadFormat());
     await program.parseAsync(arrangeHelp(program, words), { from: "user" });
     return session.exitCode;

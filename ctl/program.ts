@@ -1,4 +1,5 @@
 import { Command } from "commander";
+import { addFlagRules } from "../base/flag-rules.ts";
 import { redactCommandError, redactOptionError } from "../base/text/redact.ts";
 import { addGlobalOptions } from "./cli/global-options.ts";
 import { configureHelp, OTHER_COMMANDS } from "./cli/help.ts";
@@ -9,9 +10,12 @@ import { versionText } from "./commands/version.ts";
 
 type AddVerb = (program: Command, session: Session) => void;
 
+/** The commands that etcdctl doesn't have. */
+const FLEET_COMMANDS = "Fleet commands:";
+
 /** By help heading, in help order. Each verb is imported on demand, because loading code dominates start-up time. */
 const VERB_GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<AddVerb>>>>> = {
-  "Fleet commands:": {
+  [FLEET_COMMANDS]: {
     agents: async () => (await import("./commands/agents.ts")).addAgents,
     explain: async () => (await import("./commands/explain.ts")).addExplain,
     plan: async () => (await import("./commands/plan.ts")).addPlan,
@@ -81,7 +85,36 @@ export function createProgram(io: Io): Command {
   program.version(versionText().trimEnd(), "--version", "print the version");
   configureHelp(program);
   addGlobalOptions(program);
-  return program;
+  const has = (name: string, variable: string) =>
+    Boolean(program.getOptionValue(name) || io.env[`ETCDCTL_${variable}`]);
+  return addFlagRules(
+    program,
+    {
+      flags: ["--hex"],
+      isLenient: true,
+      text: "has no effect on fleet commands",
+      holds: (running) => !isFleetCommand(running),
+    },
+    { flags: ["--password"], isLenient: true, text: "requires --user", holds: () => has("user", "USER") },
+    {
+      flags: ["--user"],
+      isLenient: true,
+      text: "has no effect with a JWT",
+      holds: () => !has("authJwtToken", "AUTH_JWT_TOKEN"),
+    },
+    {
+      flags: ["--discovery-srv-name"],
+      isLenient: true,
+      text: "requires --discovery-srv",
+      holds: () => has("discoverySrv", "DISCOVERY_SRV"),
+    },
+  );
+}
+
+function isFleetCommand(command: Command): boolean {
+  return (
+    command.helpGroup() === FLEET_COMMANDS || (command.parent !== null && isFleetCommand(command.parent))
+  );
 }
 
 /** Adds the verb that `argv` names. If it names none, adds all of them, for the help and for suggestions. */

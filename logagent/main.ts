@@ -1,8 +1,9 @@
 import { Command, CommanderError } from "commander";
+import { watchFlags } from "../base/flag-rules.ts";
 import { printableLines } from "../base/text/printable.ts";
 import { redactOptionError } from "../base/text/redact.ts";
 import { packageVersion } from "../base/version.ts";
-import { printError } from "./cli/commands/terminal.ts";
+import { printError, printNote } from "./cli/commands/terminal.ts";
 import { allowCompilers, keepHeapSmall } from "./runtime/memory/heap.ts";
 
 /** Commands are loaded lazily to keep startup fast. */
@@ -34,6 +35,9 @@ export async function main(argv: readonly string[]): Promise<number> {
     command
       .exitOverride()
       .configureOutput({ outputError: (text, write) => write(printableLines(redactOptionError(text))) });
+  watchFlags(program, ({ message, isLenient }, command) =>
+    isLenient ? printNote(`warning: ${message}`) : command.error(`error: ${message}`),
+  );
   try {
     await program.parseAsync(withoutHelpOfUnknown(program, argv), { from: "user" });
     // A command that succeeds only in part sets its own code.

@@ -14,6 +14,7 @@ import { FLAGS_WITHOUT_EFFECT, OLD_CONFIG_KEYS } from "./etcd-flags.ts";
 import { gatesWithoutEffect } from "./feature-gates.ts";
 import { COMMAND_FLAGS, storeFlagsSchema } from "./flags.ts";
 import { storeHelp } from "./help.ts";
+import { idleFlags } from "./idle-flags.ts";
 import { type StoreSettings, storeSettings } from "./settings.ts";
 import { urlsWithoutTls } from "./tls.ts";
 
@@ -64,6 +65,11 @@ export function loadStoreConfig(
     warnings,
     "TLS flags are set, but these URLs do not use TLS because they start with http:// or unix://",
     urlsWithoutTls(settings.flags),
+  );
+  warn(
+    warnings,
+    "ignored flags that have no effect in this configuration",
+    idleFlags(settings.flags).flatMap((name) => given.get(name)?.origin ?? []),
   );
   return { kind: "run", settings, warnings };
 }

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
+import { inheritedOptions } from "../../base/flag-rules.ts";
 import { FORMATS } from "../format/format.ts";
-import { findOption, optionsOf } from "./flags.ts";
+import { findOption } from "./flags.ts";
 import { splitVerbs } from "./verbs.ts";
 
 export interface Completion {
@@ -23,14 +24,18 @@ export function completionsFor(program: Command, words: readonly string[]): read
   const before = words.slice(0, -1);
   if (before.includes("--")) return [];
   const { command } = splitVerbs(program, before);
-  return allCompletions(command, { previous: before.at(-1) ?? "", begun }).filter(({ word }) =>
+  return allCompletions(command, { program, previous: before.at(-1) ?? "", begun }).filter(({ word }) =>
     word.startsWith(begun),
   );
 }
 
 function allCompletions(
   command: Command,
-  { previous, begun }: { readonly previous: string; readonly begun: string },
+  {
+    program,
+    previous,
+    begun,
+  }: { readonly program: Command; readonly previous: string; readonly begun: string },
 ): Completion[] {
   const plain = (word: string) => ({ word, description: "" });
   const valuesOf = (flag: string) => VALUES[findOption(command, flag)?.long ?? ""] ?? [];
@@ -38,7 +43,9 @@ function allCompletions(
   const flag = /^(-[^=]+)=/.exec(begun)?.[1];
   if (flag !== undefined) return valuesOf(flag).map((value) => plain(`${flag}=${value}`));
   if (begun.startsWith("-")) {
-    const shown = optionsOf(command).filter(({ hidden }) => !hidden);
+    const shown = [...new Set([...command.options, ...inheritedOptions(command), ...program.options])].filter(
+      ({ hidden }) => !hidden,
+    );
     return shown.map(({ long = "", description }) => ({ word: long, description }));
   }
   if (command.name() === "completion") return Object.keys(SCRIPTS).map(plain);

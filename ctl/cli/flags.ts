@@ -19,7 +19,7 @@ export function literalNoFlag(name: `--no-${string}`, description: string): Opti
 }
 
 /** The command's own options and those of its ancestors. */
-export function optionsOf(command: Command): readonly Option[] {
+function optionsOf(command: Command): readonly Option[] {
   return [...command.options, ...(command.parent === null ? [] : optionsOf(command.parent))];
 }
 

@@ -1,4 +1,5 @@
 import { type Command, Help, type Option } from "commander";
+import { inheritedOptions } from "../../base/flag-rules.ts";
 import { fullName, subCommand, verbIndex } from "./verbs.ts";
 
 const HELP_WORDS = ["help", "--help", "-h"];
@@ -102,9 +103,9 @@ function items(rows: readonly (readonly [term: string, description: string])[], 
   return rows.map(([term, description]) => help.formatItem(term, width, description, help));
 }
 
-/** Adds the options of a parent other than the program, such as `--cluster` of `endpoint` for `endpoint health`. */
+/** Adds the options that it inherits from a parent other than the program, such as `--cluster` of `endpoint` for `endpoint health`. */
 function visibleOptions(command: Command): Option[] {
-  const inherited = command.parent?.parent ? command.parent.options.filter(({ hidden }) => !hidden) : [];
+  const inherited = inheritedOptions(command).filter(({ hidden }) => !hidden);
   return [...inherited, ...new Help().visibleOptions(command)];
 }
 

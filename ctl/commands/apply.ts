@@ -17,7 +17,6 @@ import {
   addMessageOption,
   addPaceOptions,
   addWaitOptions,
-  checkWaitFlags,
   type FileFlags,
   type PaceFlags,
   paceOf,
@@ -55,7 +54,6 @@ async function apply(run: Run, flags: Flags): Promise<void> {
   const { session, context } = run;
   const { file, prune, message, overwrite } = flags;
   const pace = paceOf(flags);
-  checkWaitFlags(flags);
   if (flags.detach && (pace === undefined || flags.wait))
     throw new UsageError("--detach requires --steps, and cannot be used with --wait");
   await cleanUpAbandonedRollout(context);

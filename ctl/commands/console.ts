@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import { addNegations, addPrefixOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 
@@ -23,6 +24,16 @@ export function addConsole(program: Command, session: Session): void {
     .option("--link-file <file>", "write the secret link to this file instead of printing it")
     .addOption(new Option("--of-store <log-level>").hideHelp());
   addNegations(command);
+  addFlagRules(
+    command,
+    { flags: ["--write-out"], isLenient: true, text: "has no effect on console", holds: () => false },
+    {
+      flags: ["--listen-cert", "--listen-key"],
+      isLenient: true,
+      text: "requires an https:// URL in --listen",
+      holds: () => command.opts().ofStore !== undefined || /https:/i.test(command.opts().listen),
+    },
+  );
   addPrefixOption(command).action(async (flags) =>
     (await import("../../console/server/command.ts")).runConsole(session, flags),
   );

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { systemClock } from "../../base/async/clock.ts";
+import { inheritFlags } from "../../base/flag-rules.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { addNegations, countOption } from "../cli/flags.ts";
@@ -30,6 +31,7 @@ export function addEndpoint(program: Command, session: Session): void {
     .description("Print a hash of each endpoint's key history")
     .option("--rev <n>", "hash the history up to this revision", countOption, 0);
   hashkv.action(() => printHash(session, endpoint, hashkv.opts<{ readonly rev: number }>().rev));
+  for (const command of endpoint.commands) inheritFlags(command, "--cluster");
 }
 
 async function printStatus(session: Session, command: Command): Promise<void> {

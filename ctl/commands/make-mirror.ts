@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import type { StoreClient } from "../../store/client/client.ts";
 import { addNegations, countOption, literalNoFlag } from "../cli/flags.ts";
 import { clientOptions, endpointList } from "../cli/global-options.ts";
@@ -36,6 +37,7 @@ export function addMakeMirror(program: Command, session: Session): void {
     usageMessage: "make-mirror takes one destination argument",
   }).option("--dest-insecure-transport", "connect without TLS if the destination has no scheme", true);
   addNegations(command);
+  addFlagRules(command, { flags: ["--dest-password"], isLenient: true, requires: "--dest-user" });
   command
     .option("--prefix <key>", "mirror only the keys with this prefix", "")
     .option(

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import { parseGoDuration } from "../../conf/schema/go-parse.ts";
 import type { Session } from "../cli/session.ts";
 import { chooseQueries, DEFAULT_SAMPLE, type Sample } from "../fleet/plan/choose-queries.ts";
@@ -37,6 +38,11 @@ export function addPlan(program: Command, session: Session): void {
       `how long to wait for the hosts to respond (default: ${ASK_TIMEOUT_DEFAULT_MS / 1000}s)`,
       timeoutOption,
     );
+  addFlagRules(command, {
+    flags: ["--ask-timeout"],
+    text: "cannot be used with --ask 0",
+    holds: () => command.opts<Options>().ask?.hostsPerEntry !== 0,
+  });
   command.action(() => fleetVerb(session, command.opts<Options>(), showPlan));
 }
 

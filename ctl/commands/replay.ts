@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
+import { addFlagRules, inheritFlags } from "../../base/flag-rules.ts";
 import { counted, someOf } from "../../base/text/format.ts";
 import { printable } from "../../base/text/printable.ts";
 import { expectedOfTopic } from "../../conf/collect/topic.ts";
@@ -26,7 +27,14 @@ import {
   requiredPermission,
   startReplay,
 } from "../fleet/replay/replay-store.ts";
-import { type HostPlan, historyText, planText, statusText } from "../fleet/replay/replay-text.ts";
+import {
+  type HostPlan,
+  historyText,
+  type Pace,
+  paceLine,
+  planText,
+  statusText,
+} from "../fleet/replay/replay-text.ts";
 import { readStatus, waitForReplay } from "../fleet/replay/wait-for-replay.ts";
 import { durationOption } from "../fleet/rollout/cli/options.ts";
 import { fleetVerb, type Run } from "../fleet/rollout/cli/run.ts";
@@ -69,8 +77,9 @@ export function addReplay(program: Command, session: Session): void {
       false,
     )
     .action(() => fleetVerb(session, replay.opts<Flags>(), start));
+  addFlagRules(replay, { flags: ["--wait"], without: "--dry-run" });
   const add = (usage: string, description: string, verb: (run: Run, flags: Flags) => Promise<void>) => {
-    const command = replay.command(usage).description(description);
+    const command = inheritFlags(replay.command(usage).description(description), "--prefix");
     const explained = (run: Run, flags: Flags) =>
       verb(run, flags).catch((error) => {
         if (!isDenied(error)) throw error;
@@ -79,13 +88,16 @@ export function addReplay(program: Command, session: Session): void {
           `permission denied: viewing replays requires read permission on ${replaysPrefix(prefix)} and ${prefix}/<agent-id>/questions/`,
         );
       });
-    command.action(() => fleetVerb(session, { ...replay.opts<Flags>(), id: command.args[0] }, explained));
+    return command.action(() =>
+      fleetVerb(session, { ...replay.opts<Flags>(), id: command.args[0] }, explained),
+    );
   };
-  add(
+  const showing = add(
     "status [id]",
     "Show the progress of a replay, by default the newest; with --wait, until it ends",
     status,
   );
+  inheritFlags(showing, "--wait");
   add("cancel <id>", "Stop a replay on all hosts", cancel);
   add("history", "List the replays and repairs of the last week", history);
 }
@@ -98,7 +110,7 @@ async function start(run: Run, flags: Flags): Promise<void> {
   if (deadline <= 0 || deadline > DEADLINE_MS.max)
     throw new UsageError("--deadline must be between 1s and 720h");
   const { targets } = await readTargets(context, flags);
-  if (flags.dryRun) return await dryRun(run, targets, { ...selection, topic });
+  if (flags.dryRun) return await dryRun(run, targets, { ...selection, topic, bytesPerSecond, deadline });
   const agents = (state: Target["state"]) => targets.flatMap((one) => (one.state === state ? one.agent : []));
   const warn = (text: string, some: readonly string[]) =>
     some.length > 0 && io.err(printable(`Warning: ${text}: ${someOf(some)}`).concat("\n"));
@@ -146,7 +158,7 @@ async function rejectMissingTopic(
 async function dryRun(
   { session, context }: Run,
   targets: readonly Target[],
-  selection: Selection & Pick<Flags, "topic">,
+  { bytesPerSecond, deadline, ...selection }: Selection & Pick<Flags, "topic"> & Pace,
 ): Promise<void> {
   const ask = agentQueries(context, DRY_RUN_TIMEOUT_MS);
   const planOf = async ({ agent, state }: Target): Promise<HostPlan> => {
@@ -160,6 +172,7 @@ async function dryRun(
   if (plans.every((plan) => "unknown" in plan)) session.exitCode = 1;
   if (session.formatName === "json") session.io.out(`${JSON.stringify(plans)}\n`);
   else session.io.out(`A replay of ${rangeText(selection)} would send:\n${planText(plans)}`);
+  context.report(paceLine(plans, { bytesPerSecond, deadline }));
 }
 
 async function status(run: Run, flags: Flags): Promise<void> {

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import { printable } from "../../base/text/printable.ts";
 import { addPrefixOption, countOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
@@ -18,7 +19,6 @@ import {
   addMessageOption,
   addPaceOptions,
   addWaitOptions,
-  checkWaitFlags,
   type PaceFlags,
   paceOf,
   type WaitFlags,
@@ -87,6 +87,11 @@ export function addRollout(program: Command, session: Session): void {
   undoing.option("--to <revision>", "roll back to this revision from the history", countOption);
   undoing.option("--force", "roll back even if the old value is invalid");
   for (const addOptions of [addMessageOption, addWaitOptions, addPaceOptions]) addOptions(undoing);
+  addFlagRules(undoing, {
+    flags: ["--to", "--steps", "--force"],
+    text: "requires a group or --host",
+    holds: ({ args }) => args.length > 0 || undoing.opts().host !== undefined,
+  });
   add("history [group]", "List the changes to the fleet, a group or a host", history).option(
     "--to <revision>",
     "omit changes after this revision",
@@ -137,7 +142,6 @@ async function pause(run: Run, { owner }: Flags): Promise<void> {
 }
 
 async function resume(run: Run, flags: Flags): Promise<void> {
-  checkWaitFlags(flags);
   await expectRolloutOf(run.context, flags.owner);
   const finished = await trackWrites(run, resumeRollout);
   if (finished !== undefined) return waitIfRequested(run, flags, { finished: expectApplied(run, finished) });
@@ -150,12 +154,7 @@ async function undo(run: Run, flags: Flags): Promise<void> {
   const { context } = run;
   const { owner, to } = flags;
   const pace = paceOf(flags);
-  checkWaitFlags(flags);
-  if (owner === undefined) {
-    if (to !== undefined || pace !== undefined)
-      throw new UsageError("--to and --steps require a group or --host");
-    return undoRunning(run, flags);
-  }
+  if (owner === undefined) return undoRunning(run, flags);
   await cleanUpAbandonedRollout(context);
   // The user probably means the running rollout, but this would undo the change before it.
   const running = await rolloutOf(context, owner);

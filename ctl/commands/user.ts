@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import { addNegations, literalNoFlag } from "../cli/flags.ts";
 import { newPassword } from "../cli/input.ts";
 import type { Session } from "../cli/session.ts";
@@ -43,6 +44,7 @@ function addAdd(parent: Command, session: Session): void {
     .addOption(
       literalNoFlag("--no-password", "create a user who can authenticate only with a client certificate"),
     );
+  addFlagRules(command, { flags: ["--new-user-password"], isLenient: true, without: "--no-password" });
   command.action(async (text: string) => {
     const write = session.writer("authChanged");
     const { user, password } = await loginOf(session, text, command.opts<AddFlags>());

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import { printable } from "../../base/text/printable.ts";
 import type { Session } from "../cli/session.ts";
-import { UsageError } from "../errors.ts";
 import { withRetries } from "../fleet/context.ts";
 import { agentQueries } from "../fleet/queries/ask-agent.ts";
 import { addTargetOptions, readTargets, selectionOf, type TargetFlags } from "../fleet/queries/targets.ts";
@@ -75,12 +75,19 @@ export function addVerify(program: Command, session: Session): void {
       const flags = command.opts<Flags>();
       return fleetVerb(session, flags, flags.drained ? drained : verifyRange);
     });
+  addFlagRules(
+    command,
+    {
+      flags: ["--since", "--until", "--path", "--sink", "--brokers", "--kafka-config", "--files", "--repair"],
+      without: "--drained",
+    },
+    { flags: ["--rate", "--allow-duplicates"], requires: "--repair" },
+  );
 }
 
 async function verifyRange(run: Run, flags: Flags): Promise<void> {
   const { session, context, io } = run;
   const selection = selectionOf(flags, context.clock.wallMs());
-  if (flags.rate !== undefined && !flags.repair) throw new UsageError("--rate requires --repair");
   const { openTopics } = await import("../fleet/verify/open-topics.ts");
   using topics = await openTopics(flags, session);
   const ask = agentQueries(withRetries(context), flags.timeout ?? TIMEOUT_DEFAULT_MS);
@@ -112,13 +119,6 @@ async function verifyRange(run: Run, flags: Flags): Promise<void> {
 }
 
 async function drained({ session, context }: Run, flags: Flags): Promise<void> {
-  const given = (
-    ["since", "until", "path", "brokers", "kafkaConfig", "repair", "rate", "files"] as const
-  ).some((name) => flags[name]);
-  if (given)
-    throw new UsageError(
-      "--drained checks whole hosts without reading Kafka: use it only with --host, --group and --timeout",
-    );
   const waitMs = flags.timeout ?? TIMEOUT_DEFAULT_MS;
   const hosts = await waitUntilDrained(context, {
     flags,

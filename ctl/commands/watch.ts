@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { Command } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
 import { ClientError, WatchRefused } from "../../store/client/client-error.ts";
 import type { WatchEvent, WatchItem } from "../../store/client/types.ts";
 import { arrangeArguments } from "../cli/arguments.ts";
@@ -23,6 +24,11 @@ const RANGE_AND_PREFIX = "`range_end` and `--prefix` are mutually exclusive";
 /** `watch [options] [key] [range_end] [-- command arg …]`; `-i` reads the lines `watch …` and `progress` from standard input. */
 export function addWatch(program: Command, session: Session): void {
   const command = describeWatch(program.command("watch"));
+  addFlagRules(command, {
+    flags: ["--prefix", "--rev", "--prev-kv", "--progress-notify"],
+    isLenient: true,
+    without: "--interactive",
+  });
   command.action(async () => {
     const flags = command.opts<WatchFlags>();
     session.runsUntilStopped = true;

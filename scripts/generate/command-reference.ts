@@ -30,6 +30,8 @@ const FLAG_NOTES: Readonly<Record<CommandName, readonly string[]>> = {
   logctl: [
     "## Global flags",
     "Every command accepts these flags. Each can also be set as an environment variable, such as `ETCDCTL_ENDPOINTS` for `--endpoints`.",
+    `As in etcdctl, a command that doesn't connect ignores the connection flags, and a command without a formatted result ignores \`--write-out\` and \`--hex\`.
+Any other flag that would have no effect is a usage error, or a warning where etcdctl accepts it. A flag with one value that is given twice also gets a warning.`,
   ],
   logstore: [
     "## Flags",

@@ -23,9 +23,9 @@ export function addAgentsOptions(command: Command): Command {
     "--check",
     "list only agents with a critical problem, such as being offline, and exit with 1 if there are any",
   ).conflicts([...FLEET_OPTIONS.filter((name) => name !== "group"), "watch"]);
-  const sort = new Option("--sort <column>", "sort by this column, worst or largest first").choices(
-    SORT_COLUMNS,
-  );
+  const sort = new Option("--sort <column>", "sort by this column, worst or largest first")
+    .choices(SORT_COLUMNS)
+    .conflicts(["count", "summary"]);
   return addPrefixOption(command)
     .addOption(check)
     .option("--group <names>", "show only agents in these comma-separated groups", moreNames)

@@ -1,7 +1,7 @@
 import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import type { ResultOf } from "../../../conf/fleet/history-query.ts";
-import { formatBytes } from "../../format/go-text.ts";
+import { formatBytes, formatDuration } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
 import { isActive, type ReplayStatus, shareSent } from "./replay-status.ts";
 
@@ -63,6 +63,21 @@ export function planText(plans: readonly HostPlan[]): string {
       ];
     }),
   );
+}
+
+export interface Pace {
+  readonly bytesPerSecond: number | undefined;
+  /** In milliseconds from the start. */
+  readonly deadline: number;
+}
+
+/** How long the largest host would need, with its equal share of the rate. */
+export function paceLine(plans: readonly HostPlan[], { bytesPerSecond, deadline }: Pace): string {
+  const limit = `the deadline of ${formatDuration(deadline)}`;
+  if (bytesPerSecond === undefined) return `It has no rate limit, and would stop at ${limit}`;
+  const bytes = plans.reduce((most, plan) => Math.max(most, "bytes" in plan ? plan.bytes : 0), 0);
+  const ms = Math.ceil((bytes * plans.length) / bytesPerSecond) * 1000;
+  return `At this rate it would take about ${formatDuration(ms)}, which is ${ms > deadline ? "past" : "within"} ${limit}`;
 }
 
 function short(time: string): string {

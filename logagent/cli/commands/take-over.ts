@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { Argument, Command, InvalidArgumentError } from "commander";
 import { pino } from "pino";
 import { CodedError } from "../../../base/errors.ts";
+import { addFlagRules } from "../../../base/flag-rules.ts";
 import { counted } from "../../../base/text/format.ts";
 import { type AgentConfig, isStandalone } from "../../../conf/agent/config.ts";
 import { type FileEntry, isFileEntry } from "../../../conf/collect/entry.ts";
@@ -54,7 +55,12 @@ interface TakeOverOptions extends FingerprintOptions {
 
 /** `logagent take-over`: writes checkpoints from another shipper's positions. */
 export function takeOverCommand(): Command {
-  return withConfig(new Command("take-over"))
+  const command = addFlagRules(new Command("take-over"), {
+    flags: ["--fingerprint-offset", "--fingerprint-length"],
+    text: "cannot be used with fluent-bit, which has no fingerprints",
+    holds: ({ args }) => args[0] !== "fluent-bit",
+  });
+  return withConfig(command)
     .description(
       "Continue where Filebeat, Fluent Bit or Vector stopped, by converting its positions to checkpoints",
     )

@@ -229,3 +229,18 @@ test("a replay creates its topic if the sink creates topics, and reads a raw log
   assert.partialDeepStrictEqual(await fleet.json("replay", ...args), { code: 0 });
   assert.deepEqual((await everything(again)).map(textOf), numbered(10, 12, inTokyo));
 });
+
+test("a dry run says if the rate misses the deadline, and cancel changes nothing with a flag of replay", async () => {
+  await using host = await fleet.host();
+  const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+  writeLines(log, numbered(0, 1_000, lineAt));
+  await host.collect({ path: log, topic, from: "end" });
+  const args = ["replay", "--host", host.ip, ...between(0, 1_000), "--rate", "1kB"];
+  assert.match((await fleet.ctl(...args, "--dry-run", "--deadline", "1m")).stdout, /past the deadline/);
+  assert.match((await fleet.ctl(...args, "--dry-run", "--deadline", "5m")).stdout, /within the deadline/);
+  const { id } = await fleet.json(...args);
+  for (const flags of [["--dry-run"], ["--host", "other"]])
+    assert.equal((await fleet.ctl("replay", "cancel", id, ...flags)).code, 2);
+  assert.equal((await fleet.json("replay", "status", id)).state, "running");
+  assert.equal((await fleet.json("replay", "cancel", id)).state, "canceled");
+});

@@ -156,7 +156,7 @@ test("apply and rollout explain invalid arguments", async () => {
     ["apply -f - --bake 2m", 2, /require --steps/],
     ["apply -f - --timeout 2m", 2, /requires --wait/],
     ["apply -f - -w fields", 2, /not supported/],
-    ["rollout undo --to 3", 2, /require a group/],
+    ["rollout undo --to 3", 2, /requires a group/],
     ["rollout diff", 2, /requires a group/],
     ["rollout history web --host h1", 2, /cannot be used together/],
     ["rollout undo web --to 1", 1, /revision 1 is not an applied change to group web, expected one of \d+/],

@@ -1,6 +1,7 @@
 /** The options that `plan`, `apply` and `rollout` share. */
 
 import { type Command, InvalidArgumentError } from "commander";
+import { addFlagRules } from "../../../../base/flag-rules.ts";
 import { addPrefixOption } from "../../../cli/flags.ts";
 import { UsageError } from "../../../errors.ts";
 import { formatDuration } from "../../../format/go-text.ts";
@@ -71,7 +72,7 @@ export function addMessageOption(command: Command): Command {
 
 export function addWaitOptions(command: Command): Command {
   const timeout = `time limit for --wait (default: ${formatDuration(WAIT_TIMEOUT_DEFAULT_MS)})`;
-  return command
+  return addFlagRules(command, { flags: ["--timeout"], requires: "--wait" })
     .option(
       "--wait",
       "wait until every host has applied the change; exit with 1 if a host rejects it, is offline or times out",
@@ -121,11 +122,6 @@ export function paceOf(flags: PaceFlags): Pace | undefined {
   };
   const gates = { ...DEFAULT_GATES, ...Object.fromEntries(limits), ...times };
   return { steps: [...steps], bakeMs: bake ?? BAKE_DEFAULT_MS, gates };
-}
-
-/** Throws UsageError. */
-export function checkWaitFlags({ wait, timeout }: WaitFlags): void {
-  if (timeout !== undefined && !wait) throw new UsageError("--timeout requires --wait");
 }
 
 /** kubectl accepts several files. If the last one silently won, `--prune` would delete the contents of the others. */

@@ -44,6 +44,19 @@ describe("logagent take-over", { concurrency: 4 }, () => {
     assert.equal(fs.existsSync(host.dataDir), false);
   });
 
+  test("rejects the fingerprint options for Fluent Bit, which would ignore them", async () => {
+    const { host, log } = hostWithLog();
+    const { code, stderr } = await host.takeOver(
+      ...fluentBit(host.state, log.positions),
+      "--fingerprint-length",
+      "64",
+    );
+    assert.deepEqual(
+      [code, /--fingerprint-length/.test(stderr), fs.existsSync(host.dataDir)],
+      [2, true, false],
+    );
+  });
+
   test("refuses while the agent runs, and replaces its checkpoints only with --force", async () => {
     const { host, log, offset } = hostWithLog();
     const args = fluentBit(host.state, log.positions);

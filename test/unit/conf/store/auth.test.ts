@@ -18,13 +18,13 @@ test("authSettings() uses etcd's defaults for missing, empty and out-of-range va
   );
 });
 
+test("authSettings() reads the time to live of simple tokens", () => {
+  assert.equal(settings("--auth-token-ttl=9").simpleTokenTtlMs, 9_000);
+});
+
 test("authSettings() reads the options of a JWT", () => {
   assert.deepEqual(
-    settings(
-      "--auth-token=jwt,pub-key=a,priv-key=b,sign-method=ES384,ttl=1h,x=y",
-      "--bcrypt-cost=4",
-      "--auth-token-ttl=9",
-    ),
+    settings("--auth-token=jwt,pub-key=a,priv-key=b,sign-method=ES384,ttl=1h,x=y", "--bcrypt-cost=4"),
     {
       token: {
         kind: "jwt",
@@ -34,7 +34,7 @@ test("authSettings() reads the options of a JWT", () => {
         ttlMs: 3_600_000,
         unknownOptions: ["x"],
       },
-      simpleTokenTtlMs: 9_000,
+      simpleTokenTtlMs: 300_000,
       bcryptCost: 4,
     },
   );
