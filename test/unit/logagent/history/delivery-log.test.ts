@@ -211,3 +211,55 @@ test("the delivery log has no gap if the segment that is ahead of the checkpoint
     [50, 70, 2],
   ]);
 });
+
+test("the delivery log keeps the counts by topic, unless a part of a segment lacks them", async () => {
+  const { open } = fixture();
+  const log = await open();
+  const routed = (from: number, file: string, byTopic?: [number, number][]) => ({
+    ...segment(from, from + 1, file),
+    topics: ["t", "u"],
+    ...(byTopic && { byTopic }),
+  });
+  log.add(
+    routed(0, "both", [
+      [1, 2 ** 32 - 1],
+      [0, 0],
+    ]),
+  );
+  log.add(
+    routed(1, "both", [
+      [2, 3],
+      [4, 5],
+    ]),
+  );
+  log.add(
+    routed(0, "first", [
+      [1, 1],
+      [0, 0],
+    ]),
+  );
+  log.add(routed(1, "first"));
+  log.add(routed(0, "second"));
+  log.add(
+    routed(1, "second", [
+      [1, 1],
+      [0, 0],
+    ]),
+  );
+  await log.flush();
+  using reader = await (await open(true)).read(() => undefined);
+  assert.deepEqual(
+    (await collected(reader.segments())).map(({ file, byTopic }) => [file, byTopic]),
+    [
+      [
+        "both",
+        [
+          [3, 2],
+          [4, 5],
+        ],
+      ],
+      ["first", undefined],
+      ["second", undefined],
+    ],
+  );
+});
