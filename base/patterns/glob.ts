@@ -14,7 +14,7 @@ export interface Glob {
 /** One path component of a pattern. */
 export type Segment =
   | { readonly kind: "literal"; readonly name: string }
-  | { readonly kind: "wild"; matches(name: string): boolean }
+  | { readonly kind: "wild"; readonly text: string; matches(name: string): boolean }
   /** `**`: zero or more folders. */
   | { readonly kind: "any-depth" };
 
@@ -30,6 +30,14 @@ export function compileGlob(pattern: string, options: { readonly dot?: boolean }
   if (!pattern.startsWith("/"))
     throw new GlobError(pattern, "it does not start with /, expected an absolute path");
   return expandBraces(pattern).map((plain) => compilePlain(pattern, plain, options.dot ?? false));
+}
+
+/**
+ * Whether the component `wide` matches every name that `narrow` does, if both may match a leading dot. It can give false
+ * negatives, such as for `?*` and `*a`, but no false positives. It takes O(wide × narrow).
+ */
+export function containsSegment(wide: string, narrow: string): boolean {
+  return matchTokens(tokensOf(wide, wide), tokensOf(narrow, narrow), containsToken);
 }
 
 export function escapeGlob(text: string): string {
@@ -133,38 +141,47 @@ function matchName(segment: Segment, name: string): boolean {
   }
 }
 
-/** A test for one character, or `undefined` for `*`. */
-type Token = ((char: string) => boolean) | undefined;
+/** One character of a name, or `*`. */
+type Token =
+  | { readonly kind: "star" | "any" }
+  | { readonly kind: "char"; readonly char: string }
+  | { readonly kind: "class"; readonly isNegated: boolean; readonly ranges: readonly Range[] };
+
+type Range = readonly [low: string, high: string];
 
 function compileSegment(pattern: string, part: string, dot: boolean): Segment {
+  const tokens = tokensOf(pattern, part);
+  if (tokens.every((token) => token.kind === "char"))
+    return { kind: "literal", name: tokens.map(({ char }) => char).join("") };
+  const showsDot = dot || part.startsWith(".") || part.startsWith("\\.");
+  const matches = aroundOneStar(part) ?? ((name: string) => matchTokens(tokens, [...name], matchesChar));
+  return {
+    kind: "wild",
+    text: part,
+    matches: (name) => (showsDot || !name.startsWith(".")) && matches(name),
+  };
+}
+
+function tokensOf(pattern: string, part: string): readonly Token[] {
   const tokens: Token[] = [];
-  let literal = "";
-  let wild = false;
   const chars = [...part];
   for (let i = 0; i < chars.length; i++) {
     const char = chars[i] as string;
     if (char === "*") {
-      wild = true;
-      if (tokens.length === 0 || tokens.at(-1) !== undefined) tokens.push(undefined);
-    } else if (char === "?") {
-      wild = true;
-      tokens.push(() => true);
-    } else if (char === "[") {
+      if (tokens.at(-1)?.kind !== "star") tokens.push({ kind: "star" });
+    } else if (char === "?") tokens.push({ kind: "any" });
+    else if (char === "[") {
       const end = classEnd(chars, i);
       if (end === -1) throw loneBracket(pattern);
-      wild = true;
       tokens.push(compileClass(chars.slice(i + 1, end)));
       i = end;
-    } else {
-      const plain = char === "\\" && i + 1 < chars.length ? (chars[++i] as string) : char;
-      literal += plain;
-      tokens.push((other) => other === plain);
-    }
+    } else
+      tokens.push({
+        kind: "char",
+        char: char === "\\" && i + 1 < chars.length ? (chars[++i] as string) : char,
+      });
   }
-  if (!wild) return { kind: "literal", name: literal };
-  const showsDot = dot || part.startsWith(".") || part.startsWith("\\.");
-  const matches = aroundOneStar(part) ?? ((name: string) => matchTokens(tokens, [...name]));
-  return { kind: "wild", matches: (name) => (showsDot || !name.startsWith(".")) && matches(name) };
+  return tokens;
 }
 
 /** Fast path for the common patterns with a single star, such as `*.log` or `app-*`. */
@@ -175,37 +192,60 @@ function aroundOneStar(part: string): ((name: string) => boolean) | undefined {
     name.length >= before.length + after.length && name.startsWith(before) && name.endsWith(after);
 }
 
-function compileClass(chars: readonly string[]): (char: string) => boolean {
-  const negated = chars[0] === "!" || chars[0] === "^";
-  const ranges: [string, string][] = [];
-  for (let i = negated ? 1 : 0; i < chars.length; i++) {
+function compileClass(chars: readonly string[]): Token {
+  const isNegated = chars[0] === "!" || chars[0] === "^";
+  const ranges: Range[] = [];
+  for (let i = isNegated ? 1 : 0; i < chars.length; i++) {
     const low = chars[i] as string;
     const isRange = chars[i + 1] === "-" && i + 2 < chars.length;
     if (isRange) i += 2;
     ranges.push([low, chars[i] as string]);
   }
-  return (char) => ranges.some(([low, high]) => low <= char && char <= high) !== negated;
+  return { kind: "class", isNegated, ranges };
 }
 
-function matchTokens(tokens: readonly Token[], chars: readonly string[]): boolean {
+function matchesChar(token: Token, char: string): boolean {
+  if (token.kind === "char") return token.char === char;
+  return token.kind !== "class" || isInRanges([char, char], token.ranges) !== token.isNegated;
+}
+
+/** `wide` is not a star. */
+function containsToken(wide: Token, narrow: Token): boolean {
+  if (narrow.kind === "char") return matchesChar(wide, narrow.char);
+  if (wide.kind === "any") return narrow.kind !== "star";
+  if (wide.kind !== "class" || narrow.kind !== "class" || wide.isNegated !== narrow.isNegated) return false;
+  const [inner, outer] = wide.isNegated ? [wide, narrow] : [narrow, wide];
+  return inner.ranges.every((range) => isInRanges(range, outer.ranges));
+}
+
+function isInRanges([first, last]: Range, ranges: readonly Range[]): boolean {
+  return ranges.some(([low, high]) => low <= first && last <= high);
+}
+
+/** A star takes any number of items, and each other token takes one that it `accepts`. */
+function matchTokens<Item>(
+  tokens: readonly Token[],
+  items: readonly Item[],
+  accepts: (token: Token, item: Item) => boolean,
+): boolean {
   let at = 0;
   let next = 0;
   let star = -1;
-  let starChar = 0;
-  while (next < chars.length) {
+  let starItem = 0;
+  while (next < items.length) {
     const token = tokens[at];
-    if (at < tokens.length && token === undefined) {
+    if (token?.kind === "star") {
       star = at++;
-      starChar = next;
-    } else if (token?.(chars[next] as string)) {
+      starItem = next;
+    } else if (token !== undefined && accepts(token, items[next] as Item)) {
       at++;
       next++;
     } else if (star !== -1) {
       at = star + 1;
-      next = ++starChar;
+      next = ++starItem;
     } else return false;
   }
-  while (at < tokens.length && tokens[at] === undefined) at++;
+  while (tokens[at]?.kind === "star") at++;
   return at === tokens.length;
 }
 

@@ -16,6 +16,8 @@ import type { Variables } from "./variables.ts";
 export interface ListRules {
   /** Globs for the paths that may be read. */
   readonly allow: readonly string[];
+  /** False for an agent before 0.4.0. See {@link compileAllowed}. */
+  readonly comparesWildcards?: boolean;
   readonly variables: Variables;
   /** The sink type, if known. */
   readonly sink?: string | undefined;
@@ -34,7 +36,7 @@ export function listChecks(
   options: { readonly isLastGood?: boolean } = {},
 ): readonly EntryCheck[] {
   const { allow, variables } = rules;
-  const allowed = compileAllowed(allow);
+  const allowed = compileAllowed(allow, rules);
   const [conflicts, unique] = [listConflicts(), uniquePaths()];
   const check: EntryCheck = (entry) => {
     const { entry: filled, refusal, warnings = [] } = interpolateEntry(entry, variables, options);

@@ -88,6 +88,8 @@ const statusSourceSchema = z.object({
 /** What the agent validates a collect config against, so that `logctl put` can run the same checks in advance. */
 const statusAcceptsSchema = z.object({
   allow: z.array(z.string()),
+  /** An `allow` pattern covers narrower wildcards, as `*.log*` covers `*.log`. Absent for agents before 0.4.0. */
+  comparesWildcards: z.boolean().optional(),
   /** Keyed by lower-case name, including `hostname` and `ip`. Null if the value is long or named like a secret. */
   variables: z.record(z.string(), z.string().nullable()),
   /** The sink type, if that sink has no transactions. */

@@ -21,12 +21,16 @@ export function checkConfig(value: Uint8Array, accepts?: StatusAccepts): readonl
 }
 
 /** The agent's own checks. Skips entries that use a redacted variable, which only the agent can validate. */
-function checksOfAgent({ variables, ...rules }: StatusAccepts): readonly EntryCheck[] {
+function checksOfAgent({
+  variables,
+  comparesWildcards = false,
+  ...rules
+}: StatusAccepts): readonly EntryCheck[] {
   const all = Object.entries(variables);
   const hidden = new Set(all.flatMap(([name, value]) => (value === null ? [name] : [])));
   const isShown = (text: string) => !variablesIn(text).some((name) => hidden.has(name.toLowerCase()));
   const known = new Map(all.map(([name, value]) => [name, value ?? ""]));
-  return listChecks({ ...rules, variables: known }).map(
+  return listChecks({ ...rules, comparesWildcards, variables: known }).map(
     (check) => (entry) => (decidingTexts(entry).every(isShown) ? check(entry) : {}),
   );
 }

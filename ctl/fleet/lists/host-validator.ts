@@ -190,6 +190,7 @@ export class HostValidator {
       knownFields,
       features,
       accepts?.allow,
+      accepts?.comparesWildcards,
       accepts?.sink,
       accepts?.positionsTopic,
       all.map(([name]) => name),

@@ -279,6 +279,7 @@ export function publishedRules(rules: ListRules): StatusAccepts | undefined {
   ]);
   const accepts = {
     allow: [...allow],
+    comparesWildcards: true,
     variables: Object.fromEntries(shown),
     ...(sink !== "kafka" && { sink }),
     ...(positionsTopic !== undefined && { positionsTopic }),

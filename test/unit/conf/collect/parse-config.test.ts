@@ -357,7 +357,22 @@ suite("insideAllow()", () => {
     [["/var/log/*.log"], "/var/log/a.log", true],
     [["/var/log/*.log"], "/var/log/*.log", true],
     [["/var/log/*.log"], "/var/log/*", false],
-    [["/var/log/*.log"], "/var/log/a*.log", false],
+    [["/var/log/*.log"], "/var/log/a*.log", true],
+    [["/var/log/a*.log"], "/var/log/*.log", false],
+    [["/var/log/*.log*"], "/var/log/*.log", true],
+    [["/var/log/*.log"], "/var/log/*.log*", false],
+    [["/v/{a,b}/*.log"], "/v/{a,b}/*.log", true],
+    [["/v/{a,b}/*.log"], "/v/b/*.log", true],
+    [["/v/{a,b}/*.log"], "/v/{a,c}/*.log", false],
+    [["/v/{a,b}/*.log"], "/v/?/*.log", false],
+    [["/v/*.log", "/v/*.txt"], "/v/*.{log,txt}", true],
+    [["/v/app-[0-9].log"], "/v/app-[1-3].log", true],
+    [["/v/app-[0-9].log"], "/v/app-?.log", false],
+    [["/v/app-?.log"], "/v/app-[!a].log", true],
+    [["/v/app-?.log"], "/v/app-*.log", false],
+    [["/v/[!a]*"], "/v/[!ab]*", true],
+    [["/v/[!ab]*"], "/v/[!a]*", false],
+    [["/v/\\*?"], "/v/*?", false],
     [["/srv/*/logs/**"], "/srv/*/logs/*.log", true],
     [["/srv/*/logs/**"], "/srv/web?/logs/**", true],
     [["/srv/*/logs/**"], "/srv/**/logs/a", false],
@@ -384,6 +399,33 @@ suite("insideAllow()", () => {
     assert.equal(
       check(["/var/log/**"], "/var/log/../../etc/passwd"),
       'the path is invalid: it must not contain a ".." segment',
+    );
+  });
+
+  const pieces = fc.constantFrom("a", "b", ".", "*", "?", "[ab]", "[a-c]", "[!a]", "[!ab]", "{a,b*}", "\\*");
+  const component = fc.array(pieces, { minLength: 1, maxLength: 4 }).map((some) => `x${some.join("")}`);
+
+  test("accepts every path that equals an allowed pattern", () => {
+    const path = fc
+      .array(fc.oneof(component, fc.constant("**")), { minLength: 1 })
+      .map((some) => `/${some.slice(0, 3).join("/")}`);
+    fc.assert(fc.property(path, (one) => compileAllowed([one]).covers(one) !== false));
+  });
+
+  test("never accepts a component that matches a name outside allow", () => {
+    const longer = (names: readonly string[]) =>
+      names.flatMap((name) => [..."abc.*"].map((char) => name + char));
+    const paths = [["/x"], longer(["/x"]), longer(longer(["/x"])), longer(longer(longer(["/x"])))].flat();
+    fc.assert(
+      fc.property(component, component, (wide, narrow) => {
+        if (compileAllowed([`/${wide}`]).covers(`/${narrow}`) !== true) return;
+        const [outer, inner] = [compileGlob(`/${wide}`), compileGlob(`/${narrow}`)];
+        assert.deepEqual(
+          paths.filter((path) => matchesAny(inner, path) && !matchesAny(outer, path)),
+          [],
+        );
+      }),
+      { numRuns: 5_000 },
     );
   });
 
