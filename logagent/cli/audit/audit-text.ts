@@ -77,10 +77,11 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
   );
 }
 
-type RowStats = Omit<AuditRow, "path" | "entry" | "topic" | "state">;
+type RowStats = Omit<AuditRow, "path" | "entry" | "topic" | "state" | "isFinished">;
 
 function cellsOf(row: AuditRow): string[] {
-  return statsCells(printable(row.path), row, STATE_LABELS[row.state]);
+  const label = row.state === "gone" && row.isFinished ? "finished" : STATE_LABELS[row.state];
+  return statsCells(printable(row.path), row, label);
 }
 
 function statsCells(name: string, row: RowStats, state: string): string[] {

@@ -31,6 +31,8 @@ export interface AuditRow extends FileAccount {
   /** Seen, and neither acknowledged nor lost. */
   readonly held: number;
   readonly state: AuditState;
+  /** No more bytes are expected, and none is pending or lost. It no longer matters whether the file exists. */
+  readonly isFinished: boolean;
 }
 
 export interface Audit {
@@ -89,7 +91,7 @@ function rowOf(
   location: FileLocation = { kind: "unknown" },
   current: Checkpoint | undefined,
 ): AuditRow {
-  const { path, id, entry, topic, seen, offset, account } = record;
+  const { path, id, entry, topic, seen, offset, account, isResting, leftAtMs, doubted = 0 } = record;
   const isThere = location.kind === "file" && current === record;
   return {
     path,
@@ -100,6 +102,10 @@ function rowOf(
     ...account,
     held: seen - offset,
     state: stateOf(record, location, current),
+    isFinished:
+      (isResting === true || leftAtMs !== undefined) &&
+      Math.max(seen, doubted) === offset &&
+      account.lost + account.lossesUnknown === 0,
   };
 }
 

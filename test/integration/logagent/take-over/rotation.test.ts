@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as fs from "node:fs";
 import { describe, test } from "node:test";
-import { eventually } from "../../../support/process.ts";
+import { eventually, runBin } from "../../../support/process.ts";
 import { Host, Log, nextTick, snapshotOf } from "./fixture.ts";
 import { filebeat, filestreamState, fluentBit, logInputState, type StateWriter, vector } from "./states.ts";
 
@@ -256,4 +256,30 @@ describe("take-over ships exactly the unsent lines after every kind of rotation"
       assertShipped();
       assert.deepEqual(host.losses(), []);
     });
+});
+
+test("audit calls a rotated file finished once it is shipped, and missing only if lines may be lost", async () => {
+  const host = new Host();
+  const log = new Log(host.logs, "audited");
+  host.configure([{ path: log.path(), topic: log.topic }]);
+  for (const name of ["app.log.3", "app.log.2", "app.log.1"]) {
+    shipAll(30)(log);
+    if (name === "app.log.1") log.write(5);
+    await nextTick();
+    log.rename("app.log", name);
+  }
+  shipAll(30)(log);
+  const args = filebeat(filestreamState("fingerprint"))(host.state, log.positions);
+  assert.equal((await host.takeOver(...args)).code, 0);
+  const states = async () => {
+    const { stdout } = await runBin("logagent", ["audit", "--config", host.config]);
+    return stdout.match(/(?<=app\.log .* )[a-z]+$/gm)?.sort();
+  };
+
+  fs.rmSync(log.path("app.log.3"));
+  log.compress("app.log.2");
+  assert.deepEqual(await states(), ["finished", "finished", "moved", "present"]);
+  // One has unsent lines, and the other may have got some.
+  for (const name of ["app.log.1", "app.log"]) fs.rmSync(log.path(name));
+  assert.deepEqual(await states(), ["finished", "finished", "missing", "missing"]);
 });
