@@ -1,7 +1,7 @@
 // Logs in to a real broker with tickets from MIT's KDC. Both listen on the loopback interface.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { systemClock } from "../../../base/async/clock.ts";
@@ -110,9 +110,13 @@ function optionsOf(name: string, more: Partial<SinkOptions["sasl"]> = {}): SinkO
   });
 }
 
-async function logIn(name: string, more: Partial<SinkOptions["sasl"]> = {}): Promise<void> {
+async function logIn(
+  name: string,
+  more: Partial<SinkOptions["sasl"]> = {},
+  host = "localhost",
+): Promise<void> {
   const dialer = new Dialer(optionsOf(name, more), testDeps());
-  const { connection } = await dialer.dial({ host: "localhost", port: securePort }, soon());
+  const { connection } = await dialer.dial({ host, port: securePort }, soon());
   await connection.drain();
 }
 
@@ -172,6 +176,26 @@ test("gssapi reports a missing keytab", () =>
 
 test("gssapi reports an unknown service principal", () =>
   assert.rejects(logIn("agent", { serviceName: "other" }), /service principal other\/localhost/));
+
+test("gssapi names the service principal that krb5 got from DNS, and the options that control this", async () => {
+  const config = join(folder, "krb5.conf");
+  const text = readFileSync(config, "utf8");
+  using restore = new DisposableStack();
+  restore.defer(() => void Object.assign(process.env, { KRB5_CONFIG: config }));
+  process.env.KRB5_CONFIG = join(folder, "defaults.conf");
+  writeFileSync(process.env.KRB5_CONFIG, text.replace("dns_canonicalize_hostname = false\n", ""));
+  // The reverse lookup of this address gives "localhost".
+  const logInTo = (serviceName: string) => logIn("agent", { serviceName }, "127.0.0.1");
+  const rewritten = /rewrote the host 127\.0\.0\.1 .*rdns.*dns_canonicalize_hostname/;
+
+  await logInTo("kafka");
+  await assert.rejects(logInTo("other"), /does not know the service principal other\/localhost/);
+  await assert.rejects(logInTo("other"), rewritten);
+  await assert.rejects(logIn("agent", { serviceName: "other" }), ({ message }) => !message.includes("rdns"));
+  // The KDC has a ticket for this principal, but the broker has no key for it.
+  kadmin("addprinc -randkey foreign/localhost");
+  await assert.rejects(logInTo("foreign"), rewritten);
+});
 
 test("gssapi reports a principal that the KDC does not know", async () => {
   kadmin("delprinc -force deleted");

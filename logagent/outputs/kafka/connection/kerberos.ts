@@ -1,7 +1,7 @@
 // SASL GSSAPI (RFC 4752) with a keytab.
 import PQueue from "p-queue";
 import { untilAborted } from "../../../../base/async/abort.ts";
-import { errorMessage } from "../../../../base/errors.ts";
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { DeliveryError } from "../../batching/destination.ts";
 import { loginError } from "../kafka-errors.ts";
 import type { KafkaOptions } from "../producer-settings.ts";
@@ -27,6 +27,8 @@ const KRB5 = {
   realmUnresolved: -1765328164,
   cacheEmpty: 39756044,
 } as const;
+/** The errors that a wrong host in the service principal can cause. The host also selects the realm. */
+const OF_SERVICE_NAME: readonly number[] = [KRB5.serverUnknown, KRB5.realmUnknown, KRB5.realmUnresolved];
 
 /** An unresponsive KDC blocks a call for many seconds. It must not take up the thread pool, which also reads the logs. */
 const kdcCalls = new PQueue({ concurrency: 1 });
@@ -36,6 +38,8 @@ type Exchange = (message: Buffer) => Promise<Buffer>;
 interface Login {
   readonly principal: string;
   readonly keytab: string;
+  /** The broker's host name. */
+  readonly host: string;
   /** `service@host` */
   readonly service: string;
   readonly cache: string;
@@ -58,7 +62,7 @@ export async function kerberos(
     throw secretFileError(`sink.sasl.keytab ${keytab}`, error);
   });
   const cache = `MEMORY:${principal} ${keytab}`;
-  const login = { principal, keytab, cache, service: `${serviceName}@${host}` };
+  const login = { principal, keytab, cache, host, service: `${serviceName}@${host}` };
   // A native call cannot be cancelled. After an abort it finishes in the background, and then frees its context.
   await untilAborted(authenticate(exchange, login, signal), { signal });
 }
@@ -79,9 +83,35 @@ async function authenticate(exchange: Exchange, login: Login, signal: AbortSigna
     // A broker that rejects a ticket may have a new key, so the next attempt starts without tickets.
     if (error instanceof DeliveryError || isExpired(error))
       await kdcCalls.add(() => destroyCache(login.cache));
-    if (!(error instanceof GssError)) throw error;
-    throw loginError(`Kerberos login as ${login.principal} failed: ${explain(error, login)}`);
+    if (!(error instanceof GssError) && errorCode(error) !== "SASL_AUTHENTICATION_FAILED") throw error;
+    const service = await kdcCalls.add(() => requestedPrincipal(context, login));
+    const hint =
+      error instanceof GssError && !OF_SERVICE_NAME.includes(error.minor) ? "" : rewriteHint(service, login);
+    if (error instanceof GssError)
+      throw loginError(
+        `Kerberos login as ${login.principal} failed: ${explain(error, { ...login, service })}${hint}`,
+      );
+    // The broker has rejected the ticket.
+    if (error instanceof DeliveryError) error.message += hint;
+    throw error;
   }
+}
+
+/** `service/host@REALM`. The realm is left out if the library leaves it to the KDC. */
+async function requestedPrincipal(context: GssContext, { service }: Login): Promise<string> {
+  try {
+    return (await context.servicePrincipal()).replace(/@$/, "");
+  } catch (error) {
+    if (!(error instanceof GssError)) throw error;
+    return service.replace("@", "/");
+  }
+}
+
+/** By default, krb5 replaces the host with the result of a forward and a reverse lookup (doc/admin/princ_dns.rst). */
+function rewriteHint(principal: string, { host }: Login): string {
+  const used = /\/([^@]*)/.exec(principal)?.[1];
+  if (used === undefined || used.toLowerCase() === host.toLowerCase().replace(/\.$/, "")) return "";
+  return `. krb5 rewrote the host ${host} to ${used}: if that is wrong, set rdns = false or dns_canonicalize_hostname = false in krb5.conf`;
 }
 
 function isExpired(error: unknown): boolean {
@@ -97,7 +127,7 @@ function explain(error: GssError, { keytab, service }: Login): string {
     case KRB5.clientUnknown:
       return "the KDC does not know this principal: check sink.sasl.principal";
     case KRB5.serverUnknown:
-      return `the KDC does not know the service principal ${service.replace("@", "/")}: check sink.sasl.serviceName and the broker's host name`;
+      return `the KDC does not know the service principal ${service}: check sink.sasl.serviceName and the broker's host name`;
     case KRB5.preauthFailed:
     case KRB5.badIntegrity:
       return `the key in ${keytab} is not the one that the KDC has: export the keytab again`;

@@ -73,6 +73,19 @@ export class GssContext implements Disposable {
     );
   }
 
+  /** The principal that the library asks the KDC for, whose host it may have rewritten. Call it after `acquire()`. */
+  async servicePrincipal(): Promise<string> {
+    const { canonicalizeName, displayName, releaseName } = native();
+    const [name, text]: [Handle, GssBuffer] = [[null], emptyBuffer()];
+    await callAsync(canonicalizeName, this.#service[0], KRB5_MECHANISM, name);
+    try {
+      call(displayName, name[0], text, null);
+    } finally {
+      releaseName([0], name);
+    }
+    return take(text).toString();
+  }
+
   /** Consumes the acceptor's token, and returns the next one to send. */
   async step(input: Buffer): Promise<{ readonly token: Buffer; readonly isComplete: boolean }> {
     const output = emptyBuffer();
@@ -149,6 +162,8 @@ function bind() {
     library.func(`uint32_t gss_${name}(_Out_ int32_t *minor, ${parameters})`);
   return {
     importName: gss("import_name", "gss_buffer *, gss_oid *, _Out_ void **"),
+    canonicalizeName: gss("canonicalize_name", "void *, gss_oid *, _Out_ void **"),
+    displayName: gss("display_name", "void *, _Inout_ gss_buffer *, void *"),
     acquireCredFrom: gss(
       "acquire_cred_from",
       "void *, uint32_t, gss_oid_set *, int, gss_store *, _Out_ void **, void *, _Out_ uint32_t *",
