@@ -106,6 +106,8 @@ const storeSchema = z.strictObject({
 });
 
 /** Applies after interpolating the configured variables. Kafka's limit of 32,767 bytes leaves room for built-ins. */
+/** Enough for the directory of each entry of the largest collect config, and for a symlink's target. */
+const ALLOW_MAX = 20_000;
 const CLIENT_ID_LENGTH_MAX = 1024;
 
 /** The default of `memory.maxInFlightBytes`. */
@@ -173,7 +175,7 @@ export const agentConfigSchema = z
     allow: z
       .array(ownPath)
       .min(1)
-      .max(256)
+      .max(ALLOW_MAX)
       .default(["/var/log/**"])
       .describe(
         "Globs of the files that the agent may read. It never opens a log outside them, and rejects a collect config with such a path.",

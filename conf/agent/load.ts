@@ -32,7 +32,7 @@ export interface LoadedAgentConfig {
   readonly variableWarnings: readonly string[];
 }
 
-const FILE_BYTES_MAX = 1024 * 1024;
+export const FILE_BYTES_MAX = 1024 * 1024;
 /** Keyed by dotted path. */
 const OPTIONS = new Map(leafFields(agentConfigSchema).map((field) => [field.path.join("."), field]));
 
@@ -60,13 +60,14 @@ export function parseAgentConfig(
   return validate(toObject(file.path, yaml), source, env, check);
 }
 
-/** Like {@link loadAgentConfig}, for options from the command line. Paths are relative to the working directory. */
+/** Like {@link loadAgentConfig}, for options that are in no file. Paths are relative to the working directory. */
 export function loadOptions(
   options: Record<string, unknown>,
   env: Readonly<Record<string, string | undefined>>,
   check: AgentConfigCheck,
+  place = "command line",
 ): LoadedAgentConfig {
-  const source = { name: "these options", path: "agent.yaml", placeOf: () => "command line" };
+  const source = { name: "these options", path: "agent.yaml", placeOf: () => place };
   return validate(options, source, env, check);
 }
 

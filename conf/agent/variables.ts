@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { BUILT_IN_VARIABLES } from "../collect/variables.ts";
 
-const VARIABLES_MAX = 256;
+export const VARIABLES_MAX = 256;
 const VALUE_CHARACTERS_MAX = 1024;
 const NAME = /^[A-Za-z_]\w{0,63}$/;
 const NAME_EXPECTED = "a name of 1 to 64 characters (a-z A-Z 0-9 _) that does not start with a digit";

@@ -207,7 +207,7 @@ dataDir: /var/lib/logagent
 
 # Globs of the files that the agent may read. It never opens a log outside them, and rejects a collect config with such
 # a path.
-# list of 1 to 256 strings [LOGAGENT_ALLOW]
+# list of 1 to 20000 strings [LOGAGENT_ALLOW]
 allow: [/var/log/**]
 
 # Variables that the collect config can use as `${name}`, in addition to the built-in `${hostname}` and `${ip}`. At most

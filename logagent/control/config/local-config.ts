@@ -16,7 +16,7 @@ import { appliedConfig } from "./remote-config.ts";
 
 /** The file is polled, because editors and Kubernetes replace a file or its directory instead of writing to it. */
 const POLL_MS = 1_000;
-const FILE_BYTES_MAX = 4 * 1024 * 1024;
+export const COLLECT_FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
  * The collect config from `collect` or `collectFile`, as JSON in UTF-8. Throws CodedError "EBADCONFIG".
@@ -28,10 +28,11 @@ export async function readLocalConfig({
   if (collectFile === undefined) return Buffer.from(JSON.stringify(collect.map(coerceEntry)));
   const refused = (why: string) =>
     new CodedError("EBADCONFIG", `Cannot read collectFile ${collectFile}: ${why}`);
-  const bytes = await readAtMost(collectFile, FILE_BYTES_MAX).catch((error: unknown) => {
+  const bytes = await readAtMost(collectFile, COLLECT_FILE_BYTES_MAX).catch((error: unknown) => {
     throw refused(fileProblem(error));
   });
-  if (bytes === undefined) throw refused(`expected a regular file of at most ${FILE_BYTES_MAX} bytes`);
+  if (bytes === undefined)
+    throw refused(`expected a regular file of at most ${COLLECT_FILE_BYTES_MAX} bytes`);
   const decoded = decodeText(bytes);
   if ("problem" in decoded) throw refused(decoded.problem);
   return Buffer.from(decoded.text);

@@ -1,13 +1,15 @@
 // Assembles the drafts into an agent config and a collect config that pass `logagent check`.
-import { stringify } from "yaml";
+import { parse, stringify } from "yaml";
 import { CodedError } from "../../../../base/errors.ts";
-import { parseAgentConfig } from "../../../../conf/agent/load.ts";
+import { FILE_BYTES_MAX, loadOptions } from "../../../../conf/agent/load.ts";
 import { usesPassword } from "../../../../conf/agent/sasl.ts";
+import { VARIABLES_MAX } from "../../../../conf/agent/variables.ts";
 import { parseCollectConfig } from "../../../../conf/collect/parse-config.ts";
 import { DEFAULT_SINK } from "../../../../conf/collect/sink-names.ts";
 import { formatVariables } from "../../../../conf/collect/variables.ts";
 import { entryChecks } from "../../../control/config/entry-checks.ts";
-import { type Option, Unsupported } from "../source/options.ts";
+import { COLLECT_FILE_BYTES_MAX } from "../../../control/config/local-config.ts";
+import { importError, type Option, Unsupported } from "../source/options.ts";
 import { allowedFor, type LinkTargets } from "./allow.ts";
 import type { Draft } from "./draft.ts";
 import { NO_BROKER } from "./kafka.ts";
@@ -44,19 +46,21 @@ export const COLLECT_FILE = "collect.json";
 const SPLIT_NOTE =
   "a record that is split at `maxLineBytes` or a `multiline` limit skips the filters and routes on `@line`, so it may go to the entry's default topic";
 
+type Variables = Readonly<Record<string, string>>;
+
 const EMPTY: Layout = { sinks: [], entries: [] };
 
 /** Leaves out the drafts that give no valid entry, and marks their inputs as unsupported. */
 export function makePlan(drafts: readonly Draft[], links: LinkTargets = new Map()): Plan {
-  const keys = [...new Set(drafts.flatMap(({ constantKey }) => constantKey ?? []))];
-  const variables = Object.fromEntries(keys.map((key, index) => [`key${index + 1}`, key]));
+  let variables: Variables = {};
   let layout = EMPTY;
   for (const draft of drafts) {
-    if (draft.constantKey !== undefined)
-      draft.settings.key = formatVariables([`key${keys.indexOf(draft.constantKey) + 1}`]);
     const entry = draft.input.attempt(() => {
+      const next = withKeyOf(draft, variables);
       const one = draft.entry();
-      if (one !== undefined) validate(render(place(EMPTY, draft, one), variables));
+      if (one === undefined) return undefined;
+      validate(render(place(EMPTY, draft, one), next));
+      variables = next;
       return one;
     });
     if (entry === undefined) continue;
@@ -75,15 +79,29 @@ export function makePlan(drafts: readonly Draft[], links: LinkTargets = new Map(
   const targets = [...new Set(layout.entries.flatMap(({ draft }) => links.get(draft) ?? []))];
   const files = render(layout, variables, targets);
   const warnings = [
-    ...(layout.entries.length === 0 ? [] : validate(files)),
+    ...(layout.entries.length === 0 ? [] : validateWhole(files)),
     ...targets.map((glob) => `\`allow\` has ${glob}, because a symlink on this host leads there`),
   ];
   return { ...files, warnings };
 }
 
+/** Makes the draft's constant key a variable, and returns the variables with it. Throws Unsupported. */
+function withKeyOf(draft: Draft, variables: Variables): Variables {
+  const { constantKey } = draft;
+  if (constantKey === undefined) return variables;
+  const keys = [...new Set([...Object.values(variables), constantKey])];
+  if (keys.length > VARIABLES_MAX)
+    throw new Unsupported(
+      `it gets no entry, because an agent has at most ${VARIABLES_MAX} different constant keys: let some inputs share a key`,
+    );
+  const name = `key${keys.indexOf(constantKey) + 1}`;
+  draft.settings.key = formatVariables([name]);
+  return { ...variables, [name]: constantKey };
+}
+
 function render(
   { sinks, entries }: Layout,
-  variables: Readonly<Record<string, string>>,
+  variables: Variables,
   linkTargets: readonly string[] = [],
 ): Omit<Plan, "warnings"> {
   const nameOf = (index: number) => (index === 0 ? DEFAULT_SINK : `output-${index + 1}`);
@@ -120,13 +138,31 @@ function render(
   };
 }
 
-/** Returns the warnings. Throws Unsupported if a file is invalid. */
-function validate({ agentYaml, collectJson }: Omit<Plan, "warnings">): readonly string[] {
+/** Returns the warnings. Each entry is valid, so only their number or size can be too much. Throws CodedError. */
+function validateWhole(files: Omit<Plan, "warnings">): readonly string[] {
+  const tooMany = (reason: string) =>
+    importError(
+      `Nothing was written: these inputs are too many for one agent. Combine their paths with wildcards, or import them in parts. ${reason}`,
+    );
+  const sizes = [
+    [files.agentYaml, FILE_BYTES_MAX],
+    [files.collectJson, COLLECT_FILE_BYTES_MAX],
+  ] as const;
+  for (const [text, bytesMax] of sizes)
+    if (Buffer.byteLength(text) > bytesMax)
+      throw tooMany(`They need a config file of more than ${bytesMax} bytes`);
+  return validate(files, tooMany);
+}
+
+/** Returns the warnings. Its errors name fields, and no place in a file, because the user hasn't seen these files. */
+function validate(
+  { agentYaml, collectJson }: Omit<Plan, "warnings">,
+  errorOf = (reason: string): Error => new Unsupported(`it gets no entry. ${reason}`),
+): readonly string[] {
   try {
-    const { config } = parseAgentConfig({ path: AGENT_FILE, text: agentYaml }, {});
+    const { config } = loadOptions(parse(agentYaml), {}, () => [], "converted agent config");
     return parseCollectConfig(Buffer.from(collectJson), { checks: entryChecks(config) }).warnings;
   } catch (error) {
-    if (!(error instanceof CodedError)) throw error;
-    throw new Unsupported(`it gets no entry. ${error.message}`);
+    throw error instanceof CodedError ? errorOf(error.message) : error;
   }
 }
