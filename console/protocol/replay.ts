@@ -10,10 +10,12 @@ export const HOST_STATES = [
   "failed",
   "incomplete",
   "expired",
+  "blocked",
   "too old",
   "running",
   "waiting",
   "canceled",
+  "nothing sent",
   "done",
 ] as const;
 export type HostState = (typeof HOST_STATES)[number];
@@ -38,6 +40,7 @@ export interface ReplaySummary {
   readonly id: string;
   readonly kind: "replay" | "repair";
   readonly state: "running" | "done" | "incomplete" | "canceled";
+  readonly shownState: HostState;
   readonly user: string;
   readonly canceledBy: string | null;
   readonly sink: string;

@@ -137,6 +137,8 @@ export class Replays {
       if (isLate()) late.abort(new Error("the deadline has passed"));
     }
     await working;
+    if (this.#deps.signal.aborted && progress.state === "running")
+      progress.blockedBy = "the agent has stopped";
     if (signal.aborted) await this.#save(replay, progressText(progress), AbortSignal.timeout(SAVE_MS));
   }
 

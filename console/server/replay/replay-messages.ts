@@ -4,6 +4,8 @@ import {
   isActive,
   type ReplayStatus,
   shareSent,
+  shownHostState,
+  shownState,
 } from "../../../ctl/fleet/replay/replay-status.ts";
 import type { ReplayRecord } from "../../../ctl/fleet/replay/replay-store.ts";
 import {
@@ -22,8 +24,14 @@ const CHARACTERS_MAX = 1_000;
 export function summaryOf(status: ReplayStatus, { canceledBy }: ReplayRecord): ReplaySummary {
   const { hosts, ...rest } = status;
   const counts: Partial<Record<HostState, number>> = {};
-  for (const state of hosts.map(stateOf)) counts[state] = (counts[state] ?? 0) + 1;
-  return { ...rest, canceledBy: canceledBy ?? null, share: shareSent(status), counts };
+  for (const state of hosts.map(shownHostState)) counts[state] = (counts[state] ?? 0) + 1;
+  return {
+    ...rest,
+    shownState: shownState(status),
+    canceledBy: canceledBy ?? null,
+    share: shareSent(status),
+    counts,
+  };
 }
 
 /** Worst first. A page number that is out of range selects the nearest page. */
@@ -32,11 +40,13 @@ export function hostPage({ hosts }: ReplayStatus, query: URLSearchParams): Omit<
   const search = (query.get("search") ?? "").trim().toLowerCase();
   const matching = hosts
     .filter(
-      (host) => (state === undefined || stateOf(host) === state) && host.agent.toLowerCase().includes(search),
+      (host) =>
+        (state === undefined || shownHostState(host) === state) && host.agent.toLowerCase().includes(search),
     )
     .sort(
       (a, b) =>
-        HOST_STATES.indexOf(stateOf(a)) - HOST_STATES.indexOf(stateOf(b)) || detailRank(a) - detailRank(b),
+        HOST_STATES.indexOf(shownHostState(a)) - HOST_STATES.indexOf(shownHostState(b)) ||
+        detailRank(a) - detailRank(b),
     );
   const lastPage = Math.ceil(matching.length / HOSTS_PER_PAGE);
   const page = Math.max(1, Math.min(lastPage, Math.trunc(Number(query.get("page"))) || 1));
@@ -44,19 +54,15 @@ export function hostPage({ hosts }: ReplayStatus, query: URLSearchParams): Omit<
   return { hosts: shown.map(rowOf), matching: matching.length, page };
 }
 
-function stateOf({ state, problems }: HostReplay): HostState {
-  return state === "done" && problems.length > 0 ? "incomplete" : state;
-}
-
-function detailRank({ problems, blockedBy, notes }: HostReplay): number {
-  return problems.length > 0 ? 0 : blockedBy !== null ? 1 : notes.length > 0 ? 2 : 3;
+function detailRank({ problems, notes }: HostReplay): number {
+  return problems.length > 0 ? 0 : notes.length > 0 ? 1 : 2;
 }
 
 function rowOf(host: HostReplay): ReplayHost {
   const { blockedBy, problems, notes } = host;
   return {
     ...host,
-    state: stateOf(host),
+    state: shownHostState(host),
     blockedBy: blockedBy !== null && isActive(host) ? truncated(blockedBy) : null,
     problems: limited(problems),
     notes: limited(notes),

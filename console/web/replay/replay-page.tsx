@@ -19,6 +19,7 @@ import { filesText, nameText, Progress, rangeText, STATE_STYLES, StateBadge } fr
 /** For the states in which the agent has reported nothing. */
 const EXPLANATIONS: Partial<Record<ReplayHost["state"], string>> = {
   waiting: "Not started: the agent is offline, or busy with other replays.",
+  "nothing sent": "This host has no matching lines on its disk.",
   expired: "The deadline passed before this host finished.",
   "too old": "This agent cannot replay. Upgrade it.",
 };
@@ -43,7 +44,7 @@ export function ReplayPage({ id, query }: { readonly id: string; readonly query:
     <>
       <Title text={nameText(replay)}>
         <span role="status">
-          <StateBadge state={replay.state} />
+          <StateBadge state={replay.shownState} />
         </span>
       </Title>
       <ProblemNotice problem={problem} />

@@ -44,11 +44,11 @@ function ReplayList() {
 }
 
 function Row(replay: ReplaySummary) {
-  const { id, state, user, at, topic } = replay;
+  const { id, shownState, user, at, topic } = replay;
   return (
     <li>
       <div>
-        <StateBadge state={state} />
+        <StateBadge state={shownState} />
       </div>
       <div>
         <a href={hrefOf(["replay", id])}>{nameText(replay)}</a>

@@ -8,10 +8,12 @@ export const STATE_STYLES: Readonly<Record<HostState, { readonly word: string; r
   failed: { word: "Failed", tone: "bad" },
   incomplete: { word: "Incomplete", tone: "bad" },
   expired: { word: "Expired", tone: "bad" },
+  blocked: { word: "Blocked", tone: "bad" },
   "too old": { word: "Too old", tone: "warn" },
   running: { word: "Running", tone: "busy" },
   waiting: { word: "Waiting", tone: "plain" },
   canceled: { word: "Canceled", tone: "plain" },
+  "nothing sent": { word: "Nothing sent", tone: "warn" },
   done: { word: "Done", tone: "good" },
 };
 
@@ -19,13 +21,16 @@ export function StateBadge({ state }: { readonly state: HostState }) {
   return <Badge tone={STATE_STYLES[state].tone}>{STATE_STYLES[state].word}</Badge>;
 }
 
-export function Progress({ state, share, counts }: ReplaySummary) {
+export function Progress({ shownState, share, counts }: ReplaySummary) {
   const all = HOST_STATES.reduce((sum, one) => sum + (counts[one] ?? 0), 0);
+  const done = (counts.done ?? 0) + (counts["nothing sent"] ?? 0);
   return (
     <div class="replay-progress">
-      <Meter label="Sent" share={share} tone={STATE_STYLES[state].tone} />
+      <Meter label="Sent" share={share} tone={STATE_STYLES[shownState].tone} />
       <p class="muted small">
-        {Math.floor(share * 100)}%, {countText(counts.done ?? 0)} of {countedText(all, "host")} done
+        {shownState === "nothing sent" ? "No matching lines" : `${Math.floor(share * 100)}%`},{" "}
+        {countText(done)} of {countedText(all, "host")} done
+        {counts.blocked !== undefined && `, ${countText(counts.blocked)} blocked`}
       </p>
     </div>
   );

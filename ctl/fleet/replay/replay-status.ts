@@ -67,12 +67,29 @@ export function isActive({ state }: HostReplay): boolean {
   return state === "waiting" || state === "running";
 }
 
+/** The states that people see. They tell apart what `state`, a released interface, does not. */
+export type ShownState = HostReplay["state"] | ReplayStatus["state"] | "blocked" | "nothing sent";
+
+export function shownHostState({ state, blockedBy, problems, records }: HostReplay): ShownState {
+  if (state === "running" && blockedBy !== null) return "blocked";
+  if (state !== "done") return state;
+  return problems.length > 0 ? "incomplete" : records === 0 ? "nothing sent" : state;
+}
+
+/** One blocked host keeps the whole replay from finishing. */
+export function shownState({ state, hosts, records }: ReplayStatus): ShownState {
+  if (state === "done" && records === 0) return "nothing sent";
+  if (state !== "running") return state;
+  const states = new Set(hosts.map(shownHostState));
+  return states.has("blocked") ? "blocked" : states.has("running") ? "running" : "waiting";
+}
+
 /** From 0 to 1. A host that hasn't searched its files yet counts as a host of average size that has sent nothing. */
 export function shareSent({ bytes, totalBytes, hosts }: ReplayStatus): number {
   const requested = hosts.filter(({ state }) => state !== "too old");
   const searched =
     requested.filter((host) => host.totalBytes !== null).length / Math.max(1, requested.length);
-  return searched * (totalBytes === 0 ? 1 : Math.min(1, bytes / totalBytes));
+  return totalBytes === 0 ? 0 : searched * Math.min(1, bytes / totalBytes);
 }
 
 function hostReplay(

@@ -3,7 +3,7 @@ import { printable } from "../../../base/text/printable.ts";
 import type { ResultOf } from "../../../conf/fleet/history-query.ts";
 import { formatBytes, formatDuration } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
-import { isActive, type ReplayStatus, shareSent } from "./replay-status.ts";
+import { isActive, type ReplayStatus, shareSent, shownHostState, shownState } from "./replay-status.ts";
 
 const BAR_COLUMNS = 30;
 
@@ -16,19 +16,26 @@ export function progressLine(status: ReplayStatus): string {
   const share = shareSent(status);
   const bar = "#".repeat(Math.floor(share * BAR_COLUMNS)).padEnd(BAR_COLUMNS, "-");
   const sent = `${formatBytes(bytes)} of ${formatBytes(totalBytes)}, ${counted(records, "record")}`;
-  return `[${bar}] ${Math.floor(share * 100)}%  ${sent}, ${ended} of ${counted(hosts.length, "host")} finished`;
+  const blocked = hosts.filter((host) => shownHostState(host) === "blocked").length;
+  return `[${bar}] ${Math.floor(share * 100)}%  ${sent}, ${ended} of ${counted(hosts.length, "host")} finished${blocked > 0 ? `, ${blocked} blocked` : ""}`;
 }
 
 export function statusText(status: ReplayStatus): string {
   const { id, kind, state, user, at, since, until, path, topic, hosts, deadline } = status;
-  const rows = hosts.map((host) => [host.agent, host.state, String(host.records), formatBytes(host.bytes)]);
+  const rows = hosts.map((host) => [
+    host.agent,
+    shownHostState(host),
+    String(host.records),
+    formatBytes(host.bytes),
+  ]);
   const details = hosts.flatMap(({ agent, blockedBy, problems, notes }) => [
     ...(blockedBy === null ? [] : [`${agent}: waiting: ${blockedBy}`]),
     ...problems.map((problem) => `${agent}: not sent: ${problem}`),
     ...notes.map((note) => `${agent}: ${note}`),
   ]);
+  const shown = shownState(status);
   const head = [
-    `${kind === "repair" ? "Repair" : "Replay"} ${id} is ${state}. ${user} started it at ${short(at)}.`,
+    `${kind === "repair" ? "Repair" : "Replay"} ${id} is ${shown === "nothing sent" ? "done, and has sent nothing" : shown}. ${user} started it at ${short(at)}.`,
     `${path ?? "All files"}, ${short(since)} to ${short(until)}${topic === null ? "" : `, to topic ${topic}`}`,
     ...(state === "running" ? [progressLine(status), `Offline hosts join until ${short(deadline)}.`] : []),
   ];
@@ -41,11 +48,11 @@ export function statusText(status: ReplayStatus): string {
 
 export function historyText(replays: readonly ReplayStatus[]): string {
   const header = ["id", "started", "user", "kind", "since", "until", "path", "hosts", "records", "state"];
-  const rows = replays.map(({ id, at, user, kind, since, until, path, hosts, records, state }) =>
-    [id, short(at), user, kind, short(since), short(until), path ?? "", hosts.length, records, state].map(
-      String,
-    ),
-  );
+  const rows = replays.map((replay) => {
+    const { id, at, user, kind, since, until, path, hosts, records } = replay;
+    const cells = [id, short(at), user, kind, short(since), short(until), path ?? "", hosts.length, records];
+    return [...cells.map(String), shownState(replay)];
+  });
   return drawTextTable({ header, rows }, ["hosts", "records"]);
 }
 

@@ -99,6 +99,21 @@ test("an operator follows a replay on 2,000 hosts, finds the hosts with problems
   await eventually(async () => assert.equal(await watchers(), withFleet), LONG_TIMEOUT);
 });
 
+test("the list marks a blocked replay, and one that has sent nothing", async () => {
+  await using tab = await browser.open(`${harness.url}/#/replay`);
+  const { id, report } = await startReplay(["db-3"]);
+  const row = tab.page.locator(".replays > li", { hasText: id });
+  await report("db-3", { state: "running", totalBytes: 9, blockedBy: "the topic does not exist" });
+  await row.getByText("Blocked", { exact: true }).waitFor();
+  await row.getByText("0%, 0 of 1 host done, 1 blocked").waitFor();
+  assert.match(await ctl("replay", "status", id), /is blocked\./);
+  await report("db-3", { state: "done", totalBytes: 0 });
+  await row.getByText("Nothing sent", { exact: true }).waitFor();
+  await row.getByText("No matching lines, 1 of 1 host done").waitFor();
+  assert.match(await ctl("replay", "history"), new RegExp(`${id}.*nothing sent`));
+  await tab.assertAccessible();
+});
+
 test("viewing and canceling need the user's own permissions", async () => {
   const { id } = await startReplay(["db-2"]);
   const keys = ["/logagent/", "/.logagent/replays/logagent/"];

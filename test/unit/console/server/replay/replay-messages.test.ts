@@ -29,8 +29,28 @@ test("the progress counts hosts that have not started, but not those that are to
   const done = { state: "done", bytes: 100 } as const;
   assert.equal(replayOf([done, {}, {}, {}]).summary.share, 0.25);
   assert.equal(replayOf([done, { state: "running", bytes: 100, totalBytes: 300 }]).summary.share, 0.5);
-  assert.equal(replayOf([{ state: "done" }], { tooOld: ["old"] }).summary.share, 1);
+  assert.equal(replayOf([done], { tooOld: ["old"] }).summary.share, 1);
   assert.equal(replayOf([{}], { canceledBy: "bob" }).summary.share, 0);
+});
+
+test("a replay that is blocked, waits or has sent nothing is told apart from one that runs or is done", () => {
+  const running = { state: "running", totalBytes: 9 } as const;
+  const done = { state: "done", bytes: 9, records: 1 } as const;
+  const shown = (...hosts: Partial<ReplayProgress>[]) => {
+    const { summary, page } = replayOf(hosts);
+    return [summary.state, summary.shownState, ...page().hosts.map(({ state }) => state)];
+  };
+  assert.deepEqual(shown(running, { ...running, blockedBy: "no topic" }), [
+    "running",
+    "blocked",
+    "blocked",
+    "running",
+  ]);
+  assert.deepEqual(shown(running, {}), ["running", "running", "running", "waiting"]);
+  assert.deepEqual(shown(done, {}), ["running", "waiting", "waiting", "done"]);
+  assert.deepEqual(shown(done, { state: "done" }), ["done", "done", "nothing sent", "done"]);
+  assert.deepEqual(shown({ state: "done" }), ["done", "nothing sent", "nothing sent"]);
+  assert.equal(replayOf([{ state: "done" }]).summary.share, 0);
 });
 
 test("an invalid page number selects the nearest page", () => {
