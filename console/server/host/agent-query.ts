@@ -14,12 +14,14 @@ const POLL_INTERVAL_MS = 2_000;
 /** Responses stay in the store's history until compaction, so large ones are polled less often. */
 const RESPONSE_BYTES_PER_SECOND_MAX = 2 * 1024;
 const RETRY_MS = 10_000;
+/** Rates are averaged over at least this long, as in the status. A task may ship less often than it is polled. */
+const RATE_WINDOW_MS = 10_000;
 
 /** The latest result of polling an agent for its tasks. */
 export type TaskPoll =
   | { readonly kind: "asking" | "denied" | "silent" }
   | { readonly kind: "failed"; readonly reason: string }
-  /** `before` is the previous response, for computing rates. */
+  /** `before` is an earlier response, for computing rates. */
   | {
       readonly kind: "responded";
       readonly response: TasksResponse;
@@ -146,7 +148,8 @@ async function pollWithLease(
 ): Promise<never> {
   const { clock, signal } = context;
   await using queries = new AgentQueryClient(context, id);
-  let before: TasksResponse | undefined;
+  /** Oldest first. */
+  let earlier: readonly TasksResponse[] = [];
   for (;;) {
     let bytes = 0;
     for await (const value of queries.send(TASKS_QUERY, signal)) {
@@ -155,10 +158,13 @@ async function pollWithLease(
         continue;
       }
       const response = readTasksResponse(value);
+      const oldest = earlier.findLastIndex(({ atMs }) => (response?.atMs ?? 0) - atMs >= RATE_WINDOW_MS);
+      earlier = earlier.slice(Math.max(0, oldest)).slice(-RATE_WINDOW_MS / POLL_INTERVAL_MS - 1);
+      const [before] = earlier;
       report(
         response ? { kind: "responded", response, before } : { kind: "failed", reason: "invalid response" },
       );
-      [before, bytes] = [response, value.length];
+      [earlier, bytes] = [response ? [...earlier, response] : [], value.length];
       break;
     }
     await clock.sleep(Math.max(POLL_INTERVAL_MS, (1000 * bytes) / RESPONSE_BYTES_PER_SECOND_MAX), { signal });

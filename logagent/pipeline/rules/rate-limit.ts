@@ -4,6 +4,7 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 const BURST_MS = 1000;
 /** The smallest grant, in time at the configured rate. Smaller reads would have too much overhead. */
 export const GRANT_MIN_MS = 250;
+const NEWLINE = 0x0a;
 
 /**
  * A token bucket that delays instead of dropping. Usage is reported afterwards and may overdraw the bucket, which then
@@ -71,6 +72,15 @@ export class RateLimit {
     if (waitMs === 0) return { bytes: bytes.tokens, lines: lines.tokens, waitMs: 0 };
     this.#waitsUntilMs = nowMs + waitMs;
     return { bytes: 0, lines: 0, waitMs };
+  }
+
+  /** How many of the lines of `text` both limits allow now. It is 0 if the first line is longer than the allowance. */
+  linesOf(text: Uint8Array, nowMs: number): number {
+    const { bytes, lines } = this.allowance(nowMs);
+    if (bytes >= text.length) return lines;
+    let count = 0;
+    for (let at = 0; at < bytes; at++) if (text[at] === NEWLINE) count += 1;
+    return Math.min(count, lines);
   }
 
   /** Whether a reader is waiting for the limit, or is between two waits. */

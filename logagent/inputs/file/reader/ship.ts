@@ -186,7 +186,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     }
     const { starts, ends } = roomFor(
       chunk,
-      { pipeline, linesMax: pipeline.linesPerRun(origin.path) },
+      { pipeline, linesMax: pipeline.linesPerRun(origin.path), from: offset - base },
       shipping,
     );
     const input = {
@@ -266,12 +266,17 @@ async function allowedByRate(rateLimit: RateLimit, clock: Clock, signal: AbortSi
 
 /** Limits the lines of one delivery to the rate limit's allowance. It allows at most `linesMax`. */
 function roomFor(
-  { starts, ends }: Chunk,
-  { pipeline, linesMax }: { readonly pipeline: LinePipeline; readonly linesMax: number },
+  { bytes, starts, ends }: Chunk,
+  {
+    pipeline,
+    linesMax,
+    from,
+  }: { readonly pipeline: LinePipeline; readonly linesMax: number; readonly from: number },
   { rateLimit, context }: Shipping,
 ): Pick<Chunk, "starts" | "ends"> {
   if (rateLimit === undefined && linesMax >= starts.length) return { starts, ends };
-  const allowed = rateLimit?.allowance(context.deps.clock.monotonicMs()).lines ?? Number.POSITIVE_INFINITY;
+  const allowed =
+    rateLimit?.linesOf(bytes.subarray(from), context.deps.clock.monotonicMs()) ?? Number.POSITIVE_INFINITY;
   const lines = Math.min(Math.max(Math.min(allowed, linesMax), pipeline.capacityMin), starts.length);
   return { starts: starts.subarray(0, lines), ends: ends.subarray(0, lines) };
 }

@@ -260,6 +260,20 @@ suite("TailSource with rules", () => {
     assert.equal(offsetOf(fixture), lines.join("\n").length + 1);
   });
 
+  test("spreads the lines over time under a limit on bytes, instead of shipping a chunk at once", async () => {
+    await using fixture = await SourceFixture.open();
+    writeFileSync(fixture.path("a.log"), `${"x".repeat(255)}\n`.repeat(1_000));
+    const running = start(fixture, { rateLimit: { bytesPerSecond: 1024 } });
+    await running.source.poll();
+    for (let allowed = 4; allowed <= 20; allowed += 1) {
+      await until(() => fixture.sink.lines().length >= allowed);
+      for (let i = 0; i < 20; i++) await setImmediate();
+      assert.equal(fixture.sink.lines().length, allowed);
+      fixture.clock.advance(250);
+    }
+    await fixture.stop(running);
+  });
+
   test("ships an unfinished line only as far as it has read it, even under a rate limit", async () => {
     await using fixture = await SourceFixture.open();
     const running = start(fixture, { rateLimit: { linesPerSecond: 100 } });
