@@ -7,7 +7,7 @@ import { systemRandom as random } from "../base/random.ts";
 import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import { type AgentConfig, isStandalone } from "../conf/agent/config.ts";
-import { configOfSink } from "../conf/agent/sinks.ts";
+import { configOfSink, sinkNames } from "../conf/agent/sinks.ts";
 import { qualifiedTopic } from "../conf/collect/sink-names.ts";
 import type { Variables } from "../conf/collect/variables.ts";
 import { problem } from "../conf/diagnostics/problems.ts";
@@ -18,13 +18,14 @@ import { linuxMachine } from "./control/identity/linux-machine.ts";
 import type { QueryDeps } from "./control/queries/handle-query.ts";
 import type { QueryHandler } from "./control/queries/responder.ts";
 import { Taps } from "./control/queries/taps.ts";
-import type { AgentView, Condition } from "./control/status/agent-view.ts";
+import type { AgentView } from "./control/status/agent-view.ts";
 import { buildStatus } from "./control/status/build-status.ts";
 import { NO_CONFIG } from "./control/status/config-state.ts";
 import { RetryingStatusServer } from "./control/status/http-server.ts";
 import { type AgentMetrics, createMetrics } from "./control/status/metrics.ts";
 import { statusLine } from "./control/status/readiness.ts";
 import { SilenceDetector } from "./control/status/silence-detector.ts";
+import { SlowSink } from "./control/status/slow-sink.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
 import { clientIdOf } from "./outputs/kafka/producer-settings.ts";
@@ -113,11 +114,15 @@ export async function runAgent(
     log,
   });
   const silence = new SilenceDetector();
-  const conditions = (): readonly Condition[] => [
+  const slowSink = new SlowSink(
+    Math.max(...sinkNames(config).map((name) => configOfSink(config, name).sink.transactions.lingerMs)),
+  );
+  const conditions: AgentView["conditions"] = (tasks) => [
     ...[member, folder, http, sinks].flatMap((part) => part?.conditions ?? []),
     ...(throttling.isActive
       ? [problem("kafka-throttled", { clientId: clientIdOf(throttled, { variables }) })]
       : []),
+    ...slowSink.sample(tasks, sinks),
     ...silence.sample({
       linesAcked: sinks.linesAcked,
       digest: view.config().applied?.digest,
@@ -126,7 +131,7 @@ export async function runAgent(
   ];
   const sinkErrors = (): number => metrics.sinkErrors;
   const view = viewOf(config, { member, sinks, memory, conditions, sinkErrors });
-  const metrics: AgentMetrics = createMetrics(view, sinks, throttling);
+  const metrics: AgentMetrics = createMetrics(view, throttling);
   const http =
     config.http === "off"
       ? undefined

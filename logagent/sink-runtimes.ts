@@ -7,7 +7,7 @@ import type { AgentView, Condition } from "./control/status/agent-view.ts";
 import type { SinkObserver } from "./outputs/options.ts";
 import type { TopicStatus } from "./outputs/output.ts";
 import { openFilesLimit } from "./runtime/open-files-limit.ts";
-import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus } from "./runtime/task.ts";
+import { addCounts, type InputTask, NO_COUNTS, type TaskStatus } from "./runtime/task.ts";
 import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
 
 export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer"> {
@@ -78,7 +78,8 @@ export class SinkRuntimes implements AsyncDisposable {
     | "checkpointFailure"
     | "hasLostCheckpoints"
     | "newestLosses"
-    | "lossesWithoutTask"
+    | "recentBytesLost"
+    | "countsWithoutTask"
     | "inFlight"
   > {
     const all = this.#all;
@@ -97,12 +98,14 @@ export class SinkRuntimes implements AsyncDisposable {
       hasLostCheckpoints: all.some((one) => one.checkpoints.lostEverything),
       newestLosses: () =>
         all.flatMap((one) => one.checkpoints.newestLosses).sort((a, b) => b.noticedAtMs - a.noticedAtMs),
-      lossesWithoutTask: () =>
-        sums(
-          all.map((one) => one.checkpoints.lossesWithoutTask),
-          "bytesLost",
-          "lossesUnknown",
-        ),
+      recentBytesLost: () => all.reduce((sum, one) => sum + one.checkpoints.recentBytesLost, 0),
+      countsWithoutTask: () =>
+        all
+          .flatMap((one) => [
+            one.supervisor.endedCounts,
+            { ...NO_COUNTS, ...one.checkpoints.lossesWithoutTask },
+          ])
+          .reduce(addCounts, NO_COUNTS),
       inFlight: () =>
         sums(
           all.map(({ sink }) => sink),
@@ -125,10 +128,6 @@ export class SinkRuntimes implements AsyncDisposable {
         rotatedFiles: () => task.rotatedFiles?.() ?? [],
       })),
     );
-  }
-
-  get endedCounts(): TaskCounts {
-    return this.#all.reduce((sum, { supervisor }) => addCounts(sum, supervisor.endedCounts), NO_COUNTS);
   }
 
   get linesAcked(): number {

@@ -28,6 +28,15 @@ export const STATUS_VARIABLE_CHARACTERS_MAX = 100;
  */
 export const STATUS_AGE_MAX_MS = 660_000;
 
+/** A sink is slow if a line has been unacknowledged for longer. */
+export const SINK_SLOW_MS = 10_000;
+
+/** A sink that keeps up acknowledges a line within this time. */
+export const KEEPS_UP_MS_MAX = 2_000;
+
+/** An older loss is only a note. `logagent audit` still lists it. */
+export const LOSS_RECENT_MS = 24 * 3_600_000;
+
 const count = z.int().min(0);
 
 /** Identifies one agent process, to distinguish agents with the same identity. */
@@ -134,7 +143,7 @@ export const agentStatusSchema = z.object({
     /** Warnings about the applied config. Absent if there are none, and for older agents. */
     warnings: z.array(z.string()).optional(),
   }),
-  /** Sums over all tasks. Byte counts are file bytes including newlines. Counters start with the process. */
+  /** Sums over the running tasks, but the losses are all since the process started. Byte counts include newlines. */
   totals: z.object({
     tasks: count,
     files: count,
@@ -156,6 +165,8 @@ export const agentStatusSchema = z.object({
   worst: z.array(statusTaskSchema).max(STATUS_WORST_TASKS_MAX),
   /** Newest first, including earlier runs. Absent for older agents. */
   losses: z.array(statusLossSchema).max(STATUS_LOSSES_MAX).optional(),
+  /** The bytes lost within {@link LOSS_RECENT_MS}, also in earlier runs. Absent if there are no `losses`, and for older agents. */
+  recentBytesLost: count.optional(),
   /** The tasks with the highest share of parse failures since they started. Absent if there are none. */
   parseFailures: z.array(z.object({ path: z.string(), failures: count, records: count })).optional(),
   /** The collect config fields that this agent supports. */

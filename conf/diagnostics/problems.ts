@@ -206,6 +206,14 @@ const AGENT = {
       `Kafka is throttling client ID ${clientId}: a quota is exceeded`,
     advice: `raise the quota; if several agents share the client ID, and so the quota, set sink.clientId to logagent-\${ip} in the agent config`,
   },
+  "sink-slow": {
+    severity: "warning",
+    summary:
+      "A line has been unacknowledged for more than ten seconds, although the sink reports no error. A frozen broker looks like this until a request times out. This clears when the sink keeps up again.",
+    message: ({ topic, waited }: { topic: string | undefined; waited: string }) =>
+      `${topic === undefined ? "the sink" : `topic ${topic}`} is slow: a line has been unacknowledged for ${waited}`,
+    advice: "check the brokers, and the network between them and this host",
+  },
   "folder-lock-weak": {
     severity: "warning",
     summary: "The lock on the data directory does not protect it from an agent in another container.",
@@ -973,13 +981,6 @@ const FLEET = {
     summary: "A file was truncated or rewritten. Lines written just before that may be lost.",
     message: loss,
     advice: "to rule out loss, rotate by renaming instead of truncating",
-  },
-  "sink-slow": {
-    severity: "warning",
-    summary: "Console only: a line has been unacknowledged for more than ten seconds.",
-    message: ({ topic, waited }: { topic: string | undefined; waited: string }) =>
-      `${topic === undefined ? "the sink" : `topic ${topic}`} is slow: a line has been unacknowledged for ${waited}`,
-    advice: "check the brokers, and the network between them and this host",
   },
   "rate-limited": {
     severity: "warning",

@@ -1,6 +1,11 @@
 /** Host health and backlog diagnosis, shared by the Fleet and Host views. */
 
-import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
+import {
+  type AgentStatus,
+  KEEPS_UP_MS_MAX,
+  SINK_SLOW_MS,
+  type StatusTask,
+} from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { definitionFor, type Finding, finding } from "../../../ctl/fleet/agents/findings.ts";
 import type { ReadableFinding } from "../../../ctl/fleet/agents/readable-findings.ts";
@@ -8,12 +13,10 @@ import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { formatBytes, formatSeconds } from "../../../ctl/format/go-text.ts";
 import type { Health } from "../../protocol/fleet.ts";
 
-/** A host is behind if a line has waited this long, or if shipping its backlog would take this long. */
-export const LAG_MS_MAX = 10_000;
+/** A host is behind if shipping its backlog would take this long. */
+const LAG_MS_MAX = 10_000;
 /** A smaller amount isn't a backlog: a quiet host has this much in flight after one burst. */
 const BACKLOG_BYTES_MIN = 256 * 1024;
-/** If acknowledgements take longer, the backlog is blamed on the destination. */
-const KEEPS_UP_MS_MAX = 2_000;
 
 type LagTask = Pick<StatusTask, "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate">;
 type LagStats = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly worst: readonly LagTask[] };
@@ -33,13 +36,18 @@ export function lagOf({ totals, worst, linesPerSecond = 0 }: LagStats): Finding 
   const [furthest] = worst.toSorted((a, b) => b.bytesBehind - a.bytesBehind);
   const [longest] = worst.toSorted((a, b) => (b.oldestUnackedAgeMs ?? 0) - (a.oldestUnackedAgeMs ?? 0));
   const waitMs = totals.oldestUnackedAgeMs;
-  if (waitMs > LAG_MS_MAX) return slowDestination(longest?.topic, waitMs);
+  if (waitMs > SINK_SLOW_MS) return slowDestination(longest?.topic, waitMs);
   const bytesPerMs = ((linesPerSecond / 1000) * totals.bytesAcked) / Math.max(1, totals.linesAcked);
   if (totals.bytesBehind <= Math.max(BACKLOG_BYTES_MIN, bytesPerMs * LAG_MS_MAX)) return undefined;
   if (furthest?.isHeldByRate) return heldByRate(furthest);
   if (waitMs > KEEPS_UP_MS_MAX) return slowDestination(longest?.topic, waitMs);
   const bytes = formatBytes(furthest?.bytesBehind ?? totals.bytesBehind);
   return finding(problem("read-backlog", { path: furthest?.path, backlog: bytes }));
+}
+
+/** The agent's `sink-slow` flag is replaced by the console's own finding, which has the current waiting time. */
+export function withoutSlowFlag(findings: readonly Finding[], lag: Finding | undefined): readonly Finding[] {
+  return findings.filter(({ code }) => code !== "sink-slow" || lag?.code !== "sink-slow");
 }
 
 export function slowDestination(topic: string | undefined, waitMs: number): Finding {

@@ -3,6 +3,7 @@
 import { z } from "zod";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
+import { SINK_SLOW_MS } from "../../../conf/diagnostics/agent-status.ts";
 import { severityRank } from "../../../conf/diagnostics/problems.ts";
 import { TASK_FILES_MAX, type TaskProgress } from "../../../conf/fleet/tasks-query.ts";
 import { agentTasks } from "../../../ctl/fleet/agents/agent-tasks.ts";
@@ -13,7 +14,7 @@ import { shownVariables } from "../../../ctl/fleet/hosts.ts";
 import { formatBytes } from "../../../ctl/format/go-text.ts";
 import type { HostTask } from "../../protocol/host.ts";
 import type { TaskPoll } from "./agent-query.ts";
-import { heldByRate, LAG_MS_MAX, slowDestination } from "./health.ts";
+import { heldByRate, slowDestination } from "./health.ts";
 import { taskPaths } from "./task-paths.ts";
 
 const NO_FILE = "waiting for file";
@@ -127,7 +128,7 @@ function classifyTask(
       isHeldByRate ? "rate limited" : "lagging",
       heldByRate({ path, bytesBehind, isHeldByRate }, limitText(limit)),
     ];
-  if (oldestUnackedAgeMs > LAG_MS_MAX && problems.length === 0)
+  if (oldestUnackedAgeMs > SINK_SLOW_MS && problems.length === 0)
     return ["lagging", slowDestination(task.topic, oldestUnackedAgeMs)];
   return [state === "well" ? "running" : state];
 }
@@ -152,6 +153,8 @@ function linesPerSecond(poll: TaskPoll): ReadonlyMap<string, number> {
   return new Map(
     response.tasks.flatMap((task) => {
       const lines = task.linesAcked - (earlier.get(taskKey(task)) ?? Number.POSITIVE_INFINITY);
+      // A task that waits for its rate limit is shipping, but in bursts that are too rare to measure.
+      if (lines === 0 && task.isHeldByRate === true) return [];
       return lines >= 0 && seconds > 0 ? [[taskKey(task), lines / seconds] as const] : [];
     }),
   );

@@ -10,7 +10,7 @@ import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../../protocol/host.ts";
 import type { TaskPoll } from "./agent-query.ts";
-import { consoleWording, healthOf, lagOf } from "./health.ts";
+import { consoleWording, healthOf, lagOf, withoutSlowFlag } from "./health.ts";
 import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
 
 const TASKS_SHOWN_MAX = 200;
@@ -113,7 +113,8 @@ function findingsOf(
   explanation: Explanation,
   { tasks, lag }: { readonly tasks: readonly KnownTask[]; readonly lag: Finding | undefined },
 ): HostFinding[] {
-  const { findings, status } = report;
+  const { status } = report;
+  const findings = withoutSlowFlag(report.findings, lag);
   const reportedMissing = new Set(
     status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])),
   );

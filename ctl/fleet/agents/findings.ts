@@ -3,6 +3,7 @@
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import {
   type AgentStatus,
+  LOSS_RECENT_MS,
   STATUS_AGE_MAX_MS,
   type StatusLoss,
 } from "../../../conf/diagnostics/agent-status.ts";
@@ -40,8 +41,6 @@ export interface Finding {
   readonly consoleText?: string;
 }
 
-/** An older loss is downgraded to a note. `logagent audit` still lists it. */
-const LOSS_RECENT_MS = 24 * 3_600_000;
 /** Limit on the paths listed for one shared problem. */
 const PATHS_SHOWN_MAX = 3;
 /** Loss reasons are stored names. These are expected with logrotate's copytruncate. */
@@ -198,14 +197,49 @@ function certainFirst(losses: readonly StatusLoss[]): StatusLoss[] {
   return losses.toSorted((a, b) => Number(a.to === "unknown") - Number(b.to === "unknown"));
 }
 
-function lossFinding(loss: StatusLoss, { asOf }: AgentStatus): Finding {
+/** The finding stands for all losses, so it starts with their total if that is more than this one. */
+function lossFinding(loss: StatusLoss, status: AgentStatus): Finding {
   const lost = lossProblem(loss);
   const { bytes, path, reason, at } = lost.params;
   const unknown = `${lost.params.isFile ? "possibly lost data" : "lost messages"} from ${path}`;
   const what = bytes === undefined ? unknown : `lost ${formatBytes(bytes)} of ${path}`;
   const consoleText = `${what}: ${describeLossReason(reason)}, detected ${at.slice(0, 16).replace("T", " ")} UTC`;
-  const isOld = asOf !== undefined && Date.parse(asOf) - Date.parse(at) > LOSS_RECENT_MS;
-  return { ...finding(lost), consoleText, ...(isOld && { severity: "note" }) };
+  if (!isRecent(loss, status)) return { ...finding(lost), consoleText, severity: "note" };
+  const { totalBytes, total } = lossTotal(status);
+  const isKnownRecent = lost.code === "data-lost" || status.recentBytesLost !== undefined;
+  if (totalBytes <= (bytes ?? 0) || !isKnownRecent) return { ...finding(lost), consoleText };
+  // Later truncations may have pushed the records with a size out of the status.
+  const found = finding(problem("data-lost", lost.params));
+  return {
+    ...found,
+    params: { ...found.params, totalBytes },
+    problem: `${total}; most recently ${lost.message}`,
+    consoleText: `${total}; most recently ${consoleText}`,
+  };
+}
+
+function isRecent({ at }: StatusLoss, { asOf }: AgentStatus): boolean {
+  return asOf === undefined || Date.parse(asOf) - Date.parse(at) <= LOSS_RECENT_MS;
+}
+
+/** An agent before 0.4.0 has only a counter that starts with its tasks, and its newest records. */
+function lossTotal(status: AgentStatus): { readonly totalBytes: number; readonly total: string } {
+  const { recentBytesLost, totals, losses = [], startedAt } = status;
+  if (recentBytesLost !== undefined)
+    return {
+      totalBytes: recentBytesLost,
+      total: `lost ${formatBytes(recentBytesLost)} in the last 24 hours`,
+    };
+  const bytesOf = (some: readonly StatusLoss[]) =>
+    some.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
+  const recent = losses.filter((loss) => isRecent(loss, status));
+  const earlier = recent.filter(({ at }) => Date.parse(at) < Date.parse(startedAt));
+  // If a listed record is old, the list has all recent ones.
+  const totalBytes = Math.max(
+    bytesOf(recent),
+    recent.length < losses.length ? 0 : totals.bytesLost + bytesOf(earlier),
+  );
+  return { totalBytes, total: `lost at least ${formatBytes(totalBytes)}` };
 }
 
 function sharedTaskFindings({ worst }: AgentStatus): Finding[] {

@@ -3,7 +3,7 @@ import type { AgentInstance } from "../../../conf/diagnostics/agent-status.ts";
 import type { FlagCode, Problem } from "../../../conf/diagnostics/problems.ts";
 import type { TopicStatus, TransactionCounts } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
-import type { TaskStatus } from "../../runtime/task.ts";
+import type { TaskCounts, TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import type { ConfigState } from "./config-state.ts";
 
@@ -46,13 +46,16 @@ export interface AgentView {
   readonly hasLostCheckpoints: boolean;
   /** The last few losses, newest first. */
   newestLosses(): readonly LossRecord[];
-  /** Losses of files that no task owned any more. */
-  lossesWithoutTask(): Pick<TaskStatus, "bytesLost" | "lossesUnknown">;
+  /** The bytes lost in the last day, also in earlier runs. */
+  recentBytesLost(): number;
+  /** What the running tasks don't count: the counts of ended tasks, and losses of files that no task owned any more. */
+  countsWithoutTask(): TaskCounts;
   /** Lines that the sink has accepted and that are not acknowledged. */
   inFlight(): InFlight;
   /** Undefined if `memory.max` is not set. */
   memory(): MemoryState | undefined;
   /** Another live agent has the same identity. */
   hasIdentityConflict(): boolean;
-  conditions(): readonly Condition[];
+  /** Takes the result of `tasks()`, which is costly with many files. */
+  conditions(tasks: readonly TaskStatus[]): readonly Condition[];
 }

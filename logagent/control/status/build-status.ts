@@ -21,7 +21,7 @@ import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
 import type { TopicStatus } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
-import type { TaskStatus } from "../../runtime/task.ts";
+import type { TaskCounts, TaskStatus } from "../../runtime/task.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
@@ -38,6 +38,7 @@ const SECRET_NAME = /pass|pwd|secret|token|credential|auth|key/i;
 export function buildStatus(view: AgentView): AgentStatus {
   const { applied, failed, groups } = view.config();
   const tasks = view.tasks();
+  const losses = newestLosses(view, tasks);
   return {
     version: view.version,
     ip: view.ip,
@@ -56,21 +57,22 @@ export function buildStatus(view: AgentView): AgentStatus {
       ...(failed && { failed: { ...failed, reason: truncated(failed.reason) } }),
       ...(applied?.warnings && { warnings: shownWarnings(applied.warnings) }),
     },
-    totals: { ...totalsOf(tasks), sinkErrors: view.sinkErrors() },
+    totals: { ...totalsOf(tasks, view.countsWithoutTask()), sinkErrors: view.sinkErrors() },
     worst: worstOf(tasks, view),
-    losses: newestLosses(view, tasks),
+    losses,
+    ...(losses.length > 0 && { recentBytesLost: view.recentBytesLost() }),
     ...parseFailuresOf(tasks),
     knownFields: [...LIST_FIELDS],
     features: [HISTORY_FEATURE, HISTORY_TOPICS_FEATURE, REPLAY_TIMES_FEATURE],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
-    ...detailsOf(view),
+    ...detailsOf(view, tasks),
   };
 }
 
 /** The messages that go with the flags. */
-export function detailsOf(view: AgentView): Pick<AgentStatus, "details"> {
-  const details = view.conditions().map(({ code, message }) => [code, truncated(message)]);
+export function detailsOf(view: AgentView, tasks: readonly TaskStatus[]): Pick<AgentStatus, "details"> {
+  const details = view.conditions(tasks).map(({ code, message }) => [code, truncated(message)]);
   return details.length === 0 ? {} : { details: Object.fromEntries(details) };
 }
 
@@ -137,7 +139,7 @@ function statusLoss({
   return { path: truncated(path), from, to, reason, at: new Date(noticedAtMs).toISOString() };
 }
 
-function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
+function totalsOf(tasks: readonly TaskStatus[], others: TaskCounts): AgentStatus["totals"] {
   const sum = (countOf: (task: TaskStatus) => number) =>
     tasks.reduce((total, task) => total + countOf(task), 0);
   return {
@@ -147,8 +149,8 @@ function totalsOf(tasks: readonly TaskStatus[]): AgentStatus["totals"] {
     bytesAcked: sum((task) => task.bytesAcked),
     linesAcked: sum((task) => task.linesAcked),
     bytesBehind: sum((task) => task.bytesBehind),
-    bytesLost: sum((task) => task.bytesLost),
-    lossesUnknown: sum((task) => task.lossesUnknown),
+    bytesLost: others.bytesLost + sum((task) => task.bytesLost),
+    lossesUnknown: others.lossesUnknown + sum((task) => task.lossesUnknown),
     oldestUnackedAgeMs: Math.round(
       tasks.reduce((oldest, task) => Math.max(oldest, task.oldestUnackedAgeMs), 0),
     ),
@@ -217,7 +219,7 @@ type Flag = FlagCode | `${FlagCode}:${string}`;
 /** The agent-wide problems. */
 export function flagsOf(view: AgentView, tasks: readonly TaskStatus[]): readonly Flag[] {
   const { applied, storeIsOlder, saveFailure } = view.config();
-  const flags: Flag[] = view.conditions().map(({ code }) => code);
+  const flags: Flag[] = view.conditions(tasks).map(({ code }) => code);
   if (view.hasIdentityConflict()) flags.push("identity-conflict");
   if (applied?.origin === "disk") flags.push("config-from-disk");
   if (storeIsOlder) flags.push("store-older-than-config");

@@ -2,7 +2,7 @@ import type { StatusSource } from "../../../conf/diagnostics/agent-status.ts";
 import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { addCounts, NO_COUNTS, type TaskCounts, type TaskStatus } from "../../runtime/task.ts";
+import { addCounts, type TaskCounts, type TaskStatus } from "../../runtime/task.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";
@@ -11,8 +11,6 @@ import { escapeLabel } from "./task-metrics.ts";
 interface Scrape {
   readonly view: AgentView;
   readonly tasks: readonly TaskStatus[];
-  /** Totals of the tasks that have ended. */
-  readonly ended: TaskCounts;
 }
 
 interface Series {
@@ -200,8 +198,8 @@ function seriesText({ labels, value }: Series): string {
   return `{${Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`)}} ${value}`;
 }
 
-function countsOf({ view, tasks, ended }: Scrape): TaskCounts {
-  return tasks.reduce(addCounts, addCounts(ended, { ...NO_COUNTS, ...view.lossesWithoutTask() }));
+function countsOf({ view, tasks }: Scrape): TaskCounts {
+  return tasks.reduce(addCounts, view.countsWithoutTask());
 }
 
 function listsOf(view: AgentView): readonly StatusSource[] {

@@ -115,7 +115,7 @@ function tasksOf(view: AgentView) {
     instance: view.instance,
     config: { ...config, applied: applied && { ...applied, paths: undefined } },
     flags: flagsOf(view, tasks),
-    ...detailsOf(view),
+    ...detailsOf(view, tasks),
     memory: view.memory(),
     tasks: tasks.map((task) => ({
       ...task,

@@ -1,5 +1,4 @@
 import type { Registry } from "prom-client";
-import { NO_COUNTS } from "../../runtime/task.ts";
 import type { AgentView } from "./agent-view.ts";
 import { hostMetricsText } from "./host-metrics.ts";
 import type { SinkErrors } from "./metrics-registry.ts";
@@ -17,11 +16,7 @@ export interface AgentMetrics {
 }
 
 /** prom-client is loaded at the first scrape, so it costs nothing if there is none. */
-export function createMetrics(
-  view: AgentView,
-  supervisor = { endedCounts: NO_COUNTS },
-  throttling = { totalMs: 0 },
-): AgentMetrics {
+export function createMetrics(view: AgentView, throttling = { totalMs: 0 }): AgentMetrics {
   const sinkErrors = new Map<string, SinkErrors>();
   let registry: Registry | undefined;
   return {
@@ -30,9 +25,9 @@ export function createMetrics(
       const { createRegistry } = await import("./metrics-registry.ts");
       registry ??= createRegistry(view, () => sinkErrors.values(), throttling);
       const ofRegistry = await registry.metrics();
-      // Read both in one tick: a task that ended in between would count twice, or not at all.
-      const [tasks, ended] = [view.tasks(), supervisor.endedCounts];
-      return [ofRegistry, hostMetricsText({ view, tasks, ended }), taskMetricsText(tasks)].join("\n");
+      // Nothing may be awaited from here on: a task that ended meanwhile would count twice.
+      const tasks = view.tasks();
+      return [ofRegistry, hostMetricsText({ view, tasks }), taskMetricsText(tasks)].join("\n");
     },
     get sinkErrors() {
       return sinkErrors.values().reduce((sum, { count }) => sum + count, 0);

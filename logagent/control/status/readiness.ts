@@ -38,7 +38,7 @@ export function readinessNotes(view: AgentView): readonly string[] {
   const shown = reasons.length < topics ? [...new Set(reasons)].slice(0, WAITING_SHOWN_MAX) : [];
   return [
     ...storeNotes(view),
-    ...messagesOf(view.conditions()),
+    ...messagesOf(view.conditions(view.tasks())),
     ...shown.map((reason) => `${reasons.length} of ${topics} topics blocked: ${reason}`),
   ];
 }

@@ -4,7 +4,11 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import { InvariantError } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { AgentStatus, StatusTask } from "../../../conf/diagnostics/agent-status.ts";
+import {
+  type AgentStatus,
+  KEEPS_UP_MS_MAX,
+  type StatusTask,
+} from "../../../conf/diagnostics/agent-status.ts";
 import { untilAlignedMs } from "../../../store/client/align.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ignoreRefusal } from "../../../store/client/client-error.ts";
@@ -86,6 +90,8 @@ export class StatusWriter {
   /** When due stats will be written. It is aligned with other agents' writes. */
   #alignedAtMs: number | undefined;
   #alertUntilMs = 0;
+  /** When changed flags were last written. */
+  #flagsAtMs = 0;
   readonly #rival: RivalKey;
   readonly #rate = new LineRate();
   readonly #requested: RequestedSchedule;
@@ -175,7 +181,7 @@ export class StatusWriter {
     if (next.config !== this.#written?.config)
       for (const budget of Object.values(this.#budgets)) budget.fill();
     if (!(await this.#write(encodeStatus({ ...status, linesPerSecond }), lease, signal))) return false;
-    if (next.flags !== this.#written?.flags) this.#alertUntilMs = 0;
+    if (next.flags !== this.#written?.flags) [this.#alertUntilMs, this.#flagsAtMs] = [0, atMs];
     if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
     if (isUrgent) this.#settledAtMs = atMs + SETTLE_MS;
     const statsAtMs = atMs + STATS_MS * (1 + JITTER * random.next());
@@ -216,7 +222,7 @@ export class StatusWriter {
   #isUrgent(next: Pick<Written, "lease" | "config" | "flags">, atMs: number): boolean {
     const written = this.#written;
     if (written === undefined || next.lease !== written.lease || next.config !== written.config) return true;
-    return next.flags !== written.flags && (atMs < this.#alertUntilMs || atMs - written.atMs >= FLAGS_MS);
+    return next.flags !== written.flags && (atMs < this.#alertUntilMs || atMs - this.#flagsAtMs >= FLAGS_MS);
   }
 
   async #write(value: Buffer, lease: bigint, signal: AbortSignal): Promise<boolean> {
@@ -261,7 +267,7 @@ export class StatusWriter {
 }
 
 /** Even an agent that keeps up has this much in flight. */
-const NORMAL_LAG = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: 2_000 } as const;
+const NORMAL_LAG = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: KEEPS_UP_MS_MAX } as const;
 
 /** Serializes the stats that an operator or a gate acts on. The result is constant while the agent ships normally. */
 function notableStats({ totals, worst, losses, parseFailures }: AgentStatus): string {

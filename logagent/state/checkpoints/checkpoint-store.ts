@@ -176,6 +176,10 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#losses.newest;
   }
 
+  get recentBytesLost(): number {
+    return this.#losses.recentBytes(this.#options.clock.wallMs());
+  }
+
   /** For inputs that have no state machine. A loss of known extent must end at the checkpoint's `seen`. */
   recordLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
     countLoss(checkpoint, loss);

@@ -3,6 +3,7 @@ import { errorCode } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { LOSS_RECENT_MS } from "../../../conf/diagnostics/agent-status.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointContent } from "../checkpoints/checkpoint-codec.ts";
 import { readError } from "../checkpoints/checkpoint-file.ts";
@@ -41,6 +42,8 @@ export class LossJournal {
   readonly #options: LossJournalOptions;
   #pending: JournaledLoss[] = [];
   #newest: readonly LossRecord[];
+  /** The bytes lost in each minute, by the time at which it ends. */
+  readonly #recent = new Map<number, number>();
   #lastNumber: number;
   #last: LossState;
 
@@ -49,6 +52,13 @@ export class LossJournal {
     this.#newest = known.slice(-LOSSES_NEWEST_MAX).reverse();
     this.#lastNumber = known.reduce((last, { number }) => Math.max(last, number), state.last);
     this.#last = state;
+    // A record outside this chain was written just before a crash, and the next run has reported its bytes again.
+    let number = state.last;
+    for (const loss of known.toReversed()) {
+      if (loss.number !== number) continue;
+      this.#countRecent(loss.noticedAtMs, weightOf(loss).bytes);
+      number = loss.after;
+    }
   }
 
   /** Resumes from the last loss in the checkpoints. Throws CodedError "ELOSSES_VERSION" or "EUNREADABLE". */
@@ -72,6 +82,12 @@ export class LossJournal {
   /** Newest first. */
   get newest(): readonly LossRecord[] {
     return this.#newest;
+  }
+
+  /** The bytes lost within {@link LOSS_RECENT_MS}, to the minute. */
+  recentBytes(nowMs: number): number {
+    for (const endMs of this.#recent.keys()) if (nowMs - endMs > LOSS_RECENT_MS) this.#recent.delete(endMs);
+    return this.#recent.values().reduce((total, bytes) => total + bytes, 0);
   }
 
   get state(): LossState {
@@ -103,6 +119,7 @@ export class LossJournal {
     }
     this.#last = { last: this.#lastNumber, totals };
     this.#newest = [lossRecord, ...this.#newest].slice(0, LOSSES_NEWEST_MAX);
+    this.#countRecent(noticedAtMs, weight.bytes);
     return lossRecord;
   }
 
@@ -113,6 +130,11 @@ export class LossJournal {
     await this.#appendBytes(Buffer.concat(batch.map(encodeLoss)));
     // A loss that absorbed others during the write is a new object, so it stays pending.
     this.#pending = this.#pending.filter((loss) => !batch.includes(loss));
+  }
+
+  #countRecent(atMs: number, bytes: number): void {
+    const endMs = Math.ceil(atMs / 60_000) * 60_000;
+    this.#recent.set(endMs, (this.#recent.get(endMs) ?? 0) + bytes);
   }
 
   async #appendBytes(bytes: Buffer): Promise<void> {

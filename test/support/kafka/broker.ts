@@ -14,6 +14,8 @@ export interface KafkaServer extends AsyncDisposable {
   stop(): Promise<void>;
   /** SIGKILL. Keeps the data for restart(). */
   kill(): Promise<void>;
+  /** SIGSTOP, until the result is disposed. Connections stay open, and get no response. */
+  freeze(): Disposable;
   /** Restarts on the same port and data, stopping it first if needed. */
   restart(): Promise<void>;
 }
@@ -118,6 +120,10 @@ class ExternalKafka implements KafkaServer {
     );
   }
 
+  freeze(): Disposable {
+    throw new Error(`The broker of ${this.#variable} is not ours to freeze: use startKafka({ own: true })`);
+  }
+
   restart(): Promise<void> {
     return Promise.reject(
       new Error(`The broker of ${this.#variable} is not ours to restart: use startKafka({ own: true })`),
@@ -170,6 +176,13 @@ class LocalKafka implements KafkaServer {
 
   async kill(): Promise<void> {
     await this.#process?.kill();
+  }
+
+  freeze(): Disposable {
+    const pid = this.#process?.pid;
+    if (pid === undefined) throw new Error("The broker has not been started");
+    process.kill(pid, "SIGSTOP");
+    return { [Symbol.dispose]: () => void process.kill(pid, "SIGCONT") };
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -190,7 +190,7 @@ function loss({ before, isBeforeKnown, now }: ObservedHost): string | undefined 
   if (now === undefined) return undefined;
   const known = new Set(before.losses?.map((one) => JSON.stringify(one)));
   const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)));
-  // Use the listed losses too: the total is a sum over tasks, so it drops when a task is removed.
+  // Use the listed losses too: before 0.4.0, the total is a sum over tasks, and drops when a task is removed.
   const listed = fresh.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
   const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, isBeforeKnown, now });
   const bytes = Math.max(rise, listed);

@@ -80,6 +80,33 @@ suite("statusFindings()", () => {
     assert.deepEqual(findingsOf({ flags: ["topic-waiting:t"] }), ["error topic-waiting:t"]);
   });
 
+  test("leads with the total of the losses, of which a status lists only the newest", () => {
+    const losses = [loss({ from: 0, to: 890_000 })];
+    assert.match(
+      findingsOf({ losses, recentBytesLost: 3_100_000 })[0] ?? "",
+      /^error lost 3\.1 MB in the last 24 hours; most recently lost 890000 bytes of \/a\.log/,
+    );
+    assert.match(findingsOf({ losses, recentBytesLost: 890_000 })[0] ?? "", /^error lost 890000 bytes/);
+    const truncations = Array(5).fill(loss({ to: "unknown" }));
+    assert.match(
+      findingsOf({ losses: truncations, recentBytesLost: 3_100_000 })[0] ?? "",
+      /^error lost 3\.1 MB/,
+    );
+    assert.match(findingsOf({ losses: truncations, recentBytesLost: 0 })[0] ?? "", /^note possibly lost/);
+  });
+
+  test("gives a lower bound of the total for an agent that reports none", () => {
+    const [earlier, ofThisRun] = ["03:00", "03:05"].map((time) =>
+      loss({ from: 0, to: 890_000, at: `2026-01-02T${time}:00.000Z` }),
+    );
+    const totals = { ...statusOf().totals, bytesLost: 3_100_000 };
+    assert.match(
+      findingsOf({ totals, losses: [ofThisRun!, earlier!] })[0] ?? "",
+      /^error lost at least 4\.0 MB;/,
+    );
+    assert.match(findingsOf({ losses: [earlier!, earlier!] })[0] ?? "", /^error lost at least 1\.8 MB;/);
+  });
+
   test("reports a certain loss as an error for a day, ahead of a possible copytruncate loss", () => {
     const perhaps = loss({ to: "unknown", reason: "truncated below what was read" });
     const known = loss({ path: "/b.log" });

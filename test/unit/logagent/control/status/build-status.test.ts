@@ -10,6 +10,7 @@ import { problem } from "../../../../../conf/diagnostics/problems.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
 import { unreadyReasons } from "../../../../../logagent/control/status/readiness.ts";
 import type { TopicStatus } from "../../../../../logagent/outputs/output.ts";
+import { NO_COUNTS } from "../../../../../logagent/runtime/task.ts";
 import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
 import { waitingTopic } from "../../../../support/fakes/waiting-topic.ts";
 import { APPLIED, agentView, taskStatus } from "./task-status.ts";
@@ -324,5 +325,14 @@ suite("unreadyReasons()", () => {
       name === "asked" ? waitingTopic("refused") : { kind: "unknown" };
     assert.deepEqual(unreadyReasons(agentView({ tasks, topic })), ["sink not reachable: refused"]);
     assert.deepEqual(unreadyReasons(agentView({ tasks, topic: () => ({ kind: "unknown" }) })), []);
+  });
+});
+
+test("buildStatus() keeps counting the losses of a task that has ended", () => {
+  const tasks = () => [taskStatus({ bytesLost: 5, lossesUnknown: 1 })];
+  const countsWithoutTask = () => ({ ...NO_COUNTS, bytesLost: 70, lossesUnknown: 2 });
+  assert.partialDeepStrictEqual(buildStatus(agentView({ tasks, countsWithoutTask })).totals, {
+    bytesLost: 75,
+    lossesUnknown: 3,
   });
 });

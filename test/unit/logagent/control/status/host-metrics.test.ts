@@ -10,8 +10,8 @@ import { APPLIED, agentView, taskStatus } from "./task-status.ts";
 
 /** The series whose names match, without `logagent_`. */
 function seriesOf(names: RegExp, fields: Partial<AgentView>, ended = NO_COUNTS): readonly string[] {
-  const view = agentView(fields);
-  const lines = hostMetricsText({ view, tasks: view.tasks(), ended }).match(/(?<=^logagent_).*/gm) ?? [];
+  const view = agentView({ countsWithoutTask: () => ended, ...fields });
+  const lines = hostMetricsText({ view, tasks: view.tasks() }).match(/(?<=^logagent_).*/gm) ?? [];
   return lines.filter((line) => names.test(line));
 }
 
@@ -84,7 +84,7 @@ suite("hostMetricsText()", () => {
 test("the losses of files that belong to no task count for the host", () => {
   const fields = {
     tasks: () => [taskStatus({ bytesLost: 5, lossesUnknown: 1 })],
-    lossesWithoutTask: () => ({ bytesLost: 70, lossesUnknown: 2 }),
+    countsWithoutTask: () => ({ ...NO_COUNTS, bytesLost: 70, lossesUnknown: 2 }),
   };
   assert.deepEqual(seriesOf(/^host_(?:bytes_lost|unknown_loss_records)_total/, fields), [
     "host_bytes_lost_total 75",

@@ -16,6 +16,7 @@ suite("publishedRules()", () => {
     ]);
     assert.deepEqual(publishedRules({ allow: ["/var/log/**"], variables }), {
       allow: ["/var/log/**"],
+      comparesWildcards: true,
       variables: { ip: "web1", env: "x".repeat(100) },
     });
   });
@@ -34,7 +35,9 @@ suite("publishedRules()", () => {
   });
 
   test("publishes nothing if the total exceeds 4 KiB", () => {
-    const allowOf = (bytes: number) => ["x".repeat(bytes - '{"allow":[""],"variables":{}}'.length)];
+    const allowOf = (bytes: number) => [
+      "x".repeat(bytes - '{"allow":[""],"comparesWildcards":true,"variables":{}}'.length),
+    ];
     assert.notEqual(publishedRules({ allow: allowOf(4096), variables: new Map() }), undefined);
     assert.equal(publishedRules({ allow: allowOf(4097), variables: new Map() }), undefined);
   });

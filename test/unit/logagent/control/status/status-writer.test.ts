@@ -360,6 +360,16 @@ suite("StatusWriter", () => {
       assert.equal(store.status().flags.includes("checkpoints-not-written"), view.flags);
     }));
 
+  test("writes a new flag at the next poll, even right after a write of the stats", () =>
+    withWriter(async ({ store, clock, view }) => {
+      await clock.advance(60_000);
+      view.bytes += 1;
+      for (const puts = store.puts; store.puts === puts; ) await clock.advance(100);
+      view.flags = true;
+      await clock.advance(5_000);
+      assert.deepEqual(store.status().flags, ["checkpoints-not-written"]);
+    }));
+
   test("writes the first flag after a config change within a second, and later ones at the usual rate", () =>
     withWriter(async ({ store, clock, writer, view }) => {
       view.config = { ...APPLIED, applied: { revision: 8, entries: 1, origin: "store" } };

@@ -1,6 +1,6 @@
 import type { AgentView } from "../../../../../logagent/control/status/agent-view.ts";
 import type { ConfigState } from "../../../../../logagent/control/status/config-state.ts";
-import type { TaskStatus } from "../../../../../logagent/runtime/task.ts";
+import { NO_COUNTS, type TaskStatus } from "../../../../../logagent/runtime/task.ts";
 
 /** The status of an idle task, with overrides. */
 export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {
@@ -58,7 +58,8 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     checkpointFailure: () => undefined,
     hasLostCheckpoints: false,
     newestLosses: () => [],
-    lossesWithoutTask: () => ({ bytesLost: 0, lossesUnknown: 0 }),
+    recentBytesLost: () => 0,
+    countsWithoutTask: () => NO_COUNTS,
     inFlight: () => ({ inFlightBytes: 0, heldBytes: 0, limitBytes: 64 }),
     memory: () => undefined,
     hasIdentityConflict: () => false,

@@ -185,6 +185,21 @@ suite("the loss journal on disk", () => {
       const path = join(folder, "checkpoints");
       assert.equal(decodeCheckpoints(readFileSync(path), path).losses, 3);
       assert.equal((await open()).newestLosses[0]?.from, 70);
+      assert.equal((await open()).recentBytesLost, 30);
+    });
+
+    test("recentBytesLost covers the last 24 hours, across restarts", async () => {
+      const store = await open();
+      const checkpoint = createCheckpoint(store, 100);
+      for (let to = 100; to > 20; to -= 10)
+        store.recordLoss(checkpoint, { from: to - 10, to, reason: "rewritten in place" });
+      await store.close();
+      await clock.advance(23 * 3_600_000);
+      await using again = await open();
+      again.recordLoss([...again.all()][0] as Checkpoint, { from: 15, to: 20, reason: "rewritten in place" });
+      assert.equal(again.recentBytesLost, 85);
+      await clock.advance(2 * 3_600_000);
+      assert.equal(again.recentBytesLost, 5);
     });
 
     test("a full journal is rotated, and numbers and totals continue", async () => {
