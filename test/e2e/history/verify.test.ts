@@ -330,7 +330,9 @@ test("records before the log start offset are missing, although a fetch returns 
     const partitions = (await admin.fetchTopicOffsets(topic)).map((one) => ({ ...one, offset: "10" }));
     await admin.deleteTopicRecords({ topic, partitions });
   });
-  assert.deepEqual(rangesOf(await host.verify()), [{ from: 0, to: 70, records: 10, isExact: true }]);
+  const report = await host.verify();
+  assert.deepEqual(rangesOf(report), [{ from: 0, to: 70, records: 10, isExact: true }]);
+  assert.partialDeepStrictEqual(report.topics, [{ topics: [topic], records: 10, cause: "records-deleted" }]);
   assert.partialDeepStrictEqual(await host.verify("--repair"), { code: 0, repair: { records: 10 } });
 });
 
