@@ -1,5 +1,6 @@
 import { parseArgs } from "node:util";
 import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
 import { scenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
@@ -9,6 +10,7 @@ import { simulate } from "./simulation.ts";
  *
  *   npm run soak -- file-input --sequences 100000     until the total is 100,000 seeds
  *   MODEL_SEED=17 npm run soak -- file-input          one seed, shrunk if it fails; --whole prints it as it is
+ *   npm run soak -- file-input --count-from 50000     counts the failures of --sequences seeds by invariant, and keeps no total
  *
  * `--delivery exactly-once` has a total of its own.
  */
@@ -19,6 +21,7 @@ const { values } = parseArgs({
     minutes: { type: "string", default: "0" },
     delivery: { type: "string", default: "at-least-once" },
     total: { type: "string" },
+    "count-from": { type: "string" },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -41,7 +44,9 @@ const totalPath =
   values.total ?? `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}.json`;
 
 const { MODEL_SEED } = process.env;
-process.exitCode = await (MODEL_SEED === undefined ? runMany() : runOne(Number(MODEL_SEED)));
+const countFrom = values["count-from"];
+if (MODEL_SEED !== undefined) process.exitCode = await runOne(Number(MODEL_SEED));
+else process.exitCode = await (countFrom === undefined ? runMany() : countFailures(Number(countFrom)));
 
 async function runOne(seed: number): Promise<number> {
   const outcome = await simulate(scenarioOf(seed, delivery));
@@ -51,6 +56,20 @@ async function runOne(seed: number): Promise<number> {
   }
   console.log(report(values.whole ? outcome : await shrink(outcome)));
   return 1;
+}
+
+async function countFailures(firstSeed: number): Promise<number> {
+  const lastSeed = firstSeed + Number(values.sequences) - 1;
+  const invariants: string[] = [];
+  for (let seed = firstSeed; seed <= lastSeed; seed += 1) {
+    const { violation } = await simulate(scenarioOf(seed, delivery));
+    if (violation === undefined) continue;
+    invariants.push(invariantOf(violation));
+    console.log(`seed ${seed}: ${invariants.at(-1)}`);
+  }
+  console.log(`${invariants.length} of the seeds ${firstSeed} to ${lastSeed} failed, ${delivery}`);
+  for (const [invariant, { length }] of Map.groupBy(invariants, String)) console.log(`${length}\t${invariant}`);
+  return invariants.length === 0 ? 0 : 1;
 }
 
 async function runMany(): Promise<number> {
