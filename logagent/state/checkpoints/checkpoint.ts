@@ -91,7 +91,9 @@ export interface Checkpoint extends FileIdentity {
   readonly cutBy?: LossReason;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
   readonly writtenAtMs?: number;
-  /** The mtime when the file may last have been truncated and got the same bytes again. An older copy has an earlier stream. */
+  /** The size that `stat` showed with that mtime. It includes preallocated zeros, and a read may have seen more since. */
+  readonly statSize?: number;
+  /** The mtime of the last write without growth that was reported as a possible loss. */
   readonly rewrittenAtMs?: number;
   /** The writer cycles through a set of names, and will truncate this file when it returns. That is not a loss. */
   readonly mayComeRound?: boolean;

@@ -21,7 +21,6 @@ const wait = { op: "wait", ms: 100 } as const;
 const write = (text: string) => ({ op: "append", text: `${text}\n` }) as const;
 const shipped = [write("one"), poll, { op: "ack all" }, poll] as const;
 const stopped = [...shipped, { op: "stop" }] as const;
-const rotateAway = { op: "rotate", noCreate: true } as const;
 
 const PAIRS: Record<Name, Pair> = {
   "a file that came and went unseen": {
@@ -65,14 +64,10 @@ const PAIRS: Record<Name, Pair> = {
     excused: [{ op: "truncate", keep: 0.5 }],
   },
   "a copy that is renamed to a log's path": {
+    delivery: "exactly-once",
     before: stopped,
     ordinary: [{ op: "truncate" }, { op: "append", log: "b.log", text: "one\n" }],
     excused: [{ op: "copytruncate" }, { op: "move back", log: "b.log" }],
-  },
-  "a copy of a file that disappeared before its truncation was seen": {
-    before: stopped,
-    ordinary: [{ op: "delete", staysOpen: true }, write("one"), rotateAway, write("two")],
-    excused: [{ op: "copytruncate" }, { op: "delete", staysOpen: true }, write("two")],
   },
   "a rewrite that looks like growth after a crash": {
     before: [...shipped, poll, poll],

@@ -74,13 +74,6 @@ export const EXCEPTIONS = {
 
     "a copy that is renamed to a log's path": ({ copyOf, inode }) =>
       copyOf !== undefined && inode.wasRelinked === true,
-
-    "a copy of a file that disappeared before its truncation was seen": ({ source }, history) => {
-      if (source?.kind !== "copy") return false;
-      const { inode, number } = source.content;
-      const later = history.world.contents.filter((next) => next.inode === inode && next.number > number);
-      return !history.isNearItsLog(inode.content) && later.every((next) => !history.of(next).wasStatted);
-    },
   },
 
   /** Two different lines arrive with the same `pos`. */

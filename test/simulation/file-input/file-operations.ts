@@ -107,6 +107,7 @@ export class FileOperations {
         break;
       case "truncate":
         this.#truncate(inode, op);
+        if (op.repeat === true) this.#repeat(old, inode);
         break;
       case "delete":
         this.#delete(path, op);

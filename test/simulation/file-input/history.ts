@@ -7,6 +7,7 @@ import type { Content } from "./content.ts";
 import type { Inode } from "./inode.ts";
 import type { Settings } from "./scenario.ts";
 import { showAsWorld } from "./shown-stats.ts";
+import { UnobservedChanges } from "./unobserved.ts";
 import { type FsWatcher, real } from "./watched-fs.ts";
 import type { World } from "./world.ts";
 
@@ -25,6 +26,7 @@ interface View {
 
 /** What happened to one content. Times are counts of operations (`at`) or of completed polls (`poll`). */
 export interface Trace {
+  readonly createdAt: number;
   readonly createdPoll: number;
   /** File times: of its creation, and of the last write while it was at a log's path. */
   readonly createdNs: bigint;
@@ -62,6 +64,7 @@ export interface Trace {
 export class History implements FsWatcher {
   readonly world: World;
   readonly settings: Settings;
+  readonly unobserved: UnobservedChanges;
   /** The number of the current operation. */
   now = 0;
   /** File system calls so far. */
@@ -93,6 +96,7 @@ export class History implements FsWatcher {
   constructor(world: World, settings: Settings) {
     this.world = world;
     this.settings = settings;
+    this.unobserved = new UnobservedChanges(world);
     this.#glob = compileGlob(world.path(settings.glob));
   }
 
@@ -107,7 +111,7 @@ export class History implements FsWatcher {
 
   of(content: Content): Trace {
     const trace = this.#traces.get(content) ?? {
-      ...{ createdPoll: this.#polls, liveSize: content.size },
+      ...{ createdAt: this.now, createdPoll: this.#polls, liveSize: content.size },
       ...{ createdNs: content.inode.ctimeNs, writtenNs: content.inode.mtimeNs },
       ...{
         seenSinceCrash: 0,
@@ -187,7 +191,8 @@ export class History implements FsWatcher {
     if (![...inode.paths].some((path) => isRotatedName(path, log))) return false;
     if (this.#isRewrite(content)) return false;
     // A compressed file is found if its original would have been.
-    if (source?.kind === "compressed" && (this.of(source.content).unreachableAt ?? this.now) < this.now)
+    const { createdAt } = this.of(content);
+    if (source?.kind === "compressed" && (this.of(source.content).unreachableAt ?? createdAt) < createdAt)
       return false;
     const live = this.world.at(log);
     if (live?.wasRelinked === true) return false;

@@ -2,55 +2,41 @@
 // fixed, and the scenario then moves to regressions.test.ts.
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { changeEvents } from "./faults.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
 import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
   append,
-  assertHolds,
   copytruncate,
   longLine,
   poll,
-  repeat,
   rotate,
   shipped,
   start,
   stop,
-  truncate,
 } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
 const ack = { op: "ack" } as const;
 
-/** `fault` says what the agent does wrong, and which evidence it could use. */
-function knownFault(name: string, fault: string, ...scenarios: readonly Scenario[]): void {
+/** `fault` says what the agent does wrong, and which evidence it could use. At least one scenario must break `invariant`, and none another. */
+function knownFault(name: string, invariant: string, fault: string, ...scenarios: readonly Scenario[]): void {
   test(name, async () => {
-    const runAll = async () => {
-      for (const scenario of scenarios) await assertHolds(scenario);
-    };
-    await assert.rejects(runAll, assert.AssertionError, `This bug seems to be fixed: ${fault}`);
+    const broken = new Set<string>();
+    for (const scenario of scenarios) {
+      const { violation } = await simulate(scenario);
+      if (violation !== undefined) broken.add(invariantOf(violation));
+    }
+    assert.notEqual(broken.size, 0, `This bug seems to be fixed: ${fault}`);
+    assert.deepEqual([...broken], [invariant]);
   });
 }
 
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
   knownFault(
-    "if it is renamed to an unknown name after a copytruncate",
-    "It takes the copy for the next file at the path, although the copy was never renamed.",
-    {
-      ops: [
-        { op: "create" },
-        poll,
-        { op: "rename", to: "first" },
-        append,
-        copytruncate,
-        append,
-        { op: "rename", to: "second" },
-      ],
-    },
-  );
-  knownFault(
     "if its lines were written just before it was shredded",
-    "It assumes that an idle rotated file has not grown, although it sees the overwrite and could report a possible loss.",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It assumes that an idle rotated file has not grown. A possible loss would be a false alarm for each file that logrotate shreds.",
     {
       ops: [
         ...shipped,
@@ -68,6 +54,7 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
 suite("not yet true: a copytruncate copy continues its file", () => {
   knownFault(
     "after a fenced agent resumes",
+    "a line has one file id",
     "It keeps its own id next to the committed one and ships the copy under it, although both have the same inode and fingerprint.",
     {
       delivery: "exactly-once",
@@ -90,25 +77,10 @@ suite("not yet true: a copytruncate copy continues its file", () => {
   );
 });
 
-suite("not yet true: repeated lines are shipped or reported", () => {
-  knownFault(
-    "if the file had repeated its lines before the first poll, and is truncated before the search",
-    "It resumes in the copy without a loss record, although the copy is older than the checkpoint.",
-    { ops: [{ ...append, lines: 4 }, repeat, poll, append, truncate] },
-  );
-  knownFault(
-    "in a new file, without creation times",
-    "It takes the new file for the old one after a remount, although its mtime has changed at the same size.",
-    {
-      hasBirthTimes: false,
-      ops: [...shipped, stop, { op: "rotate", repeat: true }, { op: "delete rotated" }],
-    },
-  );
-});
-
 suite("not yet true: there is no false alarm", () => {
   knownFault(
     "if a rotated file is renamed during the search for it",
+    "a range is reported only if it was lost",
     "It reports the file as gone, although a folder's mtime changed during the search.",
     ...Array.from({ length: 60 }, (_, afterCalls): Scenario => {
       const moveBack: Operation = { op: "poll", afterCalls, during: [{ op: "move back", log: "b.log" }] };
@@ -124,6 +96,7 @@ suite("not yet true: there is no false alarm", () => {
 suite("not yet true: a file keeps its id", () => {
   knownFault(
     "if a copy overwrites a former file of the image",
+    "a range is reported only if it was lost",
     "It takes the copy for a copy-up of the image's empty file, although it has another checkpoint's hashes.",
     {
       naming: "cyclic",
@@ -133,6 +106,7 @@ suite("not yet true: a file keeps its id", () => {
   );
   knownFault(
     "if it is copied up and then renamed",
+    "a line has one file id",
     "It does not recognize the file, although it has the checkpoint's hashes.",
     {
       hasImage: true,
@@ -144,6 +118,7 @@ suite("not yet true: a file keeps its id", () => {
 suite("not yet true: the files of a log keep their order", () => {
   knownFault(
     "if a deleted file holds the last descriptor",
+    "the files of a log arrive in order",
     "It reads the newer file first, because closing it would lose lines.",
     { openFilesMax: 1, ops: [append, poll, append, copytruncate, append, { op: "delete" }] },
   );
@@ -152,22 +127,8 @@ suite("not yet true: the files of a log keep their order", () => {
 suite("not yet true: seen bytes are shipped or in a loss record", () => {
   knownFault(
     "if a file is rewritten while its first page is unreadable",
+    "seen bytes are shipped or in a loss record",
     "It takes the rewrite for growth, although it could have hashed the readable end.",
     { ops: [longLine, { op: "fail reads", isLocal: true }, poll, { op: "truncate", refill: 1.5 }] },
   );
-});
-
-suite("not yet true: the oracle agrees with itself", () => {
-  test("it requires a loss record in one history and forbids it in another, although their disks are identical", async (t) => {
-    const before = [append, poll, { op: "delete" }] as const;
-    const run = (...ops: Operation[]) =>
-      simulate({ glob: "a.log", pauseMs: 0, ops: [...before, ...ops] }, { takesSnapshots: true });
-    const foreign = await run({ op: "append to foreign", name: "other.txt", text: "one\n" });
-    assert.match(String(foreign.violation), /a possible loss is reported only if one was possible/);
-    // An agent that stays silent fails in the other history.
-    changeEvents(t.mock, (event) => (event.kind === "streamsMissed" ? { kind: "observed", size: 0 } : event));
-    const rotated = await run({ op: "append", text: "one\n" }, { op: "rename", to: "other.txt" });
-    assert.match(String(rotated.violation), /unseen bytes are shipped or reported as a possible loss/);
-    assert.deepEqual(rotated.snapshots.slice(0, foreign.snapshots.length), foreign.snapshots);
-  });
 });

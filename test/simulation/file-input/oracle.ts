@@ -152,6 +152,7 @@ export class Oracle {
       // What is left of a shortened file is checked as a content of its own.
       const isOwed = (one: Content) =>
         !this.#contents.some(({ source }) => source?.kind === "shortened" && source.content === one) &&
+        !this.#isReportedRepeat(one.original) &&
         this.#findDebt(one, new ByteSet(line.length, Number.POSITIVE_INFINITY)) !== undefined;
       const owed = new Set(
         logs
@@ -159,9 +160,19 @@ export class Oracle {
           .map(({ original }) => original),
       );
       if (ids.size < owed.size)
-        return new Violation("repeated lines are shipped each time", `${ids.size} ids for ${[...owed]}`);
+        return new Violation("repeated lines are shipped or reported", `${ids.size} ids for ${[...owed]}`);
     }
     return undefined;
+  }
+
+  /** Whether it repeats lines whose file it has replaced, so that it can't be told from a copy, and a possible loss was reported. */
+  #isReportedRepeat({ inode, number, repeats }: Content): boolean {
+    const isRepeated = (one: Content) => one.copyOf === undefined && (one.repeats ?? one) === repeats;
+    const replaced = this.#contents.slice(0, number).filter((one) => isRepeated(one) && !one.exists);
+    const sinceAt = Math.min(...replaced.map((one) => this.#firstAtRisk(one)));
+    return this.losses.some(
+      ({ to, at, path }) => to === "unknown" && at >= sinceAt && inode.pastPaths.has(path),
+    );
   }
 
   #findDebt(content: Content, settled: ByteSet): Violation | undefined {
@@ -217,7 +228,7 @@ export class Oracle {
     }
   }
 
-  // 3. There are no false alarms.
+  // 3. There are no false alarms, except for a possible loss after a change that no agent could observe.
 
   /** Call when the agent is idle. */
   checkLosses(): void {
@@ -227,7 +238,7 @@ export class Oracle {
       if (loss.to === "unknown")
         this.#check(
           "a possible loss is reported only if one was possible",
-          ofPath.some((one) => this.#mayHaveLost(one, loss)),
+          ofPath.some((one) => this.#history.unobserved.affects(one) || this.#mayHaveLost(one, loss)),
           detail,
         );
       else
@@ -273,11 +284,7 @@ export class Oracle {
       seen === undefined ||
       firstSeenPoll >= (leftPoll ?? Number.POSITIVE_INFINITY) ||
       this.#mayBeAbout(loss, content);
-    if (!this.#wasAlwaysReachable(content) && !isCompressed && mayBeMeant) return true;
-    // After a rotation, any new file with an unknown name may have been at the path.
-    const isUnexplained = (other: Content) =>
-      other.number > content.number && other.log !== content.log && !this.#wasAlwaysReachable(other);
-    return leftPoll !== undefined && this.#contents.some(isUnexplained);
+    return !this.#wasAlwaysReachable(content) && !isCompressed && mayBeMeant;
   }
 
   // 4. Duplicates can be recognized by `pos`, and exactly-once delivery has none.
@@ -310,6 +317,8 @@ export class Oracle {
         .map(([other]) => other);
       if (ids.length === 1) continue;
       const holders = this.#holders(line);
+      const { settings, unobserved } = this.#history;
+      if (settings.delivery === "at-least-once" && holders.some((one) => unobserved.affects(one))) continue;
       const writes = holders.filter(
         (one) => endOf(line) > (one.source?.length ?? 0) || this.#excuses("duplicate", one, from),
       );

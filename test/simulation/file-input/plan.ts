@@ -9,6 +9,7 @@ import {
   type Scenario,
   type Settings,
 } from "./scenario.ts";
+import { UNUSUAL_OPERATIONS } from "./unobserved.ts";
 
 export { ENOUGH };
 
@@ -90,6 +91,16 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
   return { ...settings, ops };
 }
 
+/** The scenario of a seed without its unusual changes. Most other scenarios soon have one, and may raise a false alarm from then on. */
+export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = scenarioOf(seed, delivery);
+  const isOrdinary = ({ op }: Operation) => !UNUSUAL_OPERATIONS.has(op) && op !== "jump clock";
+  const ops = scenario.ops
+    .filter(isOrdinary)
+    .map((op) => (op.op === "poll" && op.during ? { ...op, during: op.during.filter(isOrdinary) } : op));
+  return { ...scenario, hasBirthTimes: true, ops };
+}
+
 /** The item that a number in [0, 1) selects. */
 export function pick<T>(items: readonly T[], at: number): T {
   return items[Math.floor(at * items.length)] as T;
@@ -157,7 +168,7 @@ function writeChoices(
     [only("foreign", 8), () => ({ op: "append to foreign", name: rng.pick(FOREIGN_NAMES), ...text() })],
     [
       only("repeat", 6),
-      at((log) => ({ op: rng.pick(["rotate", "copytruncate"] as const), log, repeat: true })),
+      at((log) => ({ op: rng.pick(["rotate", "copytruncate", "truncate"] as const), log, repeat: true })),
     ],
     [only("shred", 6), () => ({ op: "shred", file: file() })],
     [only("zeros", 8), at((log) => ({ op: "preallocate", log, blocks: rng.below(5) }))],

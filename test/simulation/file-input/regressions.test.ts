@@ -604,3 +604,66 @@ suite("an exactly-once agent with stale checkpoints", () => {
 
 test("a file that was rotated unseen between two steps back of the clock is shipped", () =>
   assertHolds({ ops: [append, poll, clockBack, rotate, append, clockBack, { ...rotate, noCreate: true }] }));
+
+test("a file that is renamed to an unknown name after a copytruncate is reported", () =>
+  assertHolds({
+    ops: [
+      ...[{ op: "create" } as const, poll, { op: "rename", to: "first" } as const],
+      ...[append, copytruncate, append, { op: "rename", to: "second" } as const],
+    ],
+  }));
+
+suite("repeated lines are shipped or reported", () => {
+  const runAgain = { ...truncate, repeat: true } as const;
+
+  test("if the file had repeated its lines before the first poll, and is truncated before the search", () =>
+    assertHolds({ ops: [{ ...append, lines: 4 }, repeat, poll, append, truncate] }));
+
+  test("in a new file, without creation times", () =>
+    assertHolds({
+      hasBirthTimes: false,
+      ops: [...shipped, stop, { ...rotate, repeat: true }, { op: "delete rotated" }],
+    }));
+
+  test("if a job overwrites its log", async () => {
+    await assertHolds({ ops: [...shipped, runAgain] });
+    await assertHolds({ isWide: true, ops: [...shipped, runAgain] });
+    await assertHolds({ ops: [...shipped, stop, runAgain] });
+    await assertHolds({ ops: [...shipped, runAgain, rotate] });
+    await assertHolds({ ops: [...shipped, stop, runAgain, rotate] });
+  });
+});
+
+test("an exactly-once entry resumes in the copy of a small file that was truncated and deleted while no agent ran", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    ops: [...shipped, stop, copytruncate, { op: "delete", staysOpen: true }, append],
+  }));
+
+test("another program's file and a rotated file that leave the same disk may both be reported", async () => {
+  const before = [append, poll, remove];
+  const settings = { glob: "a.log", pauseMs: 0 };
+  await assertHolds({ ...settings, ops: [...before, { op: "append to foreign", name: "other.txt" }] });
+  await assertHolds({ ...settings, ops: [...before, append, { op: "rename", to: "other.txt" }] });
+});
+
+test("a file that was rotated unseen is shipped although it reuses a shipped file's inode number, without creation times", () =>
+  assertHolds({
+    hasBirthTimes: false,
+    ops: [
+      ...[...shipped, rotate, poll, { op: "poll", ms: 70_000 } as const, poll, stop],
+      ...[{ op: "delete rotated" } as const, append, rotate, append, rotate],
+    ],
+  }));
+
+test("a file that was rotated unseen to a random name is reported although it is written afterwards", () =>
+  assertHolds({
+    naming: "random",
+    ops: [append, poll, rotate, append, rotate, { op: "append to rotated" }],
+  }));
+
+test("an open file that is compressed during the search raises no alarm", async () => {
+  const during = [{ op: "compress", file: 2 }] as const;
+  for (let afterCalls = 0; afterCalls < 40; afterCalls += 1)
+    await assertHolds({ ops: [append, poll, rotate, rotate, rotate, { op: "poll", afterCalls, during }] });
+});

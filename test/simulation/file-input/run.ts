@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { scenarioOf } from "./plan.ts";
+import { ordinaryScenarioOf, scenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -22,6 +22,8 @@ const { values } = parseArgs({
     delivery: { type: "string", default: "at-least-once" },
     total: { type: "string" },
     "count-from": { type: "string" },
+    /** Only what logrotate, the kubelet and logging libraries do. */
+    ordinary: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -41,15 +43,17 @@ const NO_TOTAL = {
 
 const delivery = parseDelivery(values.delivery);
 const totalPath =
-  values.total ?? `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}.json`;
+  values.total ??
+  `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${values.ordinary ? "-ordinary" : ""}.json`;
 
+const generate = values.ordinary ? ordinaryScenarioOf : scenarioOf;
 const { MODEL_SEED } = process.env;
 const countFrom = values["count-from"];
 if (MODEL_SEED !== undefined) process.exitCode = await runOne(Number(MODEL_SEED));
 else process.exitCode = await (countFrom === undefined ? runMany() : countFailures(Number(countFrom)));
 
 async function runOne(seed: number): Promise<number> {
-  const outcome = await simulate(scenarioOf(seed, delivery));
+  const outcome = await simulate(generate(seed, delivery));
   if (outcome.violation === undefined) {
     console.log(values.whole ? outcome.transcript.join("\n") : "no violation");
     return 0;
@@ -62,13 +66,14 @@ async function countFailures(firstSeed: number): Promise<number> {
   const lastSeed = firstSeed + Number(values.sequences) - 1;
   const invariants: string[] = [];
   for (let seed = firstSeed; seed <= lastSeed; seed += 1) {
-    const { violation } = await simulate(scenarioOf(seed, delivery));
+    const { violation } = await simulate(generate(seed, delivery));
     if (violation === undefined) continue;
     invariants.push(invariantOf(violation));
     console.log(`seed ${seed}: ${invariants.at(-1)}`);
   }
   console.log(`${invariants.length} of the seeds ${firstSeed} to ${lastSeed} failed, ${delivery}`);
-  for (const [invariant, { length }] of Map.groupBy(invariants, String)) console.log(`${length}\t${invariant}`);
+  for (const [invariant, { length }] of Map.groupBy(invariants, String))
+    console.log(`${length}\t${invariant}`);
   return invariants.length === 0 ? 0 : 1;
 }
 
@@ -77,6 +82,7 @@ async function runMany(): Promise<number> {
   const endMs =
     values.minutes === "0" ? Number.POSITIVE_INFINITY : Date.now() + Number(values.minutes) * 60_000;
   const total = { ...readTotal(totalPath, NO_TOTAL) };
+  const flag = values.ordinary ? " --ordinary" : "";
   let failures = 0;
   const isDone = () =>
     total.sequences >= wanted || Date.now() >= endMs || failures >= Number(values.failures);
@@ -84,7 +90,7 @@ async function runMany(): Promise<number> {
   while (!isDone()) {
     const seed = total.nextSeed++;
     const before = process.cpuUsage();
-    const outcome = await simulate(scenarioOf(seed, delivery));
+    const outcome = await simulate(generate(seed, delivery));
     const { user, system } = process.cpuUsage(before);
     total.cpuSeconds += (user + system) / 1e6;
     total.sequences += 1;
@@ -93,7 +99,7 @@ async function runMany(): Promise<number> {
       failures += 1;
       total.failed = [...total.failed, seed];
       console.log(report(await shrink(outcome)));
-      console.log(`to replay: MODEL_SEED=${seed} npm run soak -- file-input --delivery ${delivery}`);
+      console.log(`to replay: MODEL_SEED=${seed} npm run soak -- file-input --delivery ${delivery}${flag}`);
     }
     if (total.sequences % SEEDS_PER_SAVE === 0 || isDone()) save(total);
   }

@@ -81,8 +81,8 @@ export type FileOperation =
   | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean }>
   /** `gap` writes a line between the copy and the truncation. */
   | Op<"copytruncate", AtLog & { gap: boolean; repeat: boolean }>
-  /** `keep` is the share of the bytes that remain. `refill` then appends lines up to that multiple of the old size. */
-  | Op<"truncate", AtLog & { keep: number; refill: number }>
+  /** `keep` is the share of the bytes that remain. `refill` then appends lines up to that multiple of the old size. `repeat` is `job > a.log`. */
+  | Op<"truncate", AtLog & { keep: number; refill: number; repeat: boolean }>
   | Op<"delete", AtLog & { staysOpen: boolean }>
   | Op<"delete rotated", AtRotated>
   | Op<"link" | "rename", AtLog & { to: string }>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedCount } from "../shared/seed-count.ts";
-import { scenarioOf } from "./plan.ts";
+import { ordinaryScenarioOf, scenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -31,6 +31,14 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
         }
       });
     }
+
+    test(`raises no false alarm in ${SEEDS_PER_TEST} ordinary histories`, async () => {
+      for (let seed = firstSeed; seed < firstSeed + SEEDS_PER_TEST; seed += 1) {
+        const outcome = await simulate(ordinaryScenarioOf(seed, delivery));
+        if (outcome.violation !== undefined)
+          assert.fail(`seed ${seed} --ordinary\n${report(await shrink(outcome))}`);
+      }
+    });
 
     test("replays a seed", async () => {
       for (const seed of [3, 7, 11]) {

@@ -165,6 +165,8 @@ class Simulation {
     this.#clock.advance(this.#history.settings.pauseMs);
     this.#files.apply(op);
     this.#history.update();
+    const { settings, hasClockJumped, unobserved } = this.#history;
+    unobserved.changed(op, { hasUsableTimes: settings.hasBirthTimes && !hasClockJumped });
   }
 
   async #poll({
@@ -187,6 +189,8 @@ class Simulation {
         elapsedMs: Math.min(ms, POLL_MS),
         canWrite: agents.canWrite,
       });
+      if (!wasInterrupted || during.length === 0)
+        history.unobserved.polled((content) => history.of(content).wasStatted);
       oracle.checkOpenFiles();
       oracle.checkUnreadableAreOpen();
     } else history.rested();

@@ -175,7 +175,7 @@ export class MountTable {
   }
 }
 
-function isNetwork(type: string): boolean {
+export function isNetwork(type: string): boolean {
   return NETWORK_TYPES.test(type) && !LOCAL_FUSE_TYPES.test(type);
 }
 

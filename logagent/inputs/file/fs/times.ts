@@ -16,8 +16,8 @@ const MTIME_ROUNDING_NS = 2_000_000_000n;
 const UTIMES_ERROR_MS = 0.002;
 
 /**
- * A file may have grown and been read for this long after its checkpoint's `seenAtMs`. This margin is wider than SEEN_LATE_MS
- * in compare.ts, because it also covers rounded times, and an archive that misses it is shipped again in full.
+ * A file may have grown and been read for this long after its checkpoint's `seenAtMs`. The margin is wide, because it also
+ * covers rounded times, and an archive that misses it is shipped again in full.
  */
 const SEEN_LATER_NS = 30_000_000_000n;
 

@@ -32,12 +32,10 @@ import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { createSuccessor } from "../task/new-checkpoints.ts";
 import { IDLE_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
+import { checkPolledWrite } from "./same-size-write.ts";
 
 /** A rotated file that has not grown for this long has no bytes that a poll has missed. */
 export const ROTATE_QUIET_MS = 2_000;
-
-/** If a small file is intact this long after a copy and a later write, the agent assumes that no truncation will follow. */
-const SMALL_COPY_TAKES_MS = 200;
 
 /** Compares a polled file with its stream, and reports what has happened to it. Throws what `read` throws. */
 export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void {
@@ -56,10 +54,10 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   const wasEmpty = checkpoint.seen === 0 && (file.size > 0 || isWritten);
   if (wasEmpty) streams.dispatch(checkpoint, { kind: "unwatched" });
   // So may a file that got the same bytes again: a header, or all that it had.
-  const isSameSize =
-    file.size === poll.sizeBefore && file.size === checkpoint.seen && file.paddedTo === undefined;
+  const isSameSize = file.size === checkpoint.seen && file.size === checkpoint.statSize;
   const mayRepeat = isWritten && (isSameSize || checkpoint.seen <= REPEAT_BYTES_MAX);
-  const { writtenAtMs = 0 } = checkpoint;
+  // The last search has explained all older files.
+  const sinceMs = Math.max(checkpoint.writtenAtMs ?? 0, lastAtPathMs(checkpoint));
   const formerHead = headBeforeWindow({ checkpoint });
 
   const reason = observePoll(file, poll, streams);
@@ -69,11 +67,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   }
   file.usage = usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
-  else if (isWritten && isSameSize)
-    streams.dispatch(checkpoint, { kind: "rewritten", mtimeMs: file.mtimeMs });
   if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
-  // The last search has explained all older files.
-  const sinceMs = Math.max(writtenAtMs, lastAtPathMs(checkpoint));
   const { context } = streams;
   const hasNewNames = (folder: string) =>
     context.deps.scans.folders.hasChanged(folder, folderMtimeNs(folder) ?? 0n);
@@ -81,8 +75,6 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   if (isCopied === true) {
     streams.dispatch(checkpoint, { kind: "unwatched" });
     context.timing.searchSoon();
-    if (!wasEmpty && context.deps.clock.wallMs() - file.mtimeMs >= SMALL_COPY_TAKES_MS)
-      streams.dispatch(checkpoint, { kind: "rewritten", mtimeMs: file.mtimeMs });
   }
   // Other files are read at once, because the truncation may be about to follow.
   const waits = wasEmpty && isCopied !== false;
@@ -149,7 +141,7 @@ export function truncate(
 
 /** Returns a reason if the file has another stream. Otherwise reports its size. */
 function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason | undefined {
-  const { checkpoint, cursor, size, mtimeMs } = file;
+  const { checkpoint, cursor, size } = file;
   if (size < Math.max(cursor.offset, cursor.sentTo)) return "truncated below what was read";
   // A read may have seen more than the poll before it.
   const sizeBefore = Math.max(poll.sizeBefore, checkpoint.doubted ?? 0);
@@ -181,7 +173,8 @@ function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason |
     const head = sampleHead(file.fd, size, checkpoint);
     if (head === undefined) return "rewritten in place";
     const { fingerprint, furthest } = head;
-    streams.dispatch(checkpoint, { kind: "observed", size: head.size, fingerprint, furthest, mtimeMs });
+    const stat = checkPolledWrite(file, poll.atMs, streams);
+    streams.dispatch(checkpoint, { kind: "observed", size: head.size, fingerprint, furthest, stat });
     return undefined;
   } catch (error) {
     // The first bytes are unreadable, and nothing suggests that they have changed.

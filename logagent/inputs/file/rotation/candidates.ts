@@ -131,7 +131,6 @@ export class CandidateSearch {
     const classifications = fresh.length === 0 ? [] : this.#classify(fresh, facts, { known, beside });
     for (const [at, file] of fresh.entries())
       this.add({ ...file, logPath, classification: classifications[at] });
-    if (known.length === 0 && fresh.length === unknown.length) this.#checkOverrun(facts, classifications);
     // `copytruncate` may have truncated the file since the first check.
     if (compareKnown().truncated !== undefined) this.findings.racedPaths.add(logPath);
     this.#checkRace(facts, unknown);
@@ -268,7 +267,7 @@ export class CandidateSearch {
           mayBeNew,
           hasNewArchive,
           rivals: unknown,
-          active: active?.checkpoint && active,
+          active: active?.checkpoint && active.place,
           mayBeUnrelated: mayBeUnrelated({ name: place(file), isCompressed }, known.map(place)),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
@@ -292,7 +291,7 @@ export class CandidateSearch {
     // `cp -p` sets an mtime from before the copy.
     const { size, mtimeNs, birthtimeNs } = file.stats;
     const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
-    return originOfActiveCopy({ size: Number(size), madeNs }, active, context);
+    return originOfActiveCopy({ size: Number(size), madeNs }, active.place, context);
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */
@@ -341,13 +340,6 @@ export class CandidateSearch {
     return origin.head.length === 0
       ? undefined
       : isSameBytes(fingerprint, origin.head.subarray(0, fingerprint.length));
-  }
-
-  /** Call this if all rotated files of a path are new. Rotation may then have deleted new ones too. */
-  #checkOverrun({ path, checkpoints }: PathFacts, classifications: readonly Classification[]): void {
-    const isShippedAndGone = (one: Checkpoint) => isDone(one) && this.places.get(one)?.kind === "gone";
-    if (classifications.some(({ kind }) => kind === "rotated") && checkpoints.some(isShippedAndGone))
-      this.findings.overrunPaths.add(path);
   }
 
   /** Postpones the unknown files along with their log. Otherwise they would start as new logs under their rotated names. */

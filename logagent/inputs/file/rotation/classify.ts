@@ -14,7 +14,7 @@ import {
 import { type FileStamp, wasRenamed } from "../fs/times.ts";
 
 /** Two events this close may belong to one rotation, because a service may open its next log late. */
-export const ROTATION_TAKES_NS = 10_000_000_000n;
+const ROTATION_TAKES_NS = 10_000_000_000n;
 /** The usual names of a directory for rotated files. Any other subdirectory may belong to another program. */
 const ARCHIVE_FOLDER = /(?:^|[._-])(?:old|archived?|archives|backups?|bak|rotated|history)(?:[._-]?logs?)?$/i;
 

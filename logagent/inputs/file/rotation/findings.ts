@@ -19,8 +19,6 @@ export interface Findings {
   readonly missed: Map<Checkpoint, readonly string[]>;
   /** Paths whose files changed during the scan, so that it may have missed one. They are postponed to the next scan. */
   readonly racedPaths: Set<string>;
-  /** Paths whose known rotated files were all deleted and replaced by new ones. Some new ones may have been deleted too. */
-  readonly overrunPaths: Set<string>;
   /** The searched paths that have compressed files. */
   readonly archivedPaths: Set<string>;
 }

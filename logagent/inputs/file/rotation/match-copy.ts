@@ -24,7 +24,7 @@ import {
 import { writtenSize } from "../fs/zero-padding.ts";
 import { ageOf, compareAges, type Place } from "../stream/age.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
-import { acknowledgedPart, compare, continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
+import { acknowledgedPart, compare, continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
 
@@ -37,8 +37,8 @@ export interface Copy {
   readonly digest: Digest | undefined;
 }
 
-/** Where a stream is: in an open file, or where the search found it. */
-export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number };
+/** Where a stream is: in an open file, or where the search found it. `isDeleted` is from before any directory was listed. */
+export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number; readonly isDeleted: boolean };
 
 /** The current name of the stream's file, if it has one. */
 export function pathOfPlace(place: PlaceOrFd | undefined): string | undefined {
@@ -216,9 +216,6 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
   if (!isInTime || digest === undefined) return isInTime;
-  // The file got these bytes again after the copy was made, so the copy has an earlier stream.
-  if (isTruncated && digest.size <= REPEAT_BYTES_MAX && copiedAtMs(stats) <= (checkpoint.rewrittenAtMs ?? -1))
-    return false;
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
   // The file may have grown between the copy and the truncation.
   const madeAtMs = Math.min(msOf(createdNs(stats)), msOf(stats.mtimeNs));

@@ -7,11 +7,7 @@ import {
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
-import {
-  type Checkpoint,
-  hasSeenPastHeader,
-  isWrittenUnseen,
-} from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, hasSeenPastHeader } from "../../../state/checkpoints/checkpoint.ts";
 import { whyUnreadable } from "../fs/decompress.ts";
 import { archiveHead, beginsWith, type Digest, digestOfArchive, digestOfFile } from "../fs/digest.ts";
 import { contentOf, FINGERPRINT_BYTES } from "../fs/hash.ts";
@@ -21,7 +17,6 @@ import { bytesAt } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
 import { statOf } from "../fs/stat.ts";
 import {
-  type FileStamp,
   fileKeyOf,
   hasMtimeOf,
   lastWriteNs,
@@ -87,12 +82,6 @@ export const DUPLICATE: Origin = { kind: "duplicate" };
 const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
 
-/** See `ScanResult`. */
-interface ActiveFile {
-  readonly place: NamedFile;
-  readonly checkpoint: Checkpoint | undefined;
-}
-
 /** An unknown file, and the log that it is named after. */
 interface Query extends NamedFile {
   readonly logPath: string;
@@ -101,7 +90,7 @@ interface Query extends NamedFile {
   /** Another archive may be new. This one must then be matched even to a shipped stream, or the other could pass for its copy. */
   readonly hasNewArchive?: boolean;
   /** The file at `logPath`, if it has a checkpoint. This may be a backup of it. */
-  readonly active?: ActiveFile | undefined;
+  readonly active?: NamedFile | undefined;
   /** The other unknown files that are named after the log. */
   readonly rivals?: readonly NamedFile[];
   /** Another program's file could have its name. */
@@ -145,11 +134,16 @@ export class Origins {
     return index.at(path).filter((checkpoint) => index.isOrphan(checkpoint) && !index.copies.has(checkpoint));
   }
 
-  /** Even if nothing shows that the file was copied, a copy would save unshipped bytes, or many duplicates. */
+  hasCopy(checkpoint: Checkpoint): boolean {
+    return this.#index.copies.has(checkpoint);
+  }
+
+  /** Even if nothing shows that the file was copied, a copy would save unshipped bytes, or duplicates that matter. */
   mayHavePlainCopy(checkpoint: Checkpoint): boolean {
+    const avoidsDuplicates = this.#context.entry.delivery === "exactly-once" || hasSeenPastHeader(checkpoint);
     return (
       this.expectsPlainCopy(checkpoint) ||
-      (checkpoint.isPacked !== true && (checkpoint.offset < checkpoint.seen || hasSeenPastHeader(checkpoint)))
+      (checkpoint.isPacked !== true && (checkpoint.offset < checkpoint.seen || avoidsDuplicates))
     );
   }
 
@@ -381,23 +375,18 @@ export function isCopyOfActive(file: NamedFile, active: NamedFile, context: Sour
 
 /**
  * Classifies a copy of the start of the active file. If that file was written afterwards, it may have been truncated and got
- * the same lines again. The copy is then shipped if it is small, or if the file has not grown.
+ * the same lines again. At-least-once delivery then ships the copy, unless it is large and the file has grown. For a copy that
+ * is not shipped, missed-files.ts reports the possible loss.
  */
 export function originOfActiveCopy(
   copy: { readonly size: number; readonly madeNs: bigint },
-  { place: { stats }, checkpoint }: ActiveFile,
-  { deps }: SourceContext,
+  { stats }: NamedFile,
+  { entry, deps }: SourceContext,
 ): Origin {
-  const isRewritten = checkpoint?.seen === copy.size && wasLastWriteRewrite(checkpoint, stats);
-  if (isRewritten && stats.mtimeNs > copy.madeNs) return NEW;
+  const doubtful = entry.delivery === "exactly-once" ? BACKUP : NEW;
+  if (stats.mtimeNs > copy.madeNs && Number(stats.size) === copy.size) return doubtful;
   if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
-  return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : NEW;
-}
-
-/** Whether the last write to a file did not make it grow. */
-function wasLastWriteRewrite(checkpoint: Checkpoint, { size, mtimeNs }: FileStamp): boolean {
-  const isNoted = checkpoint.rewrittenAtMs === Math.ceil(msOf(mtimeNs));
-  return Number(size) === checkpoint.seen && (isNoted || isWrittenUnseen(checkpoint, msOf(mtimeNs)));
+  return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : doubtful;
 }
 
 function isStillThere({ path, stats }: NamedFile): boolean {

@@ -52,8 +52,10 @@ export function isCopiedSince(
   checkpoint: Checkpoint,
   sinceMs: number,
   { entry, deps }: SourceContext,
+  counts: (copy: NamedFile) => boolean = () => true,
 ): boolean | undefined {
-  const isFresh = ({ stats }: NamedFile) =>
+  const isFresh = ({ path, stats }: NamedFile) =>
+    counts({ path, stats }) &&
     Math.ceil(copiedAtMs(stats)) >= sinceMs &&
     stats.ino !== checkpoint.ino &&
     !deps.registry.checkpointsOf(stats).some(wasAtPath);

@@ -88,16 +88,18 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
       streams.dispatch(checkpoint, { kind: "fileGone" });
     if (typeof file === "string" || file.path === log || hasMtimeOf(file.stats, checkpoint)) continue;
     if (context.startsWith(file, fingerprint) !== false) continue;
-    if (isCompressedName(file.path) || checkpoint.packedAs !== undefined || !isNamedAfter(file.path, { log }))
-      streams.dispatch(checkpoint, { kind: "fileGone" });
-    // A shipped file may have been redacted, which only opening it decides. Others may have been truncated and rotated.
-    else if (!isDone(checkpoint))
-      streams.dispatch(checkpoint, {
-        kind: "truncated",
-        reason: "gone while nobody held it",
-        isComplete: false,
-        size: 0,
-      });
+    // An unshipped file may have been truncated and then rotated, so its copy is searched for.
+    const mayBeTruncated =
+      !isDone(checkpoint) &&
+      checkpoint.packedAs === undefined &&
+      !isCompressedName(file.path) &&
+      isNamedAfter(file.path, { log });
+    streams.dispatch(
+      checkpoint,
+      mayBeTruncated
+        ? { kind: "truncated", reason: "gone while nobody held it", isComplete: false, size: 0 }
+        : { kind: "fileGone" },
+    );
   }
 }
 

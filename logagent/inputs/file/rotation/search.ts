@@ -15,6 +15,7 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { parseStableKey } from "../fs/locate.ts";
+import { currentPath } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
 import type { Place } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
@@ -141,7 +142,10 @@ async function locateCheckpoints(
     if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
   for (const { key, fd, checkpoint } of streams.files.values()) {
     const place = findings.scanResults.get(key)?.place;
-    places.set(checkpoint, place?.kind === "live" ? place : { kind: "open", fd });
+    places.set(
+      checkpoint,
+      place?.kind === "live" ? place : { kind: "open", fd, isDeleted: currentPath(fd) === undefined },
+    );
   }
   for (const checkpoint of [...checkpoints.ofEntry(context.entry.path)]) {
     if (slice.isOver) await slice.yieldTurn(options);

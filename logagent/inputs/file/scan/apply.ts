@@ -13,11 +13,12 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { hashOf } from "../fs/hash.ts";
 import { statOf } from "../fs/stat.ts";
-import { fileKeyOf, msOf, type NamedFile } from "../fs/times.ts";
+import { fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile } from "../fs/times.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";
 import type { Origin } from "../rotation/origins.ts";
+import { copiedAtMs } from "../rotation/quick-search.ts";
 import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -52,7 +53,6 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
       applyUnseen(candidate, findings, streams);
   }
   reportUnreadable(findings, streams.context);
-  if (findings.overrunPaths.size > 0) reportOverruns(findings, streams);
 }
 
 function applyCopy(
@@ -83,8 +83,10 @@ function applyCopy(
     logger.info(fields, "file was truncated, resuming in its copy");
   }
 
-  if (mayBeRepeat === true)
-    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: "gone while nobody held it" });
+  const { cutBy, seen } = checkpoint;
+  const hasAll = (digest?.size ?? seen) >= seen;
+  if (cutBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
+    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: cutBy ?? "gone while nobody held it" });
   const sentTo = streams.sentTo(checkpoint);
   if (isArchive) {
     logger.info({ path, file: checkpoint.id }, "compressed file is a copy of a known file");
@@ -114,10 +116,23 @@ function applyCopy(
   addFileResult(copy, own, findings);
 }
 
+/**
+ * Whether a log may have had other lines between its copy and the truncation that the agent saw: it was written after the copy was
+ * made, or first seen after that. Equal times count only in a blind window.
+ */
+function mayBeOutdated(
+  { stats }: NamedFile,
+  { writtenAtMs = 0, foundAtMs = 0, leftAtMs }: Checkpoint,
+): boolean {
+  const copiedMs = Math.ceil(copiedAtMs(stats));
+  if (copiedMs < Math.max(writtenAtMs, foundAtMs - KERNEL_TICK_MS)) return true;
+  return copiedMs === writtenAtMs && leftAtMs !== undefined;
+}
+
 /** A rotated file that no poll has seen. */
 function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams): void {
   const { context } = streams;
-  const { path, stats, origin, logPath } = candidate;
+  const { path, stats, origin } = candidate;
   if (!isCompressedName(path)) {
     addFileResult(candidate, undefined, findings);
     return;
@@ -131,8 +146,7 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
       size: origin.head.length,
       fingerprint: hashOf(origin.head),
     });
-    // After an overrun, the empty file's loss record stands for the streams that may be gone.
-    if (origin.emptyOrphan !== undefined && !findings.overrunPaths.has(logPath)) {
+    if (origin.emptyOrphan !== undefined) {
       streams.dispatch(origin.emptyOrphan, { kind: "forgotten" });
       findings.scanResults.delete(origin.emptyOrphan.id);
     }
@@ -142,18 +156,6 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
     origin.kind === "new" ? { kind: "compressed", path, stats } : { kind: "unknown" },
     findings,
   );
-}
-
-/** `copytruncate` leaves no trace in a closed file that was empty, so nothing else reports that its copies may be gone. */
-function reportOverruns({ scanResults, overrunPaths, racedPaths }: Findings, streams: Streams): void {
-  for (const { key, logPath, checkpoint, place } of scanResults.values()) {
-    const wasEmpty = place.kind === "live" && checkpoint?.seen === 0 && streams.openAs(key) === undefined;
-    if (wasEmpty && overrunPaths.has(logPath) && !racedPaths.has(logPath))
-      streams.dispatch(checkpoint, {
-        kind: "streamsMissed",
-        reason: "replaced while the agent was down",
-      });
-  }
 }
 
 function reportUnreadable({ candidates, scanResults }: Findings, { problems }: SourceContext): void {

@@ -1,5 +1,4 @@
 import { type BigIntStats, closeSync, fstatSync } from "node:fs";
-import { dirname } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
@@ -11,7 +10,6 @@ import {
   identityOf,
   isDistinct,
   isDone,
-  isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { decompress, isCompressed, whyUnreadable } from "../fs/decompress.ts";
@@ -19,34 +17,20 @@ import { digestOfFile } from "../fs/digest.ts";
 import { isText } from "../fs/formats.ts";
 import { contentOf } from "../fs/hash.ts";
 import { hasUnstableInodes } from "../fs/mounts.ts";
-import { currentPath, type OpenedFile, openAgain } from "../fs/open.ts";
+import { type OpenedFile, openAgain } from "../fs/open.ts";
 import { type FileBytes, isNoise, Probe } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
-import { statOf } from "../fs/stat.ts";
-import {
-  fileKeyOf,
-  KERNEL_TICK_MS,
-  lastWriteNs,
-  mayBeGrowing,
-  msOf,
-  type NamedFile,
-  sameStamp,
-} from "../fs/times.ts";
+import { fileKeyOf, lastWriteNs, mayBeGrowing, msOf, type NamedFile, sameStamp } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
 import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
+import { checkWriteWhileClosed } from "../reader/same-size-write.ts";
 import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
-import {
-  acknowledgedPart,
-  continues,
-  isWrittenSince,
-  knownAtOpen,
-  REPEAT_BYTES_MAX,
-} from "../stream/compare.ts";
+import { acknowledgedPart, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
@@ -268,8 +252,7 @@ function resumePlain(
   }
 
   if (isKnown) {
-    if (checkpoint.seen === probe.size && probe.size > 0 && isWrittenUnseen(checkpoint, probe.mtimeMs))
-      streams.dispatch(checkpoint, { kind: "rewritten", mtimeMs: probe.mtimeMs });
+    if (checkpoint.leftAtMs === undefined) checkWriteWhileClosed(checkpoint, probe, streams);
     const opened = { path: file.path, dev: stats.dev, size: probe.size, mtimeMs: probe.mtimeMs };
     streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint), file: opened });
     checkpoints.touch(checkpoint);
@@ -439,9 +422,8 @@ function byContent(
   const isRotated = () => file.path !== logPath || unambiguousActivePaths(file.path).length > 0;
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
-    (mayBeLines ? isDistinct(one) || isUnhashedFileOf(one, file) : one.fingerprint.length > 0) &&
+    (mayBeLines ? isDistinct(one) : one.fingerprint.length > 0) &&
     continues(knownAtOpen(one), contentOf(probe, probe.size)) &&
-    !isRecreated(one, stats) &&
     !maySkipNewLines(one, context);
   // A checkpoint that knows little fits many streams.
   const found = plain.toSorted((a, b) => b.offset - a.offset).find(fits);
@@ -461,7 +443,6 @@ function byIdentity(
 ): Checkpoint | undefined {
   const { probe, stats, logPath, path } = file;
   if (others.length > 0) return undefined;
-  if (only !== undefined && only.isPacked !== true && isUnhashedFileOf(only, file)) return only;
   // Without creation times, another file may have reused the inode.
   if (only !== undefined && isDistinct(only))
     return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
@@ -470,28 +451,10 @@ function byIdentity(
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);
 }
 
-/** Whether a file is that of a checkpoint that could never hash it: the file is unchanged, or its directory is. */
-function isUnhashedFileOf(checkpoint: Checkpoint, { path, probe }: ProbedFile): boolean {
-  const { fingerprint, seen, doubted = seen, writtenAtMs, seenAtMs } = checkpoint;
-  if (fingerprint.length > 0 || path !== checkpoint.path || doubted === 0 || probe.size < doubted)
-    return false;
-  if (probe.size === doubted && Math.ceil(probe.mtimeMs) === writtenAtMs) return true;
-  // A new file that reused the inode would have changed the directory.
-  const directory = statOf(dirname(currentPath(probe.fd) ?? path));
-  return directory !== undefined && msOf(directory.mtimeNs) < seenAtMs - KERNEL_TICK_MS;
-}
-
 /** `from: end` may have set an offset in an unreadable file. No hash shows whether a `copytruncate` has followed. */
 function maySkipNewLines(checkpoint: Checkpoint, context: SourceContext): boolean {
   const { offset, fingerprint, foundAtMs = 0 } = checkpoint;
   return offset > 0 && fingerprint.length === 0 && isCopiedSince(checkpoint, foundAtMs, context) === true;
-}
-
-/** Without creation times, a new file may reuse the last one's inode, and a job may print the same text every night. */
-function isRecreated(checkpoint: Checkpoint, stats: BigIntStats): boolean {
-  return (
-    stats.birthtimeNs === 0n && Number(stats.size) === checkpoint.seen && isWrittenSince(checkpoint, stats)
-  );
 }
 
 /** The same inode number may be on another device, or at another path of a mount that generates its numbers. */

@@ -74,7 +74,6 @@ export class ScanPlanner {
       candidates: [],
       missed: new Map(),
       racedPaths: new Set(),
-      overrunPaths: new Set(),
       archivedPaths: new Set(),
     };
     const nothingNew = { findings, steps: [], hasSearched: false, atMs };

@@ -87,13 +87,10 @@ export function isSameFile({ comparison, wasEmpty, isWrittenSince, mayBeRenumber
   return comparison === "same" && !isWrittenSince;
 }
 
-/** Only searches update `seenAtMs`, so an open file may have been seen this much later. */
-const SEEN_LATE_MS = 15_000;
-
-/** Whether a file was written after the checkpoint's file was last seen. Without creation times, this allows a margin. */
+/** Whether a file was written after the checkpoint's file was last seen. */
 export function isWrittenSince(
   { seenAtMs, writtenAtMs = 0 }: Pick<Checkpoint, "seenAtMs" | "writtenAtMs">,
-  { mtimeMs, birthtimeNs }: { readonly mtimeMs: bigint; readonly birthtimeNs: bigint },
+  { mtimeMs }: { readonly mtimeMs: bigint },
 ): boolean {
-  return Number(mtimeMs) > Math.max(seenAtMs, writtenAtMs) + (birthtimeNs === 0n ? SEEN_LATE_MS : 0);
+  return Number(mtimeMs) > Math.max(seenAtMs, writtenAtMs);
 }

@@ -18,6 +18,7 @@
 //   closed                unlinked, archived    missing    none yet; done if nothing is left to ship
 //   expired               any                   removed    the rest, if any bytes were not shipped
 //   streamsMissed         any                   the same   of unknown size
+//   rewritten             any                   the same   of unknown size
 //   shrank                any                   the same   the removed and the unverified bytes, and one of unknown size
 //
 // For example, `copytruncate` followed by `gzip`:
@@ -122,8 +123,8 @@ export type StreamEvent =
   | { readonly kind: "archiveOpened"; readonly end: CopyEnd }
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
-  | ({ readonly kind: "observed"; readonly size: number; readonly mtimeMs?: number } & NewHashes)
-  /** The file may have been truncated and got the same bytes again: it was written without growing, or after it was copied. */
+  | ({ readonly kind: "observed"; readonly size: number; readonly stat?: Stat | undefined } & NewHashes)
+  /** The file may have been truncated and got the same bytes again: it was written without growing. */
   | { readonly kind: "rewritten"; readonly mtimeMs: number }
   /** The file has this size, but its content could not be compared. */
   | { readonly kind: "unreadable"; readonly size: number }
@@ -168,11 +169,15 @@ export type StreamEvent =
   /** It has nothing to ship, or another checkpoint accounts for its bytes. */
   | { readonly kind: "forgotten" };
 
-interface OpenedAs {
-  readonly path: string;
-  readonly dev: bigint;
+/** The results of one `stat` call. */
+export interface Stat {
   readonly size: number;
   readonly mtimeMs: number;
+}
+
+interface OpenedAs extends Stat {
+  readonly path: string;
+  readonly dev: bigint;
 }
 
 interface NewHashes {
@@ -306,7 +311,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       const isAtPath = file.path === before.path;
       if ((isAtPath && !hasEndedInPlace(before)) || file.size !== changes.offset) expectWrites(changes);
       attach(changes, { ...identityOf(before), dev: file.dev });
-      changes.writtenAtMs = Math.ceil(file.mtimeMs);
+      noteStat(changes, file);
       return;
     }
 
@@ -322,14 +327,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       raiseSeen(changes, event.size);
       if (event.fingerprint !== undefined) changes.fingerprint = event.fingerprint;
       if (event.furthest !== undefined) advanceFurthest(changes, event.furthest);
-      if (event.mtimeMs === undefined) return;
-      changes.writtenAtMs = Math.ceil(event.mtimeMs);
-      // The clock was set back, or `touch` had set a time in the future.
-      if (changes.writtenAtMs < (before.rewrittenAtMs ?? 0)) changes.rewrittenAtMs = undefined;
+      if (event.stat !== undefined) noteStat(changes, event.stat);
       return;
 
     case "rewritten":
       changes.rewrittenAtMs = Math.ceil(event.mtimeMs);
+      lose(next, { from: changes.seen, to: "unknown", reason: "rewritten in place" });
       return;
 
     case "unreadable":
@@ -364,7 +367,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       // A smaller unverified size may be that of the new stream.
       if ((changes.doubted ?? 0) > event.size) raiseSeen(changes, changes.doubted ?? 0);
       // Without a hash or a creation time, the stream may even be the same. So the loss is only possible.
-      else if (!isDistinct(before)) changes.doubted = undefined;
+      else if (!isDistinct(before)) {
+        changes.doubted = undefined;
+        if (event.size >= changes.seen) lowerSeen(changes, changes.offset);
+      }
       if (event.isComplete) changes.isResting = true;
       else expectWrites(changes);
       return;
@@ -489,6 +495,11 @@ function attach(changes: Changes, file: FileIdentity): void {
   changes.cutBy = undefined;
   changes.isGone = undefined;
   changes.isMissing = undefined;
+}
+
+function noteStat(changes: Changes, { size, mtimeMs }: Stat): void {
+  changes.writtenAtMs = Math.ceil(mtimeMs);
+  changes.statSize = size;
 }
 
 function expectWrites(changes: Changes): void {

@@ -26,7 +26,10 @@ interface ProbedFile {
 
 /** The fields of a new checkpoint that come from its file. */
 export type FirstSample = FileIdentity &
-  Pick<Checkpoint, "path" | "fingerprint" | "offset" | "tail" | "furthest" | "seen" | "seenAtMs"> & {
+  Pick<
+    Checkpoint,
+    "path" | "fingerprint" | "offset" | "tail" | "furthest" | "seen" | "seenAtMs" | "statSize"
+  > & {
     readonly writtenAtMs: number;
   };
 
@@ -51,6 +54,7 @@ export function firstSample(
     seen: Math.max(size, offset),
     seenAtMs: nowMs,
     writtenAtMs: Math.ceil(probe.mtimeMs),
+    statSize: probe.size,
   };
 }
 

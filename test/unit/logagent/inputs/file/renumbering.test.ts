@@ -175,12 +175,12 @@ test("files of two entries are resumed after a mount has swapped their inode num
   watchFs(undefined);
 });
 
-suite("a file that a job rewrites every night is shipped again, even with the same text", () => {
+suite("a file that a job rewrites every night with the same text", () => {
   afterEach(() => watchFs(undefined));
 
   for (const [where, kernel] of [
-    ["with creation times", () => undefined],
-    ["where they are not, and the new file has the number of the old one", withoutStatx],
+    ["is shipped again if it has a new creation time", () => undefined],
+    ["is reported without creation times, because it looks touched", withoutStatx],
   ] as const) {
     test(where, async () => {
       await using fixture = await openCase();
@@ -197,7 +197,9 @@ suite("a file that a job rewrites every night is shipped again, even with the sa
         utimesSync(path, later, later);
       });
       await fixture.run(running, SETTLED_MS);
-      assert.deepEqual(linesAt(fixture, "job.log"), [...numbered("job", 1, 3), ...numbered("job", 1, 3)]);
+      const night = numbered("job", 1, 3);
+      assert.deepEqual(linesAt(fixture, "job.log"), kernel === withoutStatx ? night : [...night, ...night]);
+      if (kernel === withoutStatx) assert.deepEqual(losses(fixture), [[33, "unknown", "rewritten in place"]]);
       await fixture.stop(running);
     });
   }

@@ -112,7 +112,7 @@ test("without creation times, a shipped file that is moved away and back is not 
   assert.deepEqual(log.fixture.sink.lines(), log.all());
 });
 
-test("a large log that is touched between the copy and the truncation is shipped once", async () => {
+test("a large log that is touched between the copy and the truncation is shipped once, with a possible loss", async () => {
   await using log = await open();
   await log.write(5_000);
   const running = await log.start();
@@ -123,7 +123,8 @@ test("a large log that is touched between the copy and the truncation is shipped
   truncateSync(log.path("app.log"));
   await log.write();
   await log.fixture.run(running, SETTLED_MS);
-  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+  assert.deepEqual(log.fixture.sink.lines(), log.all());
+  assert.deepEqual(losses(log.fixture), [[68_890, "unknown", "truncated below what was read"]]);
 });
 
 test("a line that a poll sees between the copy and the truncation is shipped", async () => {

@@ -29,7 +29,7 @@ function rotate(log: string): void {
   writeFileSync(log, "");
 }
 
-suite("a log that was touched still resumes in its copy", () => {
+suite("a log that was touched gets a possible-loss record, and still resumes in its copy", () => {
   for (const [title, aheadMs] of [
     ["if that overwrites an older one", 0],
     ["after an mtime in the future", 60_000],
@@ -46,7 +46,7 @@ suite("a log that was touched still resumes in its copy", () => {
       await scenario.write("app.log");
       await change(scenario, (log) => copyTruncate(log, `${log}.1`));
       await scenario.write("app.log");
-      await scenario.assertShipped();
+      await scenario.assertShipped({ lossRecords: 1 });
     });
 
   test("if that keeps the mtime", async () => {
@@ -54,12 +54,12 @@ suite("a log that was touched still resumes in its copy", () => {
     await scenario.write("app.log", "x".repeat(20_000));
     await scenario.start("app.log*");
     await change(scenario, touch);
-    await scenario.assertShipped();
+    await scenario.assertShipped({ lossRecords: 1 });
     await change(scenario, (log) => copyWithMtime(log, `${log}.1`));
     await scenario.settle();
     await change(scenario, truncateSync);
     await scenario.write("app.log");
-    await scenario.assertShipped();
+    await scenario.assertShipped({ lossRecords: 1 });
   });
 });
 

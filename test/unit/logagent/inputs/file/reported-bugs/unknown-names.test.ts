@@ -161,16 +161,16 @@ suite("a log that gets the same line after each copytruncate", () => {
       });
     }
 
-  test("is distinguished from a backup and from a touch", async () => {
+  test("is distinguished from a backup, and from a touch, which is only reported", async () => {
     await using scenario = await Scenario.open();
     const path = scenario.fixture.path("app.log");
     await scenario.write("app.log");
     await scenario.start("app.log");
     utimesSync(path, new Date(), new Date());
-    await scenario.assertShipped();
+    await scenario.assertShipped({ lossRecords: 1 });
     await kernelTick();
     copyFileSync(path, `${path}.1`);
-    await scenario.assertShipped();
+    await scenario.assertShipped({ lossRecords: 1 });
   });
 });
 
@@ -247,13 +247,13 @@ suite('a "rotated" glob that matches the files of another entry', () => {
   });
 });
 
-suite("another program's state file raises no alarm", () => {
+suite("another program's state file is not shipped", () => {
   const saveState = async (scenario: Scenario) => {
     await scenario.writeForeign("state.tmp");
     await scenario.move("state.tmp", "state.json");
   };
 
-  test("while the path is empty after a rotation", async () => {
+  test("and raises no alarm while the path is empty after a rotation", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
     await scenario.start("app.log");
@@ -266,7 +266,7 @@ suite("another program's state file raises no alarm", () => {
     await scenario.assertShipped();
   });
 
-  test("between two rotations with compression", async () => {
+  test("and is reported if an archive hides which file was at the path when it was saved", async () => {
     await using scenario = await Scenario.open();
     await scenario.write("app.log");
     await scenario.start("app.log");
@@ -279,7 +279,7 @@ suite("another program's state file raises no alarm", () => {
       await scenario.write("app.log");
       compress(scenario.fixture.path("app.log.1"), "gz");
     });
-    await scenario.assertShipped();
+    await scenario.assertShipped({ lossRecords: 1 });
   });
 });
 
