@@ -50,8 +50,16 @@ async function measure(round: number): Promise<void> {
   });
   const allow = compileAllowList([`${folder}/**`]);
   const owners = new PathOwners();
+  const buffer = { folder: `${folder}/disk-buffer`, bytesMax: 0, folders: scans.folders };
   const pools = {
-    registry: new FileRegistry({ checkpoints, owners, openFilesMax: OPEN_FILES_DEFAULT_MAX, clock, logger }),
+    registry: new FileRegistry({
+      checkpoints,
+      owners,
+      openFilesMax: OPEN_FILES_DEFAULT_MAX,
+      buffer,
+      clock,
+      logger,
+    }),
     chunks: new ChunkPool(),
     scans,
   };

@@ -138,6 +138,11 @@ export function openSupervisor(
     owners,
     openFilesMax: openFilesLimit(config.openFilesMax, descriptors).limit,
     deletedBytesMax: config.deletedFiles.maxHeldBytes,
+    buffer: {
+      folder: dataPath(config.dataDir, "diskBuffer"),
+      bytesMax: config.deletedFiles.maxBufferBytes,
+      folders: scans.folders,
+    },
     clock,
     logger,
   });
@@ -167,8 +172,7 @@ export function openSupervisor(
       parts.exactlyOnce.setEntries(selected, () => supervisor.settled());
       void followPaths(entries.filter(isFileEntry), deps);
     },
-    onClose: () => registry.close(),
-    onClosed: () => registry.logAbandoned(),
+    onClosed: () => registry.shutDown(),
     drainMs: config.shutdown.drainMs,
     clock,
     log: logger,

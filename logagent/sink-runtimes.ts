@@ -175,12 +175,15 @@ function withDividedLimits(config: AgentConfig, sinks: number, log: Logger): Age
   const share = (limit: number) => Math.max(1, Math.floor(limit / sinks));
   const { limit, warning } = openFilesLimit(config.openFilesMax);
   if (warning !== undefined) log.warn({ warning }, "config warning");
-  const { maxHeldBytes } = config.deletedFiles;
+  const { maxHeldBytes, maxBufferBytes } = config.deletedFiles;
   return {
     ...config,
     openFilesMax: share(limit),
     memory: { ...config.memory, maxInFlightBytes: share(config.memory.maxInFlightBytes) },
-    deletedFiles: maxHeldBytes === undefined ? {} : { maxHeldBytes: share(maxHeldBytes) },
+    deletedFiles: {
+      maxBufferBytes: Math.floor(maxBufferBytes / sinks),
+      ...(maxHeldBytes !== undefined && { maxHeldBytes: share(maxHeldBytes) }),
+    },
   };
 }
 

@@ -43,7 +43,7 @@ async function start(host: Host, log: Logger): Promise<void> {
   const clock = clockWithRandomUptime();
   const nothing = () => undefined;
   const ready = Promise.withResolvers<unknown>();
-  const hooks = { onConfig: ready.resolve, onClose: nothing, onClosed: nothing };
+  const hooks = { onConfig: ready.resolve };
   const supervisor = new Supervisor({ startTask: busyTask, ...hooks, ...config.shutdown, clock, log });
   const view = agentView({
     ip: host.ip,

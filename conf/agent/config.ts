@@ -238,12 +238,19 @@ export const agentConfigSchema = z
       .describe("Memory limits."),
     deletedFiles: z
       .strictObject({
+        maxBufferBytes: z
+          .int()
+          .min(0)
+          .default(1024 ** 3)
+          .describe(
+            "Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart. It never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can read them. 0 turns it off.",
+          ),
         maxHeldBytes: z
           .int()
           .min(1024 * 1024)
           .optional()
           .describe(
-            "Maximum disk space, in bytes, held by deleted files that the agent keeps open to finish shipping them. Above it, the files deleted first are closed and their unsent data is recorded as lost. Unlimited by default.",
+            "Maximum disk space, in bytes, held by deleted files that the agent keeps open to finish shipping them. Above it, the files deleted first are closed, and their unsent data is recorded as lost unless it is in the disk buffer. Unlimited by default.",
           ),
       })
       .prefault({})

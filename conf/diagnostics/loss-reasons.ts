@@ -5,6 +5,10 @@ const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ["gone while nobody held it", "removed while the agent did not have it open"],
   ["deleted, and held for longer than there was room", "deleted, and deletedFiles.maxHeldBytes was exceeded"],
   ["deleted, and left by its entry", "deleted, and no longer collected by any entry"],
+  [
+    "deleted, and still open in its writer",
+    "deleted while its program still had it open; make the program reopen its log, or use delaycompress",
+  ],
   ["compressed, and damaged", "the compressed file is corrupt"],
   ["gone with the journal of an earlier boot", "the journal of an earlier boot was not kept"],
   [

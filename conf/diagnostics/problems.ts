@@ -558,6 +558,22 @@ const FILES = {
       `Cannot unpack ${path} into ${folder}: ${reason}`,
     advice: DATA_DIR,
   },
+  "deleted-files-at-risk": {
+    severity: "error",
+    summary:
+      "Unshipped lines of deleted files do not fit into the disk buffer. They exist only while the agent runs.",
+    message: ({ path, bytes, reason }: AtPath & Reason & { bytes: number }) =>
+      `Stopping the agent would lose ${bytes} bytes of deleted files, such as ${path}: ${reason}`,
+    advice:
+      "don't restart the agent until the sink has caught up; for the next outage, raise deletedFiles.maxBufferBytes or free space in the data directory",
+  },
+  "deleted-file-in-use": {
+    severity: "error",
+    summary: "A program still writes to a log file that was deleted. Those lines cannot be read.",
+    message: ({ path }: AtPath) => `A program still writes to a deleted ${path}, and those lines are lost`,
+    advice:
+      "restart the program or signal it to reopen its log; in logrotate, send that signal in postrotate and set delaycompress",
+  },
   "waiting-for-older-file": {
     severity: "note",
     summary:

@@ -286,8 +286,14 @@ memory:
 
 # Log files that are deleted before they are fully shipped.
 deletedFiles:
+  # Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart. It
+  # never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can
+  # read them. 0 turns it off.
+  # integer, at least 0 [LOGAGENT_DELETED_FILES_MAX_BUFFER_BYTES]
+  maxBufferBytes: 1073741824
   # Maximum disk space, in bytes, held by deleted files that the agent keeps open to finish shipping them. Above it, the
-  # files deleted first are closed and their unsent data is recorded as lost. Unlimited by default.
+  # files deleted first are closed, and their unsent data is recorded as lost unless it is in the disk buffer. Unlimited
+  # by default.
   # integer, at least 1 MiB [LOGAGENT_DELETED_FILES_MAX_HELD_BYTES]
   # maxHeldBytes:
 

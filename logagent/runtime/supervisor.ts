@@ -13,10 +13,8 @@ export interface SupervisorDeps {
   readonly select?: (entries: readonly Entry[]) => readonly Entry[];
   /** Called with the full list before any task starts or stops. */
   readonly onConfig: (entries: readonly Entry[], selected: readonly Entry[]) => void;
-  /** Called at shutdown, before the tasks are stopped. */
-  readonly onClose: () => void;
   /** Called at shutdown, after all tasks have stopped. */
-  readonly onClosed: () => void;
+  readonly onClosed?: () => Promise<void>;
   readonly detachedWork?: readonly DetachedWork[];
   /** How long a replaced or removed task may wait for acks. Unacknowledged data is resent later. */
   readonly drainMs: number;
@@ -125,7 +123,6 @@ export class Supervisor {
   /** Stops all tasks, draining until the signal is aborted. Idempotent. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     this.#isClosed = true;
-    this.#deps.onClose();
     const abortDrains = () => this.#abortDrains.abort(options.signal.reason);
     if (options.signal.aborted) abortDrains();
     options.signal.addEventListener("abort", abortDrains, { once: true });
@@ -134,7 +131,7 @@ export class Supervisor {
     await this.settled();
     await detachedClosed;
     options.signal.removeEventListener("abort", abortDrains);
-    this.#deps.onClosed();
+    await this.#deps.onClosed?.();
   }
 
   #setDesired(path: string, desired: Entry | undefined): void {

@@ -75,6 +75,10 @@ export interface TaskStatus {
   readonly waitingFiles: number;
   /** Disk space held by deleted files that still have unacknowledged data. */
   readonly heldDeletedBytes: number;
+  /** Disk space of the task's files in the disk buffer. Absent for inputs without files, like the next field. */
+  readonly bufferedBytes?: number;
+  /** Unshipped bytes of deleted files that the disk buffer could not take. A stop would lose them. */
+  readonly unbufferedBytes?: number;
   /** Lines that the destination rejected permanently. */
   readonly linesRejected: number;
   /** Parts that end in the middle of a line or multiline group. */

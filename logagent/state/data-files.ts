@@ -10,6 +10,7 @@ export const DATA_FILES = {
   kafkaCluster: "kafka-cluster.json",
   pods: "pods.json",
   checkpoints: "checkpoints",
+  diskBuffer: "disk-buffer",
   deadLetters: "dead-letters",
   syslogBuffers: "syslog-buffers",
   sinks: SINKS_FOLDER,

@@ -113,6 +113,7 @@ export class SourceFixture implements AsyncDisposable {
     this.clock.advance(ms);
     await running.source.poll();
     await running.source.idle();
+    await this.registry.buffer.poll();
   }
 
   /** Runs for `ms`, in steps of 250 ms. */
@@ -136,7 +137,9 @@ export class SourceFixture implements AsyncDisposable {
       logger: this.logger,
     });
     const { openFilesMax = OPEN_FILES_DEFAULT_MAX, heldDeletedBytesMax: deletedBytesMax } = this.#options;
-    this.registry = new FileRegistry({ ...this, openFilesMax, deletedBytesMax });
+    const { bufferBytesMax: bytesMax = 0 } = this.#options;
+    const buffer = { folder: join(this.folder, "disk-buffer"), bytesMax, folders: this.scans.folders };
+    this.registry = new FileRegistry({ ...this, openFilesMax, deletedBytesMax, buffer });
     startPruning({ ...this, folders: this.scans.folders });
   }
 
@@ -153,6 +156,8 @@ export interface FixtureOptions {
   readonly allow?: readonly string[];
   readonly chunkPoolBytes?: number;
   readonly heldDeletedBytesMax?: number;
+  /** By default the disk buffer is off. */
+  readonly bufferBytesMax?: number;
   /** Defaults to the machine's mount table. */
   readonly mounts?: MountTable;
   readonly openFilesMax?: number;

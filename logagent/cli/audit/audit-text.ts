@@ -27,6 +27,7 @@ const STATE_LABELS: Readonly<Record<AuditRow["state"], string>> = {
   "at its path": "present",
   moved: "moved",
   compressed: "compressed",
+  buffered: "buffered",
   replaced: "replaced",
   gone: "missing",
   unknown: "unknown",

@@ -14,11 +14,12 @@ import type { StoredAccounts } from "./read-accounts.ts";
 /**
  * - `at its path`, `moved`: the file exists, under its original name or another one.
  * - `compressed`: only a compressed file has the content. Its size is known only by reading it.
+ * - `buffered`: the file is deleted, and its unshipped bytes are in the disk buffer.
  * - `replaced`: the file has a new content, which has its own row. Acks for this content may still arrive.
  * - `gone`: deleted, compressed unnoticed, or moved out of the searched folders. An agent may still have it open.
  * - `unknown`: a folder is unreadable.
  */
-type AuditState = "at its path" | "moved" | "compressed" | "replaced" | "gone" | "unknown";
+type AuditState = "at its path" | "moved" | "compressed" | "buffered" | "replaced" | "gone" | "unknown";
 
 /** One content of a file. */
 export interface AuditRow extends FileAccount {
@@ -71,7 +72,7 @@ export function audit(written: StoredAccounts, { locations, hasAgent }: MachineS
   const problems = [
     ...written.damaged,
     ...rows.flatMap((row, index) => rowProblems(row, records[index]?.offset ?? 0, hasLoss)),
-    ...(hasAgent ? [] : rows.flatMap(abandonedBytes)),
+    ...(hasAgent ? [] : rows.flatMap((row, index) => abandonedBytes(row, records[index]?.seen ?? 0))),
     ...sumProblems("pruned files", { ...removed, held: 0 }),
     ...sumProblems("all files", totals),
     ...lossProblems(written, totals),
@@ -92,7 +93,7 @@ function rowOf(
   current: Checkpoint | undefined,
 ): AuditRow {
   const { path, id, entry, topic, seen, offset, account, isResting, leftAtMs, doubted = 0 } = record;
-  const isThere = location.kind === "file" && current === record;
+  const isThere = location.kind === "buffered" || (location.kind === "file" && current === record);
   return {
     path,
     id,
@@ -111,6 +112,7 @@ function rowOf(
 
 function stateOf(record: Checkpoint, location: FileLocation, current: Checkpoint | undefined): AuditState {
   if (location.kind === "archive") return "compressed";
+  if (location.kind === "buffered") return "buffered";
   if (current !== record || record.cutBy !== undefined) return "replaced";
   if (location.kind !== "file") return location.kind;
   return location.path === record.path ? "at its path" : "moved";
@@ -138,7 +140,11 @@ function rowProblems(row: AuditRow, offset: number, hasLoss: ReadonlySet<string>
 }
 
 /** Without a running agent, the unacknowledged bytes of a deleted or replaced file are neither open nor in memory. */
-function abandonedBytes({ path, id, held, state }: AuditRow): readonly string[] {
+function abandonedBytes({ path, id, held, state, size = 0 }: AuditRow, seen: number): readonly string[] {
+  if (state === "buffered" && size < seen)
+    return [
+      `${path} (${id}): ${seen - size} pending bytes cannot be shipped: no agent is running, and they are not in the disk buffer`,
+    ];
   if (held <= 0 || (state !== "gone" && state !== "replaced")) return [];
   const [what, unless] =
     state === "gone"

@@ -1,11 +1,15 @@
 import { statSync } from "node:fs";
+import { join } from "node:path";
 import type { Folders } from "../../inputs/file/fs/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../inputs/file/fs/locate.ts";
+import { statOf } from "../../inputs/file/fs/stat.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** Where a checkpoint's content is now. A plain file has its size. */
 export type FileLocation =
   | { readonly kind: "file"; readonly path: string; readonly size: number }
+  /** In the disk buffer, up to the offset `size`. */
+  | { readonly kind: "buffered"; readonly size: number }
   | { readonly kind: Exclude<StreamLocation["kind"], "file"> };
 
 /** `rotatedFoldersOf` returns the directories of the `rotated` glob of a checkpoint's entry. */
@@ -24,6 +28,19 @@ export async function locateFiles(
     );
   }
   return locations;
+}
+
+/** Adds the copies in the disk buffer, for the streams that have no other file. */
+export function withBuffered(
+  locations: ReadonlyMap<Checkpoint, FileLocation>,
+  bufferFolder: string,
+): ReadonlyMap<Checkpoint, FileLocation> {
+  return new Map(
+    locations.entries().map(([checkpoint, location]) => {
+      const copy = location.kind === "gone" ? statOf(join(bufferFolder, checkpoint.id)) : undefined;
+      return [checkpoint, copy === undefined ? location : { kind: "buffered", size: Number(copy.size) }];
+    }),
+  );
 }
 
 /** The file may have moved since its folder was listed. */

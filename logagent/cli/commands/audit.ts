@@ -15,7 +15,7 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
-import { locateFiles } from "../audit/file-locations.ts";
+import { locateFiles, withBuffered } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
 import { configOption, loadConfig, MISSING_CONFIG, sinkOption } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
@@ -61,7 +61,8 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   const config = await configOf(flags, command);
   // Check before reading the checkpoints, because an exiting agent writes them before it unlocks.
   const hasAgent = await hasAgentIn(config.dataDir);
-  const written = await readAccounts(dataPath(configOfSink(config, sink).dataDir, "checkpoints"));
+  const { dataDir } = configOfSink(config, sink);
+  const written = await readAccounts(dataPath(dataDir, "checkpoints"));
   const others = sinkNames(config).filter((name) => name !== sink);
   if (others.length > 0) printNote(`Auditing sink ${sink}. Use --sink for the others: ${others.join(", ")}`);
   const mounts = new MountTable({ allowsNetwork: config.networkMounts });
@@ -69,11 +70,8 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   const globs = new Map(entries.map(({ path, rotated }) => [path, rotated]));
   const match = rotatedMatcher({ mounts, signal: NEVER });
   const rotatedFoldersOf = async (one: Checkpoint) => (await match(globs.get(one.entry), one.path)).folders;
-  const locations = await locateFiles(
-    written.checkpoints.files,
-    new DirectoryCache(mounts),
-    rotatedFoldersOf,
-  );
+  const located = await locateFiles(written.checkpoints.files, new DirectoryCache(mounts), rotatedFoldersOf);
+  const locations = withBuffered(located, dataPath(dataDir, "diskBuffer"));
   const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...unshipped] };
   if (output === "json") process.stdout.write(json(written, result));

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import { pino } from "pino";
 import { systemClock } from "../../../base/async/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
@@ -37,12 +38,13 @@ export async function dryRunDeps(
   const checkpoints = await CheckpointStore.open({ folder, disk, clock, random: systemRandom, logger });
   const owners = new PathOwners(parts.sinkName);
   const openFilesMax = openFilesLimit(undefined).limit;
+  const buffer = { folder: dataPath(dirname(folder), "diskBuffer"), bytesMax: 0, folders: scans.folders };
   return {
     ip,
     sink,
     checkpoints,
     owners,
-    registry: new FileRegistry({ checkpoints, owners, openFilesMax, clock, logger }),
+    registry: new FileRegistry({ checkpoints, owners, openFilesMax, buffer, clock, logger }),
     chunks: new ChunkPool(),
     scans,
     allow: compileAllowList(parts.allow),

@@ -108,6 +108,18 @@ export const TASK_METRICS: readonly TaskMetric[] = [
     kind: "gauge",
     of: (task) => task.heldDeletedBytes,
   },
+  {
+    name: "logagent_disk_buffer_bytes",
+    help: "Disk space of the unshipped lines of deleted files in the disk buffer.",
+    kind: "gauge",
+    of: (task) => task.bufferedBytes ?? 0,
+  },
+  {
+    name: "logagent_unbuffered_deleted_bytes",
+    help: "Unshipped bytes of deleted files that do not fit into the disk buffer. Stopping the agent loses them.",
+    kind: "gauge",
+    of: (task) => task.unbufferedBytes ?? 0,
+  },
 ];
 
 /**

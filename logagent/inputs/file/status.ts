@@ -28,9 +28,15 @@ export function tailStatus(
   const waiting = topicProblems(deps.sink, topics);
   // Every file needs the topics of all routes.
   const isBlocked = waiting.length > 0 && (waiting.length === topics.length || entry.routes !== undefined);
-  const { closedFiles, waitingFiles, ...backlog } = backlogOf(streams);
+  const { closedFiles, waitingFiles, firstAtRisk, ...backlog } = backlogOf(streams);
   const problems = [
     ...context.problems.list(),
+    ...(firstAtRisk
+      ? [problem("deleted-files-at-risk", { ...firstAtRisk, bytes: backlog.unbufferedBytes })]
+      : []),
+    ...deps.registry.lateWrites
+      .writtenPaths(entry.path)
+      .map((path) => problem("deleted-file-in-use", { path })),
     ...(context.metadata?.problems ?? []),
     ...descriptorProblem(waitingFiles, context),
     // Every file waits while its topic does.
@@ -93,7 +99,10 @@ function descriptorProblem(waiting: number, { deps }: SourceContext): readonly P
 /** Counts in one pass, because a task may have 100,000 streams. */
 function backlogOf({ files, draining, all, context }: Streams) {
   const nowMs = context.deps.clock.monotonicMs();
+  const { buffer } = context.deps.registry;
   let [closedFiles, waitingFiles, bytesBehind, heldDeletedBytes] = [0, 0, 0, 0];
+  let [bufferedBytes, unbufferedBytes] = [0, 0];
+  let firstAtRisk: { readonly path: string; readonly reason: string } | undefined;
   let oldestReadAtMs = nowMs;
   for (const stream of all) {
     const { checkpoint, cursor, state } = stream;
@@ -104,10 +113,15 @@ function backlogOf({ files, draining, all, context }: Streams) {
       continue;
     bytesBehind += Math.max(0, (file?.size ?? checkpoint.seen) - (cursor?.acks.ackedTo ?? checkpoint.offset));
     heldDeletedBytes += file?.heldDeletedBytes ?? 0;
-    oldestReadAtMs = Math.min(oldestReadAtMs, cursor?.acks.oldestReadAtMs ?? nowMs);
+    bufferedBytes += buffer.diskBytesOf(checkpoint);
+    const risk = file && buffer.riskOf(file);
+    unbufferedBytes += risk?.bytes ?? 0;
+    firstAtRisk ??= risk && { path: checkpoint.path, reason: risk.reason };
+    oldestReadAtMs = Math.min(oldestReadAtMs, cursor?.acks.oldestReadAtMs ?? stream.offeredAtMs ?? nowMs);
   }
   const oldestUnackedAgeMs = Math.round(nowMs - oldestReadAtMs);
-  return { closedFiles, waitingFiles, bytesBehind, heldDeletedBytes, oldestUnackedAgeMs };
+  const deleted = { heldDeletedBytes, bufferedBytes, unbufferedBytes, firstAtRisk };
+  return { closedFiles, waitingFiles, bytesBehind, oldestUnackedAgeMs, ...deleted };
 }
 
 /** The progress of the active files, and of rotated files that have bytes left to ship. */

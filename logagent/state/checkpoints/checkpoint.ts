@@ -81,6 +81,8 @@ export interface Checkpoint extends FileIdentity {
   readonly isGone?: boolean;
   /** It counts as deleted only because no search found it. It may have been moved elsewhere, and may return. */
   readonly isMissing?: boolean;
+  /** The file is deleted, and a program may still have it open for writing. */
+  readonly hasWriter?: boolean;
   /** The agent crashed and has not reopened the file since. More may have been sent than the checkpoint says. */
   readonly isUnsure?: boolean;
   /** The file was already compressed when first seen. Offsets and sizes refer to the uncompressed content. */
@@ -128,6 +130,7 @@ export type LossReason =
   | "another file may have been at the path"
   | "deleted, and held for longer than there was room"
   | "deleted, and left by its entry"
+  | "deleted, and still open in its writer"
   | "compressed, and damaged"
   | `compressed as ${string}, which is not read`;
 

@@ -20,6 +20,7 @@ import { DyingDisk } from "./dying-disk.ts";
 /** The agent is idle after this many turns of the event loop without activity. */
 const QUIET_TURNS = 6;
 const TURNS_MAX = 100_000;
+const BUFFER_BYTES_MAX = 1024 ** 3;
 
 export type ModelEntry = Pick<FileEntry, "path" | "topic" | "from">;
 
@@ -30,6 +31,8 @@ export interface LifeOptions {
   readonly logger: Logger;
   readonly sink: TailDeps["sink"];
   readonly logs: string;
+  /** A real folder, because the agent reads its copies as it reads logs. */
+  readonly bufferFolder: string;
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
   readonly isWide: boolean;
@@ -49,7 +52,7 @@ export class AgentLife {
   readonly #options: LifeOptions;
   readonly #scans: CountedScans;
   readonly #deps: TailDeps;
-  readonly #registry: FileRegistry;
+  readonly registry: FileRegistry;
 
   private constructor(options: LifeOptions, disk: DyingDisk, checkpoints: CheckpointStore) {
     this.#options = options;
@@ -60,10 +63,11 @@ export class AgentLife {
       new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${options.isWide ? "ext4" : "overlay"} disk rw` }),
     );
     const { owners } = this;
-    this.#registry = new FileRegistry({
+    this.registry = new FileRegistry({
       checkpoints,
       owners,
       openFilesMax: options.openFilesMax,
+      buffer: { folder: options.bufferFolder, bytesMax: BUFFER_BYTES_MAX, folders: this.#scans.folders },
       clock,
       logger,
     });
@@ -74,7 +78,7 @@ export class AgentLife {
       checkpoints,
       owners,
       chunks: new ChunkPool(options.chunkPoolBytes),
-      registry: this.#registry,
+      registry: this.registry,
       scans: this.#scans,
       allow: compileAllowList([`${logs}/**`]),
       clock,
@@ -121,6 +125,7 @@ export class AgentLife {
     if (this.source === undefined) return this.rest();
     // If the data disk is dead, the poll never finishes.
     await this.finish(Promise.all([this.source.poll(), this.#pollDuringScan(this.source)]));
+    if (!this.disk.isDead) await this.finish(this.registry.buffer.poll());
   }
 
   /** Polls only in the first turns. The length of a scan depends on the thread pool, and a seed must replay. */
@@ -133,21 +138,20 @@ export class AgentLife {
 
   /** A clean shutdown, which writes the checkpoints. */
   async stop(): Promise<void> {
-    this.#registry.close();
     await this.removeEntry();
+    await this.finish(this.registry.shutDown());
     await this.finish(this.checkpoints.close());
   }
 
   /** A crash: the agent writes, reads and logs nothing more. */
   async die(): Promise<void> {
     this.disk.dieAfter(0);
-    this.#registry.close();
     const { source } = this;
     this.source = undefined;
     this.context = undefined;
-    if (source === undefined) return;
-    await this.finish(source.stop());
-    source.close();
+    if (source !== undefined) await this.finish(source.stop());
+    source?.close();
+    this.registry.close();
     // A real crash would end the scans too.
     while (this.#scans.running > 0) await nextTurn();
     await this.rest();

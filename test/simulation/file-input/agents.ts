@@ -26,6 +26,7 @@ export abstract class Agents {
   protected readonly options: AgentsOptions;
   protected dataDisk = quickDisk();
   protected hasEntry = false;
+  readonly #bufferFolders = new Map<object, string>();
   #topic: "t" | "u" = "t";
   #isDiskFull = false;
   /** Whether the running agent has ever found its data disk full. */
@@ -56,6 +57,7 @@ export abstract class Agents {
 
   async stop(): Promise<void> {
     if (this.current === undefined) return;
+    if (!this.#isDiskFull) this.options.history.stopping();
     await this.ending((life) => this.shutDown(life));
     if (this.#isDiskFull) this.options.history.crashed();
     else this.options.history.stopped();
@@ -110,6 +112,13 @@ export abstract class Agents {
     return `${this.options.history.world.folder}.c`;
   }
 
+  /** Each data disk has its own. */
+  protected get bufferFolder(): string {
+    const folder = this.#bufferFolders.get(this.dataDisk) ?? `${this.dataFolder}/${this.#bufferFolders.size}`;
+    this.#bufferFolders.set(this.dataDisk, folder);
+    return folder;
+  }
+
   protected exited(): void {
     this.current = undefined;
     this.hasEntry = false;
@@ -117,14 +126,16 @@ export abstract class Agents {
     this.sink.forget();
   }
 
-  protected begin({ sink, clock }: Pick<LifeOptions, "sink" | "clock">): Promise<AgentLife> {
+  protected async begin({ sink, clock }: Pick<LifeOptions, "sink" | "clock">): Promise<AgentLife> {
     const { history, random } = this.options;
     const { chunkPoolBytes, openFilesMax, isWide, pollsDuringScan } = history.settings;
-    return AgentLife.begin({
+    let life: AgentLife | undefined;
+    life = await AgentLife.begin({
       ...{
         disk: this.dataDisk.forProcess(),
         logs: history.world.folder,
-        logger: this.logger(),
+        bufferFolder: this.bufferFolder,
+        logger: this.logger(() => life),
         clock,
         random,
         sink,
@@ -132,14 +143,16 @@ export abstract class Agents {
       ...{ chunkPoolBytes, openFilesMax, isWide, pollsDuringScan },
       activity: () => history.calls + this.sink.deliveries,
     });
+    return life;
   }
 
   /** The oracle gets the loss records. Everything else only goes to the transcript. */
-  protected logger(): Logger {
+  protected logger(life: () => AgentLife | undefined): Logger {
     const { history, oracle, transcript } = this.options;
     const write = (line: string) => {
-      // A killed process logs nothing while the simulation tears it down.
+      // A killed process logs nothing while the simulation tears it down, nor does an earlier one.
       if (history.isEnding && this.current?.disk.isDead === true) return;
+      if (life() !== undefined && life() !== this.current) return;
       const { level, time, msg, entry, topic, ...fields } = JSON.parse(line) as Record<string, unknown>;
       if (fields.loss !== undefined) oracle.reported(fields.loss as LossRecord);
       transcript.push(`    ${msg} ${JSON.stringify(fields)}`);

@@ -59,11 +59,12 @@ export const EXCEPTIONS = {
       ),
 
     "lines written to a rotated file just before it is deleted": (content, history, offset) => {
-      const { seen, liveSize } = history.of(content);
+      const { seen, liveSize, heldSize = Number.POSITIVE_INFINITY } = history.of(content);
       return (
         content.inode.paths.size === 0 &&
         !content.isTruncated &&
-        offset >= Math.max(liveSize, seen?.size ?? 0)
+        offset >= Math.max(liveSize, seen?.size ?? 0) &&
+        offset < heldSize
       );
     },
   },

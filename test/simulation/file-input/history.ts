@@ -1,5 +1,5 @@
 import type { BigIntStats, Stats } from "node:fs";
-import { basename, dirname } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodedError } from "../../../base/errors.ts";
 import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
@@ -15,6 +15,7 @@ import type { World } from "./world.ts";
 const DURABLE_AFTER_MS = 2_000;
 /** The agent is idle after this many turns of the event loop without a call. */
 const QUIET_TURNS = 8;
+const LAST_BYTES = 64;
 
 /** What the disk has shown an agent of one content. */
 interface View {
@@ -55,6 +56,11 @@ export interface Trace {
   /** When it first was where the docs don't promise that it is found. See {@link History.isReachable}. */
   unreachableAt?: number;
   hadReadError: boolean;
+  /** Its size when its last name was removed, if the agent had it open then, and has not crashed since. */
+  heldSize?: number | undefined;
+  isDeleted?: true;
+  /** What the agent had seen of it when it stopped cleanly with the deleted file open. */
+  keptTo?: number | undefined;
 }
 
 /**
@@ -214,6 +220,10 @@ export class History implements FsWatcher {
       if (live.includes(content)) trace.writtenNs = content.inode.mtimeNs;
       else trace.leftPoll ??= this.#polls;
       if (!content.exists && !this.isOpen(content)) trace.unreachableAt ??= this.now;
+      if (content.inode.paths.size > 0 || trace.isDeleted) continue;
+      trace.isDeleted = true;
+      const isHeld = [...this.#fdsBeforePoll].some((fd) => this.#fds.get(fd)?.content === content);
+      if (isHeld && !this.isFenced) trace.heldSize = content.size;
     }
   }
 
@@ -270,6 +280,26 @@ export class History implements FsWatcher {
     this.noteUnreachable();
   }
 
+  /** The agent is about to shut down cleanly. */
+  stopping(): void {
+    for (const [content, trace] of this.#traces)
+      if (trace.isDeleted && this.isOpen(content) && !this.isFenced) trace.keptTo = trace.seenSinceCrash;
+  }
+
+  /** Whether a file in the data directory ends as the content does, at the same offset. */
+  isInDataDirectory(content: Content): boolean {
+    const size = this.of(content).seenSinceCrash;
+    const end = content.bytes.subarray(0, size).subarray(-LAST_BYTES);
+    return real
+      .readdirSync(`${this.world.folder}.c`, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .some(({ parentPath, name }) =>
+        readUnwatched(join(parentPath, name))
+          .subarray(size - end.length)
+          .equals(end),
+      );
+  }
+
   /** The agent has shut down cleanly, so it remembers everything. */
   stopped(): void {
     this.rested();
@@ -284,6 +314,7 @@ export class History implements FsWatcher {
   /** The next agent has only the committed positions. */
   lostData(): void {
     this.#hasLostData = true;
+    for (const trace of this.#traces.values()) trace.keptTo = undefined;
     this.#restore({ atMs: 0, views: new Map(this.#committed), entryPoll: undefined });
   }
 
@@ -318,6 +349,7 @@ export class History implements FsWatcher {
       if (trace.seen === undefined) Object.assign(trace, { firstSeenPoll: undefined, wasStatted: false });
       trace.seenSinceCrash = 0;
       trace.polledMs = 0;
+      trace.heldSize = undefined;
     }
     this.#entryPoll = memory.entryPoll;
     this.#memories = [this.#memory(0)];
@@ -399,6 +431,15 @@ interface Memory {
 }
 
 const NO_MEMORY: Memory = { atMs: 0, views: new Map(), entryPoll: undefined };
+
+/** `readFileSync` would open the file through the watched `fs`. */
+function readUnwatched(path: string): Buffer {
+  const fd = real.openSync(path, "r");
+  const bytes = Buffer.alloc(real.fstatSync(fd).size);
+  real.readSync(fd, bytes, 0, bytes.length, 0);
+  real.closeSync(fd);
+  return bytes;
+}
 
 function merge(a: View | undefined, b: View): View {
   return { size: Math.max(a?.size ?? 0, b.size), readTo: Math.max(a?.readTo ?? 0, b.readTo) };

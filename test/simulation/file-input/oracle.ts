@@ -176,13 +176,15 @@ export class Oracle {
   }
 
   #findDebt(content: Content, settled: ByteSet): Violation | undefined {
-    const { unreachableAt, seenSinceCrash } = this.#history.of(content);
+    const { unreachableAt, seenSinceCrash, keptTo = 0, hadReadError } = this.#history.of(content);
     const debt = (invariant: string, to: number) => {
       const isExcused = (offset: number) => this.#excuses("loss", content, offset);
       const gap = settled.gaps(to).find((range) => !isExcused(range.from) || !isExcused(range.to - 1));
       return gap && new Violation(invariant, `[${gap.from}, ${gap.to}) of ${content}`);
     };
     if (unreachableAt === undefined) return debt("a file that can be found is shipped", content.size);
+    const kept = hadReadError ? undefined : debt("a deleted file that is open at a stop is shipped", keptTo);
+    if (kept !== undefined) return kept;
     const losses = this.losses.filter(
       (loss) => loss.at >= this.#firstAtRisk(content) && content.inode.pastPaths.has(loss.path),
     );
@@ -202,6 +204,7 @@ export class Oracle {
     const [gap] = covered(content, [...this.#acked, ...this.#preexisting]).gaps(
       this.#history.of(content).seenSinceCrash,
     );
+    if (gap === undefined || this.#history.isInDataDirectory(content)) return;
     // It may go on in a copy, and a task that has ended leaves its deleted files behind.
     const isHandedOver =
       this.#history.copiesOf(content).some(({ exists }) => exists) ||
@@ -211,8 +214,8 @@ export class Oracle {
       );
     this.#check(
       "a deleted file stays open until it is shipped",
-      gap === undefined || isHandedOver,
-      () => `from ${gap?.from} of ${content}`,
+      isHandedOver,
+      () => `from ${gap.from} of ${content}`,
     );
   }
 

@@ -20,6 +20,18 @@ export function bytesAt(file: FileBytes, position: number, length: number): Buff
   return bytes.subarray(0, readBytes(file, bytes, { offset: 0, length, position }));
 }
 
+/** The start of an unfinished line is searched for this many bytes back. */
+const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
+
+/** The offset after the last newline, so that an unfinished line is shipped whole. The end, if no newline is near. */
+export function lastLineStart(file: FileBytes, size: number): number {
+  const from = Math.max(0, size - UNFINISHED_LINE_BYTES_MAX);
+  const bytes = bytesAt(file, from, size - from);
+  const newline = bytes.lastIndexOf(10);
+  if (newline === -1) return from === 0 ? 0 : from + bytes.byteLength;
+  return from + newline + 1;
+}
+
 export function descriptorOf(file: FileBytes): number {
   return typeof file === "number" ? file : file.fd;
 }

@@ -1,9 +1,8 @@
-import { errorCode } from "../../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileStamp } from "../fs/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import { mayHaveCopy } from "../rotation/quick-search.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 import { checkContent, observeEnd } from "./check-content.ts";
@@ -19,7 +18,7 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   if (stream.pendingSearch?.waitsUntilMs !== undefined) stream.lastClose = undefined;
   // Other files may have been at the path since a rotated file left it. Only a search can rule that out.
   const isAtPath = stream.isActive && !isDeleted && file.statAt(checkpoint.path) !== undefined;
-  const isOrphan = isDeleted && file.size !== checkpoint.offset;
+  const isOrphan = file.isNameless && file.size !== checkpoint.offset;
   const isDeletedAndShipped = isDeleted && file.isShipped;
   streams.close(file);
   streams.dispatch(checkpoint, {
@@ -29,12 +28,8 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   });
   // New timestamps alone do not schedule a write.
   checkpoints.touch(checkpoint);
-  if (isOrphan && !registry.isClosed) {
-    registry.keepOrphan(file);
-    return;
-  }
-  if (isOrphan && !mayHaveCopy(checkpoint, context)) registry.abandon(checkpoint);
-  file.release();
+  if (isOrphan) registry.keepOrphan(file);
+  else registry.release(file);
 }
 
 /** Closes a file to free its descriptor, if a scan can find it again. Returns false if it stays open. */
@@ -46,19 +41,35 @@ export function yieldDescriptor(file: OpenFile, streams: Streams): boolean {
   const stamp = closeCost.kind === "lingering" ? file.stamp() : file.statAt(stream.logPath);
   if (stamp === undefined) return false;
   // It has not lingered long enough to rule out late writes.
-  if (!stream.isActive && !file.isDeleted && !file.isDecompressed)
-    streams.dispatch(checkpoint, { kind: "inUse" });
+  if (!stream.isActive && !file.isNameless) streams.dispatch(checkpoint, { kind: "inUse" });
   closeFile(file, streams, stamp);
   if (!isDistinct(checkpoint) && checkpoint.seen === 0) streams.dispatch(checkpoint, { kind: "forgotten" });
   return true;
 }
 
-/** Closes a deleted file to free its disk space. Its rest is lost. */
+/** Closes a deleted file to free its disk space. It continues in the disk buffer, and what is not in there is lost. */
 export function evict(file: OpenFile, streams: Streams): void {
+  if (moveToBuffer(file, streams)) return;
   const { checkpoint, cursor } = file;
   streams.close(file);
   streams.dispatch(checkpoint, { kind: "evicted", sentTo: cursor.offset });
-  file.release();
+  streams.context.deps.registry.release(file);
+}
+
+/** Replaces a file that has no shipment with its copy in the disk buffer. Returns false if it has no usable copy. */
+export function moveToBuffer(file: OpenFile, streams: Streams): boolean {
+  const { registry } = streams.context.deps;
+  const { checkpoint, cursor, stream } = file;
+  const copy = unlessSystemError(() => registry.buffer.open(checkpoint, cursor.offset));
+  if (copy === undefined) return false;
+  streams.close(file);
+  const reason = "deleted, and held for longer than there was room";
+  streams.dispatch(checkpoint, { kind: "bufferOpened", end: copy.end, reason });
+  registry.release(file);
+  stream.key = checkpoint.id;
+  streams.open(stream, copy);
+  streams.series.link();
+  return true;
 }
 
 function noteStamp(file: OpenFile, stamp: FileStamp, { settings }: SourceContext): void {

@@ -288,13 +288,21 @@ async function deliver(
   { tail, readAtMs }: { readonly tail: BytesHash; readonly readAtMs: number },
 ): Promise<void> {
   const { clock, sink, deliveries } = shipping.context.deps;
-  const { cursor } = shipment;
+  const { cursor, stream } = shipment;
   const delivery = deliveryOf(settingsOf(shipment, shipping), { file: cursor.acks, spans, readAtMs });
   const isExactlyOnce = shipping.context.entry.delivery === "exactly-once";
   const segment = deliveries?.prepare(delivery, { filtered: droppedRecords, isExactlyOnce });
   const nowMs = clock.monotonicMs();
+  stream.offeredAtMs ??= nowMs;
   // Register it first: acknowledgements may arrive before the delivery resolves.
-  cursor.acks.enter({ from: spans.from, to: spans.to, tail, position, readAtMs: nowMs, segment });
+  cursor.acks.enter({
+    from: spans.from,
+    to: spans.to,
+    tail,
+    position,
+    readAtMs: stream.offeredAtMs,
+    segment,
+  });
   cursor.sentTo = Math.max(cursor.sentTo, spans.to);
   shipment.deliveringSinceMs = nowMs;
   try {
@@ -305,6 +313,7 @@ async function deliver(
   } finally {
     shipment.deliveringSinceMs = undefined;
   }
+  stream.offeredAtMs = undefined;
   shipping.topicTurns.took(shipment);
   cursor.advance(spans.to, tail, position);
   shipment.file.recheck();

@@ -13,7 +13,7 @@ import type { SourceContext } from "../task/context.ts";
 import { IDLE_MS, IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
-import { closeFile, evict, yieldDescriptor } from "./close.ts";
+import { closeFile, evict, moveToBuffer, yieldDescriptor } from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
 import { type Shipping, shipFile } from "./ship.ts";
 
@@ -80,7 +80,7 @@ export class Tailer {
     this.polledAtMs = nowMs;
     if (this.#signal.aborted) return;
     registry.descriptors.makeRoom(nowMs);
-    const evicted = this.isScanning ? undefined : this.#evictDeleted();
+    const evicted = this.isScanning ? undefined : this.#freeDiskSpace(nowMs);
     let grown = 0;
     for (const file of polls.due(nowMs)) {
       if (this.#signal.aborted) return;
@@ -170,12 +170,15 @@ export class Tailer {
     const streams = this.#streams;
     streams.quiet.delete(file);
     try {
+      const wasDeleted = file.stream.location === "unlinked";
       const poll = file.poll(nowMs);
+      if (wasDeleted && file.size > poll.sizeBefore)
+        streams.dispatch(file.checkpoint, { kind: "writerPresent" });
       file.pollAt(nextPollMs(file, nowMs));
       this.#polledDuringScan?.add(file);
       // A write can show that the previous file of the series has ended.
       if (file.size !== poll.sizeBefore) streams.quiet.wake(streams.series.before(file));
-      this.#context.deps.registry.deleted.note(file);
+      this.#context.deps.registry.polled(file);
       checkContent(file, poll, streams);
     } catch (error) {
       // A bug says nothing about the file, so it changes no checkpoint.
@@ -319,14 +322,27 @@ export class Tailer {
       this.#follow(next, this.#context.deps.clock.monotonicMs());
   }
 
-  /** Closes this task's deleted files that exceed the limit on disk space. Returns the files that must not ship again. */
-  #evictDeleted(): ReadonlySet<object> {
-    const files = new Set(this.#context.deps.registry.deleted.mustGo());
-    for (const file of files) {
-      if (!(file instanceof OpenFile) || this.#streams.files.get(file.stream) !== file) continue;
+  /**
+   * Closes this task's deleted files that exceed the limit on disk space, or that are in the disk buffer and no longer
+   * grow. Returns the files that must not ship again.
+   */
+  #freeDiskSpace(nowMs: number): ReadonlySet<object> {
+    const { deleted, buffer } = this.#context.deps.registry;
+    const files = new Set<object>();
+    const close = (file: OpenFile, how: typeof evict) => {
+      if (this.#streams.files.get(file.stream) !== file) return;
+      files.add(file);
       const { shipment } = file.stream;
-      if (shipment === undefined) evict(file, this.#streams);
+      if (shipment === undefined) how(file, this.#streams);
       else shipment.abort.abort(new Error("releasing the deleted file to free disk space"));
+    };
+    for (const file of deleted.mustGo())
+      if (file instanceof OpenFile && !buffer.requestCopy(file)) close(file, evict);
+    for (const [file, sinceMs] of buffer.copied()) {
+      const isQuiet =
+        nowMs - Math.max(sinceMs, file.grownAtMs) >= LINGER_MS && file.checkpoint.hasWriter !== true;
+      if (isQuiet && !file.hasGrown())
+        close(file, () => moveToBuffer(file, this.#streams) || buffer.discard(file.checkpoint));
     }
     return files;
   }

@@ -1,4 +1,5 @@
 import { closeSync, fstatSync } from "node:fs";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -26,8 +27,9 @@ export interface Poll {
 /** A file that was just opened. */
 export interface NewlyOpen {
   readonly probe: Probe;
-  /** Set for decompressed content: the mtime of the archive. */
-  readonly archiveMtimeMs?: number;
+  /** Set for decompressed content: the mtime of the archive. A copy in the disk buffer counts as one. */
+  readonly archiveMtimeMs?: number | undefined;
+  readonly isBuffered?: boolean;
   /** Its content was compared a full kernel tick after its times were first seen, so the times will show any change. */
   readonly isStill?: boolean;
 }
@@ -48,6 +50,8 @@ export type Usage =
 export class OpenFile implements DescriptorHolder {
   readonly fd: number;
   readonly archiveMtimeMs: number | undefined;
+  /** It is a copy in the disk buffer. */
+  readonly isBuffered: boolean;
   /** The stream that is in the file now. A truncation replaces it. */
   stream: Stream;
   /** The written size. Trailing zeros are preallocated space, and do not count. */
@@ -78,10 +82,15 @@ export class OpenFile implements DescriptorHolder {
   /** The task, and each read in progress. */
   #references = 1;
 
-  constructor({ probe, archiveMtimeMs, isStill = false }: NewlyOpen, stream: Stream, nowMs: number) {
+  constructor(
+    { probe, archiveMtimeMs, isBuffered = false, isStill = false }: NewlyOpen,
+    stream: Stream,
+    nowMs: number,
+  ) {
     this.fd = probe.fd;
     this.stream = stream;
     this.archiveMtimeMs = archiveMtimeMs;
+    this.isBuffered = isBuffered;
     this.#isFresh = !isStill;
     this.#isStill = isStill;
     this.grownAtMs = nowMs;
@@ -109,9 +118,14 @@ export class OpenFile implements DescriptorHolder {
     return checkpoint;
   }
 
-  /** The file is the content of an archive, and has no name. */
+  /** The file is the content of an archive or a copy in the disk buffer, so nothing writes to it. */
   get isDecompressed(): boolean {
     return this.archiveMtimeMs !== undefined;
+  }
+
+  /** No scan can find this file again. */
+  get isNameless(): boolean {
+    return this.isDeleted || this.isDecompressed;
   }
 
   /** Milliseconds since the Unix epoch. */
@@ -220,6 +234,11 @@ export class OpenFile implements DescriptorHolder {
     } catch {
       return true;
     }
+  }
+
+  /** Whether it has grown since the last poll. */
+  hasGrown(): boolean {
+    return (unlessSystemError(() => fstatSync(this.fd).size) ?? 0) > this.#fileSize;
   }
 
   /** Throws what `fstat` throws. */

@@ -26,7 +26,7 @@ export function startPruning(deps: PrunerDeps): void {
     if (clock.monotonicMs() - prunedAtMs < PRUNE_INTERVAL_MS) return;
     prunedAtMs = clock.monotonicMs();
     const oldestMs = clock.wallMs() - CHECKPOINT_RETENTION_MS;
-    const isStale = ({ seenAtMs }: Checkpoint) => seenAtMs < oldestMs;
+    const isStale = ({ seenAtMs, hasWriter }: Checkpoint) => seenAtMs < oldestMs && hasWriter !== true;
     const locate = streamLocator(deps.folders);
     const gone: Checkpoint[] = [];
     for (const checkpoint of [...checkpoints.all()].filter(isStale))

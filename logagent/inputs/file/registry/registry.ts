@@ -14,6 +14,8 @@ import { statOf } from "../fs/stat.ts";
 import { commitWithoutTask } from "./commit.ts";
 import { DeletedFiles } from "./deleted-files.ts";
 import { DescriptorLimit } from "./descriptor-limit.ts";
+import { DiskBuffer, type DiskBufferOptions } from "./disk-buffer.ts";
+import { LateWrites } from "./late-writes.ts";
 import type { OpenFile } from "./open-file.ts";
 
 /** A deleted file stays open this long after its task has ended, for the next task to take over. */
@@ -25,11 +27,12 @@ export interface FileRegistryOptions {
   readonly openFilesMax: number;
   /** `deletedFiles.maxHeldBytes`. */
   readonly deletedBytesMax?: number | undefined;
+  readonly buffer: Pick<DiskBufferOptions, "folder" | "bytesMax" | "folders">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** A deleted file with unshipped bytes that a task takes over. */
+/** A deleted or decompressed file with unshipped bytes that a task takes over. */
 export interface Orphan {
   readonly file: OpenFile;
   readonly checkpoint: Checkpoint;
@@ -44,28 +47,25 @@ export interface Orphan {
 export class FileRegistry {
   readonly descriptors: DescriptorLimit;
   readonly deleted: DeletedFiles;
+  readonly buffer: DiskBuffer;
+  readonly lateWrites: LateWrites;
   /** When the agent started, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number;
   readonly #options: FileRegistryOptions;
-  /** By device and inode. `task` is undefined for an orphan. */
-  readonly #files = new Map<string, { readonly file: OpenFile; readonly task: object | undefined }>();
+  /** By device and inode. The task of an orphan is the registry itself. */
+  readonly #files = new Map<string, { readonly file: OpenFile; readonly task: object }>();
   /** The task of each stream that is in flight without a named file: decompressed, or closed and not acknowledged. */
   readonly #inFlight = new Map<string, object>();
   /** Oldest first. The controller cancels the timeout. */
   readonly #orphans = new Map<OpenFile, AbortController>();
-  readonly #abandoned = { files: 0, bytes: 0, first: "" };
-  #isClosed = false;
 
   constructor(options: FileRegistryOptions) {
     this.#options = options;
     this.startedAtMs = options.clock.wallMs();
     this.descriptors = new DescriptorLimit(options.openFilesMax);
     this.deleted = new DeletedFiles({ bytesMax: options.deletedBytesMax, logger: options.logger });
-  }
-
-  /** True once the agent is stopping, so that no task will take over a file. */
-  get isClosed(): boolean {
-    return this.#isClosed;
+    this.buffer = new DiskBuffer({ ...options, ...options.buffer });
+    this.lateWrites = new LateWrites(options);
   }
 
   add(file: OpenFile, task: object): void {
@@ -80,6 +80,19 @@ export class FileRegistry {
     if (this.#files.get(key)?.file === file) this.#files.delete(key);
     this.descriptors.delete(file);
     this.deleted.forget(file);
+  }
+
+  /** Call this after each poll of a file. */
+  polled(file: OpenFile): void {
+    this.deleted.note(file);
+    this.buffer.note(file);
+  }
+
+  /** Closes a file that was removed. */
+  release(file: OpenFile, checkpoint: Checkpoint = file.checkpoint): void {
+    this.buffer.forget(file);
+    if (file.isDeleted) this.lateWrites.watch(file, checkpoint);
+    file.release();
   }
 
   addInFlight({ id }: Checkpoint, task: object): void {
@@ -118,12 +131,12 @@ export class FileRegistry {
     return !isDetached(checkpoint) && this.isOpenElsewhere(checkpoint, task);
   }
 
-  /** Keeps a deleted file open after its task has removed it. */
+  /** Keeps a file open after its task has removed it. A decompressed file is kept too, because its archive may be deleted. */
   keepOrphan(file: OpenFile): void {
     const timeout = new AbortController();
-    this.#files.set(keyOf(file.checkpoint), { file, task: undefined });
     this.#orphans.set(file, timeout);
-    this.descriptors.add(file);
+    this.add(file, this);
+    this.buffer.note(file);
     void this.#expire(file, timeout.signal);
   }
 
@@ -133,46 +146,39 @@ export class FileRegistry {
       const orphan = this.#resolve(file);
       if (orphan === undefined || this.#ownerOf(orphan) !== entryPath) return [];
       this.#removeOrphan(file);
+      this.buffer.forget(file);
       return orphan;
     });
   }
 
-  /** Counts a deleted file that is closed with unshipped bytes because the agent is stopping. */
-  abandon({ path, seen, offset }: Checkpoint): void {
-    if (this.#abandoned.files === 0) this.#abandoned.first = path;
-    this.#abandoned.files += 1;
-    this.#abandoned.bytes += Math.max(0, seen - offset);
+  /** Saves the orphans in the disk buffer, and closes them. Call this when the last task has stopped. */
+  async shutDown(): Promise<void> {
+    await this.buffer.flush();
+    this.close();
+    await this.lateWrites.settled();
   }
 
-  /** Logs one line for all abandoned files. Call this when all tasks have ended. */
-  logAbandoned(): void {
-    if (this.#abandoned.files === 0) return;
-    this.#options.logger.error(
-      { ...this.#abandoned },
-      "closing deleted files with unshipped lines at shutdown; the lines are lost unless a compressed copy is found at the next start",
-    );
-    Object.assign(this.#abandoned, { files: 0, bytes: 0 });
-  }
-
-  /** Closes the orphans. The next run reports those that an entry owns, because it may find a compressed copy. Idempotent. */
+  /** Closes the orphans. The next run reports the losses of those that an entry owns, because it may find a copy. */
   close(): void {
-    this.#isClosed = true;
     for (const file of [...this.#orphans.keys()]) {
       const orphan = this.#resolve(file);
       if (orphan === undefined) continue;
-      if (this.#ownerOf(orphan) === undefined)
-        commitWithoutTask(this.#options, orphan.checkpoint, { kind: "unowned" });
-      else this.abandon(orphan.checkpoint);
-      this.#closeOrphan(file);
+      if (this.#ownerOf(orphan) === undefined) this.#giveUp(orphan);
+      else this.#closeOrphan(file, orphan.checkpoint);
     }
   }
 
   async #expire(file: OpenFile, signal: AbortSignal): Promise<void> {
     await sleepUnlessAborted(this.#options.clock, ORPHAN_WAIT_MS, { signal });
     const orphan = signal.aborted ? undefined : this.#resolve(file);
-    if (orphan === undefined) return;
-    commitWithoutTask(this.#options, orphan.checkpoint, { kind: "unowned" });
-    this.#closeOrphan(file);
+    if (orphan !== undefined) this.#giveUp(orphan);
+  }
+
+  /** An archive or a copy in the disk buffer waits for an entry, as a rotated file does. */
+  #giveUp({ file, checkpoint }: Orphan): void {
+    if (file.isDeleted && this.buffer.endOf(checkpoint) < file.size)
+      commitWithoutTask(this.#options, checkpoint, { kind: "unowned" });
+    this.#closeOrphan(file, checkpoint);
   }
 
   /**
@@ -216,14 +222,15 @@ export class FileRegistry {
     return owner === EXCLUDED ? undefined : owner;
   }
 
-  #closeOrphan(file: OpenFile): void {
+  #closeOrphan(file: OpenFile, checkpoint?: Checkpoint): void {
     this.#removeOrphan(file);
-    file.release();
+    this.release(file, checkpoint);
   }
 
   #removeOrphan(file: OpenFile): void {
     this.#orphans.get(file)?.abort();
     this.#orphans.delete(file);
+    this.removeInFlight(file.checkpoint, this);
     this.remove(file);
   }
 }

@@ -34,7 +34,7 @@ import {
   type ScanResult,
   type SearchOptions,
 } from "./findings.ts";
-import { type PlaceOrFd, pathOfPlace, readPlace } from "./match-copy.ts";
+import { needsArchive, type PlaceOrFd, pathOfPlace, readPlace } from "./match-copy.ts";
 import {
   CHANGING,
   COPY_WAIT_MS,
@@ -109,7 +109,9 @@ export class CandidateSearch {
     const compareKnown = () => (unknown.length > 0 && !isNameReused ? this.#compareKnown(facts) : {});
     const { truncated, unreadable = [] } = compareKnown();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
-    const hasNewArchive = unknown.some((file) => isCompressedName(file.path) && isInWindow(file));
+    const hasNewArchive =
+      unknown.some((file) => isCompressedName(file.path) && isInWindow(file)) ||
+      facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
     const fresh: Traced[] = [];
     for (const file of unknown) {

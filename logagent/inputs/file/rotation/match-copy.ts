@@ -38,7 +38,14 @@ export interface Copy {
 }
 
 /** Where a stream is: in an open file, or where the search found it. `isDeleted` is from before any directory was listed. */
-export type PlaceOrFd = Place | { readonly kind: "open"; readonly fd: number; readonly isDeleted: boolean };
+export type PlaceOrFd =
+  | Place
+  | { readonly kind: "open"; readonly fd: number; readonly isDeleted: boolean; readonly isAtRisk: boolean };
+
+/** Whether the stream's file is deleted and does not fit into the disk buffer. An archive of it would be a safe copy. */
+export function needsArchive(place: PlaceOrFd | undefined): boolean {
+  return place?.kind === "open" && place.isAtRisk;
+}
 
 /** The current name of the stream's file, if it has one. */
 export function pathOfPlace(place: PlaceOrFd | undefined): string | undefined {

@@ -32,7 +32,7 @@ import {
   type ScanResult,
   type SearchOptions,
 } from "./findings.ts";
-import type { PlaceOrFd } from "./match-copy.ts";
+import { needsArchive, type PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
 import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
 
@@ -54,7 +54,10 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     if (context.isForeign(facts.path)) continue;
     const isInWindow = options.blindWindowOf(facts);
     const missesFile = facts.checkpoints.some(
-      (checkpoint) => places.get(checkpoint)?.kind === "gone" || isUnreadCompressed(checkpoint),
+      (checkpoint) =>
+        places.get(checkpoint)?.kind === "gone" ||
+        needsArchive(places.get(checkpoint)) ||
+        isUnreadCompressed(checkpoint),
     );
     const hasNewCandidate =
       facts.checkpoints.length > 0 &&
@@ -140,11 +143,15 @@ async function locateCheckpoints(
   const matched = new Map<string, Place>();
   for (const { place } of findings.scanResults.values())
     if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
-  for (const { key, fd, checkpoint } of streams.files.values()) {
+  for (const file of streams.files.values()) {
+    const { key, fd, checkpoint } = file;
+    const isAtRisk = checkpoint.packedAs === undefined && registry.buffer.riskOf(file) !== undefined;
     const place = findings.scanResults.get(key)?.place;
     places.set(
       checkpoint,
-      place?.kind === "live" ? place : { kind: "open", fd, isDeleted: currentPath(fd) === undefined },
+      place?.kind === "live"
+        ? place
+        : { kind: "open", fd, isDeleted: currentPath(fd) === undefined, isAtRisk },
     );
   }
   for (const checkpoint of [...checkpoints.ofEntry(context.entry.path)]) {

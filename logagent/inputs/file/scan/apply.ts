@@ -52,6 +52,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
     } else if (origin.kind !== "changing" && classification?.kind === "rotated")
       applyUnseen(candidate, findings, streams);
   }
+  preferBuffered(findings, streams.context);
   reportUnreadable(findings, streams.context);
 }
 
@@ -156,6 +157,16 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
     origin.kind === "new" ? { kind: "compressed", path, stats } : { kind: "unknown" },
     findings,
   );
+}
+
+/** A stream continues in the disk buffer if it has no other file, or if that spares decompressing an archive. */
+function preferBuffered(findings: Findings, { deps }: SourceContext): void {
+  for (const { key, checkpoint, place } of findings.scanResults.values()) {
+    if (key !== checkpoint?.id || (place.kind !== "gone" && place.kind !== "compressed")) continue;
+    const copy = deps.registry.buffer.copyOf(checkpoint);
+    if (copy !== undefined && (place.kind === "gone" || copy.stats.size >= checkpoint.seen))
+      addResult(checkpoint, { kind: "compressed", ...copy }, findings);
+  }
 }
 
 function reportUnreadable({ candidates, scanResults }: Findings, { problems }: SourceContext): void {
@@ -390,7 +401,9 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
     const wasDeleted = isGone === true && isMissing !== true && account.lossesUnknown === 0;
     const isNeeded = cutBy === undefined && (!wasDeleted || marksWindow || findings.archivedPaths.has(path));
-    return newer >= FINISHED_KEPT_MAX || (!isNeeded && packedAs === undefined);
+    return (
+      newer >= FINISHED_KEPT_MAX || (!isNeeded && packedAs === undefined && checkpoint.hasWriter !== true)
+    );
   });
   for (const checkpoint of obsolete) streams.dispatch(checkpoint, { kind: "forgotten" });
 }

@@ -18,7 +18,7 @@ import { isText } from "../fs/formats.ts";
 import { contentOf } from "../fs/hash.ts";
 import { hasUnstableInodes } from "../fs/mounts.ts";
 import { type OpenedFile, openAgain } from "../fs/open.ts";
-import { type FileBytes, isNoise, Probe } from "../fs/probe.ts";
+import { type FileBytes, isNoise, lastLineStart, Probe } from "../fs/probe.ts";
 import { fileErrorProblem } from "../fs/problems.ts";
 import { fileKeyOf, lastWriteNs, mayBeGrowing, msOf, type NamedFile, sameStamp } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
@@ -33,13 +33,7 @@ import { neverAtPathMs } from "../stream/blind-window.ts";
 import { acknowledgedPart, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
-import {
-  createCheckpoint,
-  createSuccessor,
-  createUnseen,
-  firstSample,
-  lastLineStart,
-} from "../task/new-checkpoints.ts";
+import { createCheckpoint, createSuccessor, createUnseen, firstSample } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
@@ -118,6 +112,9 @@ export async function openArchive(
     fd = await decompress(opened.fd, { folder, name, endedAtNs: lastWriteNs(opened.stats), signal });
     context.problems.clear(aboutOf(stream, file));
     if (!context.owns(checkpoint)) return { stream, state: "pending" };
+    // Lines that were written after the copy was made are in flight. The archive has nothing to add to them.
+    if (fd !== undefined && stream.isInFlight && fstatSync(fd).size < stream.sentTo)
+      return { stream, state: "pending" };
     if (fd === undefined || !continues(acknowledgedPart(checkpoint), contentOf(fd))) {
       const reason = (fd === undefined ? undefined : checkpoint.cutBy) ?? whyUnreadable(opened.fd);
       if (reason === "compressed, and damaged" && mayBeGrowing(opened.stats, clock.wallMs()))
@@ -146,19 +143,56 @@ export async function openArchive(
   }
 }
 
-/** Resumes a deleted file that an earlier task left open. It waits until this scan has searched for older streams. */
+/** Opens a stream's copy in the disk buffer. */
+export function openBuffered(
+  { stream, file }: Opening,
+  checkpoint: Checkpoint,
+  streams: Streams,
+): StepResult {
+  const { context } = streams;
+  const { buffer } = context.deps.registry;
+  try {
+    const copy = buffer.open(checkpoint, stream.sentTo);
+    context.problems.clear(aboutOf(stream, file));
+    if (copy === undefined) {
+      context.logger.error({ path: file.path }, "a file in the disk buffer is damaged");
+      buffer.discard(checkpoint);
+      return { stream, state: "changed" };
+    }
+    streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint) });
+    streams.dispatch(checkpoint, {
+      kind: "bufferOpened",
+      end: copy.end,
+      reason: "gone while nobody held it",
+    });
+    streams.open(stream, copy);
+    context.logger.info({ path: checkpoint.path, file: checkpoint.id }, "resuming in the disk buffer");
+    return { stream, state: "reading" };
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    context.problems.set(aboutOf(stream, file), fileErrorProblem("read", file.path, error));
+    return { stream, state: "pending" };
+  }
+}
+
+/** Resumes a nameless file that an earlier task left open. It waits until this scan has searched for older streams. */
 export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Streams): void {
+  const { archiveMtimeMs, isDecompressed, isBuffered } = file;
   const stats = statOpenFile(file.fd);
   const known = streams.of(checkpoint);
   if (known !== undefined) streams.remove(known);
-  const stream = streams.add({ checkpoint, key: fileKeyOf(stats), logPath });
-  stream.age = ageOf({ checkpoint, place: { kind: "moved", path: logPath, stats } });
+  const stream = streams.add({ checkpoint, key: isDecompressed ? checkpoint.id : fileKeyOf(stats), logPath });
+  stream.age = ageOf({
+    checkpoint,
+    place: { kind: isDecompressed ? "compressed" : "moved", path: logPath, stats },
+  });
   streams.dispatch(checkpoint, { kind: "opened", owner: streams.context.ownerFor(checkpoint) });
-  streams.dispatch(checkpoint, { kind: "located", at: "rotated" });
+  streams.dispatch(checkpoint, { kind: "located", at: isDecompressed ? "archived" : "rotated" });
   stream.path.insert(stream);
   streams.awaitSearch(stream, { waits: true, fromScan: streams.context.timing.scans });
   // The old state of the file belongs to the checkpoint before any merge with the positions topic.
-  streams.open(stream, { probe: new Probe(file.fd, stats) }).isDeleted = true;
+  streams.open(stream, { probe: new Probe(file.fd, stats), archiveMtimeMs, isBuffered }).isDeleted =
+    !isDecompressed;
 }
 
 /** If the file cannot be opened, the reason is among the task's problems. */
@@ -279,7 +313,7 @@ function resumePlain(
   if (isCompared && isKnown) observeSize({ probe, checkpoint, sizeSeen }, streams);
   if (!isCompared) streams.dispatch(checkpoint, { kind: "unreadable", size: sizeSeen });
   const hasChanged = awaitsCopy || isInWrongPath || isCopied !== false;
-  if (opening.hasTurn && !hasChanged && !stream.isInFlight) {
+  if (opening.hasTurn && !hasChanged && (stream === opening.stream || !stream.isInFlight)) {
     const isStill =
       opening.trustsStamp && isCompared && checkpoint.fingerprint.length > 0 && sameStamp(stats, file.stats);
     const open = streams.open(stream, { probe, isStill });

@@ -1,7 +1,7 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import { KERNEL_TICK_MS, msOf } from "../fs/times.ts";
 import { ABOUT_ENCODING } from "../reader/encodings.ts";
 import { ABOUT_READ, aboutRead } from "../reader/tailer.ts";
@@ -10,7 +10,15 @@ import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 import { reportAmbiguous } from "./ambiguous-files.ts";
 import { applySearched, forgetFinished } from "./apply.ts";
-import { ABOUT_ROTATED, adoptOrphan, type Opening, openArchive, openPlain, type StepResult } from "./open.ts";
+import {
+  ABOUT_ROTATED,
+  adoptOrphan,
+  type Opening,
+  openArchive,
+  openBuffered,
+  openPlain,
+  type StepResult,
+} from "./open.ts";
 import type { Step } from "./plan.ts";
 import { type ScanPlan, ScanPlanner } from "./planner.ts";
 
@@ -115,6 +123,8 @@ export class Scanner {
       // An earlier step may have found this stream in another file.
       if (!this.#streams.has(step.stream)) continue;
       const { logPath, checkpoint } = step.stream;
+      if (checkpoint?.hasWriter === true && step.scanResult.place.kind !== "taken")
+        this.#checkWriter(checkpoint);
       const isRaced = racedPaths.has(logPath);
       const isPostponed = isRaced && (this.#racedScans.get(logPath) ?? 0) < RACED_SCANS_MAX;
       // A new file may belong to another path, so it gets no checkpoint yet.
@@ -159,17 +169,27 @@ export class Scanner {
         return { stream, state: "closed" };
       case "open": {
         invariant("stats" in place, "a stream that is opened has a file");
-        const hasTurn = !isPostponed && this.#askForTurn(stream);
+        const isBuffered =
+          checkpoint !== undefined && context.deps.registry.buffer.isCopy(place.path, checkpoint);
+        const decompresses = place.kind === "compressed" && !isBuffered;
+        const hasTurn = !isPostponed && this.#askForTurn(stream, { decompresses });
         const opening = { stream, file: place, hasTurn, isRaced, trustsStamp: this.#trustsStamp };
-        if (place.kind === "compressed" && checkpoint !== undefined)
-          return hasTurn
-            ? await openArchive(opening, checkpoint, this.#streams, options)
-            : { stream, state: "queued" };
+        if (place.kind === "compressed" && checkpoint !== undefined) {
+          if (!hasTurn) return { stream, state: "queued" };
+          return await (isBuffered ? openBuffered : openArchive)(opening, checkpoint, this.#streams, options);
+        }
         return hasTurn || this.#needsVisit(opening)
           ? openPlain(opening, this.#streams)
           : { stream, state: "queued" };
       }
     }
+  }
+
+  /** A program had the stream's deleted file open when the last run ended. Nothing can find that file again. */
+  #checkWriter(checkpoint: Checkpoint): void {
+    if (this.#context.deps.registry.lateWrites.isWatching(checkpoint)) return;
+    this.#streams.dispatch(checkpoint, { kind: "writesMissed" });
+    this.#streams.dispatch(checkpoint, { kind: "writerGone" });
   }
 
   get #trustsStamp(): boolean {
@@ -194,12 +214,13 @@ export class Scanner {
   }
 
   /** Asks for a descriptor only if nothing else keeps the stream waiting. */
-  #askForTurn(stream: Stream): boolean {
+  #askForTurn(stream: Stream, { decompresses = false } = {}): boolean {
     const { clock, registry } = this.#context.deps;
     const { descriptors } = registry;
-    const isNext = !stream.isInFlight && stream.path.mayOpen(stream);
-    const isAsking =
-      isNext && (stream.location !== "archived" || this.#streams.decompressed < DECOMPRESSED_MAX);
+    // The copy of a truncated file does not wait for acknowledgments: during an outage, rotation would delete it first.
+    const mayResume = !stream.isInFlight || (!stream.isActive && descriptors.hasRoomFor(1));
+    const isNext = mayResume && stream.path.mayOpen(stream);
+    const isAsking = isNext && (!decompresses || this.#streams.decompressed < DECOMPRESSED_MAX);
     if (!isAsking) descriptors.withdraw(stream.key);
     const hasTurn =
       isAsking && (descriptors.hasRoomFor(1) || descriptors.mayOpen(stream.key, clock.monotonicMs()));

@@ -21,7 +21,7 @@ export type Place =
   | ({ readonly kind: "live" } & NamedFile)
   /** Under another name. */
   | ({ readonly kind: "moved" } & NamedFile)
-  /** Inside this compressed file. */
+  /** Inside this compressed file, or in this file of the disk buffer. */
   | ({ readonly kind: "compressed" } & NamedFile)
   /** In a copy of the active file: `copytruncate` is between its two steps. */
   | ({ readonly kind: "copying" } & NamedFile)

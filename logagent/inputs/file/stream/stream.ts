@@ -74,6 +74,8 @@ export class Stream {
   /** Set while its file is open or its bytes are in flight. */
   cursor: Cursor | undefined;
   shipment: ShipmentState | undefined;
+  /** When the bytes at its cursor were first offered to a sink that has not taken them yet. */
+  offeredAtMs: number | undefined;
   #location: Location;
   #movedAtMs: number | undefined;
   #state: ReadState = "pending";
@@ -324,6 +326,13 @@ export class Cursor {
   /** True shortly after a long unfinished line was read. */
   isPaused(nowMs: number): boolean {
     return nowMs < this.#pausedUntilMs;
+  }
+
+  /** The stream has moved to a copy of this size, which has every byte before `offset`. */
+  continueIn(size: number): void {
+    this.sentTo = Math.min(this.sentTo, size);
+    this.flushed = undefined;
+    this.rewind();
   }
 
   /** The bytes from `offset` on will be read again. */

@@ -12,6 +12,7 @@
 //   truncated             any                   missing    none yet; the file's new content is a new stream
 //   copyFound             missing               rotated    bytes seen after the end of the copy
 //   archiveFound          missing               archived   bytes seen after the end of the archive
+//   bufferOpened          unlinked, archived    archived   bytes seen after the end of the copy in the disk buffer
 //   searchEnded           missing               done       the rest
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
@@ -19,6 +20,7 @@
 //   expired               any                   removed    the rest, if any bytes were not shipped
 //   streamsMissed         any                   the same   of unknown size
 //   rewritten             any                   the same   of unknown size
+//   writesMissed          any                   the same   of unknown size
 //   shrank                any                   the same   the removed and the unverified bytes, and one of unknown size
 //
 // For example, `copytruncate` followed by `gzip`:
@@ -55,7 +57,7 @@ export type Location =
   | "rotated"
   /** In a deleted file that the agent has open. */
   | "unlinked"
-  /** In a compressed file. */
+  /** In a compressed file, or in the disk buffer. */
   | "archived"
   /** In no known file. Every stream starts here after a restart. */
   | "missing"
@@ -121,6 +123,8 @@ export type StreamEvent =
       readonly file?: OpenedAs;
     }
   | { readonly kind: "archiveOpened"; readonly end: CopyEnd }
+  /** Its file is deleted, and it continues in the disk buffer. `reason` applies if that copy is incomplete. */
+  | { readonly kind: "bufferOpened"; readonly end: CopyEnd; readonly reason: LossReason }
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
   | ({ readonly kind: "observed"; readonly size: number; readonly stat?: Stat | undefined } & NewHashes)
@@ -144,6 +148,10 @@ export type StreamEvent =
       readonly size: number;
     }
   | { readonly kind: "deleted" }
+  /** Whether a program may still have its deleted file open. */
+  | { readonly kind: "writerPresent" | "writerGone" }
+  /** That program has written to the file since the agent closed it, or may have. */
+  | { readonly kind: "writesMissed" }
   /** Its bytes are not lines to ship: a rotated file was shredded, or it repeats what was already sent. */
   | { readonly kind: "skipped"; readonly tail: BytesHash }
   | {
@@ -319,6 +327,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       endAt(next, event.end);
       return;
 
+    case "bufferOpened":
+      endAt(next, event.end, event.reason);
+      changes.isGone = true;
+      next.location = "archived";
+      return;
+
     case "archiveUnreadable":
       loseRest(next, changes.offset, event.reason);
       return;
@@ -378,6 +392,15 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
     case "deleted":
       invariant(location === "active" || location === "rotated", `a stream that is ${location} is deleted`);
       next.location = "unlinked";
+      return;
+
+    case "writerPresent":
+    case "writerGone":
+      changes.hasWriter = event.kind === "writerPresent" || undefined;
+      return;
+
+    case "writesMissed":
+      lose(next, { from: changes.seen, to: "unknown", reason: "deleted, and still open in its writer" });
       return;
 
     case "skipped":
@@ -472,12 +495,15 @@ function reportWritesAfterCopy(next: Draft, { size }: CopyEnd): void {
 }
 
 /** Ends a stream where its copy ends. Seen bytes after that are lost. */
-function endAt(next: Draft, { size, tail }: CopyEnd): void {
+function endAt(
+  next: Draft,
+  { size, tail }: CopyEnd,
+  reason: LossReason = next.changes.cutBy ?? "shortened before it was read",
+): void {
   const { changes } = next;
   if (changes.cutBy === undefined) raiseSeen(changes, changes.doubted ?? 0);
   changes.doubted = undefined;
-  const { seen, cutBy = "shortened before it was read" } = changes;
-  if (seen > size) lose(next, { from: size, to: seen, reason: cutBy });
+  if (changes.seen > size) lose(next, { from: size, to: changes.seen, reason });
   if (size < changes.fingerprint.length) changes.fingerprint = tail;
   raiseSeen(changes, size);
   rewindFurthest(changes, size, { to: size, tail });

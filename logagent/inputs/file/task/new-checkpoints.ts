@@ -9,14 +9,11 @@ import {
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { firstSize, hashAfterHole, hashBefore, hashHead } from "../fs/hash.ts";
-import { bytesAt, type FileBytes, Probe } from "../fs/probe.ts";
+import { Probe } from "../fs/probe.ts";
 import type { NamedFile } from "../fs/times.ts";
 import { writtenSize } from "../fs/zero-padding.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
 import type { SourceContext } from "./context.ts";
-
-/** `from: end` searches this many bytes back for the start of an unfinished line. */
-const UNFINISHED_LINE_BYTES_MAX = 64 * 1024;
 
 interface ProbedFile {
   readonly path: string;
@@ -111,13 +108,4 @@ export function createUnseen(
     leftAtMs: neverAtPathMs(stats),
     ...content,
   });
-}
-
-/** The offset after the last newline, so that an unfinished line is shipped whole. The end, if no newline is near. */
-export function lastLineStart(file: FileBytes, size: number): number {
-  const from = Math.max(0, size - UNFINISHED_LINE_BYTES_MAX);
-  const bytes = bytesAt(file, from, size - from);
-  const newline = bytes.lastIndexOf(10);
-  if (newline === -1) return from === 0 ? 0 : from + bytes.byteLength;
-  return from + newline + 1;
 }

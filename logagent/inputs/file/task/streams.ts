@@ -32,7 +32,7 @@ export class Streams {
   readonly #byFile = new Map<string, Stream>();
   readonly #paths = new Map<string, LogPath>();
   readonly #files = new Map<Stream, OpenFile>();
-  /** Closed streams that still have bytes in flight. They are not reopened until these are acknowledged. */
+  /** Closed streams that still have bytes in flight. One that is reopened keeps its cursor. */
   readonly #draining = new Set<Stream>();
   readonly #ackOptions: AckTrackerOptions;
   #decompressed = 0;
@@ -202,7 +202,7 @@ export class Streams {
     if (stream.lastClose?.stamp.size === BigInt(file.size)) file.grownAtMs = stream.lastClose.grownAtMs;
     stream.lastClose = undefined;
     this.#attach(file, stream);
-    this.#decompressed += Number(file.isDecompressed);
+    this.#decompressed += Number(file.isDecompressed && !file.isBuffered);
     this.#changes += 1;
     this.series.add(file, topicOfFile(entry, file.checkpoint.path));
     deps.registry.add(file, this.context);
@@ -229,7 +229,7 @@ export class Streams {
   /** Stops reading a file that has no shipment. The caller releases the descriptor, or leaves it in the registry. */
   close(file: OpenFile): void {
     this.noteDirectory(file.checkpoint, currentPath(file.fd));
-    this.#decompressed -= Number(file.isDecompressed);
+    this.#decompressed -= Number(file.isDecompressed && !file.isBuffered);
     this.#changes += 1;
     this.quiet.delete(file);
     this.series.remove(file);
@@ -303,7 +303,8 @@ export class Streams {
 
   #attach(file: OpenFile, stream: Stream): void {
     file.stream = stream;
-    stream.cursor = new Cursor(new AckTracker(file.checkpoint, this.#ackOptions));
+    if (this.#draining.delete(stream)) stream.cursor?.continueIn(file.size);
+    stream.cursor ??= new Cursor(new AckTracker(file.checkpoint, this.#ackOptions));
     stream.become("reading", this.context.deps.clock.monotonicMs());
     this.#files.set(stream, file);
     this.#byFile.set(stream.key, stream);

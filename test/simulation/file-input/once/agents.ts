@@ -113,7 +113,7 @@ export class ExactlyOnceAgents extends Agents {
       facts: history,
       clock,
       random,
-      logger: this.logger(),
+      logger: this.logger(() => life),
       onSource,
     });
     this.sink.producer = producer;

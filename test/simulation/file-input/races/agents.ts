@@ -59,6 +59,7 @@ export class Agents {
     const life = await AgentLife.begin({
       ...{ disk: this.#disk.forProcess(), clock, random, logger, sink: producer, logs: world.folder, isWide },
       ...{ chunkPoolBytes: CHUNK_POOL_BYTES, openFilesMax: ENOUGH, pollsDuringScan: 0 },
+      bufferFolder: `${world.folder}.c/buffer`,
       activity: () => calls() + log.deliveries,
     });
     const unwatched = { facts: { isEnding: false }, onSource: () => undefined };

@@ -190,8 +190,6 @@ function newSupervisor(
   return new Supervisor({
     startTask,
     onConfig: nothing,
-    onClose: nothing,
-    onClosed: nothing,
     drainMs: 10_000,
     clock,
     log,

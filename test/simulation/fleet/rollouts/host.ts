@@ -122,8 +122,6 @@ export class Host implements HostSpec {
     const supervisor = new Supervisor({
       startTask: (entry) => this.#startTask(entry, { clock, stats }),
       onConfig: (entries) => invariants.applied(entries),
-      onClose: () => undefined,
-      onClosed: () => undefined,
       drainMs: 10_000,
       clock,
       log,

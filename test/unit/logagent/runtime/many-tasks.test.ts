@@ -35,8 +35,7 @@ function supervise(fixture: SourceFixture): Supervisor {
       return startTailTask(entry, deps, scheduler);
     },
     onConfig: (entries) => void followPaths(entries.filter(isFileEntry), fixture.deps),
-    onClose: () => deps.registry.close(),
-    onClosed: () => deps.registry.logAbandoned(),
+    onClosed: () => deps.registry.shutDown(),
     drainMs: 10_000,
     clock: systemClock,
     log: recordedLog().log,

@@ -49,7 +49,7 @@ function fixture() {
   const tasks: FakeTask[] = [];
   const live = new Map<string, string>();
   const orders: (readonly string[])[] = [];
-  /** The number of live tasks at onClose and at onClosed. */
+  /** The number of live tasks at onClosed. */
   const tasksAtClose: number[] = [];
   const { log, lines } = recordedLog();
   const supervisor = new Supervisor({
@@ -61,8 +61,7 @@ function fixture() {
       return task;
     },
     onConfig: (entries) => void orders.push(entries.map(({ path }) => path)),
-    onClose: () => void tasksAtClose.push(live.size),
-    onClosed: () => void tasksAtClose.push(live.size),
+    onClosed: async () => void tasksAtClose.push(live.size),
     drainMs: DRAIN_MS,
     clock,
     log,
@@ -168,7 +167,7 @@ suite("Supervisor", () => {
     at(tasks, 0).drained.resolve();
     await clock.advance(10 * DRAIN_MS);
     assert.equal(isClosed, false);
-    assert.deepEqual(tasksAtClose, [2]);
+    assert.deepEqual(tasksAtClose, []);
     limit.abort(new Error("time is over"));
     await closing;
     assert.deepEqual(
@@ -176,7 +175,7 @@ suite("Supervisor", () => {
       [false, true],
     );
     assert.equal(supervisor.tasks.length, 0);
-    assert.deepEqual(tasksAtClose, [2, 0]);
+    assert.deepEqual(tasksAtClose, [0]);
   });
 
   test("converges to the last config and never runs two tasks for a path, under any interleaving", async () => {

@@ -117,10 +117,9 @@ suite("a deleted file that stays open while the destination is offline", () => {
     await fixture.step(running, 1_000);
     for (const path of [done ?? "", first]) rmSync(path);
     await fixture.step(running, 1_000);
-    fixture.registry.close();
     await fixture.stop(running);
-    fixture.registry.logAbandoned();
-    fixture.registry.logAbandoned();
+    await fixture.registry.shutDown();
+    await fixture.registry.shutDown();
     const said = fixture.logged.filter(({ level }) => level >= ERROR);
     assert.deepEqual(
       said.map(({ files, bytes, first }) => ({ files, bytes, first })),
@@ -145,9 +144,8 @@ suite("a deleted file that stays open while the destination is offline", () => {
     const next = fixture.start({ path: fixture.path("*.log"), topic: "u" });
     await fixture.step(next);
     fixture.sink.ackAll();
-    fixture.registry.close();
     await fixture.stop(next);
-    fixture.registry.logAbandoned();
+    await fixture.registry.shutDown();
     assert.deepEqual(
       fixture.logged.filter(({ level }) => level >= ERROR),
       [],

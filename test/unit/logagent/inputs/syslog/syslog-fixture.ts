@@ -99,7 +99,7 @@ export class SyslogFixture implements AsyncDisposable {
     const supervisor = new Supervisor({
       startTask: (entry, sender) =>
         startLazyTask(entry as SyslogEntry, { ...shared, ...sender }, () => detachedWork.load()),
-      ...{ onConfig: nothing, onClose: nothing, onClosed: nothing },
+      onConfig: nothing,
       detachedWork: [detachedWork],
       drainMs: 500,
       clock: systemClock,

@@ -1,0 +1,90 @@
+import { watch } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import type { Logger } from "../../../../base/log/logger.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import type { StreamEvent } from "../stream/transitions.ts";
+import { commitWithoutTask } from "./commit.ts";
+import type { OpenFile } from "./open-file.ts";
+
+/** A program that keeps writing gets a loss record this often, which keeps the alert firing. */
+export const REPORT_INTERVAL_MS = 600_000;
+
+interface LateWritesDeps {
+  readonly checkpoints: CheckpointStore;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Watched extends Pick<Checkpoint, "id" | "entry" | "path"> {
+  /** When a write was last reported, in monotonic milliseconds. */
+  reportedAtMs?: number;
+}
+
+/**
+ * Reports the writes to deleted files that the agent has closed, by a program that was never told to reopen its log.
+ *
+ * Keeping such a file open would keep its disk space forever. An inotify watch keeps none, and outlives the descriptor
+ * that it was added through. It reports each write, and `IN_DELETE_SELF` when the last program closes the file. Until
+ * then the checkpoint has `hasWriter`, so that the next run knows that it has lost track of the file.
+ */
+export class LateWrites {
+  readonly #deps: LateWritesDeps;
+  /** By checkpoint id. */
+  readonly #watched = new Map<string, Watched>();
+
+  constructor(deps: LateWritesDeps) {
+    this.#deps = deps;
+  }
+
+  isWatching({ id }: Checkpoint): boolean {
+    return this.#watched.has(id);
+  }
+
+  /** The paths of an entry whose deleted files have been written to, and are still open in some program. */
+  writtenPaths(entryPath: string): readonly string[] {
+    const written = [...this.#watched.values()].filter(({ reportedAtMs }) => reportedAtMs !== undefined);
+    return [...new Set(written.filter(({ entry }) => entry === entryPath).map(({ path }) => path))];
+  }
+
+  /** Call this right before a deleted file is closed. Does nothing if the host has no inotify watches left. */
+  watch(file: OpenFile, { id, entry, path }: Checkpoint = file.checkpoint): void {
+    const watcher = unlessSystemError(() => watch(`/proc/self/fd/${file.fd}`, { persistent: false }));
+    if (watcher === undefined) return;
+    const watched: Watched = { id, entry, path };
+    const end = () => {
+      watcher.close();
+      this.#watched.delete(id);
+    };
+    watcher.on("error", end).on("change", (event) => {
+      // libuv reports IN_DELETE_SELF as a rename.
+      if (event !== "rename") return this.#report(watched);
+      end();
+      this.#commit(id, { kind: "writerGone" });
+    });
+    this.#watched.set(id, watched);
+    this.#commit(id, { kind: "writerPresent" });
+    if (file.hasGrown()) this.#report(watched);
+  }
+
+  /** Resolves when the events of the files that were just closed are handled. `close(2)` has queued them already. */
+  async settled(): Promise<void> {
+    // Only the second turn is sure to follow a poll for I/O.
+    await nextTurn();
+    await nextTurn();
+  }
+
+  #report(watched: Watched): void {
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (watched.reportedAtMs !== undefined && nowMs - watched.reportedAtMs < REPORT_INTERVAL_MS) return;
+    watched.reportedAtMs = nowMs;
+    this.#commit(watched.id, { kind: "writesMissed" });
+  }
+
+  #commit(id: string, event: StreamEvent): void {
+    const checkpoint = this.#deps.checkpoints.get(id);
+    if (checkpoint !== undefined) commitWithoutTask(this.#deps, checkpoint, event);
+  }
+}

@@ -1,0 +1,73 @@
+import { suite, test } from "node:test";
+import type { Operation } from "./scenario.ts";
+import {
+  ackAll,
+  append,
+  assertHolds,
+  copytruncate,
+  poll,
+  rotate,
+  shipped,
+  start,
+  stop,
+} from "./scenario-test.ts";
+
+const down = { op: "brokers down" } as const;
+const seconds = (count: number): Operation[] => Array.from({ length: count }, () => poll);
+const idleMinute: Operation[] = [...seconds(5), { op: "poll", ms: 70_000 }, ...seconds(3)];
+const rotateAndDelete: Operation[] = [append, poll, rotate, ...seconds(2), { op: "delete rotated" }, poll];
+
+suite("during an outage, the file input", () => {
+  test("keeps deleted files across two stops", () =>
+    assertHolds({
+      ops: [...shipped, down, ...rotateAndDelete, ...rotateAndDelete, stop, start, ...rotateAndDelete, stop],
+    }));
+
+  test("keeps a deleted file that it has closed, and what was written to it before", () =>
+    assertHolds({
+      ops: [
+        ...[...shipped, down, append, { op: "delete", staysOpen: true } as const, ...seconds(6)],
+        ...[{ op: "append to rotated" } as const, ...idleMinute, stop],
+      ],
+    }));
+
+  test("reports a target that its symlink had while the agent was stopped, after a buffered one", () => {
+    const log = "current";
+    const [write, relink] = [
+      { op: "append", log },
+      { op: "rotate", log },
+    ] as const;
+    return assertHolds({ glob: log, ops: [write, poll, { op: "delete", log }, stop, relink, write, relink] });
+  });
+
+  test("keeps the copies of a truncated file whose first lines are in flight", () =>
+    assertHolds({
+      ops: [
+        ...[
+          append,
+          poll,
+          down,
+          append,
+          copytruncate,
+          ...seconds(3),
+          append,
+          poll,
+          copytruncate,
+          ...seconds(3),
+        ],
+        ...[{ op: "delete rotated" } as const, { op: "delete rotated" } as const, poll, stop],
+      ],
+    }));
+});
+
+suite("a write to a deleted file is shipped or reported", () => {
+  const deleted: Operation[] = [...shipped, { op: "delete", staysOpen: true }, poll];
+  const write = { op: "append to rotated" } as const;
+
+  test("after an idle minute", () => assertHolds({ ops: [...deleted, ...idleMinute, write] }));
+
+  test("after a restart", () => assertHolds({ ops: [...deleted, stop, start, poll, write] }));
+
+  test("after an outage in which the file was closed", () =>
+    assertHolds({ ops: [down, append, poll, ...deleted.slice(-2), ...idleMinute, write, ackAll] }));
+});

@@ -1,0 +1,421 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { gzipSync } from "node:zlib";
+import { audit } from "../../../../../logagent/cli/audit/audit.ts";
+import { locateFiles, withBuffered } from "../../../../../logagent/cli/audit/file-locations.ts";
+import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
+import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
+import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/fs/times.ts";
+import { REPORT_INTERVAL_MS } from "../../../../../logagent/inputs/file/registry/late-writes.ts";
+import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
+import { eventually } from "../../../../support/process.ts";
+import { type FixtureOptions, type Running, SourceFixture } from "../../../../support/source-fixture.ts";
+
+const ERROR = 50;
+const LINE_BYTES = 100;
+const MiB = 1024 * 1024;
+
+/** One log, `app.log`, whose agent can be stopped and killed while the topic accepts nothing. */
+class Host implements AsyncDisposable {
+  readonly fixture: SourceFixture;
+  readonly path: string;
+  readonly bufferFolder: string;
+  readonly written: string[] = [];
+  running: Running;
+
+  private constructor(fixture: SourceFixture) {
+    this.fixture = fixture;
+    this.path = fixture.path("app.log");
+    this.bufferFolder = join(fixture.folder, "disk-buffer");
+    this.running = fixture.start({ path: this.path });
+  }
+
+  /** The first `shipped` lines are acknowledged. */
+  static async open({
+    shipped = 200,
+    ...options
+  }: FixtureOptions & { shipped?: number } = {}): Promise<Host> {
+    const host = new Host(await SourceFixture.open({ bufferBytesMax: 64 * MiB, ...options }));
+    host.write(shipped);
+    await host.fixture.run(host.running, 1_000);
+    return host;
+  }
+
+  get status() {
+    return tailStatus("running", this.running.context, this.running.source);
+  }
+
+  get copies(): string[] {
+    return existsSync(this.bufferFolder)
+      ? readdirSync(this.bufferFolder).map((name) => join(this.bufferFolder, name))
+      : [];
+  }
+
+  get losses() {
+    return this.fixture.checkpoints.newestLosses.map(({ from, to, reason }) => [from, to, reason]).reverse();
+  }
+
+  write(count: number, fd?: number): void {
+    const lines = Array.from({ length: count }, (_, at) =>
+      `line ${this.written.length + at} `.padEnd(LINE_BYTES - 1, "x"),
+    );
+    this.written.push(...lines);
+    const text = lines.map((line) => `${line}\n`).join("");
+    if (fd === undefined) appendFileSync(this.path, text);
+    else writeSync(fd, text);
+  }
+
+  /** Closes the topic, and deletes the log with this many unshipped lines. */
+  async deleteUnshipped(lines: number): Promise<void> {
+    this.fixture.sink.closeTopic("t");
+    this.write(lines);
+    await this.wait(1);
+    rmSync(this.path);
+  }
+
+  /** Closes the topic, and rotates and compresses the log with this many unshipped lines. */
+  async compressUnshipped(lines: number): Promise<string> {
+    const [rotated, archive] = [`${this.path}.1`, `${this.path}.1.gz`];
+    this.fixture.sink.closeTopic("t");
+    this.write(lines);
+    await this.wait(1);
+    renameSync(this.path, rotated);
+    this.write(10);
+    await this.wait(3);
+    await sleep(KERNEL_TICK_MS);
+    const { mtimeMs } = statSync(rotated);
+    writeFileSync(archive, gzipSync(readFileSync(rotated)));
+    utimesSync(archive, mtimeMs / 1000, mtimeMs / 1000);
+    rmSync(rotated);
+    return archive;
+  }
+
+  /** Polls once a second, and does not wait for the sink. */
+  async wait(seconds: number): Promise<void> {
+    for (let passed = 0; passed < seconds; passed += 1) {
+      this.fixture.clock.advance(1_000);
+      await this.running.source.poll();
+      await this.fixture.checkpoints.persisted();
+      await nextTurn();
+      await this.fixture.registry.buffer.poll();
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.fixture.stop(this.running);
+    await this.fixture.registry.shutDown();
+    await this.fixture.checkpoints.close();
+  }
+
+  /** Like a stop, but nothing more reaches the disk. */
+  async kill(): Promise<void> {
+    const file = join(this.fixture.checkpoints.folder, "checkpoints");
+    const bytes = readFileSync(file);
+    await this.fixture.stop(this.running);
+    this.fixture.registry.close();
+    await this.fixture.checkpoints.close();
+    writeFileSync(file, bytes);
+  }
+
+  async start(): Promise<void> {
+    await this.fixture.openCheckpoints();
+    this.running = this.fixture.start({ path: this.path });
+  }
+
+  /** Opens the topic, and checks that these lines arrive once, in order. The buffer must be empty afterwards. */
+  async assertShips(lines = this.written): Promise<void> {
+    this.fixture.sink.openTopic("t");
+    await this.fixture.run(this.running, 10_000);
+    assert.deepEqual(this.fixture.sink.lines(), lines);
+    assert.deepEqual(this.copies, []);
+  }
+
+  async audit() {
+    const written = await readAccounts(this.fixture.checkpoints.folder);
+    const located = await locateFiles(written.checkpoints.files, { list: listInodes });
+    return audit(written, { locations: withBuffered(located, this.bufferFolder), hasAgent: false });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.fixture.stop(this.running);
+    await this.fixture[Symbol.asyncDispose]();
+  }
+}
+
+suite("the disk buffer", () => {
+  test("is not created while the sink keeps up with a deleted file that still grows", async () => {
+    await using host = await Host.open();
+    const fd = openSync(host.path, "a");
+    rmSync(host.path);
+    for (let second = 0; second < 10; second += 1) {
+      host.write(5, fd);
+      await host.wait(1);
+    }
+    closeSync(fd);
+    await host.assertShips();
+    assert.ok(!existsSync(host.bufferFolder));
+  });
+
+  test("keeps a file that is deleted right before a stop, under its id and offsets", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.stop();
+    assert.deepEqual(
+      host.fixture.logged.filter(({ level }) => level >= ERROR),
+      [],
+    );
+    const { rows, problems } = await host.audit();
+    assert.deepEqual([rows.map(({ state }) => state), problems], [["buffered"], []]);
+    await host.start();
+    await host.assertShips();
+    assert.deepEqual(
+      host.fixture.sink.arrived.map(({ fileId, offset }) => `${fileId}:${offset}`),
+      host.written.map((_, at) => `${rows[0]?.id}:${at * LINE_BYTES}`),
+    );
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("keeps a file that has waited, across a kill", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    await host.kill();
+    await host.start();
+    host.write(10);
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("takes no space for the shipped part, and only its owner can read it", async () => {
+    await using host = await Host.open({ shipped: 20_000 });
+    await host.deleteUnshipped(10);
+    await host.wait(5);
+    const { blocks, mode } = statSync(host.copies[0] ?? "");
+    assert.ok(blocks * 512 < 64 * 1024, `${blocks} blocks`);
+    assert.equal(host.status.bufferedBytes, blocks * 512);
+    assert.deepEqual([mode & 0o777, statSync(host.bufferFolder).mode & 0o777], [0o600, 0o700]);
+  });
+
+  test("follows a writer that appends to the deleted file", async () => {
+    await using host = await Host.open();
+    const fd = openSync(host.path, "a");
+    await host.deleteUnshipped(10);
+    await host.wait(5);
+    host.write(10, fd);
+    await host.wait(2);
+    await host.kill();
+    closeSync(fd);
+    await host.start();
+    await host.assertShips();
+    const end = host.written.length * LINE_BYTES;
+    assert.deepEqual(host.losses, [[end, "unknown", "deleted, and still open in its writer"]]);
+  });
+
+  test("frees the deleted file's disk space after a minute, and the age of its lines keeps rising", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(30);
+    assert.ok(host.status.heldDeletedBytes > 0);
+    await host.wait(40);
+    assert.deepEqual([host.status.heldDeletedBytes, host.status.oldestUnackedAgeMs], [0, 70_000]);
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("takes a file that exceeds deletedFiles.maxHeldBytes", async () => {
+    await using host = await Host.open({ heldDeletedBytesMax: 1 });
+    await host.deleteUnshipped(300);
+    await host.wait(4);
+    assert.equal(host.status.heldDeletedBytes, 0);
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("continues behind lines that are in flight, and sends none twice", async () => {
+    await using host = await Host.open({ autoAck: false, heldDeletedBytesMax: 1 });
+    await host.deleteUnshipped(300);
+    await host.wait(4);
+    assert.equal(host.status.heldDeletedBytes, 0);
+    host.fixture.sink.openTopic("t");
+    await host.wait(2);
+    host.fixture.sink.ackAll();
+    await host.assertShips();
+  });
+
+  test("counts no bytes as at risk while an archive has them, and copies them once that is deleted", async () => {
+    await using host = await Host.open();
+    writeFileSync(host.bufferFolder, "");
+    const archive = await host.compressUnshipped(300);
+    await host.wait(20);
+    assert.equal(host.status.unbufferedBytes, 0);
+    await host.stop();
+    assert.deepEqual(
+      host.fixture.logged.filter(({ level }) => level >= ERROR),
+      [],
+    );
+    rmSync(host.bufferFolder);
+    await host.start();
+    await host.wait(5);
+    assert.deepEqual(host.copies, []);
+    rmSync(archive);
+    await host.stop();
+    await host.start();
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("ships a file once that is both in the buffer and in an archive", async () => {
+    await using host = await Host.open();
+    await host.compressUnshipped(300);
+    await host.stop();
+    assert.equal(host.copies.length, 1);
+    await host.start();
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("keeps whole lines up to its limit, and says how many bytes a stop loses", async () => {
+    const bufferBytesMax = 64 * 1024;
+    await using host = await Host.open({ bufferBytesMax });
+    await host.deleteUnshipped(2_000);
+    await host.wait(10);
+    const end = statSync(host.copies[0] ?? "").size;
+    const bytes = host.written.length * LINE_BYTES - end;
+    const { problems, bufferedBytes = 0, unbufferedBytes } = host.status;
+    assert.ok(bufferedBytes > bufferBytesMax / 2 && bufferedBytes <= bufferBytesMax, `${bufferedBytes}`);
+    assert.equal(unbufferedBytes, bytes);
+    const atRisk = problems.find(({ code }) => code === "deleted-files-at-risk");
+    assert.partialDeepStrictEqual(atRisk?.params, { bytes });
+    await host.stop();
+    assert.deepEqual(
+      host.fixture.logged.filter(({ level }) => level >= ERROR).map((one) => one.bytes),
+      [bytes],
+    );
+    assert.match((await host.audit()).problems.join(), new RegExp(`${bytes} pending bytes`));
+    await host.start();
+    await host.assertShips(host.written.slice(0, end / LINE_BYTES));
+    assert.deepEqual(host.losses, [[end, end + bytes, "gone while nobody held it"]]);
+  });
+
+  test("loses nothing when it is full and the agent keeps running", async () => {
+    await using host = await Host.open({ bufferBytesMax: 64 * 1024 });
+    await host.deleteUnshipped(2_000);
+    await host.wait(70);
+    await host.assertShips();
+    assert.deepEqual([host.losses, host.status.problems], [[], []]);
+  });
+
+  test("reports a folder that it cannot write to, and copies the file once it can", async () => {
+    await using host = await Host.open();
+    writeFileSync(host.bufferFolder, "");
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    assert.equal(host.status.unbufferedBytes, 300 * LINE_BYTES);
+    rmSync(host.bufferFolder);
+    await host.wait(2);
+    assert.deepEqual([host.status.unbufferedBytes, host.copies.length], [0, 1]);
+  });
+
+  test("copies an open file again after someone has removed its copy", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    rmSync(host.bufferFolder, { recursive: true });
+    await host.stop();
+    await host.start();
+    await host.assertShips();
+  });
+
+  for (const [name, damage] of Object.entries({
+    emptied: (path: string) => truncateSync(path),
+    overwritten: (path: string) => writeFileSync(path, "another log\n".repeat(10_000)),
+    removed: (path: string) => rmSync(path),
+  }))
+    test(`reports the loss of a copy that was ${name}, and ships on`, async () => {
+      await using host = await Host.open();
+      await host.deleteUnshipped(300);
+      await host.stop();
+      damage(host.copies[0] ?? "");
+      await host.start();
+      host.write(10);
+      await host.assertShips(host.written.toSpliced(200, 300));
+      assert.deepEqual(host.losses[0], [200 * LINE_BYTES, 500 * LINE_BYTES, "gone while nobody held it"]);
+    });
+
+  test("keeps the lines of a removed entry until it is added again", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    await host.fixture.stop(host.running);
+    host.fixture.owners.setOrder([]);
+    await host.fixture.clock.advance(600_000);
+    host.running = host.fixture.start({ path: host.path });
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+});
+
+suite("a deleted file that the agent has closed", () => {
+  /** Deletes the log while a writer has it open, and waits until the agent has closed it. */
+  async function closedUnderWriter(host: Host): Promise<number> {
+    const fd = openSync(host.path, "a");
+    renameSync(host.path, `${host.path}.1`);
+    rmSync(`${host.path}.1`);
+    await host.wait(70);
+    assert.equal(host.status.openFiles, 0);
+    return fd;
+  }
+  const codes = (host: Host) => host.status.problems.map(({ code }) => code);
+
+  test("is reported for as long as its program writes to it", async () => {
+    await using host = await Host.open();
+    const fd = await closedUnderWriter(host);
+    assert.deepEqual([host.losses, codes(host)], [[], []]);
+    for (const expected of [1, 1, 2]) {
+      host.write(1, fd);
+      await host.fixture.registry.lateWrites.settled();
+      assert.deepEqual([host.losses.length, codes(host)], [expected, ["deleted-file-in-use"]]);
+      host.fixture.clock.advance(REPORT_INTERVAL_MS / 2);
+    }
+    closeSync(fd);
+    await eventually(() => assert.deepEqual(codes(host), []));
+  });
+
+  test("is not reported if its program closes it without a write, even after a restart", async () => {
+    await using host = await Host.open();
+    closeSync(await closedUnderWriter(host));
+    await host.stop();
+    await host.start();
+    await host.wait(2);
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("is reported once by the next run if its program still had it open", async () => {
+    await using host = await Host.open();
+    const fd = await closedUnderWriter(host);
+    for (let restarts = 0; restarts < 2; restarts += 1) {
+      await host.stop();
+      await host.start();
+      await host.wait(2);
+    }
+    closeSync(fd);
+    assert.deepEqual(host.losses, [[200 * LINE_BYTES, "unknown", "deleted, and still open in its writer"]]);
+  });
+});
