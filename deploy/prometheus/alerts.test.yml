@@ -139,6 +139,41 @@ tests:
           - { labels: '{alertname="LogagentPossibleLoss",instance="old"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
+  - name: a full disk buffer fires with the bytes of all entries, and a buffer with room does not
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="full"}', values: 1x30 }
+      - {
+          series: 'logagent_unbuffered_deleted_bytes{job="logagent",instance="full",entry="/a"}',
+          values: 0x9 1048576x9 0x10,
+        }
+      - {
+          series: 'logagent_unbuffered_deleted_bytes{job="logagent",instance="full",entry="/b"}',
+          values: 0x9 2097152x9 0x10,
+        }
+      - {
+          series: 'logagent_disk_buffer_bytes{job="logagent",instance="room",entry="/a"}',
+          values: 5000000x30,
+        }
+      - {
+          series: 'logagent_unbuffered_deleted_bytes{job="logagent",instance="room",entry="/a"}',
+          values: 0x30,
+        }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 14m, exp_samples: [] }
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+    alert_rule_test:
+      - alertname: LogagentDeletedFilesAtRisk
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { job: logagent, instance: full, severity: critical }
+            exp_annotations:
+              summary: Stopping the agent on full would lose 3MiB of logs.
+              description: >-
+                Unshipped lines of deleted files do not fit into the disk buffer. Don't restart the agent or its host
+                until it has caught up. Run "logctl agents" with the agent ID to see why it cannot deliver.
+              runbook: docs/guides/kafka-outage.md#what-to-watch
+
   - name: one offline agent in ten is a warning, and two are critical
     interval: 1m
     input_series:

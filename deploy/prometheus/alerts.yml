@@ -1,6 +1,6 @@
 # Alert rules for a fleet of agents. To test them, run: promtool test rules alerts.test.yml
 #
-# critical: data was lost, or over 10% of the fleet is not shipping. Page someone.
+# critical: data was lost or would be by a restart, or over 10% of the fleet is not shipping. Page someone.
 # warning:  lines are delayed, or config changes are not applied. Handle it during working hours.
 # info:     nothing is at risk.
 #
@@ -28,6 +28,17 @@ groups:
             files, byte ranges and reasons. If rotation outpaced the agent, keep more rotated files.
           runbook: docs/concepts/delivery.md#lost-with-a-loss-record
 
+      - alert: LogagentDeletedFilesAtRisk
+        expr: sum by (job, instance) (logagent_unbuffered_deleted_bytes) > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Stopping the agent on {{ $labels.instance }} would lose {{ $value | humanize1024 }}B of logs."
+          description: >-
+            Unshipped lines of deleted files do not fit into the disk buffer. Don't restart the agent or its host until
+            it has caught up. Run "logctl agents" with the agent ID to see why it cannot deliver.
+          runbook: docs/guides/kafka-outage.md#what-to-watch
+
       - alert: LogagentFleetNotDelivering
         expr: |
           count by (job) (
@@ -39,8 +50,8 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the agents in job {{ $labels.job }} cannot deliver."
           description: >-
-            The destination has not acknowledged their lines for ten minutes. The lines are safe until rotation deletes
-            their files. Run "logctl agents" for the reason, and check the brokers and topics.
+            The destination has not acknowledged their lines for ten minutes. The lines are safe until the disk buffers
+            are full. Run "logctl agents" for the reason, and check the brokers and topics.
           runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
 
       - alert: LogagentFleetDown
@@ -121,7 +132,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has had unacknowledged lines for {{ $value | humanizeDuration }}."
           description: >-
-            The lines are safe until rotation deletes their files. Run "logctl agents" with the agent ID to see the
+            The lines are safe until the disk buffer is full. Run "logctl agents" with the agent ID to see the
             topic and the reason.
           runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
 
