@@ -181,6 +181,7 @@ function claimGeneralOptions(root: Scope): void {
     "it sets up Elasticsearch or Kibana, not Kafka",
     /^(setup|cloud|filebeat\.overwrite_pipelines)(\.|$)/,
   );
+  root.markRest("differs", REASONS.diskBuffer, /^queue\.(disk|spool)/);
   root.markRest("unnecessary", REASONS.state, /^filebeat\.registry/);
   root.markRest(
     "unnecessary",

@@ -80,6 +80,7 @@ export function convertKafka(kafka: Scope, directory: string): Sink {
   kafka.markRest("unnecessary", REASONS.acks, /^required_acks$/);
   kafka.markRest("unnecessary", REASONS.retries, /^(max_retries|backoff\.)/);
   kafka.markRest("unnecessary", "logagent negotiates the protocol version", /^version$/);
+  kafka.markRest("differs", REASONS.diskBuffer, /^queue\.disk/);
   kafka.markRest("unnecessary", REASONS.tuning, TUNING);
   claimUnknown(kafka, "kafka");
   claimUnknown(kafka.at("codec.json"), "codec");

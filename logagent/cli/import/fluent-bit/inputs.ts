@@ -44,6 +44,8 @@ const TRUSTED_FIELDS =
 export function sourcesOf(input: Scope, directory: string): Settings[] {
   const name = input.required("name").toLowerCase();
   input.markRest("unnecessary", REASONS.state, /^db(\.|$)/);
+  if (/^filesystem$/i.test(`${input.peek("storage.type")}`))
+    input.markRest("differs", REASONS.diskBuffer, /^storage\.type$/);
   input.markRest("unnecessary", REASONS.tuning, TUNING);
   input.markRest("unnecessary", "logagent has no tags", /^tag_regex$/);
   input.markRest("differs", "the entry has no rate limit: set `rateLimit`", /^rate_gate(\.|$)/);

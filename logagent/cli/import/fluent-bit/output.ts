@@ -37,6 +37,7 @@ export function convertKafka(output: Scope, directory: string): Sink {
     /^tls(\.|$)/,
   );
   output.markRest("unnecessary", REASONS.retries, /^(retry_limit|queue_full_retries)$/);
+  output.markRest("differs", REASONS.diskBuffer, /^storage\.total_limit_size$/);
   output.markRest("unnecessary", REASONS.tuning, /^(workers$|storage\.|net\.)/);
   output.markRest("unnecessary", "only consumers use it", /^group_id$/);
   output.markRest("unnecessary", "the kafka output ignores it", /^(host|port|ipv6)$/);

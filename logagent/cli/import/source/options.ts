@@ -37,6 +37,8 @@ export class Unsupported extends Error {}
 /** Reasons that apply to all shippers. */
 export const REASONS = {
   tuning: "logagent manages its own buffers, polling, connections and open files",
+  diskBuffer:
+    "logagent leaves unshipped lines in their files, and buffers only those of deleted files: size it with `deletedFiles.maxBufferBytes`",
   process: "it configures the old shipper's process, not its records",
   state: "logagent keeps its own checkpoints, and `logagent take-over` imports the offsets",
   retries: "logagent retries until Kafka accepts a record",

@@ -403,6 +403,7 @@ function convertKafka(output: Scope, directory: string): Sink {
   else sasl.markRest("unnecessary", "SASL is disabled");
   output.markRest("unnecessary", REASONS.acks, /^acknowledgements/);
   output.markRest("unnecessary", REASONS.retries, /^message_timeout_ms$/);
+  if (output.peek("buffer.type") === "disk") output.markRest("differs", REASONS.diskBuffer, /^buffer/);
   output.markRest("unnecessary", REASONS.tuning, /^(batch|buffer|healthcheck|socket_timeout_ms)/);
   output.markRest("unnecessary", REASONS.process, /^graph\./);
   output.markRest("unnecessary", "the kafka sink ignores it", /^proxy\./);
