@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openClient, startLogstore } from "../../test/support/harness.ts";
 import { startKafka, uniqueTopic, withAdmin } from "../../test/support/kafka/broker.ts";
@@ -29,8 +29,12 @@ interface RunningAgent extends AsyncDisposable {
   shipped(lines: number): Promise<number>;
   /** Waits until the topic has `lines` different lines. Returns the number of records, which includes duplicates. */
   recordsOnceComplete(lines: number): Promise<number>;
+  /** The number of records in the topic now. */
+  records(): Promise<number>;
   /** Does not wait for the new process to be ready. `pid` remains that of the first one. */
   killAndRestart(): Promise<void>;
+  /** How long the main thread of the current process has been runnable without a CPU. */
+  cpuWaitMs(): number;
   scrape(): Promise<string>;
 }
 
@@ -82,10 +86,12 @@ export async function openHarness(context: BenchContext): Promise<Harness> {
         };
         return (await consumeAll({ brokers: kafka.brokers, topic, until, timeoutMs: WAIT_MAX_MS })).length;
       },
+      records: () => withAdmin(kafka.brokers, (admin) => linesIn(admin, topic)),
       killAndRestart: async () => {
         await agent.kill();
         agent = await start();
       },
+      cpuWaitMs: () => Number(readFileSync(`/proc/${agent.pid}/schedstat`, "utf8").split(" ")[1]) / 1e6,
       scrape: async () => (await fetch(`http://${config.http}/metrics`)).text(),
       [Symbol.asyncDispose]: async () => {
         await agent.stop();
