@@ -19,6 +19,8 @@ filebeat.inputs:
 
 # Lines are sent at once, instead of waiting in memory for a full batch. See configuring-internal-queue.html.
 queue.mem.flush.timeout: 0s
+#buffer: queue.mem.enabled: false
+#buffer: queue.disk.max_size: 1GB
 
 # Filebeat retries forever, and saves an offset only after the acknowledgment. See kafka-output.html.
 output.kafka:

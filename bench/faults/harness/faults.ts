@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, readdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -7,6 +7,8 @@ import type { BrokerProxy } from "./broker-proxy.ts";
 import { LIVE, START_MS, type Trial } from "./trial.ts";
 
 export const SMALL_DISK_BYTES = 16 * 1024 * 1024;
+/** Without a broker, nothing shows that a shipper has found a file. The slowest one scans every 10 s. */
+const SCAN_MS = 15_000;
 
 /** The infrastructure that a fault can manipulate. */
 export interface FaultContext {
@@ -23,6 +25,8 @@ export interface Fault {
   readonly title: string;
   /** "the machine" marks a CPU-heavy fault, which starts only after another fault has finished. */
   readonly needs?: "a proxy" | "its own broker" | "a small disk" | "the machine";
+  /** The peers turn on their disk buffers. */
+  readonly usesDiskBuffer?: true;
   inject(trial: Trial, context: FaultContext): Promise<void>;
 }
 
@@ -116,6 +120,27 @@ export const FAULTS: readonly Fault[] = [
         trial.write(100);
         await sleep(1_000);
       }
+      await context.restartBroker();
+    },
+  },
+  {
+    name: "outage",
+    title: "broker down, unshipped files deleted, shipper restarted",
+    needs: "its own broker",
+    usesDiskBuffer: true,
+    async inject(trial, context) {
+      await context.killBroker();
+      for (let round = 0; round < 5; round++) {
+        await trial.load(1_000);
+        await sleep(SCAN_MS);
+        await trial.rotate("create", "compress", "rotate 3");
+      }
+      assert.equal(readdirSync(trial.logs).filter((name) => name.endsWith(".gz")).length, 3);
+      await trial.load(200);
+      await sleep(SCAN_MS);
+      await trial.shipper.stop();
+      await trial.shipper.start();
+      await sleep(SCAN_MS);
       await context.restartBroker();
     },
   },

@@ -11,7 +11,7 @@ import { fromDebian } from "../../shipping/peers.ts";
 import { FAULTS } from "./faults.ts";
 import { runTrials } from "./run-trials.ts";
 import { agents, fromScript, PEERS } from "./shippers.ts";
-import { countTable, differences, type Outcome, verdictTable, withColumns, withTable } from "./table.ts";
+import { countTable, differences, type Outcome, verdictTable, withCells, withTable } from "./table.ts";
 
 const RESULT = join(import.meta.dirname, "../result.json");
 const README = join(import.meta.dirname, "../../../README.md");
@@ -26,10 +26,7 @@ const command = new Command("node bench/faults/run.ts")
   )
   .option("--keep <folder>", "keep logs, configs and each shipper's output in this directory")
   .addOption(
-    new Option("--record", "write the columns of these shippers to result.json and the README").conflicts([
-      "fault",
-      "also",
-    ]),
+    new Option("--record", "write the measured cells to result.json and the README").conflicts("also"),
   );
 const options = command
   .parse()
@@ -68,7 +65,11 @@ function report(outcomes: readonly Outcome[]): void {
   console.error(`\n${countTable(outcomes)}`);
   process.stdout.write(verdictTable(outcomes));
   if (options.record) {
-    const all = withColumns(JSON.parse(readFileSync(RESULT, "utf8")), outcomes);
+    const all = withCells(
+      JSON.parse(readFileSync(RESULT, "utf8")),
+      outcomes,
+      FAULTS.map(({ title }) => title),
+    );
     writeFileSync(RESULT, `${JSON.stringify(all, undefined, 2)}\n`);
     writeFileSync(README, withTable(readFileSync(README, "utf8"), verdictTable(all)));
   }

@@ -38,14 +38,13 @@ export async function runTrials(
   const contestants: Contestant[] = [];
   for (const shipper of shippers)
     contestants.push({ shipper, proxy: proxies.use(await BrokerProxy.open(await freePort())) });
-  const needsOwnBroker = ({ needs }: Fault) => needs === "its own broker";
-  const starting = faults.some(needsOwnBroker)
-    ? startKafka({ own: true, settings: BROKER_SETTINGS })
-    : undefined;
-  await using shared = await startProxiedKafka(contestants.map(({ proxy }) => proxy));
-  await using dedicated = await starting;
+  await using brokers = new AsyncDisposableStack();
+  const shared = brokers.use(await startProxiedKafka(contestants.map(({ proxy }) => proxy)));
+  const dedicated = new Map<Fault, KafkaServer>();
+  for (const fault of faults.filter(({ needs }) => needs === "its own broker"))
+    dedicated.set(fault, brokers.use(await startKafka({ own: true, settings: BROKER_SETTINGS })));
 
-  const kafkaOf = (fault: Fault) => (needsOwnBroker(fault) && dedicated) || shared;
+  const kafkaOf = (fault: Fault) => dedicated.get(fault) ?? shared;
   for (const [kafka, some] of Map.groupBy(faults, kafkaOf)) await prepare(some, shippers, { kafka, folder });
 
   const inject = (fault: Fault) => runRow(fault, contestants, { kafka: kafkaOf(fault), folder });
@@ -107,7 +106,12 @@ async function runTrial(fault: Fault, shipper: Shipper, context: FaultContext & 
     quotesLines: shipper.quotesLines,
   };
   const broker = fault.needs === "a proxy" ? context.proxy.address : source.broker;
-  const service = new Service(shipper, { ...folders, broker, topic });
+  const service = new Service(shipper, {
+    ...folders,
+    broker,
+    topic,
+    usesDiskBuffer: fault.usesDiskBuffer === true,
+  });
   using follower = new TopicFollower(source);
   const trial = new Trial({ ...folders, shipper: service, follower });
 

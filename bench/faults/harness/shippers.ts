@@ -16,6 +16,8 @@ export interface Job {
   readonly broker: string;
   readonly topic: string;
   readonly logFile: string;
+  /** Enables the lines of the config that start with `#buffer: `. */
+  readonly usesDiskBuffer: boolean;
 }
 
 export interface Shipper {
@@ -103,6 +105,7 @@ function configFor(job: Job, name: string, more: Readonly<Record<string, string>
   const values = { LOGS: job.logs, STATE: job.state, BROKER: job.broker, TOPIC: job.topic, ...more };
   let text = readFileSync(join(import.meta.dirname, "../configs", name), "utf8");
   for (const [key, value] of Object.entries(values)) text = text.replaceAll(`\${${key}}`, () => value);
+  if (job.usesDiskBuffer) text = text.replace(/(?<=^ *)#buffer: /gm, "");
   writeFileSync(join(job.folder, name), text);
   return join(job.folder, name);
 }

@@ -14,7 +14,12 @@ export function verdictTable(outcomes: readonly Outcome[]): string {
   const rows = [...Map.groupBy(outcomes, ({ fault }) => fault)];
   return markdown(
     ["Fault", ...shippers],
-    rows.map(([fault, row]) => [fault, ...row.map(verdictOf)]),
+    rows.map(([fault, row]) => [
+      fault,
+      ...shippers.map(
+        (shipper) => row.filter((one) => one.shipper === shipper).map(verdictOf)[0] ?? "not measured",
+      ),
+    ]),
   );
 }
 
@@ -36,17 +41,18 @@ export function differences(outcomes: readonly Outcome[], recorded: readonly Out
   });
 }
 
-/** Replaces or appends the columns that were measured, and keeps those of the shippers that did not run. */
-export function withColumns(recorded: readonly Outcome[], measured: readonly Outcome[]): Outcome[] {
+/** Replaces or adds the cells that were measured, and keeps the others. The rows are those of `faults`, in that order. */
+export function withCells(
+  recorded: readonly Outcome[],
+  measured: readonly Outcome[],
+  faults: readonly string[],
+): Outcome[] {
   const both = [...recorded, ...measured];
   const shippers = [...new Set(both.map(({ shipper }) => shipper))];
-  return [...new Set(measured.map(({ fault }) => fault))].flatMap((fault) =>
-    shippers.map((shipper) => {
-      const cell = both.findLast((one) => one.fault === fault && one.shipper === shipper);
-      if (cell === undefined)
-        throw new Error(`${shipper} has no result for "${fault}". Run that shipper too`);
-      return cell;
-    }),
+  return faults.flatMap((fault) =>
+    shippers.flatMap(
+      (shipper) => both.findLast((one) => one.fault === fault && one.shipper === shipper) ?? [],
+    ),
   );
 }
 

@@ -8,7 +8,7 @@ import {
   differences,
   type Outcome,
   verdictTable,
-  withColumns,
+  withCells,
   withTable,
 } from "../../../bench/faults/harness/table.ts";
 
@@ -20,7 +20,7 @@ suite("the no-loss table", () => {
     assert.equal(withTable(read("README.md"), verdictTable(recorded)), read("README.md"));
   });
 
-  test("covers every fault for every shipper", () => {
+  test("covers every fault for every shipper, except the outage for Vector", () => {
     const shippers = [
       "logagent, exactly once",
       "logagent",
@@ -34,23 +34,39 @@ suite("the no-loss table", () => {
     ];
     assert.deepEqual(
       recorded.map(({ fault, shipper }) => [fault, shipper]),
-      FAULTS.flatMap(({ title }) => shippers.map((shipper) => [title, shipper])),
+      FAULTS.flatMap(({ name, title }) =>
+        shippers
+          .filter((shipper) => name !== "outage" || shipper !== "Vector")
+          .map((shipper) => [title, shipper]),
+      ),
     );
   });
 
-  test("withColumns() keeps the shippers that did not run", () => {
-    const cell = (shipper: string, crashes: number) => ({
-      ...count([], []),
-      fault: "f",
-      shipper,
-      crashes,
-      peakMiB: 1,
-    });
-    assert.deepEqual(withColumns([cell("a", 0), cell("b", 0)], [cell("c", 1), cell("a", 1)]), [
-      cell("a", 1),
-      cell("b", 0),
-      cell("c", 1),
+  const cell = (fault: string, shipper: string, crashes = 0) => ({
+    ...count(["a"], [lineOf(0, "a")]),
+    fault,
+    shipper,
+    crashes,
+    peakMiB: 1,
+  });
+
+  test("withCells() keeps the shippers and the faults that did not run", () => {
+    const recorded = [cell("f", "a"), cell("f", "b"), cell("h", "a")];
+    const measured = [cell("g", "b", 1), cell("f", "c", 1), cell("f", "a", 1)];
+    assert.deepEqual(withCells(recorded, measured, ["f", "g", "h"]), [
+      cell("f", "a", 1),
+      cell("f", "b"),
+      cell("f", "c", 1),
+      cell("g", "b", 1),
+      cell("h", "a"),
     ]);
+  });
+
+  test("verdictTable() marks a cell without a result, and keeps the others in their columns", () => {
+    assert.match(
+      verdictTable([cell("f", "a"), cell("f", "b"), cell("g", "b")]),
+      /^\| g \| not measured \| ok \|$/m,
+    );
   });
 
   test("differences() reports a changed verdict, but not a changed count", () => {
