@@ -48,6 +48,7 @@ export const EXCEPTIONS = {
           (older) =>
             (older.repeats ?? older) === original.repeats &&
             hasSameIdentity(older.inode, original.inode) &&
+            !showsSameSizeWrite(older, original, history) &&
             !history.copiesOf(older).some((copy) => history.isNearItsLog(copy)),
         ),
 
@@ -114,6 +115,12 @@ function isUnseen(content: Content, history: History): boolean {
   const { seen, polledMs, unreachableAt } = history.of(content);
   const hadToOpen = polledMs >= OPENED_WITHIN_MS && history.settings.openFilesMax >= ENOUGH;
   return seen === undefined && unreachableAt !== undefined && !hadToOpen;
+}
+
+/** The agent saw all of `older`, and its file still has that size, with a later mtime. */
+function showsSameSizeWrite(older: Content, newer: Content, history: History): boolean {
+  const { seen, writtenNs } = history.of(older);
+  return seen?.size === newer.size && history.isNearItsLog(newer) && newer.inode.mtimeNs > writtenNs;
 }
 
 /** No agent saw it while it was at its log's path. */

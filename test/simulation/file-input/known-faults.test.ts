@@ -34,6 +34,23 @@ function knownFault(name: string, invariant: string, fault: string, ...scenarios
 
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
   knownFault(
+    "if the log before it was a hard link of another log",
+    "unseen bytes are shipped or reported as a possible loss",
+    "The checkpoint has only the other log's path, so this path seems to have had no file.",
+    {
+      naming: "random",
+      ops: [
+        ...[
+          { op: "create", log: "b.log" } as const,
+          { op: "link", log: "b.log", to: "a.log" } as const,
+          poll,
+          rotate,
+        ],
+        ...[rotate, append, rotate, append].map((op) => ({ ...op, log: "b.log" })),
+      ],
+    },
+  );
+  knownFault(
     "if its lines were written just before it was shredded",
     "unseen bytes are shipped or reported as a possible loss",
     "It assumes that an idle rotated file has not grown. A possible loss would be a false alarm for each file that logrotate shreds.",
@@ -78,6 +95,22 @@ suite("not yet true: a copytruncate copy continues its file", () => {
 });
 
 suite("not yet true: there is no false alarm", () => {
+  knownFault(
+    "if a file that was never readable is reopened and renamed, without creation times",
+    "a range is reported only if it was lost",
+    "Nothing identifies the file, so it should report only a possible loss.",
+    {
+      hasBirthTimes: false,
+      ops: [
+        append,
+        { op: "fail reads", isLocal: true },
+        longLine,
+        poll,
+        { op: "change topic" },
+        { op: "rename" },
+      ],
+    },
+  );
   knownFault(
     "if a rotated file is renamed during the search for it",
     "a range is reported only if it was lost",

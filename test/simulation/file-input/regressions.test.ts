@@ -667,3 +667,9 @@ test("an open file that is compressed during the search raises no alarm", async 
   for (let afterCalls = 0; afterCalls < 40; afterCalls += 1)
     await assertHolds({ ops: [append, poll, rotate, rotate, rotate, { op: "poll", afterCalls, during }] });
 });
+
+test("a file that follows a rotation, and is renamed in the tick of its only write, is reported", () =>
+  assertHolds({
+    pauseMs: 0,
+    ops: [append, poll, rotate, { op: "wait", ms: 50 }, append, { op: "rename" }],
+  }));

@@ -24,6 +24,7 @@ export const UNUSUAL_OPERATIONS: ReadonlySet<string> = new Set<FileOperation["op
  *
  * - there are several between two polls, and one is unusual, or the file times can't order them;
  * - there are several, and the last file that an agent saw at the path is deleted, so that nothing shows where they began;
+ * - another file gets an unknown name while the path is empty, so that it may have been there;
  * - a file is truncated and refilled at once, or is touched, which looks the same;
  * - one of the log's files is unreadable, which hides what is written to it.
  */
@@ -31,7 +32,7 @@ export class UnobservedChanges {
   readonly #world: World;
   readonly #logs = new Set<string>();
   /** By log: whether each change since the last poll was unusual. */
-  #sincePoll = new Map<string, boolean[]>();
+  readonly #sincePoll = new Map<string, boolean[]>();
   /** By log: the last file that an agent saw at its path. */
   readonly #lastPolled = new Map<string, Inode>();
   /** The last size of each content without preallocated zeros. */
@@ -55,6 +56,7 @@ export class UnobservedChanges {
     const isRefilled =
       (op === "truncate" && (operation.refill ?? 0) > 0) ||
       ((op === "truncate" || op === "copytruncate") && operation.repeat === true);
+    const isUnknownName = op === "rename" || op === "append to foreign";
     const [before, after] = [this.#states, statesOf(world)];
     this.#states = after;
     this.#noteTouches(operation);
@@ -63,6 +65,9 @@ export class UnobservedChanges {
       // Another program's file could be a rotated file of any log.
       const isOfLog = ({ pastPaths, content }: Inode) => pastPaths.has(log) || content.kind === "foreign";
       if (world.inodes.some((one) => one.pastPaths.has(log) && one.badRange !== undefined))
+        this.#logs.add(log);
+      const wasLeft = this.#lastPolled.has(log) && world.at(log) === undefined;
+      if (isUnknownName && wasLeft && !changed.some(({ pastPaths }) => pastPaths.has(log)))
         this.#logs.add(log);
       if (!changed.some(isOfLog)) continue;
       const changes = [...(this.#sincePoll.get(log) ?? []), UNUSUAL_OPERATIONS.has(op) || !hasUsableTimes];
@@ -74,12 +79,13 @@ export class UnobservedChanges {
     }
   }
 
-  /** Call after a poll during which no file changed. */
+  /** Call after a poll during which no file changed. It counts for a log unless it was too short to find the file at the path. */
   polled(isSeen: (content: Content) => boolean): void {
-    this.#sincePoll = new Map();
     for (const log of this.#world.logs) {
       const live = this.#world.at(log);
-      if (live !== undefined && isSeen(live.content)) this.#lastPolled.set(log, live);
+      if (live !== undefined && !isSeen(live.content)) continue;
+      this.#sincePoll.delete(log);
+      if (live !== undefined) this.#lastPolled.set(log, live);
     }
   }
 

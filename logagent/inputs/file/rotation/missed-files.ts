@@ -14,7 +14,15 @@ import {
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { toListedFile } from "../fs/directory-cache.ts";
 import { statOf } from "../fs/stat.ts";
-import { fileKeyOf, hasMtimeOf, lastWriteNs, msOf, type NamedFile, wasRenamed } from "../fs/times.ts";
+import {
+  createdNs,
+  fileKeyOf,
+  hasMtimeOf,
+  lastWriteNs,
+  msOf,
+  type NamedFile,
+  wasRenamed,
+} from "../fs/times.ts";
 import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
@@ -28,6 +36,7 @@ import {
 } from "./findings.ts";
 import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
+import { copiedAtMs } from "./quick-search.ts";
 
 /** A search evaluates at most this many new files per directory. */
 const NEW_FILES_MAX = 1_000;
@@ -76,29 +85,23 @@ export class MissedFiles {
   }
 
   async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
-    const { findings, context, origins, places } = this.#search;
+    const { findings, origins, options } = this.#search;
     const { path, checkpoints, active } = facts;
     const last = lastPredecessor(facts) ?? active?.checkpoint;
     if (last === undefined || findings.racedPaths.has(path)) return;
     const candidates = this.#candidates.get(path) ?? [];
-    const lastPath = pathOfPlace(places.get(last));
-    const isDangling = active === undefined && unlessSystemError(() => readlinkSync(path)) !== undefined;
-    const rotatedPaths = candidates.filter((one) => isRotated(one) || one.origin.kind === "copy");
-    const history: History = {
-      ...facts,
-      last,
-      target: isDangling ? lastPath : context.deps.scans.mounts.linkTarget(path),
-      isNamingKnown: [lastPath ?? "", ...rotatedPaths.map((one) => one.path)].some((one) =>
-        isNamedAfter(one, { log: path }),
-      ),
-    };
-    const files = [
-      ...candidates.filter((file) => isUntraceable(file) || (isInWindow(file) && mayBeRepeated(file, facts))),
-      ...(await this.#unknownFiles(history)).filter(
-        (file) =>
-          isInWindow(file) && (this.#mayBeCopy(file, history) || this.#mayHaveBeenAtPath(file, history)),
-      ),
-    ].filter((file) => !checkpoints.some(({ unclear }) => unclear?.includes(file.path)));
+    const history = this.#historyOf(facts, last, candidates);
+    const suspects = (await this.#unknownFiles(history)).filter(
+      (file) =>
+        isInWindow(file) && (this.#mayBeCopy(file, history) || this.#mayHaveBeenAtPath(file, history)),
+    );
+    const isUnreported = (file: NamedFile) =>
+      !checkpoints.some(({ unclear }) => unclear?.includes(file.path));
+    // Each rotation may give its copy or archive the same name.
+    const doubtful = candidates
+      .filter((file) => isUntraceable(file) || (isInWindow(file) && mayBeRepeated(file, facts)))
+      .filter((file) => isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs);
+    const files = [...doubtful, ...suspects.filter(isUnreported)];
     for (const file of files)
       findings.candidates.push({
         ...file,
@@ -113,6 +116,21 @@ export class MissedFiles {
     const isCovered = last.isResting !== true && isMissing;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
+  }
+
+  #historyOf(facts: PathFacts, last: Checkpoint, candidates: readonly Candidate[]): History {
+    const { context, places } = this.#search;
+    const { path, active } = facts;
+    const lastPath = pathOfPlace(places.get(last));
+    const isDangling = active === undefined && unlessSystemError(() => readlinkSync(path)) !== undefined;
+    const rotated = candidates.filter((one) => isRotated(one) || one.origin.kind === "copy");
+    const names = [lastPath ?? [], rotated.map((one) => one.path)].flat();
+    return {
+      ...facts,
+      last,
+      target: isDangling ? lastPath : context.deps.scans.mounts.linkTarget(path),
+      isNamingKnown: names.some((one) => isNamedAfter(one, { log: path })),
+    };
   }
 
   /** Whether rotation has replaced all known rotated files with new ones. It may then have deleted new ones too. */
@@ -167,7 +185,7 @@ export class MissedFiles {
     const lastFile = fileOfPlace(places.get(last));
     const lastLeftByMs = lastFile === undefined ? last.seenAtMs : msOf(lastFile.stats.ctimeNs);
     // A rename in the kernel tick of the last write leaves no trace. Then only the times of the other files can suggest one.
-    if (!isMoved && active === undefined && msOf(stats.ctimeNs) !== lastLeftByMs) return false;
+    if (!isMoved && active === undefined && msOf(createdNs(stats)) !== lastLeftByMs) return false;
     const hasUsableTimes =
       last.birthtimeNs !== 0n && !isFuture(lastAtPathMs(last), context.deps.clock.wallMs());
     if (!hasUsableTimes) return isMoved || msOf(stats.ctimeNs) <= lastLeftByMs;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, renameSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { followPaths } from "../../../../../../logagent/inputs/file/follow-paths.ts";
@@ -160,6 +160,23 @@ suite("a log that gets the same line after each copytruncate", () => {
         }
       });
     }
+
+  test("is reported each time by an exactly-once entry, although each copy has the same name", async () => {
+    await using scenario = await Scenario.open();
+    const path = scenario.fixture.path("app.log");
+    await scenario.write("app.log", "backup done");
+    await scenario.start("app.log", { delivery: "exactly-once" });
+    for (const lossRecords of [1, 2]) {
+      await scenario.whileDown(async () => {
+        await kernelTick();
+        rmSync(`${path}.1`, { force: true });
+        copyTruncate(path, `${path}.1`);
+        await scenario.writeForeign("app.log", "backup done");
+      });
+      await scenario.assertShipped({ lossRecords });
+    }
+    assert.match(scenario.notes.join(), /^Not shipped: app.log.1 may be/);
+  });
 
   test("is distinguished from a backup, and from a touch, which is only reported", async () => {
     await using scenario = await Scenario.open();
