@@ -27,7 +27,8 @@ export function checkPolledWrite(file: OpenFile, nowMs: number, streams: Streams
   const { checkpoint, stream, mtimeMs, paddedTo: size = file.size } = file;
   const stat = { size, mtimeMs };
   // A file that was rotated after the write has a later ctime. One that was touched after its rotation does not.
-  if (isSameSizeWrite(checkpoint, stat, streams.context) && (stream.isActive || wasRenamed(file.stamp()))) {
+  const wasActive = () => stream.isActive || (!file.isDecompressed && wasRenamed(file.stamp()));
+  if (isSameSizeWrite(checkpoint, stat, streams.context) && wasActive()) {
     if (nowMs - getOrCompute(unsettledSinceMs, checkpoint, () => nowMs) < WRITE_TAKES_MS) {
       file.recheck();
       return undefined;

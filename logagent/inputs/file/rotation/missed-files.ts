@@ -85,7 +85,7 @@ export class MissedFiles {
   }
 
   async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
-    const { findings, origins, options } = this.#search;
+    const { findings, context, origins, options } = this.#search;
     const { path, checkpoints, active } = facts;
     const last = lastPredecessor(facts) ?? active?.checkpoint;
     if (last === undefined || findings.racedPaths.has(path)) return;

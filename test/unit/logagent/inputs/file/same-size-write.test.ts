@@ -2,13 +2,16 @@ import assert from "node:assert/strict";
 import {
   appendFileSync,
   copyFileSync,
+  readFileSync,
   renameSync,
+  rmSync,
   statSync,
   truncateSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
 import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import {
   LATE_MTIME_MS,
   REPORT_INTERVAL_MS,
@@ -116,4 +119,18 @@ test("on NFS, a new mtime is reported only if it is too late to be that of the l
     ["OK"],
     [POSSIBLE_LOSS],
   ]);
+});
+
+test("an archive with a later mtime than its log, as the kubelet makes, is not reported", async () => {
+  await using log = await shippedLog();
+  log.fixture.sink.autoAck = false;
+  await log.after(() => appendFileSync(log.path, "late\n"));
+  const compress = () => {
+    writeFileSync(`${log.path}.1.gz`, gzipSync(readFileSync(log.path)));
+    rmSync(log.path);
+  };
+  await log.after(compress, { isDown: true });
+  log.fixture.sink.ackAll();
+  assert.ok(log.fixture.logged.some(({ msg }) => msg === "resuming in compressed file"));
+  assert.deepEqual(losses(log.fixture), []);
 });
