@@ -384,7 +384,8 @@ export function originOfActiveCopy(
   { entry, deps }: SourceContext,
 ): Origin {
   const doubtful = entry.delivery === "exactly-once" ? BACKUP : NEW;
-  if (stats.mtimeNs > copy.madeNs && Number(stats.size) === copy.size) return doubtful;
+  // A compressor may round the mtime down to a millisecond.
+  if (stats.mtimeNs > copy.madeNs + NS_PER_MS && Number(stats.size) === copy.size) return doubtful;
   if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
   return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : doubtful;
 }

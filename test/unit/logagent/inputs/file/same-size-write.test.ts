@@ -121,12 +121,12 @@ test("on NFS, a new mtime is reported only if it is too late to be that of the l
   ]);
 });
 
-test("an archive with a later mtime than its log, as the kubelet makes, is not reported", async () => {
+test("an archive with a later mtime than its log, as Log4j makes, is not reported", async () => {
   await using log = await shippedLog();
   log.fixture.sink.autoAck = false;
-  await log.after(() => appendFileSync(log.path, "late\n"));
+  await log.after(() => appendFileSync(log.path, `${"unacknowledged ".repeat(10)}\n`));
   const compress = () => {
-    writeFileSync(`${log.path}.1.gz`, gzipSync(readFileSync(log.path)));
+    writeFileSync(log.fixture.path("2026-12-25-1.log.gz"), gzipSync(readFileSync(log.path)));
     rmSync(log.path);
   };
   await log.after(compress, { isDown: true });
