@@ -1,20 +1,17 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { errorMessage } from "../../base/errors.ts";
 import type { Disk } from "../../base/fs/disk.ts";
-import type { Entry, FileEntry } from "../../conf/collect/entry.ts";
+import { type Entry, isFileEntry } from "../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import type { Condition } from "../control/status/agent-view.ts";
 import type { TransactionalSink } from "../outputs/output.ts";
-import type { Beginning, Beginnings } from "../state/positions/beginnings.ts";
-import type { ExactlyOnce, ExactlyOnceDeps, StartOn } from "../state/positions/exactly-once.ts";
-import type { InputTask, Sender, TailDeps } from "./task.ts";
+import type { ExactlyOnce, ExactlyOnceDeps } from "../state/positions/exactly-once.ts";
 
-/** Stored in the checkpoint folder until checkpoints supersede it. Older agents ignore it. */
-export const BEGINNINGS_FILE = "beginnings.json";
+/** In the checkpoint folder of agents before 0.4.0. */
+const BEGINNINGS_FILE = "beginnings.json";
 
 export interface LazyExactlyOnceDeps
-  extends Omit<ExactlyOnceDeps, "openSink" | "isExactlyOnce" | "whenNoTaskStops"> {
+  extends Omit<ExactlyOnceDeps, "openSink" | "registry" | "isExactlyOnce" | "whenNoTaskStops"> {
   readonly loadSink: () => Promise<ExactlyOnceDeps["openSink"]>;
   readonly disk: Disk;
 }
@@ -28,9 +25,7 @@ export class LazyExactlyOnce {
   #entries: readonly Entry[] = [];
   #modes: ReadonlyMap<string, boolean> | undefined;
   #whenNoTaskStops: ExactlyOnceDeps["whenNoTaskStops"];
-  #hasConfig = false;
-  #beginnings: Beginnings | undefined;
-  #opening: Promise<Beginnings> | undefined;
+  #migrated: Promise<void> | undefined;
   #loaded: ExactlyOnce | undefined;
 
   constructor(deps: LazyExactlyOnceDeps) {
@@ -56,79 +51,36 @@ export class LazyExactlyOnce {
     this.#whenNoTaskStops = whenNoTaskStops;
     this.#entries = entries;
     this.#modes = undefined;
-    this.#beginnings?.follow();
-    // Prune the previous run's file now: if its entries are gone or have checkpoints, no task will open it.
-    if (!this.#hasConfig && existsSync(this.#beginningsPath))
-      this.#openBeginnings().catch((error: unknown) =>
-        this.#deps.logger.warn({ reason: errorMessage(error) }, "new exactly-once entries cannot start"),
-      );
-    this.#hasConfig = true;
+    this.#migrated ??= this.#migrate();
   }
 
-  /** Records where a new entry starts in its files. Rejects if aborted, or if the file can't be opened. */
-  async recordBeginning(
-    entry: FileEntry,
-    deps: TailDeps,
-    options: { readonly signal: AbortSignal },
-  ): Promise<void> {
-    if (deps.checkpoints.wasApplied(entry.path)) return;
-    await (await this.#openBeginnings()).note(entry, deps, options);
-  }
-
-  /** Call after the positions are merged. Returns undefined if the entry is not new. */
-  enterBeginning(entry: FileEntry, deps: TailDeps): Beginning | undefined {
-    return this.#beginnings?.enter(entry, deps);
-  }
-
-  async load(deps: TailDeps): Promise<(entry: FileEntry, sender: Sender, start: StartOn) => InputTask> {
-    const [{ ExactlyOnce }, { backlogWatcher }, { EarlyFiles }, openSink] = await Promise.all([
+  async load(registry: ExactlyOnceDeps["registry"]): Promise<ExactlyOnce> {
+    const [{ ExactlyOnce }, openSink] = await Promise.all([
       import("../state/positions/exactly-once.ts"),
-      import("../state/positions/backlog.ts"),
-      import("../state/positions/early-files.ts"),
       this.#deps.loadSink(),
+      this.#migrated,
     ]);
     this.#loaded ??= new ExactlyOnce({
       ...this.#deps,
+      registry,
       openSink,
       whenNoTaskStops: async () => await this.#whenNoTaskStops?.(),
       isExactlyOnce: (path) => this.#modeOf(path),
     });
-    const loaded = this.#loaded;
-    return (entry, sender, start) => {
-      const beginning = () => this.#beginnings?.get(entry.path);
-      const early = new EarlyFiles(entry, deps);
-      const startOn: StartOn = (sink) => {
-        early.enter(beginning());
-        return start(sink);
-      };
-      return loaded.startTask(entry, sender, startOn, backlogWatcher(entry, deps, beginning, early));
-    };
+    return this.#loaded;
   }
 
   /** See {@link ExactlyOnce.close}. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     await this.#loaded?.close(options);
-    await Promise.allSettled([this.#opening]);
-    await this.#beginnings?.close();
+    await this.#migrated;
   }
 
-  get #beginningsPath(): string {
-    return join(this.#deps.checkpoints.folder, BEGINNINGS_FILE);
-  }
-
-  /** After a failure, the next call retries. */
-  #openBeginnings(): Promise<Beginnings> {
-    const isWanted = (path: string) => this.#modeOf(path) === true;
-    this.#opening ??= import("../state/positions/beginnings.ts")
-      .then(async ({ Beginnings }) => {
-        this.#beginnings = await Beginnings.open({ ...this.#deps, path: this.#beginningsPath, isWanted });
-        return this.#beginnings;
-      })
-      .catch((error: unknown) => {
-        this.#opening = undefined;
-        throw error;
-      });
-    return this.#opening;
+  async #migrate(): Promise<void> {
+    const path = join(this.#deps.checkpoints.folder, BEGINNINGS_FILE);
+    if (!existsSync(path)) return;
+    const { migrateBeginnings } = await import("../state/positions/beginnings.ts");
+    await migrateBeginnings(this.#entries.filter(isFileEntry).filter(isExactlyOnce), { ...this.#deps, path });
   }
 
   #modeOf(entryPath: string): boolean | undefined {

@@ -18,18 +18,15 @@ export function versionedFile<Content extends object>(options: {
   /** The format version that is written and accepted. */
   readonly version: number;
   readonly parse: (value: unknown) => Content;
-  /** The inverse of `parse`, for content that is not plain JSON. */
-  readonly asJson?: (content: Content) => object;
 }): VersionedFile<Content> {
-  const { disk, path, version, parse, asJson = (content) => content } = options;
+  const { disk, path, version, parse } = options;
   return {
     path,
     read: async () => {
       const text = await readText(disk, path);
       return text === undefined ? undefined : decode(text, { path, version, parse });
     },
-    write: (content) =>
-      writeFileAtomically(disk, path, Buffer.from(JSON.stringify({ version, ...asJson(content) }))),
+    write: (content) => writeFileAtomically(disk, path, Buffer.from(JSON.stringify({ version, ...content }))),
   };
 }
 

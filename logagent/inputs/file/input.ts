@@ -21,14 +21,12 @@ export function openFileInput(shared: InputDeps): Input<FileEntry> {
   function startTask(entry: FileEntry, sender: Sender, metadata?: Pick<TailDeps, "openMetadata">): InputTask {
     const deps = { ...shared, ...sender };
     if (!isExactlyOnce(entry)) return startTailTask(entry, { ...deps, ...metadata }, scheduler);
-    return startLazyTask(entry, deps, async (options) => {
-      const start = await exactlyOnce.load(deps);
-      await exactlyOnce.recordBeginning(entry, deps, options);
+    return startLazyTask(entry, deps, async () => {
+      const loaded = await exactlyOnce.load(deps.registry);
       return () =>
-        start(entry, sender, (sink) => {
-          const beginning = exactlyOnce.enterBeginning(entry, deps);
-          return startTailTask(entry, { ...deps, ...metadata, beginning, sink: taps.wrap(sink) }, scheduler);
-        });
+        loaded.startTask(entry, sender, (sink) =>
+          startTailTask(entry, { ...deps, ...metadata, sink: taps.wrap(sink) }, scheduler),
+        );
     });
   }
 

@@ -2,7 +2,6 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
 import type { TransactionalSink } from "../../outputs/output.ts";
 import type { InputTask, Sender, TailDeps } from "../../runtime/task.ts";
-import type { WatchBacklog } from "./backlog.ts";
 import { Sessions, type SessionsDeps } from "./sessions.ts";
 
 export interface ExactlyOnceDeps extends Omit<SessionsDeps, "identity" | "sink"> {
@@ -43,7 +42,7 @@ export class ExactlyOnce {
     return this.#shipper?.sessions.shipsTo(topic) === true;
   }
 
-  startTask(entry: FileEntry, sender: Sender, start: StartOn, watchBacklog: WatchBacklog): InputTask {
+  startTask(entry: FileEntry, sender: Sender, start: StartOn): InputTask {
     if (this.#shipper?.sender !== sender) {
       const before = this.#shipper;
       this.#retired = this.#retired.then(async () => {
@@ -55,7 +54,7 @@ export class ExactlyOnce {
       const sessions = new Sessions({ ...this.#deps, identity: sender.ip, sink }, this.#retired);
       this.#shipper = { sender, sink, sessions };
     }
-    return this.#shipper.sessions.startTask(entry, start, watchBacklog);
+    return this.#shipper.sessions.startTask(entry, start);
   }
 
   /** Call this after all tasks have stopped. Commits pending checkpoint changes until the signal is aborted. */

@@ -112,12 +112,12 @@ function asJson(checkpoint: SharedCheckpoint): object {
   return { ...checkpoint, dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
 }
 
-const count = z.int().min(0);
-const bigintString = z
+export const count = z.int().min(0);
+export const bigintString = z
   .string()
   .regex(/^-?\d+$/)
   .transform(BigInt);
-const bytesHash = z.object({ length: count, hash: z.string() });
+export const bytesHash = z.object({ length: count, hash: z.string() });
 const versionSchema = z.object({ version: z.int() });
 const stampSchema = versionSchema.extend({ writer: z.string(), serial: count });
 /** Optional checkpoint fields pass through unvalidated, as in the checkpoint file. */

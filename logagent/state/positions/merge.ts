@@ -1,9 +1,12 @@
+import type { Logger } from "../../../base/log/logger.ts";
 import { commit } from "../../inputs/file/registry/commit.ts";
+import type { FileRegistry } from "../../inputs/file/registry/registry.ts";
 import { keyPrefixOf } from "../../outputs/output.ts";
 import { newAccount } from "../checkpoints/account.ts";
 import { type Checkpoint, isDetached } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type SharedCheckpoint, type Stamp } from "./format.ts";
+import { discardStale, wasChangedOffline } from "./offline.ts";
 
 export interface MergeOptions {
   readonly identity: string;
@@ -13,6 +16,8 @@ export interface MergeOptions {
   /** Undefined if the entry is not in the config. The topic does not cover at-least-once files. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
   readonly isAtItsPath: (checkpoint: Checkpoint) => boolean;
+  readonly registry: Pick<FileRegistry, "heldStreamOf" | "buffer">;
+  readonly logger: Logger;
 }
 
 export interface Merged {
@@ -29,6 +34,8 @@ interface Sides {
   readonly files: Merged["files"];
   /** The checkpoints that no session has mirrored. */
   readonly unmirrored: ReadonlySet<Checkpoint>;
+  /** The topic may know streams that the checkpoints don't. */
+  readonly isStale: boolean;
 }
 
 /**
@@ -38,6 +45,13 @@ interface Sides {
 export function mergePositions(positions: readonly Decoded[], options: MergeOptions): Merged {
   const { checkpoints, ownerOf, isExactlyOnce } = options;
   const files = newestById(positions);
+  const isKnown = (id: string) => (checkpoints.get(id) ?? checkpoints.tombstones.get(id)) !== undefined;
+  const isStale = files.size === 0 || !files.keys().every(isKnown);
+  if (isStale) {
+    const committed = [...files.values()].map(({ checkpoint }) => checkpoint);
+    const applied = new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : [])));
+    discardStale({ ...options, committed, applied });
+  }
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
   const { serial, vanished, unshippedEntries } = settleMissing(positions, files, options);
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
@@ -47,11 +61,12 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   );
   for (const position of oldestFirst)
     if (isExactlyOnce(ownerOf(position.checkpoint)) !== false)
-      mergeFile(position, { files, unmirrored }, options);
+      mergeFile(position, { files, unmirrored, isStale }, options);
   for (const mark of positions) {
     if (mark.kind !== "entry" || isExactlyOnce(mark.path) === false) continue;
     // A later local mark would hide the files of forgotten checkpoints from the search for rotated files.
-    if (mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0) || unshippedEntries.has(mark.path))
+    const isLater = mark.appliedAtMs > (checkpoints.appliedAtMs(mark.path) ?? 0);
+    if (isLater || isStale || unshippedEntries.has(mark.path))
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
   // A conflicting position may have replaced a checkpoint in the meantime.
@@ -113,13 +128,19 @@ function hasMissedWriter(cached: readonly Pick<Checkpoint, "mirrored">[], files:
   return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);
 }
 
-function mergeFile(position: FilePosition, { files, unmirrored }: Sides, options: MergeOptions): void {
+function mergeFile(
+  position: FilePosition,
+  { files, unmirrored, isStale }: Sides,
+  options: MergeOptions,
+): void {
   const { checkpoints, identity, ownerOf } = options;
   const { checkpoint: shared, writer, serial } = position;
   // The checkpoint was removed after this position was written. The mirror will delete the position.
   if ((checkpoints.tombstones.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
   let checkpoint = checkpoints.get(shared.id);
-  if (checkpoint !== undefined && hasSeen(checkpoint, position)) advance(checkpoint, shared);
+  // An offline task has followed the file further than the position shows, even if it missed the last commits.
+  const isNewer = (own: Checkpoint) => hasSeen(own, position) || (!isStale && wasChangedOffline(own));
+  if (checkpoint !== undefined && isNewer(checkpoint)) advance(checkpoint, shared);
   else {
     const rivals = rivalsOf(shared, options).filter(({ id }) => !files.has(id));
     const wins = (rival: Checkpoint) =>

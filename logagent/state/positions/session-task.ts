@@ -4,7 +4,6 @@ import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.
 import { newTotals, type TailTotals } from "../../inputs/shared/totals.ts";
 import { initialStatus } from "../../runtime/lazy-task.ts";
 import type { InputTask, TailDeps, TaskStatus } from "../../runtime/task.ts";
-import type { WatchBacklog } from "./backlog.ts";
 
 /** A session as its tasks see it. */
 export interface TaskSession {
@@ -15,7 +14,6 @@ export interface TaskSession {
 
 export interface SessionTaskDeps {
   readonly start: (sink: TailDeps["sink"]) => InputTask;
-  readonly watchBacklog: WatchBacklog | undefined;
   /** Why no session is open. Undefined if one is open, or is opening without errors. */
   readonly whyWaiting: () => Problem | undefined;
   readonly onStopped: () => void;
@@ -30,8 +28,6 @@ export class SessionTask implements InputTask {
   /** Totals of the tail tasks that have ended. */
   readonly #totals = newTotals();
   #running: { readonly task: InputTask; readonly session: TaskSession } | undefined;
-  /** Set while no session is open. */
-  #waiting: { readonly end: AbortController; bytesBehind: number } | undefined;
   #stopped: Promise<void> | undefined;
 
   constructor(entry: FileEntry, deps: SessionTaskDeps) {
@@ -42,8 +38,6 @@ export class SessionTask implements InputTask {
   get status(): TaskStatus {
     const status = { ...(this.#running?.task.status ?? initialStatus(this.entry)) };
     for (const counter of COUNTERS) status[counter] += this.#totals[counter];
-    // The tail task of a lost session may still run, and knows the deleted files that it holds.
-    status.bytesBehind = Math.max(status.bytesBehind, this.#waiting?.bytesBehind ?? 0);
     if (this.#stopped !== undefined) return { ...status, state: "stopped" };
     const why = this.#deps.whyWaiting();
     if (why === undefined) return status;
@@ -67,19 +61,8 @@ export class SessionTask implements InputTask {
     return this.#running?.task.rotatedFiles?.() ?? [];
   }
 
-  /** Call this when no session is open. The task then measures its backlog until it joins one. */
-  awaitSession(): void {
-    if (this.#stopped !== undefined || this.#waiting !== undefined) return;
-    const waiting = { end: new AbortController(), bytesBehind: this.status.bytesBehind };
-    this.#waiting = waiting;
-    void this.#deps.watchBacklog?.((bytes) => {
-      waiting.bytesBehind = bytes;
-    }, waiting.end.signal);
-  }
-
-  /** Call this after the session's positions are in the checkpoints. */
+  /** Call this after the session's positions are in the checkpoints. Does nothing if a tail task is running. */
   join(session: TaskSession): void {
-    this.#stopWaiting();
     if (this.#stopped === undefined) this.#running ??= { task: this.#deps.start(session.sink), session };
   }
 
@@ -89,14 +72,8 @@ export class SessionTask implements InputTask {
   }
 
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
-    this.#stopWaiting();
     this.#stopped ??= this.#end(options).finally(this.#deps.onStopped);
     return this.#stopped;
-  }
-
-  #stopWaiting(): void {
-    this.#waiting?.end.abort(new Error("the task no longer waits for a session"));
-    this.#waiting = undefined;
   }
 
   async #end({ drain, signal }: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {

@@ -9,19 +9,15 @@ import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Condition } from "../../control/status/agent-view.ts";
 import type { PathOwners } from "../../inputs/file/discovery/owners.ts";
 import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
-import {
-  keyPrefixOf,
-  type Position,
-  type SessionLoss,
-  type TransactionalSink,
-} from "../../outputs/output.ts";
+import type { FileRegistry } from "../../inputs/file/registry/registry.ts";
+import { keyPrefixOf, type SessionLoss, type TransactionalSink } from "../../outputs/output.ts";
 import { sinkProblem } from "../../outputs/problems.ts";
 import type { InputTask, TailDeps } from "../../runtime/task.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import type { WatchBacklog } from "./backlog.ts";
-import { decodePosition } from "./format.ts";
+import { type Decoded, decodePosition } from "./format.ts";
 import { mergePositions } from "./merge.ts";
 import { Mirror } from "./mirror.ts";
+import { offlineSession, offlineStamper } from "./offline.ts";
 import { SessionSink } from "./session-sink.ts";
 import { SessionTask, type TaskSession } from "./session-task.ts";
 
@@ -30,12 +26,15 @@ export const ALONE_MS = 30_000;
 const ALONE_POLL_MS = 1_000;
 /** Delay between attempts to read unusable positions. */
 const RETRY_MS = 30_000;
+/** A session usually opens sooner, and then an entry need not scan twice. A new entry does not wait: its first scan is its start. */
+const OFFLINE_AFTER_MS = 1_000;
 
 export interface SessionsDeps {
   readonly identity: string;
   /** The caller closes it. */
   readonly sink: TransactionalSink;
   readonly checkpoints: CheckpointStore;
+  readonly registry: FileRegistry;
   readonly owners: Pick<PathOwners, "newOwnerOf">;
   /** Undefined if the entry is not in the config. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
@@ -51,7 +50,7 @@ export interface SessionsDeps {
 /**
  * Runs the exactly-once tasks of one identity in consecutive sessions. The sink's `open` fences earlier producers,
  * commits the run id and reads the positions. Then the old tail tasks stop, the positions are merged, and new tail
- * tasks start. No task changes a checkpoint during the merge.
+ * tasks start. No task changes a checkpoint during the merge. Between sessions the tasks run offline: see offline.ts.
  */
 export class Sessions {
   readonly #deps: SessionsDeps;
@@ -63,6 +62,8 @@ export class Sessions {
   /** Why the next session is not open yet. */
   #blocker: Problem | undefined;
   #vanished = 0;
+  /** The positions are read, and the tail tasks are stopping for the merge. */
+  #isMerging = false;
 
   /** The first session waits for `before`. */
   constructor(deps: SessionsDeps, before: Promise<void> = Promise.resolve()) {
@@ -79,15 +80,10 @@ export class Sessions {
     return this.#current?.sink.topics.has(topic) === true;
   }
 
-  /** `start` is called once per session, to start a tail task on that session's sink. */
-  startTask(
-    entry: FileEntry,
-    start: (sink: TailDeps["sink"]) => InputTask,
-    watchBacklog?: WatchBacklog,
-  ): InputTask {
+  /** `start` is called once per session, to start a tail task on that session's sink, and to start one offline. */
+  startTask(entry: FileEntry, start: (sink: TailDeps["sink"]) => InputTask): InputTask {
     const task: SessionTask = new SessionTask(entry, {
       start,
-      watchBacklog,
       whyWaiting: () => this.#whyWaiting(),
       onStopped: () => this.#tasks.delete(task),
     });
@@ -95,7 +91,7 @@ export class Sessions {
     if (this.#current !== undefined) {
       this.#current.mirror.include(entry.path);
       task.join(this.#current);
-    } else task.awaitSession();
+    } else void this.#runOffline(task);
     this.#running ??= this.#before.then(() => this.#run(this.#closing.signal));
     return task;
   }
@@ -125,6 +121,18 @@ export class Sessions {
     return this.#blocker ?? (state.kind === "closed" ? undefined : state.failure?.problem);
   }
 
+  /** Does nothing if the task has a tail task by then. That of a lost session keeps its files open just as well. */
+  async #runOffline(task: SessionTask): Promise<void> {
+    const { checkpoints, sink, isExactlyOnce, clock } = this.#deps;
+    await this.#before;
+    if (checkpoints.wasApplied(task.entry.path))
+      await sleepUnlessAborted(clock, OFFLINE_AFTER_MS, this.#closing);
+    if (this.#isMerging || this.#current !== undefined || this.#closing.signal.aborted) return;
+    // The mirror of a lost session still stamps the checkpoints.
+    checkpoints.onChange ??= offlineStamper(checkpoints, isExactlyOnce);
+    task.join(offlineSession(sink));
+  }
+
   async #run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#deps;
     while (!signal.aborted) {
@@ -148,12 +156,15 @@ export class Sessions {
   async #runSession(signal: AbortSignal): Promise<SessionLoss> {
     const { sink } = this.#deps;
     const { positions, lost } = await sink.open({ signal });
+    const decoded = positions.map(decodePosition);
+    this.#isMerging = true;
     // The old tasks kept their files open until now, in case these were deleted while the brokers were unavailable.
     await this.#leaveAll();
     // A draining task still changes its checkpoints, although the config already gives them another delivery mode.
     await untilAborted(Promise.resolve(this.#deps.whenNoTaskStops?.()), { signal });
     signal.throwIfAborted();
-    const mirror = this.#merge(positions);
+    this.#isMerging = false;
+    const mirror = this.#merge(decoded);
     const end = new AbortController();
     const session = { sink: new SessionSink(sink, mirror, end.signal), ended: end.signal, mirror };
     this.#current = session;
@@ -168,13 +179,11 @@ export class Sessions {
       this.#current = undefined;
       mirror.close();
       end.abort(new Error("the session has ended"));
-      for (const task of this.#tasks) task.awaitSession();
     }
   }
 
-  #merge(found: readonly Position[]): Mirror {
-    const { identity, sink, checkpoints, owners, isExactlyOnce, random, logger } = this.#deps;
-    const positions = found.map(decodePosition);
+  #merge(positions: readonly Decoded[]): Mirror {
+    const { identity, sink, checkpoints, registry, owners, isExactlyOnce, random, logger } = this.#deps;
     const unreadable = positions.filter(({ kind }) => kind === "unreadable");
     if (unreadable.length > 0)
       logger.error(
@@ -187,6 +196,8 @@ export class Sessions {
       ownerOf: (checkpoint) => owners.newOwnerOf(checkpoint) ?? checkpoint.entry,
       isExactlyOnce,
       isAtItsPath,
+      registry,
+      logger,
     });
     this.#vanished ||= merged.vanished;
     if (merged.vanished > 0)
@@ -208,7 +219,6 @@ export class Sessions {
     const { identity, logger } = this.#deps;
     logger.error({ reason }, "another agent has taken over; exactly-once entries stop");
     this.#blocker = problem("exactly-once-superseded", { ip: identity });
-    await this.#leaveAll();
     await this.#untilAlone(signal);
     signal.throwIfAborted();
     this.#blocker = undefined;

@@ -45,6 +45,8 @@ const SPECIALTIES = [
 ] as const;
 const FOREIGN_NAMES = ["a-6380.log", "a2.log", "a.log.6380", "a-1.log", "current-7"];
 const POLL_MS = [1, 50, 250, 500, 1000, 2500];
+/** Polls that add up to more than the minute after which the agent closes a rotated or deleted file. */
+const IDLE_POLLS_MS = [1_000, 3_000, 1_000, 30_000, 35_000, 1_000];
 const SMALL_CHUNK_BYTES = 64 * 1024;
 /** Their names take more than 8 KiB in a directory. */
 const LARGE_FOLDER_FILES = 450;
@@ -179,6 +181,10 @@ function writeChoices(
 function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choice<Operation>[] {
   const share = () => rng.below(100) / 100;
   const afterAcks = (op: Operation): Operation[] => (rng.chance(0.5) ? [{ op: "ack all" }, op] : [op]);
+  const idle = () => [
+    ...afterAcks({ op: "poll" }),
+    ...IDLE_POLLS_MS.map((ms): Operation => ({ op: "poll", ms })),
+  ];
   // Appends would otherwise be most of what happens during a poll.
   const races = writes.map(([weight, make]): Choice<FileOperation> => [Math.min(weight, 1), make]);
   return [
@@ -193,6 +199,9 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
         during: choose(rng, races).filter(({ op }) => op !== "preallocate"),
       }),
     ],
+    [1, idle],
+    // A program that was not told to reopen its log.
+    [0.3, () => [{ op: "delete", staysOpen: true }, ...idle(), { op: "append to rotated" }]],
     [0.5, () => ({ op: "crash", powerFailure: rng.chance(0.5) })],
     [
       0.5,
@@ -214,6 +223,7 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
     [4, () => ({ op: "ack all" })],
     [0.2, () => ({ op: "reject", at: share() })],
     [0.5, () => ({ op: "brokers down" })],
+    [0.7, () => [{ op: "brokers down" }, { op: rng.pick(["stop", "crash"] as const) }, { op: "start" }]],
     [4, () => ({ op: "brokers up" })],
   ];
 }
@@ -228,6 +238,7 @@ function exactlyOnceChoices(rng: Rng): Choice<Operation>[] {
     [2.8, () => [...stages(), { op: "crash", powerFailure: rng.chance(0.5) }, { op: "start" }]],
     [1.4, () => ({ op: "lose session" })],
     [1.4, () => ({ op: "lose data" })],
+    [0.7, () => [{ op: "brokers down" }, { op: rng.pick(["lose data", "restore data"] as const) }]],
     [2, () => ({ op: "back up data" })],
     [1.4, () => ({ op: "restore data" })],
     [1, () => ({ op: "freeze", sharesData: rng.chance(0.5) })],

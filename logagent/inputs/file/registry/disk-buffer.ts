@@ -1,4 +1,4 @@
-import { closeSync, openSync, readdirSync, rmSync } from "node:fs";
+import { closeSync, linkSync, openSync, readdirSync, rmSync } from "node:fs";
 import { rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../../base/async/clock.ts";
@@ -113,6 +113,12 @@ export class DiskBuffer {
   /** Whether `path` is that of a stream's copy. */
   isCopy(path: string, { id }: Checkpoint): boolean {
     return path === this.#pathOf(id);
+  }
+
+  /** Makes a stream's copy that of another id too, which has turned out to be the same stream. */
+  share(checkpoint: Checkpoint, id: string): void {
+    unlessSystemError(() => linkSync(this.#pathOf(checkpoint.id), this.#pathOf(id)));
+    this.#measure(id);
   }
 
   /** Removes a damaged copy. If its file is still open, the next pass copies it again. */

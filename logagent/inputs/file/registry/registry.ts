@@ -1,4 +1,6 @@
+import { closeSync, openSync } from "node:fs";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { newAccount } from "../../../state/checkpoints/account.ts";
 import {
@@ -9,8 +11,10 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
+import { contentOf } from "../fs/hash.ts";
 import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
+import { acknowledgedPart, continues, type Known } from "../stream/compare.ts";
 import { commitWithoutTask } from "./commit.ts";
 import { DeletedFiles } from "./deleted-files.ts";
 import { DescriptorLimit } from "./descriptor-limit.ts";
@@ -151,6 +155,26 @@ export class FileRegistry {
     });
   }
 
+  /**
+   * For a stream that only the agent holds, as an orphan or in the disk buffer: which of these other checkpoints has the
+   * same bytes, or "other" if none has. Undefined if the agent does not hold it.
+   */
+  heldStreamOf<Other extends Known>(
+    checkpoint: Checkpoint,
+    others: readonly Other[],
+  ): Other | "other" | undefined {
+    const orphan = this.#orphans.keys().find((file) => file.checkpoint === checkpoint);
+    const copy = orphan === undefined ? this.buffer.copyOf(checkpoint) : undefined;
+    const fd = orphan?.fd ?? (copy && unlessSystemError(() => openSync(copy.path, "r")));
+    if (fd === undefined) return undefined;
+    const isSame = (other: Other) =>
+      other.fingerprint.length > 0 &&
+      unlessSystemError(() => continues(acknowledgedPart(other), contentOf(fd)));
+    const same = others.find(isSame);
+    if (orphan === undefined) closeSync(fd);
+    return same ?? "other";
+  }
+
   /** Saves the orphans in the disk buffer, and closes them. Call this when the last task has stopped. */
   async shutDown(): Promise<void> {
     await this.buffer.flush();
@@ -188,8 +212,15 @@ export class FileRegistry {
   #resolve(file: OpenFile): Orphan | undefined {
     const { checkpoints, owners } = this.#options;
     const own = checkpoints.get(file.checkpoint.id);
+    // It is only a copy. If it has lost its checkpoint, the next scan finds the archive or the file in the buffer.
+    if (file.isDecompressed && own !== file.checkpoint) {
+      this.#closeOrphan(file);
+      return undefined;
+    }
     // A process that saw the file gone may have shipped a later stream from a copy.
-    const others = checkpoints.find(file.checkpoint).filter(({ isGone }) => isGone !== true);
+    const others = file.isDecompressed
+      ? []
+      : checkpoints.find(file.checkpoint).filter(({ isGone }) => isGone !== true);
     const [newest] = [own ?? [], others].flat().sort((a, b) => (b.foundAtMs ?? 0) - (a.foundAtMs ?? 0));
     if (newest === undefined) {
       this.#closeForgotten(file);

@@ -251,7 +251,7 @@ export async function applyLocations(
       continue;
     const stream =
       known?.key === key && known.logPath === result.logPath ? known : locate(known, result, streams);
-    if (startsAtEnd && isMatched && "stats" in result.place && deps.beginning?.keys.has(key) !== false)
+    if (startsAtEnd && isMatched && "stats" in result.place)
       stream.skipTo ??= Number(result.place.stats.size);
     closed.set(stream, result);
     if (result.place.kind === "taken") taken.add(result.logPath);

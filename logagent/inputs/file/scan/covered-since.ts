@@ -35,7 +35,6 @@ export class CoveredSince {
     // An entry with `from: end` skips data that is older than the entry.
     const inherits = this.#ownMs === undefined && entry.from === "beginning";
     this.#appliedBefore = inherits ? deps.checkpoints.appliedEntries() : NONE;
-    this.#ownMs ??= deps.beginning?.atMs;
   }
 
   /** Undefined: no entry has covered the path yet. */

@@ -182,7 +182,7 @@ export class ScanPlanner {
     // A file is also seen when its task stops, without a search.
     this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
       (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - SEARCH_BEFORE_STOP_MS),
-      deps.checkpoints.appliedAtMs(entry.path) ?? deps.beginning?.atMs ?? options.atMs,
+      deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
     );
     await search(findings, this.#streams, {
       ...options,

@@ -51,20 +51,10 @@ export interface TailDeps {
   readonly own?: OwnFiles;
   /** Default: WIDE_FILES_MIN. The simulation lowers it, so that its few files exercise the fast paths. */
   readonly wideFilesMin?: number;
-  /** Unlike the other fields, this is per task. By default a new entry begins with the task's first scan. */
-  readonly beginning?: InitialSnapshot | undefined;
   /** Per task, for an entry with `kubernetes` or `docker`. The task closes the source. */
   readonly openMetadata?: (context: SourceContext) => MetadataSource;
   readonly clock: Clock;
   readonly logger: Logger;
-}
-
-/** The state when a new entry was applied, if its task starts later. */
-export interface InitialSnapshot {
-  /** Milliseconds since the Unix epoch. */
-  readonly atMs: number;
-  /** The files that matched then, by `fileKeyOf`. `from: end` applies only to these. */
-  readonly keys: ReadonlySet<string>;
 }
 
 /** The shared state of one task. It also identifies the task in the registry. */

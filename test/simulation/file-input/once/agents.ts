@@ -32,7 +32,9 @@ export class ExactlyOnceAgents extends Agents {
   #backup: MemoryDisk | undefined;
 
   override get isShipping(): boolean {
-    return super.isShipping && this.sink.hasSession;
+    // Without a session, only an agent that has not been replaced counts.
+    const isOffline = this.current?.source !== undefined && !this.options.history.isFenced;
+    return super.isShipping && (this.sink.hasSession || isOffline);
   }
 
   /** File id → offset. A second position of an id is listed as "<id> again". The format is in docs/internals/file-formats.md. */

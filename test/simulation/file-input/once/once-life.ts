@@ -35,6 +35,7 @@ export class OnceLife {
       identity: "10.0.0.1",
       sink: producer,
       checkpoints: life.checkpoints,
+      registry: life.registry,
       owners: life.owners,
       isExactlyOnce: () => (this.#hasEntry ? true : undefined),
       isAlone: () => true,

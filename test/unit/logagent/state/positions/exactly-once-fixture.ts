@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { type Clock, systemClock } from "../../../../../base/async/clock.ts";
-import type { Disk } from "../../../../../base/fs/disk.ts";
-import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import { nodeDisk as disk } from "../../../../../base/fs/node-disk.ts";
 import { systemRandom as random } from "../../../../../base/random.ts";
 import { agentConfigSchema } from "../../../../../conf/agent/config.ts";
 import { entrySchema, type FileEntry } from "../../../../../conf/collect/entry.ts";
+import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { locateFiles } from "../../../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
@@ -16,6 +16,7 @@ import { Taps } from "../../../../../logagent/control/queries/taps.ts";
 import { PathOwners } from "../../../../../logagent/inputs/file/discovery/owners.ts";
 import { ScanQueue } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { ChunkPool } from "../../../../../logagent/inputs/shared/chunk-pool.ts";
+import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import { TransactionSink } from "../../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { LazyExactlyOnce } from "../../../../../logagent/runtime/lazy-exactly-once.ts";
 import { WrittenFiles } from "../../../../../logagent/runtime/own-files/written-files.ts";
@@ -33,8 +34,6 @@ interface StartOptions {
   /** The name of the data folder. */
   readonly data?: string;
   readonly drainMs?: number;
-  /** The disk of the data folder. */
-  readonly disk?: Disk;
 }
 
 /** Shortens the waits between sessions by a factor of 100. */
@@ -91,10 +90,7 @@ export class ExactlyOnceFixture implements AsyncDisposable {
   }
 
   /** Starts an agent with one entry. It ships app.log exactly once, unless `fields` says otherwise. */
-  async start(
-    fields: Partial<FileEntry> = {},
-    { data = "data", drainMs = 60_000, disk = nodeDisk }: StartOptions = {},
-  ) {
+  async start(fields: Partial<FileEntry> = {}, { data = "data", drainMs = 60_000 }: StartOptions = {}) {
     const dataDir = join(this.folder, data);
     const config = agentConfigSchema.parse({ dataDir, allow: [this.path("**")], shutdown: { drainMs } });
     const logger = pino({ base: null }, { write: (line) => void this.logged.push(JSON.parse(line)) });
@@ -139,6 +135,21 @@ export class ExactlyOnceFixture implements AsyncDisposable {
       stop: () => end(new AbortController().signal),
       abort: () => end(AbortSignal.abort()),
     };
+  }
+
+  /** Starts an agent that cannot reach the brokers. Resolves once its entry has noticed that, and has saved its first scan. */
+  async startOffline(fields: Partial<FileEntry> = {}) {
+    this.broker.hooks.fence = () => {
+      throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
+    };
+    const agent = await this.start(fields);
+    const { supervisor, checkpoints } = agent;
+    await eventually(() => {
+      assert.match(messagesOf(supervisor.statuses[0]?.problems ?? []).join(), /Cannot reach the broker/);
+      assert.ok(checkpoints.wasApplied(fields.path ?? this.path()));
+    });
+    await checkpoints.persisted();
+    return agent;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -194,13 +194,13 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     fixture.broker.positions.set(`${IDENTITY}/file/x`, Buffer.from('{"version": 2}'));
     const agent = await fixture.start();
     await eventually(() => assert.match(problemsOf(agent), /format version 2, expected 1 or less/));
-    assert.deepEqual([...agent.checkpoints.all()], []);
+    assert.deepEqual(fixture.broker.lines("t"), []);
     fixture.broker.positions.clear();
     agent.world.isAlone = true;
     await finish(fixture, agent);
   });
 
-  test("creates no checkpoint until it has its positions, while another entry runs", async () => {
+  test("ships nothing until it has its positions, while another entry runs", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.broker.hooks.fence = () => {
       throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
@@ -211,7 +211,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     agent.apply({}, { path: fixture.path("other.log"), delivery: "at-least-once" });
     await eventually(() => assert.deepEqual(fixture.plain.lines(), ["other"]));
     await eventually(() => assert.match(problemsOf(agent), /Cannot reach the broker/));
-    assert.deepEqual([...agent.checkpoints.ofEntry(fixture.path())], []);
+    assert.deepEqual([fixture.broker.lines("t"), fixture.plain.lines()], [[], ["other"]]);
     fixture.broker.hooks = {};
     await finish(fixture, agent);
   });
@@ -234,7 +234,7 @@ suite("The backlog of an exactly-once entry without a session", { concurrency: t
       fixture.write();
       const skipped = from === "end" ? sizeOf(fixture) : 0;
       const agent = await fixture.start({ from });
-      await eventually(() => assert.match(problemsOf(agent), /unreachable/));
+      await eventually(() => assert.ok(agent.checkpoints.wasApplied(fixture.path())));
       fixture.write();
       await isBehind(agent, sizeOf(fixture) - skipped);
       fixture.broker.hooks = {};

@@ -1,28 +1,11 @@
 import assert from "node:assert/strict";
 import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
-import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
-import { DeliveryError } from "../../../../../logagent/outputs/batching/destination.ts";
 import { eventually } from "../../../../support/process.ts";
 import { compress } from "../../inputs/file/reported-bugs/tail-case.ts";
-import { type Agent, ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";
+import { ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";
 
 const PLAIN = { delivery: "at-least-once" } as const;
-
-function waitForProblem({ supervisor }: Agent, problem: RegExp): Promise<void> {
-  return eventually(() =>
-    assert.match(supervisor.statuses.flatMap(({ problems }) => messagesOf(problems)).join(), problem),
-  );
-}
-
-async function startOffline(fixture: ExactlyOnceFixture, fields = {}): Promise<Agent> {
-  fixture.broker.hooks.fence = () => {
-    throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
-  };
-  const agent = await fixture.start(fields);
-  await waitForProblem(agent, /Cannot reach the broker/);
-  return agent;
-}
 
 async function shipAndStop(fixture: ExactlyOnceFixture, fields = {}): Promise<void> {
   const agent = await fixture.start(fields);
@@ -42,7 +25,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
       test(`starts from when it was applied, with from: ${from} and a ${rotate.name}`, async () => {
         await using fixture = new ExactlyOnceFixture();
         fixture.write();
-        await startOffline(fixture, { from });
+        await fixture.startOffline({ from });
         fixture.write();
         rotate(fixture);
         fixture.write();
@@ -59,7 +42,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
         fixture.write();
         const writtenAtSeconds = Math.floor(Date.now() / 1000) - 60;
         utimesSync(fixture.path(), writtenAtSeconds, writtenAtSeconds);
-        await startOffline(fixture, { path: fixture.path(pattern) });
+        await fixture.startOffline({ path: fixture.path(pattern) });
         copytruncate(fixture);
         if (isCompressed) {
           compress(fixture.path("app.log.1"), "gz");
@@ -75,7 +58,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
   test("reports the lines of a file that was truncated meanwhile", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
-    const { checkpoints } = await startOffline(fixture);
+    const { checkpoints } = await fixture.startOffline();
     truncateSync(fixture.path());
     fixture.broker.hooks = {};
     await eventually(() =>
@@ -83,13 +66,13 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
     );
   });
 
-  test("reports a file that was deleted meanwhile", async () => {
+  test("ships a file that was deleted meanwhile", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
-    const { checkpoints } = await startOffline(fixture);
+    await fixture.startOffline();
     rmSync(fixture.path());
     fixture.broker.hooks = {};
-    await eventually(() => assert.equal(checkpoints.newestLosses[0]?.reason, "gone while nobody held it"));
+    await fixture.arrived();
   });
 });
 
