@@ -58,6 +58,10 @@ export class FileOperations {
       case "fail reads":
         failReads(op.file === undefined ? live : rotated, op);
         break;
+      case "delete archives":
+        for (const { content, paths } of world.inodes)
+          if (content.source?.kind === "compressed") for (const name of [...paths]) world.unlink(name);
+        break;
       case "heal reads":
         for (const inode of world.inodes) inode.badRange = undefined;
         break;

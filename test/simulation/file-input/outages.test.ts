@@ -1,5 +1,5 @@
 import { suite, test } from "node:test";
-import type { Operation } from "./scenario.ts";
+import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
   append,
@@ -17,9 +17,11 @@ const seconds = (count: number): Operation[] => Array.from({ length: count }, ()
 const idleMinute: Operation[] = [...seconds(5), { op: "poll", ms: 70_000 }, ...seconds(3)];
 const rotateAndDelete: Operation[] = [append, poll, rotate, ...seconds(2), { op: "delete rotated" }, poll];
 
+const assertLossless = (scenario: Scenario) => assertHolds(scenario, { isLossless: true });
+
 suite("during an outage, the file input", () => {
   test("keeps deleted files across two stops", () =>
-    assertHolds({
+    assertLossless({
       ops: [...shipped, down, ...rotateAndDelete, ...rotateAndDelete, stop, start, ...rotateAndDelete, stop],
     }));
 
@@ -40,8 +42,15 @@ suite("during an outage, the file input", () => {
     return assertHolds({ glob: log, ops: [write, poll, { op: "delete", log }, stop, relink, write, relink] });
   });
 
+  test("finds the next archive of a truncated file while it has the last one open", () => {
+    const round = [append, poll, copytruncate, { op: "compress" } as const, ...seconds(3)];
+    return assertLossless({
+      ops: [down, ...round, ...round, ...seconds(12), { op: "delete archives" }, poll, stop],
+    });
+  });
+
   test("keeps the copies of a truncated file whose first lines are in flight", () =>
-    assertHolds({
+    assertLossless({
       ops: [
         ...[
           append,

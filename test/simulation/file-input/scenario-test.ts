@@ -21,11 +21,12 @@ export const longLine = { op: "append", width: 0.9 } as const;
 export const shipped: readonly Operation[] = [append, poll, ackAll, poll];
 
 /** Asserts that the scenario keeps all invariants: in both delivery modes, unless it names one. */
-export async function assertHolds(scenario: Scenario): Promise<void> {
+export async function assertHolds(scenario: Scenario, { isLossless = false } = {}): Promise<void> {
   const modes =
     scenario.delivery === undefined ? (["at-least-once", "exactly-once"] as const) : [scenario.delivery];
   for (const delivery of modes) {
     const outcome = await simulate({ ...scenario, delivery });
     if (outcome.violation !== undefined) assert.fail(report(outcome));
+    if (isLossless) assert.equal(outcome.losses, 0, outcome.transcript.join("\n"));
   }
 }

@@ -85,6 +85,7 @@ export type FileOperation =
   | Op<"truncate", AtLog & { keep: number; refill: number; repeat: boolean }>
   | Op<"delete", AtLog & { staysOpen: boolean }>
   | Op<"delete rotated", AtRotated>
+  | Op<"delete archives">
   | Op<"link" | "rename", AtLog & { to: string }>
   | Op<"move back", AtLog & AtRotated>
   | Op<"compress", AtRotated & { zstd: boolean }>
@@ -106,6 +107,7 @@ const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
   truncate: true,
   delete: true,
   "delete rotated": true,
+  "delete archives": true,
   link: true,
   rename: true,
   "move back": true,

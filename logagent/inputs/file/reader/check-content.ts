@@ -21,7 +21,6 @@ import {
   longerHead,
   TAIL_BYTES,
 } from "../fs/hash.ts";
-import { currentPath } from "../fs/open.ts";
 import { descriptorOf, type FileBytes, isNoise } from "../fs/probe.ts";
 import { wasRenamed } from "../fs/times.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
@@ -105,7 +104,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
       "rotated file was overwritten; its new content is not shipped",
     );
 
-  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context, currentPath(file.fd));
+  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context, file.path);
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
   file.usage = isOverwrite ? "overwritten" : "in use";
@@ -239,7 +238,7 @@ function isOverwritten(file: OpenFile): boolean {
 /** Whether it is a rotated file with random bytes. The glob may have first matched it under its rotated name. */
 function isShredded(file: OpenFile): boolean {
   if (!isNoise(file.fd)) return false;
-  const path = currentPath(file.fd);
+  const { path } = file;
   return path === undefined || isRotated(file) || unambiguousActivePaths(path).length > 0;
 }
 
@@ -261,7 +260,6 @@ function hasSecondName({ fd }: OpenFile): boolean {
   return fstatSync(fd).nlink > 1;
 }
 
-function hasRotatedName({ fd, stream, isDecompressed }: OpenFile): boolean {
-  const path = isDecompressed ? undefined : currentPath(fd);
+function hasRotatedName({ path, stream }: OpenFile): boolean {
   return path !== undefined && isNamedAfter(path, { log: stream.logPath });
 }

@@ -3,6 +3,7 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { currentPath } from "../fs/open.ts";
 import type { FileBytes, Probe } from "../fs/probe.ts";
 import { statOf } from "../fs/stat.ts";
 import { type FileStamp, KERNEL_TICK_MS } from "../fs/times.ts";
@@ -121,6 +122,11 @@ export class OpenFile implements DescriptorHolder {
   /** The file is the content of an archive or a copy in the disk buffer, so nothing writes to it. */
   get isDecompressed(): boolean {
     return this.archiveMtimeMs !== undefined;
+  }
+
+  /** Its current path among the logs. Undefined if it is deleted, or in the data directory. */
+  get path(): string | undefined {
+    return this.isDecompressed ? undefined : currentPath(this.fd);
   }
 
   /** No scan can find this file again. */

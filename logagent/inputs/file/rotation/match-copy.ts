@@ -40,7 +40,9 @@ export interface Copy {
 /** Where a stream is: in an open file, or where the search found it. `isDeleted` is from before any directory was listed. */
 export type PlaceOrFd =
   | Place
-  | { readonly kind: "open"; readonly fd: number; readonly isDeleted: boolean; readonly isAtRisk: boolean };
+  | { readonly kind: "open"; readonly fd: number; readonly isDeleted: boolean; readonly isAtRisk: boolean }
+  /** It is read from a copy in the data directory, which says nothing about the files of its log. */
+  | { readonly kind: "decompressed" };
 
 /** Whether the stream's file is deleted and does not fit into the disk buffer. An archive of it would be a safe copy. */
 export function needsArchive(place: PlaceOrFd | undefined): boolean {

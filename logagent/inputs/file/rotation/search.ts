@@ -15,8 +15,8 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { parseStableKey } from "../fs/locate.ts";
-import { currentPath } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
+import type { OpenFile } from "../registry/open-file.ts";
 import type { Place } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -144,15 +144,8 @@ async function locateCheckpoints(
   for (const { place } of findings.scanResults.values())
     if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
   for (const file of streams.files.values()) {
-    const { key, fd, checkpoint } = file;
-    const isAtRisk = checkpoint.packedAs === undefined && registry.buffer.riskOf(file) !== undefined;
-    const place = findings.scanResults.get(key)?.place;
-    places.set(
-      checkpoint,
-      place?.kind === "live"
-        ? place
-        : { kind: "open", fd, isDeleted: currentPath(fd) === undefined, isAtRisk },
-    );
+    const place = findings.scanResults.get(file.key)?.place;
+    places.set(file.checkpoint, place?.kind === "live" ? place : placeOfOpen(file, context));
   }
   for (const checkpoint of [...checkpoints.ofEntry(context.entry.path)]) {
     if (slice.isOver) await slice.yieldTurn(options);
@@ -174,6 +167,12 @@ async function locateCheckpoints(
     });
   }
   return places;
+}
+
+function placeOfOpen(file: OpenFile, { deps }: SourceContext): PlaceOrFd {
+  if (file.isDecompressed) return { kind: "decompressed" };
+  const isAtRisk = file.checkpoint.packedAs === undefined && deps.registry.buffer.riskOf(file) !== undefined;
+  return { kind: "open", fd: file.fd, isDeleted: file.path === undefined, isAtRisk };
 }
 
 async function placeOf(

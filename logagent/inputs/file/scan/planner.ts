@@ -1,6 +1,5 @@
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { currentPath } from "../fs/open.ts";
 import { foldersStamp } from "../fs/stat.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../fs/times.ts";
 import type {
@@ -95,9 +94,9 @@ export class ScanPlanner {
     const hasSearched = this.#isSearchDue || this.#hasChanged(findings);
     if (hasSearched) {
       // The directory that an open file was rotated to may have newer rotated files.
-      for (const { key, fd, checkpoint } of streams.files.values())
-        if (findings.scanResults.get(key)?.place.kind !== "live")
-          streams.noteDirectory(checkpoint, currentPath(fd));
+      for (const file of streams.files.values())
+        if (findings.scanResults.get(file.key)?.place.kind !== "live")
+          streams.noteDirectory(file.checkpoint, file.path);
       await this.#search(findings, {
         atMs,
         patternFolders: patternFolders(),

@@ -3,7 +3,6 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
-import { currentPath } from "../fs/open.ts";
 import { fileKeyOf, msOf } from "../fs/times.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
 import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
@@ -228,7 +227,7 @@ export class Streams {
 
   /** Stops reading a file that has no shipment. The caller releases the descriptor, or leaves it in the registry. */
   close(file: OpenFile): void {
-    this.noteDirectory(file.checkpoint, currentPath(file.fd));
+    this.noteDirectory(file.checkpoint, file.path);
     this.#decompressed -= Number(file.isDecompressed && !file.isBuffered);
     this.#changes += 1;
     this.quiet.delete(file);
