@@ -18,12 +18,17 @@ export interface LogrotateOptions {
 
 /** Configures the real logrotate, and returns a function that rotates once. */
 export async function prepareLogrotate(options: LogrotateOptions): Promise<() => Promise<void>> {
+  mkdirSync(path.join(options.logs, "old"));
+  return await logrotateWith(configOf(options));
+}
+
+/** The same, for the text of a config. */
+export async function logrotateWith(text: string): Promise<() => Promise<void>> {
   const { program, libraries } = await ensureLogrotate();
   const folder = temporaryFolder("logrotate");
   const config = path.join(folder, "logrotate.conf");
-  mkdirSync(path.join(options.logs, "old"));
   // logrotate rejects a config file that others can write.
-  writeFileSync(config, configOf(options), { mode: 0o600 });
+  writeFileSync(config, text, { mode: 0o600 });
   const env = { ...process.env, LD_LIBRARY_PATH: libraries.join(":") };
   return async () => {
     const args = ["--force", "--state", path.join(folder, "state"), config];
