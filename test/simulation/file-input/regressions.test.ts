@@ -673,3 +673,9 @@ test("a file that follows a rotation, and is renamed in the tick of its only wri
     pauseMs: 0,
     ops: [append, poll, rotate, { op: "wait", ms: 50 }, append, { op: "rename" }],
   }));
+
+test("another log's rotation to a random name raises no alarm for a path that is empty", () =>
+  assertHolds({
+    naming: "random",
+    ops: [{ ...append, log: "b.log" }, poll, { ...rotate, log: "b.log", noCreate: true }, append, rotate],
+  }));

@@ -229,7 +229,9 @@ export class MissedFiles {
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
   #isOfOtherLog({ path }: NamedFile, { path: logPath, target }: History): boolean {
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
-    const logs = [beside, ...unambiguousActivePaths(beside), ...unambiguousActivePaths(path)];
+    // `web-7c9e6679.txt` may be a rotated `web.log`.
+    const namesake = beside.replace(/-[^-/]+$/, extname(logPath));
+    const logs = [beside, namesake, ...unambiguousActivePaths(beside), ...unambiguousActivePaths(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     const { suffix, template } = changingPartOf(path);
     return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
