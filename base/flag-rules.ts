@@ -61,9 +61,11 @@ export function watchFlags(program: Command, report: (idle: IdleFlag, running: C
   };
   listen(program);
   program.hook("preAction", (_, running) => {
-    const overridden = running.options
-      .filter((option) => (values.get(option)?.size ?? 0) > 1)
-      .filter((option) => !Array.isArray(running.getOptionValue(option.attributeName())))
+    const given = running.optsWithGlobals();
+    const overridden = [...values]
+      .flatMap(([option, { size }]) =>
+        size > 1 && !Array.isArray(given[option.attributeName()]) ? option : [],
+      )
       .map(({ long }) => ({
         message: `${long} is given more than once, and only the last value counts`,
         isLenient: true,

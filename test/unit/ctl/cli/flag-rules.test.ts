@@ -90,6 +90,7 @@ for (const [line, message] of [
   ["plan -f - --ask 0 --ask-timeout 1s", /^Error: --ask-timeout cannot be used with --ask 0/],
   ["agents --count --sort agent", /^Error: .*--sort.* cannot be used with .*--count/],
   ["rollout undo --host a --host b", /^Warning: --host is given more than once/],
+  ["replay status 1 --prefix a --prefix b", /^Warning: --prefix is given more than once/],
   ["rollout status --hex", /^Warning: --hex has no effect/],
   ["get a --password secret", /^Warning: --password requires --user\n/],
   ["user add a --no-password --new-user-password secret", /^Warning: --new-user-password has no effect/],
