@@ -5,10 +5,12 @@ import { isFileEntry } from "../../conf/collect/entry.ts";
 import { definitionOf, severityRank } from "../../conf/diagnostics/problems.ts";
 import { msOf } from "../inputs/file/fs/times.ts";
 import { listLogFiles } from "../inputs/file/log-files.ts";
+import { BufferFolder } from "../inputs/file/registry/buffer-folder.ts";
 import type { SourceContext } from "../inputs/file/task/context.ts";
 import { isIgnoredByAge } from "../pipeline/rules/ignore-older.ts";
 import type { SinkRuntime } from "../sink-runtime.ts";
 import { isWrittenUnseen } from "../state/checkpoints/checkpoint.ts";
+import { dataPath } from "../state/data-files.ts";
 import { messageEntries, startingEntries } from "./scope.ts";
 
 /** A journal task learns of its backlog every 5 s, and syslog messages may still be in a socket's buffer. */
@@ -22,6 +24,7 @@ export async function whyNotDrained(
   if (messageEntries(runtime).length > 0) await options.clock.sleep(MESSAGES_SEEN_MS, options);
   const reasons = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
   for (const context of [...runtime.scanned.values()]) reasons.push(...(await unseenFiles(context, options)));
+  reasons.push(...bufferedWithoutTask(runtime));
   const entries = new Map(runtime.supervisor.tasks.map(({ entry }) => [entry.path, entry]));
   for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems, state } of runtime.supervisor
     .statuses) {
@@ -40,6 +43,16 @@ export async function whyNotDrained(
       reasons.push(`${path}: its task is not running yet`);
   }
   return reasons;
+}
+
+/** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
+function bufferedWithoutTask({ config, checkpoints, supervisor }: SinkRuntime): readonly string[] {
+  const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
+  return [...new BufferFolder(dataPath(config.dataDir, "diskBuffer")).all].flatMap(([id, { size }]) => {
+    const { path = id, entry = "", offset = 0 } = checkpoints.get(id) ?? {};
+    if (running.has(entry) || size <= offset) return [];
+    return `${path}: ${counted(size - offset, "byte")} in the disk buffer, and no entry ships them`;
+  });
 }
 
 async function unseenFiles(context: SourceContext, options: Abortable): Promise<readonly string[]> {

@@ -102,6 +102,22 @@ test("knows what a deleted file had, after a crash too, and says that it cannot 
   assert.match(report.repair.hosts[0].problems[0], /no longer on disk/);
 });
 
+test("--drained counts the lines of a removed entry that are in the disk buffer", async () => {
+  await using host = await fleet.host();
+  const log = path.join(host.logs, "app.log");
+  writeLines(log, numbered(0, 100));
+  await host.collect({ path: log, topic: "does-not-exist" });
+  await eventually(async () => assert.match(await host.tasks(), /"bytesBehind": ?[1-9]/));
+  rmSync(log);
+  await host.collect();
+  await host.running().stop();
+  await host.restart();
+  await host.collect();
+  const { code, text } = await fleet.ctl("verify", "--host", host.ip, "--drained", "--timeout", "3s");
+  assert.notEqual(code, 0);
+  assert.match(text, /app\.log: \d+ bytes in the disk buffer/);
+});
+
 test("a crash that is followed by other rules raises no false alarm", async () => {
   await using host = await fleet.host();
   const [topic, other, log] = [await fleet.topic(), await fleet.topic(), path.join(host.logs, "app.log")];
