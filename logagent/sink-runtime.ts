@@ -168,6 +168,7 @@ export function openSupervisor(
     select: (entries) => entries.filter((entry) => shipsTo(entry, name)),
     onConfig: (entries, selected) => {
       untapped = new Set(selected.filter((one) => sinksOfEntry(one)[0] !== name).map(({ path }) => path));
+      registry.buffer.start();
       parts.own.setEntries(entries);
       parts.exactlyOnce.setEntries(selected, () => supervisor.settled());
       void followPaths(entries.filter(isFileEntry), deps);

@@ -165,7 +165,7 @@ export const agentConfigSchema = z
     sinks: sinksField
       .default({})
       .describe(
-        "Further Kafka clusters, by name, for the `sinks` of an entry. Each has the same options as `sink`. At most 8.",
+        "Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8.",
       ),
     dataDir: ownPath
       .default("/var/lib/logagent")

@@ -2,12 +2,14 @@
 const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ["truncated below what was read", "truncated below the read offset"],
   ["shortened before it was read", "truncated before it was read"],
+  ["replaced while the agent was down", "truncated or replaced while the agent did not have it open"],
+  ["another file may have been at the path", "a file that the agent never saw may have been at the path"],
   ["gone while nobody held it", "removed while the agent did not have it open"],
   ["deleted, and held for longer than there was room", "deleted, and deletedFiles.maxHeldBytes was exceeded"],
   ["deleted, and left by its entry", "deleted, and no longer collected by any entry"],
   [
-    "deleted, and still open in its writer",
-    "deleted while its program still had it open; make the program reopen its log, or use delaycompress",
+    "deleted, and still open in another program",
+    "deleted while a program still had it open; if that program writes it, make it reopen its log, or use delaycompress",
   ],
   ["compressed, and damaged", "the compressed file is corrupt"],
   ["gone with the journal of an earlier boot", "the journal of an earlier boot was not kept"],

@@ -197,7 +197,7 @@ sink:
     # string [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
     # positionsTopic:
 
-# Further Kafka clusters, by name, for the `sinks` of an entry. Each has the same options as `sink`. At most 8.
+# Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8.
 # map
 sinks: {}
 

@@ -113,7 +113,7 @@ export class SourceFixture implements AsyncDisposable {
     this.clock.advance(ms);
     await running.source.poll();
     await running.source.idle();
-    await this.registry.buffer.poll();
+    await this.registry.buffer.pass();
   }
 
   /** Runs for `ms`, in steps of 250 ms. */

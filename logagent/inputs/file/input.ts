@@ -110,8 +110,6 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     } catch (error) {
       this.#context.scanFailed("task", error);
     }
-    const { registry } = this.#context.deps;
-    registry.buffer.poll().catch((error: unknown) => this.#context.scanFailed("task", error));
     this.#isStarting = false;
     if (this.#stopped === undefined) {
       this.#scheduler.hints.watch(this, this.#source.folders);

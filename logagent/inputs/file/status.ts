@@ -113,7 +113,7 @@ function backlogOf({ files, draining, all, context }: Streams) {
       continue;
     bytesBehind += Math.max(0, (file?.size ?? checkpoint.seen) - (cursor?.acks.ackedTo ?? checkpoint.offset));
     heldDeletedBytes += file?.heldDeletedBytes ?? 0;
-    bufferedBytes += buffer.diskBytesOf(checkpoint);
+    bufferedBytes += buffer.copies.diskBytesOf(checkpoint);
     const risk = file && buffer.riskOf(file);
     unbufferedBytes += risk?.bytes ?? 0;
     firstAtRisk ??= risk && { path: checkpoint.path, reason: risk.reason };

@@ -82,7 +82,7 @@ export interface Checkpoint extends FileIdentity {
   /** It counts as deleted only because no search found it. It may have been moved elsewhere, and may return. */
   readonly isMissing?: boolean;
   /** The file is deleted, and a program may still have it open for writing. */
-  readonly hasWriter?: boolean;
+  readonly mayHaveWriter?: boolean;
   /** The agent crashed and has not reopened the file since. More may have been sent than the checkpoint says. */
   readonly isUnsure?: boolean;
   /** The file was already compressed when first seen. Offsets and sizes refer to the uncompressed content. */
@@ -130,7 +130,8 @@ export type LossReason =
   | "another file may have been at the path"
   | "deleted, and held for longer than there was room"
   | "deleted, and left by its entry"
-  | "deleted, and still open in its writer"
+  | "deleted, and still open in another program"
+  | "damaged in the disk buffer"
   | "compressed, and damaged"
   | `compressed as ${string}, which is not read`;
 
@@ -177,11 +178,24 @@ export function isWrittenUnseen({ writtenAtMs, seenAtMs }: Checkpoint, mtimeMs: 
   return writtenAtMs === undefined ? mtimeMs > seenAtMs : Math.ceil(mtimeMs) !== writtenAtMs;
 }
 
+/** Exactly-once delivery: in `mirrored`, for a change that was made without a session. A session's name always has a slash. */
+export const OFFLINE_STAMP = { offline: 0 } as const;
+
+export function wasChangedOffline({ mirrored }: Checkpoint): boolean {
+  return mirrored?.offline !== undefined;
+}
+
+/** Whether no session has known the checkpoint, and nothing was shipped under its id. */
+export function wasCreatedOffline(checkpoint: Checkpoint): boolean {
+  const { mirrored = {}, account } = checkpoint;
+  return wasChangedOffline(checkpoint) && Object.keys(mirrored).length === 1 && account.acked === 0;
+}
+
 /** Two logs may begin with the same header or banner of up to this size. */
 const HEADER_BYTES_MAX = 4096;
 
 /** Whether enough was seen that a file with the same bytes must be a copy. */
-export function hasSeenPastHeader({ seen }: Checkpoint): boolean {
+export function hasSeenPastHeader({ seen }: Pick<Checkpoint, "seen">): boolean {
   return seen > HEADER_BYTES_MAX;
 }
 

@@ -7,10 +7,10 @@ import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts"
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
+import { OFFLINE_STAMP } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { versionedFile } from "../versioned-file.ts";
 import { bigintString, bytesHash, count } from "./format.ts";
-import { OFFLINE_STAMP } from "./offline.ts";
 
 interface MigrationDeps {
   readonly path: string;

@@ -3,10 +3,10 @@ import { commit } from "../../inputs/file/registry/commit.ts";
 import type { FileRegistry } from "../../inputs/file/registry/registry.ts";
 import { keyPrefixOf } from "../../outputs/output.ts";
 import { newAccount } from "../checkpoints/account.ts";
-import { type Checkpoint, isDetached } from "../checkpoints/checkpoint.ts";
+import { type Checkpoint, isDetached, wasChangedOffline } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type SharedCheckpoint, type Stamp } from "./format.ts";
-import { discardStale, wasChangedOffline } from "./offline.ts";
+import { discardStale } from "./offline.ts";
 
 export interface MergeOptions {
   readonly identity: string;
@@ -16,7 +16,7 @@ export interface MergeOptions {
   /** Undefined if the entry is not in the config. The topic does not cover at-least-once files. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
   readonly isAtItsPath: (checkpoint: Checkpoint) => boolean;
-  readonly registry: Pick<FileRegistry, "heldStreamOf" | "buffer">;
+  readonly registry: Pick<FileRegistry, "forEachHeld" | "buffer">;
   readonly logger: Logger;
 }
 

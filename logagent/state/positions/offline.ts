@@ -2,20 +2,30 @@
 // deletes. It runs *offline*: on its local checkpoints, with a sink that accepts nothing. What it finds is provisional,
 // because the checkpoints may be stale or lost. So they get a stamp, and the next merge confirms or discards them.
 
+import { fstatSync } from "node:fs";
 import { rejectWhenAborted } from "../../../base/async/abort.ts";
+import { unlessSystemError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { contentOf } from "../../inputs/file/fs/hash.ts";
 import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
 import { commitWithoutTask } from "../../inputs/file/registry/commit.ts";
 import type { FileRegistry } from "../../inputs/file/registry/registry.ts";
 import { neverAtPathMs } from "../../inputs/file/stream/blind-window.ts";
+import { acknowledgedPart, continues } from "../../inputs/file/stream/compare.ts";
+import type { StreamEvent } from "../../inputs/file/stream/transitions.ts";
 import type { TransactionalSink } from "../../outputs/output.ts";
-import type { Checkpoint } from "../checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  hasSeenPastHeader,
+  isDetached,
+  isDone,
+  OFFLINE_STAMP,
+  stableKeyOf,
+  wasCreatedOffline,
+} from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import type { SharedCheckpoint } from "./format.ts";
 import type { TaskSession } from "./session-task.ts";
-
-/** In `Checkpoint.mirrored`, beside the sessions. The name of a session always has a slash. */
-export const OFFLINE_STAMP = { offline: 0 } as const;
 
 /** Stands in for a session. Nothing is ever in flight, so its tasks need not drain. */
 export function offlineSession(sink: Pick<TransactionalSink, "topic">): TaskSession {
@@ -39,19 +49,9 @@ export function offlineStamper(
   };
 }
 
-export function wasChangedOffline({ mirrored }: Checkpoint): boolean {
-  return mirrored?.offline !== undefined;
-}
-
-/** Whether no session has known the checkpoint, and nothing was shipped under its id. */
-function wasCreatedOffline(checkpoint: Checkpoint): boolean {
-  const { mirrored = {}, account } = checkpoint;
-  return wasChangedOffline(checkpoint) && Object.keys(mirrored).length === 1 && account.acked === 0;
-}
-
 export interface StaleDeps {
   readonly checkpoints: CheckpointStore;
-  readonly registry: Pick<FileRegistry, "heldStreamOf" | "buffer">;
+  readonly registry: Pick<FileRegistry, "forEachHeld" | "buffer">;
   readonly logger: Logger;
   /** The checkpoints in the topic. */
   readonly committed: readonly SharedCheckpoint[];
@@ -66,21 +66,53 @@ export interface StaleDeps {
  */
 export function discardStale(deps: StaleDeps): void {
   const { checkpoints, registry, committed, applied } = deps;
+  const { copies } = registry.buffer;
   const byPath = Map.groupBy(committed, ({ path }) => path);
-  for (const checkpoint of [...checkpoints.all()].filter(wasCreatedOffline)) {
+  const doubtful = [...checkpoints.all()].filter(
+    (one) => wasCreatedOffline(one) && (byPath.has(one.path) || applied.has(one.entry)),
+  );
+  const held = new Set<Checkpoint>();
+  const continued = new Set<SharedCheckpoint>();
+  // Oldest first, because a position continues in only one stream.
+  registry.forEachHeld(doubtful, (checkpoint, fd) => {
+    // The deleted file itself still has the start that its copy lacks.
+    if (checkpoint.offset > 0 && fstatSync(fd).nlink === 0) copies.remove(checkpoint);
+    const same = byPath
+      .get(checkpoint.path)
+      ?.find((one) => !continued.has(one) && isSameStream(one, checkpoint, fd));
+    const hasRest =
+      same !== undefined && (checkpoint.offset <= same.offset || copies.endOf(checkpoint) === 0);
+    if (hasRest && copies.share(checkpoint, same)) continued.add(same);
+    else held.add(checkpoint);
+  });
+  for (const checkpoint of doubtful) {
+    const dispatch = (event: StreamEvent) => commitWithoutTask(deps, checkpoint, event);
+    const reportLoss = () => dispatch({ kind: "streamsMissed", reason: "gone while nobody held it" });
     const ofPath = byPath.get(checkpoint.path) ?? [];
-    if (ofPath.length === 0 && !applied.has(checkpoint.entry)) continue;
-    const held = registry.heldStreamOf(checkpoint, ofPath);
-    if (typeof held === "object") registry.buffer.share(checkpoint, held.id);
-    const isNewer = ofPath.every(
-      ({ writtenAtMs = 0 }) => writtenAtMs <= (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY),
+    // An older one may have been shipped, and its position deleted.
+    const isNewest = ofPath.every(
+      ({ writtenAtMs = 0 }) => writtenAtMs <= (checkpoint.writtenAtMs ?? writtenAtMs),
     );
-    const isOnlyTrace = ofPath.length === 0 ? !isAtItsPath(checkpoint) : held === "other" && isNewer;
+    const hasLeft = ofPath.length === 0 && (isDetached(checkpoint) || !isAtItsPath(checkpoint));
+    if (!(held.has(checkpoint) ? isNewest : hasLeft || committed.length === 0)) {
+      if (held.has(checkpoint)) reportLoss();
+      dispatch({ kind: "forgotten" });
+      continue;
+    }
     // Other files may have been at the path before it.
-    const unwatched = { kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) } as const;
-    commitWithoutTask(deps, checkpoint, isOnlyTrace ? unwatched : { kind: "forgotten" });
+    dispatch({ kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) });
     // `from: end` has skipped its start, although the entry was not new.
-    if (isOnlyTrace && checkpoint.offset > 0)
-      commitWithoutTask(deps, checkpoint, { kind: "streamsMissed", reason: "gone while nobody held it" });
+    if (checkpoint.offset === 0) continue;
+    if (copies.endOf(checkpoint) === 0) dispatch({ kind: "rewound" });
+    else reportLoss();
   }
+}
+
+/** Whether a position is that of the stream in `fd`. A header that every file of the log starts with is no evidence. */
+function isSameStream(position: SharedCheckpoint, held: Checkpoint, fd: number): boolean {
+  const isSameFile = position.birthtimeNs !== 0n && stableKeyOf(position) === stableKeyOf(held);
+  const mayHaveMore = !isDone(position) || held.seen <= position.seen;
+  if (position.fingerprint.length === 0 || !(isSameFile || (hasSeenPastHeader(position) && mayHaveMore)))
+    return false;
+  return unlessSystemError(() => continues(acknowledgedPart(position), contentOf(fd))) === true;
 }

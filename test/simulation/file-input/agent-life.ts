@@ -125,7 +125,7 @@ export class AgentLife {
     if (this.source === undefined) return this.rest();
     // If the data disk is dead, the poll never finishes.
     await this.finish(Promise.all([this.source.poll(), this.#pollDuringScan(this.source)]));
-    if (!this.disk.isDead) await this.finish(this.registry.buffer.poll());
+    if (!this.disk.isDead) await this.finish(this.registry.buffer.pass());
   }
 
   /** Polls only in the first turns. The length of a scan depends on the thread pool, and a seed must replay. */

@@ -49,6 +49,18 @@ suite("during an outage, the file input", () => {
     });
   });
 
+  test("keeps a deleted file open that was rewritten while it was unreadable", () =>
+    assertHolds({
+      ops: [
+        append,
+        poll,
+        { op: "fail reads" },
+        { op: "truncate" },
+        { op: "append", width: 0.45 },
+        { op: "delete" },
+      ],
+    }));
+
   test("keeps the copies of a truncated file whose first lines are in flight", () =>
     assertLossless({
       ops: [

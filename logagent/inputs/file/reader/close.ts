@@ -1,3 +1,4 @@
+import { closeSync } from "node:fs";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { isDistinct } from "../../../state/checkpoints/checkpoint.ts";
@@ -49,27 +50,41 @@ export function yieldDescriptor(file: OpenFile, streams: Streams): boolean {
 
 /** Closes a deleted file to free its disk space. It continues in the disk buffer, and what is not in there is lost. */
 export function evict(file: OpenFile, streams: Streams): void {
-  if (moveToBuffer(file, streams)) return;
+  if (moveToBuffer(file, streams) !== "no copy") return;
   const { checkpoint, cursor } = file;
   streams.close(file);
   streams.dispatch(checkpoint, { kind: "evicted", sentTo: cursor.offset });
   streams.context.deps.registry.release(file);
 }
 
-/** Replaces a file that has no shipment with its copy in the disk buffer. Returns false if it has no usable copy. */
-export function moveToBuffer(file: OpenFile, streams: Streams): boolean {
-  const { registry } = streams.context.deps;
+/** Replaces a file that has no shipment with its copy in the disk buffer. `failed`: the copy can't be opened right now. */
+export function moveToBuffer(file: OpenFile, streams: Streams): "moved" | "no copy" | "failed" {
+  const { registry, clock } = streams.context.deps;
+  const { copies } = registry.buffer;
   const { checkpoint, cursor, stream } = file;
-  const copy = unlessSystemError(() => registry.buffer.open(checkpoint, cursor.offset));
-  if (copy === undefined) return false;
+  if (copies.copyOf(checkpoint) === undefined) return "no copy";
+  const opened = unlessSystemError(() => ({ copy: copies.open(checkpoint, cursor.offset) }));
+  if (opened === undefined) return "failed";
+  const { copy } = opened;
+  if (copy === undefined) {
+    // If the file stays open, the next pass copies it again.
+    copies.remove(checkpoint);
+    return "no copy";
+  }
   streams.close(file);
   const reason = "deleted, and held for longer than there was room";
   streams.dispatch(checkpoint, { kind: "bufferOpened", end: copy.end, reason });
   registry.release(file);
   stream.key = checkpoint.id;
-  streams.open(stream, copy);
-  streams.series.link();
-  return true;
+  if (streams.hasSlotFor(stream, "buffered")) {
+    streams.open(stream, copy);
+    streams.series.link();
+  } else {
+    closeSync(copy.probe.fd);
+    stream.lacks = "slot";
+    stream.become("queued", clock.monotonicMs());
+  }
+  return "moved";
 }
 
 function noteStamp(file: OpenFile, stamp: FileStamp, { settings }: SourceContext): void {

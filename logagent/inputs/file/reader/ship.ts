@@ -237,6 +237,9 @@ function textEnd({ chunk: { bytes }, read: { end }, flush }: ChunkToShip): numbe
 /** A hole is a delivery without records, like lines that a rule drops. The checkpoint moves when it is acknowledged. */
 function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: BytesHash): Promise<void> {
   const from = shipment.cursor.offset;
+  // A failing disk or a power failure can leave zeros in a file.
+  if (shipment.file.isBuffered)
+    shipping.streams.dispatch(shipment.checkpoint, { kind: "bufferDamaged", from });
   const spans = { ...NO_RECORDS, base: from, from, to };
   const readAtMs = shipping.context.deps.clock.wallMs();
   return deliver(shipment, shipping, { spans, position: LINE_START, droppedRecords: 0 }, { tail, readAtMs });

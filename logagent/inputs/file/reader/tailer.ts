@@ -5,6 +5,7 @@ import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { RULE_WORKER_FAILED } from "../../../runtime/rules/rule-workers.ts";
+import { wasCreatedOffline } from "../../../state/checkpoints/checkpoint.ts";
 import { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
@@ -104,7 +105,8 @@ export class Tailer {
     if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
     const { stream, checkpoint, cursor } = file;
     if (stream.state === "lingering") this.#warnLate(file);
-    if (checkpoint.isResting === true) this.#streams.dispatch(checkpoint, { kind: "inUse" });
+    if (checkpoint.isResting === true && !file.isDecompressed)
+      this.#streams.dispatch(checkpoint, { kind: "inUse" });
     const abort = this.#spareAbort ?? new AbortController();
     this.#spareAbort = undefined;
     const shipment = {
@@ -339,10 +341,8 @@ export class Tailer {
     for (const file of deleted.mustGo())
       if (file instanceof OpenFile && !buffer.requestCopy(file)) close(file, evict);
     for (const [file, sinceMs] of buffer.copied()) {
-      const isQuiet =
-        nowMs - Math.max(sinceMs, file.grownAtMs) >= LINGER_MS && file.checkpoint.hasWriter !== true;
-      if (isQuiet && !file.hasGrown())
-        close(file, () => moveToBuffer(file, this.#streams) || buffer.discard(file.checkpoint));
+      const isQuiet = nowMs - Math.max(sinceMs, file.grownAtMs) >= LINGER_MS;
+      if (isQuiet && !mayHaveMore(file)) close(file, moveToBuffer);
     }
     return files;
   }
@@ -391,6 +391,14 @@ export class Tailer {
 /** The subject of a read problem. Each file has its own, so a healthy file never clears the problem of another. */
 export function aboutRead({ logPath, key }: Stream): string {
   return `${ABOUT_READ}${logPath} (${key})`;
+}
+
+/** Whether a deleted file may have lines that its copy in the disk buffer lacks. */
+function mayHaveMore(file: OpenFile): boolean {
+  const { checkpoint, failedReads } = file;
+  // The next session may find that `from: end` should not have skipped its start.
+  const maySkipLines = checkpoint.offset > 0 && wasCreatedOffline(checkpoint);
+  return checkpoint.mayHaveWriter === true || failedReads > 0 || maySkipLines || file.hasGrown();
 }
 
 function mayRead({ stream }: OpenFile, nowMs: number): boolean {

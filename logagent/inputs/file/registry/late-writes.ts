@@ -10,7 +10,7 @@ import { commitWithoutTask } from "./commit.ts";
 import type { OpenFile } from "./open-file.ts";
 
 /** A program that keeps writing gets a loss record this often, which keeps the alert firing. */
-export const REPORT_INTERVAL_MS = 600_000;
+export const LATE_WRITES_REPORT_MS = 600_000;
 
 interface LateWritesDeps {
   readonly checkpoints: CheckpointStore;
@@ -28,7 +28,7 @@ interface Watched extends Pick<Checkpoint, "id" | "entry" | "path"> {
  *
  * Keeping such a file open would keep its disk space forever. An inotify watch keeps none, and outlives the descriptor
  * that it was added through. It reports each write, and `IN_DELETE_SELF` when the last program closes the file. Until
- * then the checkpoint has `hasWriter`, so that the next run knows that it has lost track of the file.
+ * then the checkpoint has `mayHaveWriter`, so that the next run knows that it has lost track of the file.
  */
 export class LateWrites {
   readonly #deps: LateWritesDeps;
@@ -78,7 +78,7 @@ export class LateWrites {
 
   #report(watched: Watched): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (watched.reportedAtMs !== undefined && nowMs - watched.reportedAtMs < REPORT_INTERVAL_MS) return;
+    if (watched.reportedAtMs !== undefined && nowMs - watched.reportedAtMs < LATE_WRITES_REPORT_MS) return;
     watched.reportedAtMs = nowMs;
     this.#commit(watched.id, { kind: "writesMissed" });
   }

@@ -31,6 +31,8 @@ export interface NewlyOpen {
   /** Set for decompressed content: the mtime of the archive. A copy in the disk buffer counts as one. */
   readonly archiveMtimeMs?: number | undefined;
   readonly isBuffered?: boolean;
+  /** The orphan whose descriptor this is. A copy of it may be in progress. */
+  readonly orphan?: OpenFile;
   /** Its content was compared a full kernel tick after its times were first seen, so the times will show any change. */
   readonly isStill?: boolean;
 }
@@ -81,10 +83,10 @@ export class OpenFile implements DescriptorHolder {
   #ctimeMs: number;
   #givesWaySinceMs: number | undefined;
   /** The task, and each read in progress. */
-  #references = 1;
+  readonly #references: { count: number };
 
   constructor(
-    { probe, archiveMtimeMs, isBuffered = false, isStill = false }: NewlyOpen,
+    { probe, archiveMtimeMs, isBuffered = false, isStill = false, orphan }: NewlyOpen,
     stream: Stream,
     nowMs: number,
   ) {
@@ -92,6 +94,7 @@ export class OpenFile implements DescriptorHolder {
     this.stream = stream;
     this.archiveMtimeMs = archiveMtimeMs;
     this.isBuffered = isBuffered;
+    this.#references = orphan === undefined ? { count: 1 } : orphan.#references;
     this.#isFresh = !isStill;
     this.#isStill = isStill;
     this.grownAtMs = nowMs;
@@ -261,12 +264,12 @@ export class OpenFile implements DescriptorHolder {
 
   /** Keeps the descriptor open until a matching `release()`. A read on the thread pool can outlast its stream. */
   retain(): void {
-    this.#references += 1;
+    this.#references.count += 1;
   }
 
   release(): void {
-    this.#references -= 1;
-    if (this.#references === 0) closeSync(this.fd);
+    this.#references.count -= 1;
+    if (this.#references.count === 0) closeSync(this.fd);
   }
 
   #writtenSize(

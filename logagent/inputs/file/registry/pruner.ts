@@ -21,12 +21,15 @@ interface PrunerDeps {
 /** Makes the store remove the checkpoints of files that are long gone, when it is written anyway. */
 export function startPruning(deps: PrunerDeps): void {
   const { checkpoints, clock, logger } = deps;
+  const startedAtMs = clock.wallMs();
   let prunedAtMs = clock.monotonicMs();
   checkpoints.beforeWrite = async () => {
     if (clock.monotonicMs() - prunedAtMs < PRUNE_INTERVAL_MS) return;
     prunedAtMs = clock.monotonicMs();
     const oldestMs = clock.wallMs() - CHECKPOINT_RETENTION_MS;
-    const isStale = ({ seenAtMs, hasWriter }: Checkpoint) => seenAtMs < oldestMs && hasWriter !== true;
+    // A deleted file that this run watches may still get a loss record.
+    const isStale = ({ seenAtMs, mayHaveWriter }: Checkpoint) =>
+      seenAtMs < oldestMs && (mayHaveWriter !== true || seenAtMs < startedAtMs);
     const locate = streamLocator(deps.folders);
     const gone: Checkpoint[] = [];
     for (const checkpoint of [...checkpoints.all()].filter(isStale))

@@ -11,10 +11,8 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
-import { contentOf } from "../fs/hash.ts";
 import { currentPath } from "../fs/open.ts";
 import { statOf } from "../fs/stat.ts";
-import { acknowledgedPart, continues, type Known } from "../stream/compare.ts";
 import { commitWithoutTask } from "./commit.ts";
 import { DeletedFiles } from "./deleted-files.ts";
 import { DescriptorLimit } from "./descriptor-limit.ts";
@@ -155,24 +153,17 @@ export class FileRegistry {
     });
   }
 
-  /**
-   * For a stream that only the agent holds, as an orphan or in the disk buffer: which of these other checkpoints has the
-   * same bytes, or "other" if none has. Undefined if the agent does not hold it.
-   */
-  heldStreamOf<Other extends Known>(
-    checkpoint: Checkpoint,
-    others: readonly Other[],
-  ): Other | "other" | undefined {
-    const orphan = this.#orphans.keys().find((file) => file.checkpoint === checkpoint);
-    const copy = orphan === undefined ? this.buffer.copyOf(checkpoint) : undefined;
-    const fd = orphan?.fd ?? (copy && unlessSystemError(() => openSync(copy.path, "r")));
-    if (fd === undefined) return undefined;
-    const isSame = (other: Other) =>
-      other.fingerprint.length > 0 &&
-      unlessSystemError(() => continues(acknowledgedPart(other), contentOf(fd)));
-    const same = others.find(isSame);
-    if (orphan === undefined) closeSync(fd);
-    return same ?? "other";
+  /** Reads the stream of each of these checkpoints that only the agent holds, as an orphan or in the disk buffer. */
+  forEachHeld(checkpoints: readonly Checkpoint[], read: (checkpoint: Checkpoint, fd: number) => void): void {
+    const orphans = new Map(this.#orphans.keys().map(({ checkpoint, fd }) => [checkpoint, fd]));
+    for (const checkpoint of checkpoints) {
+      const orphan = orphans.get(checkpoint);
+      const copy = orphan === undefined ? this.buffer.copies.copyOf(checkpoint) : undefined;
+      const fd = orphan ?? (copy && unlessSystemError(() => openSync(copy.path, "r")));
+      if (fd === undefined) continue;
+      read(checkpoint, fd);
+      if (fd !== orphan) closeSync(fd);
+    }
   }
 
   /** Saves the orphans in the disk buffer, and closes them. Call this when the last task has stopped. */
@@ -200,7 +191,7 @@ export class FileRegistry {
 
   /** An archive or a copy in the disk buffer waits for an entry, as a rotated file does. */
   #giveUp({ file, checkpoint }: Orphan): void {
-    if (file.isDeleted && this.buffer.endOf(checkpoint) < file.size)
+    if (file.isDeleted && this.buffer.copies.endOf(checkpoint) < file.size)
       commitWithoutTask(this.#options, checkpoint, { kind: "unowned" });
     this.#closeOrphan(file, checkpoint);
   }

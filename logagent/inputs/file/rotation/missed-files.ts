@@ -112,7 +112,7 @@ export class MissedFiles {
     const mayHaveMissed = files.length > 0 || this.#wasOverrun(checkpoints, candidates);
     // The loss record of a missing file already covers what came after it.
     const isMissing =
-      origins.orphansAt(path).includes(last) && context.deps.registry.buffer.endOf(last) === 0;
+      origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
     const isCovered = last.isResting !== true && isMissing;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);

@@ -52,7 +52,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
     } else if (origin.kind !== "changing" && classification?.kind === "rotated")
       applyUnseen(candidate, findings, streams);
   }
-  preferBuffered(findings, streams.context);
+  preferOwnCopies(findings, streams);
   reportUnreadable(findings, streams.context);
 }
 
@@ -159,13 +159,19 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
   );
 }
 
-/** A stream continues in the disk buffer if it has no other file, or if that spares decompressing an archive. */
-function preferBuffered(findings: Findings, { deps }: SourceContext): void {
+/**
+ * A stream continues in the disk buffer if it has no other file, or if that spares decompressing an archive. It also
+ * continues in a deleted archive that the task holds open.
+ */
+function preferOwnCopies(findings: Findings, streams: Streams): void {
   for (const { key, checkpoint, place } of findings.scanResults.values()) {
     if (key !== checkpoint?.id || (place.kind !== "gone" && place.kind !== "compressed")) continue;
-    const copy = deps.registry.buffer.copyOf(checkpoint);
-    if (copy !== undefined && (place.kind === "gone" || copy.stats.size >= checkpoint.seen))
-      addResult(checkpoint, { kind: "compressed", ...copy }, findings);
+    const buffered = streams.context.deps.registry.buffer.copies.copyOf(checkpoint);
+    const isWhole = buffered !== undefined && buffered.stats.size >= checkpoint.seen;
+    const onlyCopy =
+      place.kind === "gone" ? (streams.archives.of(streams.of(checkpoint)) ?? buffered) : undefined;
+    const copy = isWhole ? buffered : onlyCopy;
+    if (copy !== undefined) addResult(checkpoint, { kind: "compressed", ...copy }, findings);
   }
 }
 
@@ -402,7 +408,7 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
     const wasDeleted = isGone === true && isMissing !== true && account.lossesUnknown === 0;
     const isNeeded = cutBy === undefined && (!wasDeleted || marksWindow || findings.archivedPaths.has(path));
     return (
-      newer >= FINISHED_KEPT_MAX || (!isNeeded && packedAs === undefined && checkpoint.hasWriter !== true)
+      newer >= FINISHED_KEPT_MAX || (!isNeeded && packedAs === undefined && checkpoint.mayHaveWriter !== true)
     );
   });
   for (const checkpoint of obsolete) streams.dispatch(checkpoint, { kind: "forgotten" });

@@ -150,13 +150,13 @@ export function openBuffered(
   streams: Streams,
 ): StepResult {
   const { context } = streams;
-  const { buffer } = context.deps.registry;
+  const { copies } = context.deps.registry.buffer;
   try {
-    const copy = buffer.open(checkpoint, stream.sentTo);
+    const copy = copies.open(checkpoint, stream.sentTo);
     context.problems.clear(aboutOf(stream, file));
     if (copy === undefined) {
       context.logger.error({ path: file.path }, "a file in the disk buffer is damaged");
-      buffer.discard(checkpoint);
+      copies.remove(checkpoint);
       return { stream, state: "changed" };
     }
     streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint) });
@@ -191,8 +191,12 @@ export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Stre
   stream.path.insert(stream);
   streams.awaitSearch(stream, { waits: true, fromScan: streams.context.timing.scans });
   // The old state of the file belongs to the checkpoint before any merge with the positions topic.
-  streams.open(stream, { probe: new Probe(file.fd, stats), archiveMtimeMs, isBuffered }).isDeleted =
-    !isDecompressed;
+  streams.open(stream, {
+    probe: new Probe(file.fd, stats),
+    archiveMtimeMs,
+    isBuffered,
+    orphan: file,
+  }).isDeleted = !isDecompressed;
 }
 
 /** If the file cannot be opened, the reason is among the task's problems. */
@@ -205,7 +209,7 @@ function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | 
   if (!stream.isActive || ACCESS_PROBLEMS.has(opened.problem.code)) rememberUnopened(stream, file, streams);
   if (opened.problem.code !== "out-of-descriptors") return { stream, state: "pending" };
   registry.descriptors.exhausted(clock.monotonicMs());
-  stream.lacksDescriptor = true;
+  stream.lacks = "descriptor";
   return { stream, state: "queued" };
 }
 
@@ -322,7 +326,7 @@ function resumePlain(
     return { stream, state: "reading" };
   }
   if (isCompared) observeQueued(probe, checkpoint, streams);
-  stream.lacksDescriptor = opening.stream.lacksDescriptor;
+  stream.lacks = opening.stream.lacks;
   return { stream, state: hasChanged ? "changed" : "queued" };
 }
 

@@ -22,8 +22,6 @@ import {
 import type { Step } from "./plan.ts";
 import { type ScanPlan, ScanPlanner } from "./planner.ts";
 
-/** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
-export const DECOMPRESSED_MAX = 64;
 /** A scan opens at most this many queued files that have changed. It notes only the size of the others. */
 const VISITS_MAX = 1_000;
 /** A path whose files keep being renamed during the search is postponed for at most this many scans in a row. */
@@ -123,7 +121,7 @@ export class Scanner {
       // An earlier step may have found this stream in another file.
       if (!this.#streams.has(step.stream)) continue;
       const { logPath, checkpoint } = step.stream;
-      if (checkpoint?.hasWriter === true && step.scanResult.place.kind !== "taken")
+      if (checkpoint?.mayHaveWriter === true && step.scanResult.place.kind !== "taken")
         this.#checkWriter(checkpoint);
       const isRaced = racedPaths.has(logPath);
       const isPostponed = isRaced && (this.#racedScans.get(logPath) ?? 0) < RACED_SCANS_MAX;
@@ -169,20 +167,30 @@ export class Scanner {
         return { stream, state: "closed" };
       case "open": {
         invariant("stats" in place, "a stream that is opened has a file");
-        const isBuffered =
-          checkpoint !== undefined && context.deps.registry.buffer.isCopy(place.path, checkpoint);
-        const decompresses = place.kind === "compressed" && !isBuffered;
-        const hasTurn = !isPostponed && this.#askForTurn(stream, { decompresses });
-        const opening = { stream, file: place, hasTurn, isRaced, trustsStamp: this.#trustsStamp };
-        if (place.kind === "compressed" && checkpoint !== undefined) {
-          if (!hasTurn) return { stream, state: "queued" };
-          return await (isBuffered ? openBuffered : openArchive)(opening, checkpoint, this.#streams, options);
-        }
+        const opening = { stream, file: place, isRaced, trustsStamp: this.#trustsStamp };
+        if (place.kind === "compressed" && checkpoint !== undefined)
+          return await this.#openCopy({ ...opening, hasTurn: !isPostponed }, checkpoint, options);
+        const hasTurn = !isPostponed && this.#askForTurn(stream);
         return hasTurn || this.#needsVisit(opening)
-          ? openPlain(opening, this.#streams)
+          ? openPlain({ ...opening, hasTurn }, this.#streams)
           : { stream, state: "queued" };
       }
     }
+  }
+
+  /** Opens an archive or a copy in the disk buffer, if the stream gets a slot and a descriptor. */
+  async #openCopy(opening: Opening, checkpoint: Checkpoint, options: Abortable): Promise<StepResult> {
+    const streams = this.#streams;
+    const { stream, file } = opening;
+    const isBuffered = file.path === this.#context.deps.registry.buffer.copies.pathOf(checkpoint);
+    // Only its decompressed content can go into the disk buffer.
+    const isDeleted = file.path === streams.archives.of(stream)?.path;
+    const hasSlot = isDeleted || streams.hasSlotFor(stream, isBuffered ? "buffered" : "decompressed");
+    if (hasSlot && opening.hasTurn && this.#askForTurn(stream))
+      return await (isBuffered ? openBuffered : openArchive)(opening, checkpoint, streams, options);
+    if (!hasSlot) stream.lacks = "slot";
+    if (!isBuffered) streams.archives.hold(stream, file);
+    return { stream, state: "queued" };
   }
 
   /** A program had the stream's deleted file open when the last run ended. Nothing can find that file again. */
@@ -210,26 +218,26 @@ export class Scanner {
   #enter({ stream, state }: StepResult): void {
     const { clock, registry } = this.#context.deps;
     stream.become(state === "changed" ? "pending" : state, clock.monotonicMs());
-    if (state !== "queued") registry.descriptors.withdraw(stream.key);
+    if (state !== "queued" || stream.lacks === "slot") registry.descriptors.withdraw(stream.key);
+    if (state === "closed") this.#streams.archives.release(stream);
   }
 
   /** Asks for a descriptor only if nothing else keeps the stream waiting. */
-  #askForTurn(stream: Stream, { decompresses = false } = {}): boolean {
+  #askForTurn(stream: Stream): boolean {
     const { clock, registry } = this.#context.deps;
     const { descriptors } = registry;
     // The copy of a truncated file does not wait for acknowledgments: during an outage, rotation would delete it first.
     const mayResume = !stream.isInFlight || (!stream.isActive && descriptors.hasRoomFor(1));
     const isNext = mayResume && stream.path.mayOpen(stream);
-    const isAsking = isNext && (!decompresses || this.#streams.decompressed < DECOMPRESSED_MAX);
-    if (!isAsking) descriptors.withdraw(stream.key);
+    if (!isNext) descriptors.withdraw(stream.key);
     const hasTurn =
-      isAsking && (descriptors.hasRoomFor(1) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
-    stream.lacksDescriptor = isNext && !hasTurn;
+      isNext && (descriptors.hasRoomFor(1) || descriptors.mayOpen(stream.key, clock.monotonicMs()));
+    stream.lacks = isNext && !hasTurn ? "descriptor" : undefined;
     return hasTurn;
   }
 
   /** Whether a queued file has changed in a way that its checkpoint does not know. */
-  #needsVisit({ stream: { checkpoint }, file }: Opening): boolean {
+  #needsVisit({ stream: { checkpoint }, file }: Pick<Opening, "stream" | "file">): boolean {
     const size = Number(file.stats.size);
     if (checkpoint === undefined) return true;
     if (checkpoint.seen === size && !isWrittenUnseen(checkpoint, msOf(file.stats.mtimeNs))) return false;

@@ -65,8 +65,8 @@ export class Stream {
   skipTo: number | undefined;
   /** Its path now belongs to another entry. The file is closed once its lines are acknowledged. */
   isLeaving = false;
-  /** It is queued because of the limit on open or decompressed files. */
-  lacksDescriptor = false;
+  /** Why it is queued, if not for acknowledgments or an older stream. See `Streams.hasSlotFor` for slots. */
+  lacks: "descriptor" | "slot" | undefined;
   /** All its bytes were acknowledged at some time after its rotation. */
   hasCaughtUp = false;
   lastClose: LastClose | undefined;
@@ -211,8 +211,9 @@ export class LogPath {
     if (this.#streams.includes(stream)) this.#streams = this.#streams.filter((other) => other !== stream);
   }
 
+  /** An older stream may lack a slot throughout an outage. Newer ones are opened meanwhile, or rotation would delete them. */
   mayOpen(stream: Stream): boolean {
-    return !this.hasOlder(stream, isQueued);
+    return !this.hasOlder(stream, (older) => isQueued(older) && older.lacks !== "slot");
   }
 
   /**
@@ -223,7 +224,7 @@ export class LogPath {
     if (this.handoverSinceMs !== undefined && nowMs - this.handoverSinceMs < HANDOVER_WAIT_MS) return false;
     if (nowMs < (stream.pendingSearch?.waitsUntilMs ?? 0) || this.hasOlder(stream, isBeingRead)) return false;
     return (
-      this.mayOpen(stream) ||
+      !this.hasOlder(stream, isQueued) ||
       this.hasOlder(stream, (older) => isStarved(older) && nowMs - older.sinceMs >= STARVED_WAIT_MS)
     );
   }
@@ -263,7 +264,7 @@ function compareStreams(a: Stream, b: Stream): number {
 export const isWatchedByName = ({ state, isMatched }: Stream): boolean =>
   state === "queued" || (state === "closed" && isMatched);
 const isQueued = ({ state }: Stream): boolean => state === "queued";
-const isStarved = ({ state, lacksDescriptor }: Stream): boolean => state === "queued" && lacksDescriptor;
+const isStarved = ({ state, lacks }: Stream): boolean => state === "queued" && lacks === "descriptor";
 /** A truncated stream may still be delivering its last chunk. */
 const isBeingRead = ({ state, isOpen, shipment }: Stream): boolean =>
   state === "reading" || (!isOpen && shipment !== undefined);

@@ -45,6 +45,7 @@ import {
   isDistinct,
   isDone,
   type LossReason,
+  NO_BYTES,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { countLoss, type Loss } from "../../../state/losses/loss.ts";
@@ -125,6 +126,8 @@ export type StreamEvent =
   | { readonly kind: "archiveOpened"; readonly end: CopyEnd }
   /** Its file is deleted, and it continues in the disk buffer. `reason` applies if that copy is incomplete. */
   | { readonly kind: "bufferOpened"; readonly end: CopyEnd; readonly reason: LossReason }
+  /** Its copy in the disk buffer has zeros from this offset on, where the stream may have had lines. */
+  | { readonly kind: "bufferDamaged"; readonly from: number }
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
   | ({ readonly kind: "observed"; readonly size: number; readonly stat?: Stat | undefined } & NewHashes)
@@ -168,6 +171,8 @@ export type StreamEvent =
   | { readonly kind: "closed"; readonly atPathMs: number | undefined; readonly isDeletedAndShipped: boolean }
   // From the agent's limits and its config.
   | { readonly kind: "reassigned"; readonly owner: Owner }
+  /** `from: end` has skipped its start, but the entry was not new. Nothing of it has been sent. */
+  | { readonly kind: "rewound" }
   /** Its deleted file is closed to free disk space. */
   | { readonly kind: "evicted"; readonly sentTo: number }
   /** Its deleted file is closed because no entry collects it. */
@@ -329,8 +334,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "bufferOpened":
       endAt(next, event.end, event.reason);
-      changes.isGone = true;
+      Object.assign(changes, { isGone: true, isResting: true });
       next.location = "archived";
+      return;
+
+    case "bufferDamaged":
+      lose(next, { from: event.from, to: "unknown", reason: "damaged in the disk buffer" });
       return;
 
     case "archiveUnreadable":
@@ -396,11 +405,11 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "writerPresent":
     case "writerGone":
-      changes.hasWriter = event.kind === "writerPresent" || undefined;
+      changes.mayHaveWriter = event.kind === "writerPresent" || undefined;
       return;
 
     case "writesMissed":
-      lose(next, { from: changes.seen, to: "unknown", reason: "deleted, and still open in its writer" });
+      lose(next, { from: changes.seen, to: "unknown", reason: "deleted, and still open in another program" });
       return;
 
     case "skipped":
@@ -437,6 +446,11 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "reassigned":
       Object.assign(changes, event.owner);
+      return;
+
+    case "rewound":
+      changes.account.seen += changes.offset;
+      Object.assign(changes, { offset: 0, tail: NO_BYTES });
       return;
 
     case "evicted":

@@ -13,9 +13,12 @@ import { isFuture } from "../stream/blind-window.ts";
 import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
+import { HeldArchives } from "./held-archives.ts";
 import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { Series } from "./series.ts";
 
+/** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
+export const DECOMPRESSED_MAX = 64;
 /** A stream waits at most this long for the search for older ones. */
 const SEARCH_WAIT_MAX_MS = 60_000;
 
@@ -25,6 +28,7 @@ export class Streams {
   readonly polls = new PollSchedule<OpenFile>();
   readonly quiet: QuietFiles;
   readonly series = new Series();
+  readonly archives: HeldArchives;
   readonly #all = new Set<Stream>();
   readonly #byCheckpoint = new Map<Checkpoint, Stream>();
   /** By file key: the streams that are open, or have no checkpoint. */
@@ -34,12 +38,14 @@ export class Streams {
   /** Closed streams that still have bytes in flight. One that is reopened keeps its cursor. */
   readonly #draining = new Set<Stream>();
   readonly #ackOptions: AckTrackerOptions;
-  #decompressed = 0;
+  /** The numbers of open files that are read from the data directory. */
+  readonly #slots = { decompressed: 0, buffered: 0 };
   #changes = 0;
 
   constructor(context: SourceContext, silence?: Silence) {
     const { deps, totals, refusedLines } = context;
     this.context = context;
+    this.archives = new HeldArchives(context);
     this.quiet = new QuietFiles(deps.clock, silence);
     this.#ackOptions = {
       ip: deps.ip,
@@ -63,11 +69,6 @@ export class Streams {
     return this.#draining;
   }
 
-  /** The number of open files that were decompressed into the data directory. */
-  get decompressed(): number {
-    return this.#decompressed;
-  }
-
   /** Incremented whenever a file is opened or closed. */
   get changes(): number {
     return this.#changes;
@@ -79,6 +80,18 @@ export class Streams {
 
   isWideWith(files: number): boolean {
     return files >= (this.context.deps.wideFilesMin ?? WIDE_FILES_MIN);
+  }
+
+  /**
+   * Whether a stream may be opened from an archive, which takes disk space, or from the disk buffer, which must leave
+   * descriptors for the logs. It always may if a newer stream of its path has a slot, because that one waits for it.
+   */
+  hasSlotFor(stream: Stream, slot: "decompressed" | "buffered"): boolean {
+    const slotsMax =
+      slot === "buffered" ? this.context.deps.registry.descriptors.limit / 2 : DECOMPRESSED_MAX;
+    if (this.#slots[slot] < slotsMax) return true;
+    const newer = stream.path.streams.slice(stream.path.streams.indexOf(stream) + 1);
+    return newer.some((one) => this.#files.get(one)?.isDecompressed === true);
   }
 
   has(stream: Stream): boolean {
@@ -187,6 +200,7 @@ export class Streams {
     if (checkpoint !== undefined) this.#byCheckpoint.delete(checkpoint);
     if (this.#byFile.get(key) === stream) this.#byFile.delete(key);
     path.remove(stream);
+    this.archives.release(stream);
     if (!path.streams.some((other) => other.key === key))
       this.context.deps.registry.descriptors.withdraw(key);
     if (path.streams.length === 0) this.#paths.delete(path.name);
@@ -201,7 +215,8 @@ export class Streams {
     if (stream.lastClose?.stamp.size === BigInt(file.size)) file.grownAtMs = stream.lastClose.grownAtMs;
     stream.lastClose = undefined;
     this.#attach(file, stream);
-    this.#decompressed += Number(file.isDecompressed && !file.isBuffered);
+    this.#countSlot(file, 1);
+    this.archives.release(stream);
     this.#changes += 1;
     this.series.add(file, topicOfFile(entry, file.checkpoint.path));
     deps.registry.add(file, this.context);
@@ -228,7 +243,7 @@ export class Streams {
   /** Stops reading a file that has no shipment. The caller releases the descriptor, or leaves it in the registry. */
   close(file: OpenFile): void {
     this.noteDirectory(file.checkpoint, file.path);
-    this.#decompressed -= Number(file.isDecompressed && !file.isBuffered);
+    this.#countSlot(file, -1);
     this.#changes += 1;
     this.quiet.delete(file);
     this.series.remove(file);
@@ -298,6 +313,10 @@ export class Streams {
   clear(): void {
     for (const stream of this.#draining) this.#endFlight(stream);
     for (const stream of this.#all) this.remove(stream);
+  }
+
+  #countSlot({ isDecompressed, isBuffered }: OpenFile, change: number): void {
+    if (isDecompressed) this.#slots[isBuffered ? "buffered" : "decompressed"] += change;
   }
 
   #attach(file: OpenFile, stream: Stream): void {

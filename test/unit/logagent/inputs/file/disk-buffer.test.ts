@@ -15,16 +15,19 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import { suite, test } from "node:test";
+import { mock, suite, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { CodedError } from "../../../../../base/errors.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { locateFiles, withBuffered } from "../../../../../logagent/cli/audit/file-locations.ts";
 import { readAccounts } from "../../../../../logagent/cli/audit/read-accounts.ts";
 import { listInodes } from "../../../../../logagent/inputs/file/fs/directory-cache.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/inputs/file/fs/times.ts";
-import { REPORT_INTERVAL_MS } from "../../../../../logagent/inputs/file/registry/late-writes.ts";
+import { LATE_WRITES_REPORT_MS } from "../../../../../logagent/inputs/file/registry/late-writes.ts";
+import { CHECKPOINT_RETENTION_MS } from "../../../../../logagent/inputs/file/registry/pruner.ts";
 import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
+import { DECOMPRESSED_MAX } from "../../../../../logagent/inputs/file/task/streams.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type FixtureOptions, type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -50,9 +53,12 @@ class Host implements AsyncDisposable {
   /** The first `shipped` lines are acknowledged. */
   static async open({
     shipped = 200,
+    hasRealTime = false,
     ...options
-  }: FixtureOptions & { shipped?: number } = {}): Promise<Host> {
+  }: FixtureOptions & { shipped?: number; hasRealTime?: boolean } = {}): Promise<Host> {
     const host = new Host(await SourceFixture.open({ bufferBytesMax: 64 * MiB, ...options }));
+    // The search for files that were rotated unseen compares their times with the clock.
+    if (hasRealTime) host.fixture.clock.wallMs = Date.now;
     host.write(shipped);
     await host.fixture.run(host.running, 1_000);
     return host;
@@ -100,6 +106,11 @@ class Host implements AsyncDisposable {
     this.write(10);
     await this.wait(3);
     await sleep(KERNEL_TICK_MS);
+    return this.compress(rotated, archive);
+  }
+
+  /** Like gzip, it keeps the mtime and deletes the original. */
+  compress(rotated: string, archive: string): string {
     const { mtimeMs } = statSync(rotated);
     writeFileSync(archive, gzipSync(readFileSync(rotated)));
     utimesSync(archive, mtimeMs / 1000, mtimeMs / 1000);
@@ -114,7 +125,7 @@ class Host implements AsyncDisposable {
       await this.running.source.poll();
       await this.fixture.checkpoints.persisted();
       await nextTurn();
-      await this.fixture.registry.buffer.poll();
+      await this.fixture.registry.buffer.pass();
     }
   }
 
@@ -142,7 +153,7 @@ class Host implements AsyncDisposable {
   /** Opens the topic, and checks that these lines arrive once, in order. The buffer must be empty afterwards. */
   async assertShips(lines = this.written): Promise<void> {
     this.fixture.sink.openTopic("t");
-    await this.fixture.run(this.running, 10_000);
+    await this.fixture.run(this.running, 30_000);
     assert.deepEqual(this.fixture.sink.lines(), lines);
     assert.deepEqual(this.copies, []);
   }
@@ -225,7 +236,7 @@ suite("the disk buffer", () => {
     await host.start();
     await host.assertShips();
     const end = host.written.length * LINE_BYTES;
-    assert.deepEqual(host.losses, [[end, "unknown", "deleted, and still open in its writer"]]);
+    assert.deepEqual(host.losses, [[end, "unknown", "deleted, and still open in another program"]]);
   });
 
   test("frees the deleted file's disk space after a minute, and the age of its lines keeps rising", async () => {
@@ -359,6 +370,104 @@ suite("the disk buffer", () => {
       assert.deepEqual(host.losses[0], [200 * LINE_BYTES, 500 * LINE_BYTES, "gone while nobody held it"]);
     });
 
+  test("reports a block of a copy that has become zeros", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.stop();
+    const fd = openSync(host.copies[0] ?? "", "r+");
+    writeSync(fd, Buffer.alloc(5_000), 0, 5_000, 300 * LINE_BYTES);
+    closeSync(fd);
+    await host.start();
+    await host.assertShips(host.written.toSpliced(300, 50));
+    assert.deepEqual(host.losses, [[300 * LINE_BYTES, "unknown", "damaged in the disk buffer"]]);
+  });
+
+  test("reports nothing after a kill that follows the last acknowledgment of a copy", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.stop();
+    await host.start();
+    host.fixture.sink.openTopic("t");
+    await host.fixture.step(host.running);
+    assert.equal(host.fixture.sink.lines().length, 500);
+    await host.fixture.checkpoints.persisted();
+    await host.kill();
+    await host.start();
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("leaves descriptors for new files, however many it holds", async () => {
+    await using host = await Host.open({ openFilesMax: 4 });
+    for (let job = 0; job < 8; job += 1) {
+      await host.deleteUnshipped(10);
+      await host.wait(70);
+    }
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
+  test("takes the archives that are deleted while they wait to be decompressed, and the files after them", async () => {
+    await using host = await Host.open({ hasRealTime: true });
+    await host.stop();
+    const archives: string[] = [];
+    for (let number = DECOMPRESSED_MAX + 3; number > 0; number -= 1) {
+      host.write(1);
+      await sleep(KERNEL_TICK_MS);
+      archives.push(host.compress(host.path, `${host.path}.${number}.gz`));
+    }
+    host.fixture.sink.closeTopic("t");
+    host.write(1);
+    await host.start();
+    await host.wait(3);
+    for (const path of [...archives, host.path]) rmSync(path);
+    await host.wait(3);
+    await host.stop();
+    await host.start();
+    await host.assertShips();
+    assert.deepEqual(
+      host.losses.filter(([, to]) => to !== "unknown"),
+      [],
+    );
+  });
+
+  test("keeps a copy that it cannot open for a while", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    const failing = mock.method(host.fixture.registry.buffer.copies, "open", () => {
+      throw new CodedError("EMFILE", "too many open files");
+    });
+    const { ino } = statSync(host.copies[0] ?? "");
+    using _pinned = {
+      fd: openSync(host.copies[0] ?? "", "r"),
+      [Symbol.dispose]() {
+        closeSync(this.fd);
+      },
+    };
+    await host.wait(70);
+    assert.ok(failing.mock.callCount() > 0);
+    assert.equal(statSync(host.copies[0] ?? "").ino, ino);
+    failing.mock.restore();
+    await host.assertShips();
+  });
+
+  test("removes the copy of a removed entry after a day, with a loss record", async () => {
+    await using host = await Host.open();
+    const fd = openSync(host.path, "a");
+    await host.deleteUnshipped(300);
+    await host.stop();
+    closeSync(fd);
+    host.fixture.clock.advance(1_000);
+    await host.fixture.openCheckpoints();
+    await host.fixture.registry.buffer.pass();
+    assert.equal(host.copies.length, 1);
+    host.fixture.clock.advance(CHECKPOINT_RETENTION_MS + 1_000);
+    await host.fixture.registry.buffer.pass();
+    assert.deepEqual(host.copies, []);
+    assert.deepEqual(host.losses[0], [200 * LINE_BYTES, 500 * LINE_BYTES, "gone while nobody held it"]);
+  });
+
   test("keeps the lines of a removed entry until it is added again", async () => {
     await using host = await Host.open();
     await host.deleteUnshipped(300);
@@ -392,7 +501,7 @@ suite("a deleted file that the agent has closed", () => {
       host.write(1, fd);
       await host.fixture.registry.lateWrites.settled();
       assert.deepEqual([host.losses.length, codes(host)], [expected, ["deleted-file-in-use"]]);
-      host.fixture.clock.advance(REPORT_INTERVAL_MS / 2);
+      host.fixture.clock.advance(LATE_WRITES_REPORT_MS / 2);
     }
     closeSync(fd);
     await eventually(() => assert.deepEqual(codes(host), []));
@@ -416,6 +525,8 @@ suite("a deleted file that the agent has closed", () => {
       await host.wait(2);
     }
     closeSync(fd);
-    assert.deepEqual(host.losses, [[200 * LINE_BYTES, "unknown", "deleted, and still open in its writer"]]);
+    assert.deepEqual(host.losses, [
+      [200 * LINE_BYTES, "unknown", "deleted, and still open in another program"],
+    ]);
   });
 });

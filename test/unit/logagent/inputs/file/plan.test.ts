@@ -169,7 +169,7 @@ suite("LogPath", () => {
     const older = enter(path, scanResult("app.log.1", "moved"));
     const live = enter(path, scanResult("app.log", "live"));
     older.become("queued", 0);
-    older.lacksDescriptor = true;
+    older.lacks = "descriptor";
     assert.deepEqual(
       [path.mustYield(live), path.mayRead(live, 0), path.mayRead(live, 5_000)],
       [true, false, true],

@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import type { Checkpoint } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";
@@ -158,6 +159,71 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
     }
   }
 
+  /** Resolves once the agent has seen all that is written to the log. */
+  const hasSeen = (fixture: ExactlyOnceFixture, agent: Agent, files: number) =>
+    eventually(() => {
+      const { size } = statSync(fixture.path());
+      assert.ok([...agent.checkpoints.all()].some(({ seen, cutBy }) => seen === size && cutBy === undefined));
+      assert.equal(agent.supervisor.statuses[0]?.openFiles, files);
+    });
+
+  for (const hasPosition of [false, true]) {
+    test(`ships a truncated file whose archive is deleted, ${hasPosition ? "after its data folder was lost" : "as the first file of its entry"}`, async () => {
+      await using fixture = new ExactlyOnceFixture();
+      if (hasPosition) fixture.write();
+      const first = await fixture.start();
+      await eventually(() => assert.ok(fixture.broker.positions.size > 1));
+      await fixture.arrived();
+      await first.stop();
+      if (hasPosition) fixture.setFolder("data");
+      fixture.write(50);
+      const agent = await fixture.startOffline();
+      await hasSeen(fixture, agent, 1);
+      writeFileSync(fixture.path("app.log.1.gz"), gzipSync(readFileSync(fixture.path())));
+      truncateSync(fixture.path());
+      fixture.write();
+      await hasSeen(fixture, agent, 2);
+      rmSync(fixture.path("app.log.1.gz"));
+      await eventually(() => assert.ok(agent.supervisor.statuses[0]?.bufferedBytes));
+      fixture.broker.hooks = {};
+      await fixture.arrived();
+    });
+  }
+
+  test("ships each deleted file that starts with the header of a committed one, after its data folder was lost", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    writeFileSync(fixture.path(), "time,message\n");
+    const first = await fixture.start();
+    await fixture.arrived(["time,message"]);
+    await first.stop();
+    fixture.setFolder("data");
+    rmSync(fixture.path());
+    const agent = await fixture.startOffline();
+    for (let files = 0; files < 3; files += 1) {
+      writeFileSync(fixture.path(), "time,message\n");
+      await writeAndDelete(fixture, agent);
+    }
+    fixture.broker.hooks = {};
+    const rows = () => fixture.broker.lines("t").filter((line) => line !== "time,message");
+    await eventually(() => assert.deepEqual(rows(), fixture.written));
+  });
+
+  test("ships a file in the disk buffer after its checkpoints were lost", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    fixture.write();
+    const first = await fixture.start();
+    await fixture.arrived();
+    await first.stop();
+    const second = await fixture.startOffline();
+    await writeAndDelete(fixture, second);
+    await second.stop();
+    fixture.setFolder("data/checkpoints");
+    await (await fixture.startOffline()).stop();
+    fixture.broker.hooks = {};
+    await fixture.start();
+    await fixture.arrived();
+  });
+
   test("skips no line with from: end if its data folder is lost", async () => {
     await using fixture = new ExactlyOnceFixture();
     const first = await fixture.start({ from: "end" });
@@ -169,6 +235,22 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
     fixture.write();
     fixture.broker.hooks = {};
     await fixture.arrived();
+  });
+
+  test("skips no line of a new file that is then deleted, with from: end and a lost data folder", async () => {
+    await using fixture = new ExactlyOnceFixture();
+    const first = await fixture.start({ from: "end" });
+    await eventually(() => assert.ok(fixture.broker.positions.size > 1));
+    await first.stop();
+    fixture.setFolder("data");
+    fixture.write(1_000);
+    const agent = await fixture.startOffline({ from: "end" });
+    await writeAndDelete(fixture, agent);
+    await eventually(() => assert.ok(agent.supervisor.statuses[0]?.bufferedBytes));
+    fixture.broker.hooks = {};
+    await fixture.arrived();
+    await agent.stop();
+    assert.deepEqual([(await fixture.audit()).problems, agent.checkpoints.newestLosses], [[], []]);
   });
 
   test("reports the age of its oldest line", async () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
+import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/task/streams.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
   compress,

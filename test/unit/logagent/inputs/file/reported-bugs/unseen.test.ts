@@ -14,7 +14,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { messagesOf } from "../../../../../../conf/diagnostics/problems.ts";
 import { LINGER_MS } from "../../../../../../logagent/inputs/file/reader/tailer.ts";
-import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/scan/scanner.ts";
+import { DECOMPRESSED_MAX } from "../../../../../../logagent/inputs/file/task/streams.ts";
 import { real, watchFs } from "../../../../../simulation/file-input/watched-fs.ts";
 import type { Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 import {

@@ -1,0 +1,146 @@
+import { closeSync, linkSync, openSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { type Digest, digestOfFile } from "../fs/digest.ts";
+import { contentOf, TAIL_BYTES } from "../fs/hash.ts";
+import { lastLineStart, Probe } from "../fs/probe.ts";
+import { copyRanges } from "../fs/sparse-copy.ts";
+import { statOf } from "../fs/stat.ts";
+import type { NamedFile } from "../fs/times.ts";
+import { compare } from "../stream/compare.ts";
+import type { NewlyOpen, OpenFile } from "./open-file.ts";
+
+/** A copy has this much of the start of its stream, for the fingerprint and the encoding. */
+const HEAD_BYTES = 4096;
+/** The head, and both ends of the copied range, may each take up a block. */
+const OVERHEAD_BYTES = 3 * 4096;
+
+export interface Copy {
+  /** The offset in the stream at which it ends. */
+  readonly size: number;
+  readonly diskBytes: number;
+  /** When it was last written, in milliseconds since the Unix epoch. */
+  readonly changedAtMs: number;
+}
+
+type Stream = Pick<Checkpoint, "id">;
+
+/**
+ * The files of the disk buffer. Each stream has one sparse file that is named after its id, and has the stream's bytes at
+ * their own offsets. It is just one more copy of the stream: the checkpoint's hashes verify it, so it needs no index.
+ */
+export class BufferFolder {
+  readonly path: string;
+  #listed: Map<string, Copy> | undefined;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  /** By checkpoint id. */
+  get all(): ReadonlyMap<string, Copy> {
+    return this.#copies;
+  }
+
+  get diskBytes(): number {
+    return this.#copies.values().reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+  }
+
+  diskBytesOf({ id }: Stream): number {
+    return this.#copies.get(id)?.diskBytes ?? 0;
+  }
+
+  /** The offset at which a stream's copy ends. 0 if it has none. */
+  endOf({ id }: Stream): number {
+    return this.#copies.get(id)?.size ?? 0;
+  }
+
+  pathOf({ id }: Stream): string {
+    return join(this.path, id);
+  }
+
+  /** Undefined unless the stream has a copy with unshipped bytes. */
+  copyOf(checkpoint: Checkpoint): NamedFile | undefined {
+    const path = this.pathOf(checkpoint);
+    const stats = this.endOf(checkpoint) > checkpoint.offset ? statOf(path) : undefined;
+    return stats && { path, stats };
+  }
+
+  /** Opens a stream's copy. Undefined if it ends before `sentTo`, or fails the checkpoint's hashes. Throws disk errors. */
+  open(checkpoint: Checkpoint, sentTo: number): (NewlyOpen & { readonly end: Digest }) | undefined {
+    const fd = openSync(this.pathOf(checkpoint), "r");
+    let copy: ReturnType<BufferFolder["open"]>;
+    try {
+      const probe = new Probe(fd);
+      if (probe.size >= sentTo && compare(checkpoint, contentOf(fd, probe.size)) !== "different")
+        copy = { probe, archiveMtimeMs: probe.mtimeMs, isBuffered: true, end: digestOfFile(fd, probe.size) };
+      return copy;
+    } finally {
+      if (copy === undefined) closeSync(fd);
+    }
+  }
+
+  /**
+   * Adds as many whole lines to a file's copy as fit into `room` bytes. A new copy starts at `offset`, and its name is
+   * durable only after the folder is synced. Throws disk errors.
+   */
+  async append(
+    file: OpenFile,
+    { offset, room }: { readonly offset: number; readonly room: number },
+  ): Promise<void> {
+    const { checkpoint, size, fd } = file;
+    const end = this.endOf(checkpoint);
+    const from = end > 0 ? end : Math.max(0, offset - TAIL_BYTES);
+    const last = from + room - OVERHEAD_BYTES;
+    if (last <= from) return;
+    const to = size <= last ? size : lastLineStart(fd, last);
+    if (to <= Math.max(offset, end)) return;
+    const ranges = [
+      { from: 0, to: end > 0 ? 0 : Math.min(HEAD_BYTES, from) },
+      { from, to },
+    ];
+    file.retain();
+    try {
+      await copyRanges(fd, {
+        path: this.pathOf(checkpoint),
+        ranges,
+        mtimeMs: file.archiveMtimeMs ?? file.mtimeMs,
+      });
+    } finally {
+      file.release();
+      this.measure(checkpoint);
+    }
+  }
+
+  /** Makes a stream's copy that of another id too, which has turned out to be the same stream. False if that fails. */
+  share(from: Stream, to: Stream): boolean {
+    unlessSystemError(() => linkSync(this.pathOf(from), this.pathOf(to)));
+    this.measure(to);
+    return this.endOf(to) >= this.endOf(from);
+  }
+
+  /** A file that can't be removed is tried again at the next start. */
+  remove(stream: Stream): void {
+    this.#copies.delete(stream.id);
+    unlessSystemError(() => rmSync(this.pathOf(stream)));
+  }
+
+  /** Updates what is known about a copy from the disk. */
+  measure(stream: Stream): void {
+    const stats = statOf(this.pathOf(stream));
+    if (stats?.isFile() !== true) this.#copies.delete(stream.id);
+    else {
+      const [size, diskBytes] = [Number(stats.size), Number(stats.blocks) * 512];
+      this.#copies.set(stream.id, { size, diskBytes, changedAtMs: Number(stats.ctimeMs) });
+    }
+  }
+
+  /** Listed on first use. Most agents never have the folder. */
+  get #copies(): Map<string, Copy> {
+    if (this.#listed !== undefined) return this.#listed;
+    this.#listed = new Map();
+    for (const id of unlessSystemError(() => readdirSync(this.path)) ?? []) this.measure({ id });
+    return this.#listed;
+  }
+}

@@ -1,0 +1,48 @@
+import { closeSync } from "node:fs";
+import { openAgain } from "../fs/open.ts";
+import type { NamedFile } from "../fs/times.ts";
+import type { DescriptorHolder } from "../registry/descriptor-limit.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { SourceContext } from "./context.ts";
+
+interface Held extends DescriptorHolder, NamedFile {
+  readonly fd: number;
+}
+
+/** Keeps open the archives that wait to be decompressed. During an outage, rotation would delete them before their turn. */
+export class HeldArchives {
+  readonly #context: SourceContext;
+  readonly #held = new Map<Stream, Held>();
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+  }
+
+  /** The archive under a path that works even if it is deleted. */
+  of(stream: Stream | undefined): NamedFile | undefined {
+    const held = stream && this.#held.get(stream);
+    return held && { path: held.path, stats: held.stats };
+  }
+
+  /** Does nothing once half of the descriptors are in use. */
+  hold(stream: Stream, archive: NamedFile): void {
+    const { deps, openLimits } = this.#context;
+    const { descriptors } = deps.registry;
+    if (this.#held.has(stream) || !descriptors.hasRoomFor(descriptors.limit / 2)) return;
+    const opened = openAgain(archive, openLimits);
+    if (opened.kind !== "open") return;
+    const { fd, stats } = opened;
+    const holder = { key: stream.key, closeCost: { kind: "bound" }, givesWaySinceMs: undefined } as const;
+    const held = { ...holder, fd, stats, path: `/proc/self/fd/${fd}` };
+    this.#held.set(stream, held);
+    descriptors.add(held);
+  }
+
+  release(stream: Stream): void {
+    const held = this.#held.get(stream);
+    if (held === undefined) return;
+    this.#held.delete(stream);
+    this.#context.deps.registry.descriptors.delete(held);
+    closeSync(held.fd);
+  }
+}
