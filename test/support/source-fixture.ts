@@ -1,6 +1,7 @@
 import { mkdtempSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { pino } from "pino";
 import type { Disk } from "../../base/fs/disk.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
@@ -12,6 +13,7 @@ import { PathOwners } from "../../logagent/inputs/file/discovery/owners.ts";
 import { ScanQueue } from "../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { MountTable } from "../../logagent/inputs/file/fs/mounts.ts";
 import { compileAllowList } from "../../logagent/inputs/file/fs/open.ts";
+import { KERNEL_TICK_MS } from "../../logagent/inputs/file/fs/times.ts";
 import { startPruning } from "../../logagent/inputs/file/registry/pruner.ts";
 import { FileRegistry } from "../../logagent/inputs/file/registry/registry.ts";
 import { TailSource } from "../../logagent/inputs/file/tail-source.ts";
@@ -114,6 +116,12 @@ export class SourceFixture implements AsyncDisposable {
     await running.source.poll();
     await running.source.idle();
     await this.registry.buffer.pass();
+  }
+
+  /** The test's clock runs ahead of the kernel's. Waits until new timestamps are later than the discovery of each file. */
+  async waitForKernelClock(): Promise<void> {
+    const foundAtMs = Math.max(...[...this.checkpoints.all()].map((one) => one.foundAtMs ?? 0));
+    await setTimeout(Math.max(0, foundAtMs + KERNEL_TICK_MS - Date.now()));
   }
 
   /** Runs for `ms`, in steps of 250 ms. */

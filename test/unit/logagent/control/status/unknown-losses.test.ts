@@ -23,6 +23,7 @@ test("the alerting counter counts a truncation without a copy, but not a copytru
   };
   assert.deepEqual(await counters(), [0, 0]);
 
+  await fixture.waitForKernelClock();
   copyFileSync(log, `${log}.1`);
   truncateSync(log);
   writeFileSync(log, "second\n");

@@ -239,6 +239,7 @@ suite("a wide task", () => {
       await using fixture = await SourceFixture.open();
       await using running = await startWide(fixture, DEAF);
       const path = fixture.path("f7x.log");
+      await fixture.waitForKernelClock();
       appendFileSync(path, "before\n");
       rotate?.(path, `${path}.1`);
       writeFileSync(path, "after\n", { flag: rotate === undefined ? "a" : "w" });
