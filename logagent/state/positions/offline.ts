@@ -7,7 +7,7 @@ import { rejectWhenAborted } from "../../../base/async/abort.ts";
 import { unlessSystemError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { contentOf } from "../../inputs/file/fs/hash.ts";
-import { isAtItsPath } from "../../inputs/file/fs/stat.ts";
+import { isAtItsPath, statOf } from "../../inputs/file/fs/stat.ts";
 import { commitWithoutTask } from "../../inputs/file/registry/commit.ts";
 import type { FileRegistry } from "../../inputs/file/registry/registry.ts";
 import { neverAtPathMs } from "../../inputs/file/stream/blind-window.ts";
@@ -72,6 +72,7 @@ export function discardStale(deps: StaleDeps): void {
     (one) => wasCreatedOffline(one) && (byPath.has(one.path) || applied.has(one.entry)),
   );
   const held = new Set<Checkpoint>();
+  const handedOver = new Set<Checkpoint>();
   const continued = new Set<SharedCheckpoint>();
   // Oldest first, because a position continues in only one stream.
   registry.forEachHeld(doubtful, (checkpoint, fd) => {
@@ -82,8 +83,9 @@ export function discardStale(deps: StaleDeps): void {
       ?.find((one) => !continued.has(one) && isSameStream(one, checkpoint, fd));
     const hasRest =
       same !== undefined && (checkpoint.offset <= same.offset || copies.endOf(checkpoint) === 0);
-    if (hasRest && copies.share(checkpoint, same)) continued.add(same);
-    else held.add(checkpoint);
+    const isShared = hasRest && copies.share(checkpoint, same);
+    if (isShared) continued.add(same);
+    (isShared ? handedOver : held).add(checkpoint);
   });
   for (const checkpoint of doubtful) {
     const dispatch = (event: StreamEvent) => commitWithoutTask(deps, checkpoint, event);
@@ -93,9 +95,9 @@ export function discardStale(deps: StaleDeps): void {
     const isNewest = ofPath.every(
       ({ writtenAtMs = 0 }) => writtenAtMs <= (checkpoint.writtenAtMs ?? writtenAtMs),
     );
-    const hasLeft = ofPath.length === 0 && (isDetached(checkpoint) || !isAtItsPath(checkpoint));
-    if (!(held.has(checkpoint) ? isNewest : hasLeft || committed.length === 0)) {
-      if (held.has(checkpoint)) reportLoss();
+    const hasLeft = hasLeftItsPath(checkpoint);
+    if (!(held.has(checkpoint) ? isNewest : (hasLeft && ofPath.length === 0) || committed.length === 0)) {
+      if (hasLeft && !handedOver.has(checkpoint)) reportLoss();
       dispatch({ kind: "forgotten" });
       continue;
     }
@@ -106,6 +108,15 @@ export function discardStale(deps: StaleDeps): void {
     if (copies.endOf(checkpoint) === 0) dispatch({ kind: "rewound" });
     else reportLoss();
   }
+}
+
+/** Whether a scan of its path would no longer find the bytes that were seen. */
+function hasLeftItsPath(checkpoint: Checkpoint): boolean {
+  return (
+    isDetached(checkpoint) ||
+    !isAtItsPath(checkpoint) ||
+    (statOf(checkpoint.path)?.size ?? 0) < checkpoint.seen
+  );
 }
 
 /** Whether a position is that of the stream in `fd`. A header that every file of the log starts with is no evidence. */

@@ -61,6 +61,15 @@ suite("during an outage, the file input", () => {
       ],
     }));
 
+  test("reports a file that was truncated before a stale data directory could be checked", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      ops: [
+        ...[append, poll, { op: "ack all" }, { op: "append", log: "b.log" }, down, { op: "restore data" }],
+        ...[poll, { op: "poll", ms: 2_500 }, { op: "truncate", log: "b.log" }, { op: "crash" }],
+      ],
+    }));
+
   test("keeps the copies of a truncated file whose first lines are in flight", () =>
     assertLossless({
       ops: [

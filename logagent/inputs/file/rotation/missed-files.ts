@@ -230,8 +230,8 @@ export class MissedFiles {
   #isOfOtherLog({ path }: NamedFile, { path: logPath, target }: History): boolean {
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
-    const candidate = beside.replace(/-[^-/]+$/, extname(logPath));
-    const logs = [beside, candidate, ...unambiguousActivePaths(beside), ...unambiguousActivePaths(path)];
+    const withoutId = beside.replace(/-[^-/]+$/, extname(logPath));
+    const logs = [beside, withoutId, ...unambiguousActivePaths(beside), ...unambiguousActivePaths(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     const { suffix, template } = changingPartOf(path);
     return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
