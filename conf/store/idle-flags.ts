@@ -23,7 +23,8 @@ export function idleFlags(flags: StoreFlags): readonly StoreFlagName[] {
   const defaults = storeFlagsSchema.parse({});
   const isSet = (name: StoreFlagName) => !isDeepStrictEqual(flags[name], defaults[name]);
   const conditions: readonly (readonly [names: readonly StoreFlagName[], holds: boolean])[] = [
-    [["console-require-secret", "console-prefix"], isSet("listen-console-urls")],
+    // Not `console-require-secret`: the packages set it in advance, so that a console is never enabled without it.
+    [["console-prefix"], isSet("listen-console-urls")],
     [["auto-compaction-mode"], isSet("auto-compaction-retention")],
     [["compact-hash-check-time"], parseFeatureGates(flags["feature-gates"]).CompactHashCheck],
     [["auth-token-ttl"], !flags["auth-token"].startsWith("jwt")],
