@@ -401,8 +401,9 @@ suite("logagent run, with etcd as its store", () => {
     assert.deepEqual(await agent.stop(), { code: 0, signal: null });
     assert.match(
       agent.output(),
-      /"level":50.*"files":1,"bytes":2,"first":".*a\.log","msg":"closing deleted files with unshipped lines/,
+      /"files":1,.*"msg":"unshipped lines of deleted files are in the disk buffer/,
     );
+    assert.doesNotMatch(agent.output(), /closing deleted files with unshipped lines/);
   });
 
   test("an unusable data folder fails the start with a clear error", async () => {
