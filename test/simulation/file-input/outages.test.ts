@@ -65,8 +65,16 @@ suite("during an outage, the file input", () => {
     assertHolds({
       delivery: "exactly-once",
       ops: [
-        ...[append, poll, { op: "ack all" }, { op: "append", log: "b.log" }, down, { op: "restore data" }],
-        ...[poll, { op: "poll", ms: 2_500 }, { op: "truncate", log: "b.log" }, { op: "crash" }],
+        append,
+        poll,
+        { op: "ack all" },
+        { op: "append", log: "b.log" },
+        down,
+        { op: "restore data" },
+        poll,
+        { op: "poll", ms: 2_500 },
+        { op: "truncate", log: "b.log" },
+        { op: "crash" },
       ],
     }));
 
