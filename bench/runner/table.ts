@@ -7,7 +7,7 @@ export function tableOf(rows: readonly Row[]): string {
     const named = (other: Row["peer"]) => (other === undefined ? "" : `${other.name}: ${short(other.value)}`);
     return [
       work,
-      peer === undefined ? "" : `**${ratioOf(row).toFixed(2)} ×**`,
+      Number.isFinite(ratioOf(row)) ? `**${ratioOf(row).toFixed(2)} ×**` : "",
       `${short(ours)} ${unit}`,
       named(peer),
       goalOf(row),

@@ -48,7 +48,8 @@ export function fluentBit(program: string, { format, input, filter, parser }: Fl
   };
 }
 
-function section(name: string, properties: Readonly<Record<string, string>>): string {
+/** Formats one section of the classic config format. */
+export function section(name: string, properties: Readonly<Record<string, string>>): string {
   return `[${name}]\n${Object.entries(properties)
     .map(([key, value]) => `    ${key} ${value}\n`)
     .join("")}`;

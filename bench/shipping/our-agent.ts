@@ -1,7 +1,9 @@
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { statSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import type { builtPackage } from "../../test/support/built-package.ts";
 import { openClient } from "../../test/support/harness.ts";
 import { startProcess } from "../../test/support/process.ts";
+import { checkOut } from "../../test/support/release.ts";
 import type { Shipper } from "./measure.ts";
 
 export const AGENT_ID = "10.0.0.7";
@@ -16,7 +18,7 @@ export function ourAgent(
   },
   fields: object,
   /** Further options of the agent config. */
-  more: object = {},
+  more: { readonly sink?: object } = {},
 ): Shipper {
   const {
     command: [node, ...args],
@@ -36,14 +38,28 @@ export function ourAgent(
     const config = {
       ip: AGENT_ID,
       store: { endpoints: [endpoint] },
-      // With the previous round's positions, the file would count as shipped.
-      sink: { brokers: [broker], transactions: { positionsTopic: `${topic}-positions` } },
       dataDir: join(folder, "data"),
       allow: [log, ...entries].map(({ path }) => `${path}*`),
       http: "127.0.0.1:0",
       ...more,
+      // With the previous round's positions, the file would count as shipped.
+      sink: { brokers: [broker], transactions: { positionsTopic: `${topic}-positions` }, ...more.sink },
     };
     writeFileSync(join(folder, "agent.yaml"), JSON.stringify(config));
     return await startProcess(node, [...args, "run", "--config", join(folder, "agent.yaml")]);
   };
+}
+
+/**
+ * Returns the command of another version of the agent: an installed `logagent`, a checkout with its node_modules, or a
+ * commit of this repository. The last two are packaged by their own scripts.
+ */
+export async function otherAgentCommand(version: string): Promise<readonly [string]> {
+  const stats = statSync(version, { throwIfNoEntry: false });
+  if (stats?.isFile()) return [resolve(version)];
+  const checkout = stats === undefined ? await checkOut(version) : resolve(version);
+  const other: { readonly builtPackage: typeof builtPackage } = await import(
+    join(checkout, "test/support/built-package.ts")
+  );
+  return [join(await other.builtPackage(), "usr/bin/logagent")];
 }

@@ -5,7 +5,7 @@ const LINES_PER_TRACE = 40;
 const FRAMES = 12;
 const ACCESS_LINES = 50_000;
 const START_MS = Date.UTC(2026, 0, 1);
-const BROWSERS = [
+export const BROWSERS = [
   "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36",
   "Mozilla/5.0 (iPhone; CPU iPhone OS 17_5 like Mac OS X) AppleWebKit/605.1.15 Mobile/15E148",
   "curl/8.5.0",

@@ -1,0 +1,52 @@
+import { join } from "node:path";
+
+/** What a host's applications write, and how it is shipped. */
+export interface Load {
+  readonly name: string;
+  /** The number of files that exist at a time. */
+  readonly files: number;
+  /** The total for all files. */
+  readonly linesPerSecond: number;
+  /** `text` is an application's own log file. `cri` is a container's JSON lines, as containerd wraps them. */
+  readonly format: "text" | "cri";
+  /** Whether the shipper turns each JSON line into fields. */
+  readonly isParsed: boolean;
+  /** If set, a new folder and file appear at this interval, and the oldest are deleted. */
+  readonly churnSeconds?: number;
+}
+
+export const PARTITIONS = 12;
+
+export const QUIET_HOST: Load = {
+  name: "quiet host",
+  files: 5,
+  linesPerSecond: 100,
+  format: "text",
+  isParsed: false,
+};
+export const BUSY_NODE: Load = {
+  name: "busy node",
+  files: 100,
+  linesPerSecond: 10_000,
+  format: "cri",
+  isParsed: true,
+};
+/** Each file lives for 10 s, and is written to until it is deleted. */
+export const CHURN: Load = {
+  name: "churn",
+  files: 50,
+  linesPerSecond: 250,
+  format: "cri",
+  isParsed: false,
+  churnSeconds: 0.2,
+};
+/** The silence is not a multiple of a second, so that the lines meet every phase of a shipper's timers. */
+export const IDLE_HOST: Load = { ...QUIET_HOST, name: "idle host", linesPerSecond: 1 / 4.382 };
+
+export function logGlob({ format }: Load, folder: string): string {
+  return join(folder, format === "cri" ? "*/0.log" : "*.log");
+}
+
+export function logPath({ format }: Load, folder: string, file: number): string {
+  return join(folder, format === "cri" ? `shop_orders-${file}/0.log` : `app-${file}.log`);
+}

@@ -1,0 +1,106 @@
+// Each shipper sends a JSON record with the line or its fields, the time and the path, with zstd at level 1 and acks=all,
+// and saves its offsets. Its client ID is its topic, by which the broker's request log tells the shippers apart.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Entry } from "../../conf/collect/entry.ts";
+import { startProcess } from "../../test/support/process.ts";
+import { section } from "../shipping/fluent-bit.ts";
+import type { Shipper } from "../shipping/measure.ts";
+import { ourAgent } from "../shipping/our-agent.ts";
+import type { Load } from "./loads.ts";
+
+/** How often the peers search for new files under churn, which is the agent's interval. Their defaults outlast a file. */
+const CHURN_SCAN_SECONDS = 1;
+
+export function entryFields({ format, isParsed }: Load): Partial<Entry> {
+  return {
+    compression: "zstd",
+    format: "json",
+    ...(format === "cri" && { container: "cri" }),
+    ...(isParsed && { parse: { preset: "json" } }),
+  };
+}
+
+export function logagent(agent: Parameters<typeof ourAgent>[0], load: Load): Shipper {
+  return (job) => ourAgent(agent, entryFields(load), { sink: { clientId: job.topic } })(job);
+}
+
+/** Fluent Bit with its defaults, which include a flush every second. */
+export function fluentBit(program: string, { format, isParsed, churnSeconds }: Load): Shipper {
+  return ({ log, broker, topic, folder }) => {
+    const [config, parsers] = [join(folder, "fluent-bit.conf"), join(folder, "parsers.conf")];
+    writeFileSync(parsers, section("PARSER", { name: "line", format: "json" }));
+    const sections = [
+      section("SERVICE", { parsers_file: parsers }),
+      section("INPUT", {
+        name: "tail",
+        path: log.path,
+        path_key: "path",
+        read_from_head: "on",
+        db: join(folder, "tail.db"),
+        ...(format === "cri" && { "multiline.parser": "cri" }),
+        ...(churnSeconds !== undefined && { refresh_interval: `${CHURN_SCAN_SECONDS}` }),
+      }),
+      isParsed
+        ? section("FILTER", {
+            name: "parser",
+            match: "*",
+            key_name: "log",
+            parser: "line",
+            reserve_data: "on",
+          })
+        : "",
+      section("OUTPUT", {
+        name: "kafka",
+        match: "*",
+        brokers: broker,
+        topics: topic,
+        format: "json",
+        "rdkafka.client.id": topic,
+        "rdkafka.acks": "all",
+        "rdkafka.compression.codec": "zstd",
+        "rdkafka.compression.level": "1",
+      }),
+    ];
+    writeFileSync(config, sections.join(""));
+    return startProcess(program, ["--config", config]);
+  };
+}
+
+/** Filebeat with its defaults, which include a wait of up to 10 s for a full batch. */
+export function filebeat(program: string, { format, isParsed, churnSeconds }: Load): Shipper {
+  return ({ log, broker, topic, folder }) => {
+    const input = {
+      type: "filestream",
+      id: "logs",
+      paths: [log.path],
+      // By default, a file is not read until it has 1,024 bytes.
+      "prospector.scanner.fingerprint.length": 64,
+      parsers: [
+        ...(format === "cri" ? [{ container: { format: "cri" } }] : []),
+        ...(isParsed ? [{ ndjson: { target: "" } }] : []),
+      ],
+      ...(churnSeconds !== undefined && {
+        "prospector.scanner.check_interval": `${CHURN_SCAN_SECONDS}s`,
+        // By default, a deleted file is closed with its last lines unread.
+        "close.on_state_change": { removed: false, inactive: "15s" },
+        clean_removed: false,
+      }),
+    };
+    const config = {
+      "filebeat.inputs": [input],
+      // Kafka 4 needs a newer protocol version than the default.
+      "output.kafka": {
+        hosts: [broker],
+        topic,
+        client_id: topic,
+        version: "4.1.0",
+        required_acks: -1,
+        compression: "zstd",
+        compression_level: 1,
+      },
+    };
+    writeFileSync(join(folder, "filebeat.yml"), JSON.stringify(config), { mode: 0o600 });
+    return startProcess(program, ["-e", "--path.home", folder]);
+  };
+}
