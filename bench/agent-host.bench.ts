@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { startLogstore } from "../test/support/harness.ts";
 import { temporaryFolder } from "../test/support/process.ts";
-import { BUSY_NODE, CHURN, IDLE_HOST, type Load, PARTITIONS, QUIET_HOST } from "./host/loads.ts";
+import { BUSY_NODE, CHURN, IDLE_HOST, type Load, QUIET_HOST } from "./host/loads.ts";
 import { measureLoad, type Result, startRequestLoggingKafka } from "./host/measure.ts";
 import { filebeat, fluentBit, logagent } from "./host/shippers.ts";
 import type { Benchmark, Row } from "./runner/benchmark.ts";
@@ -14,15 +14,20 @@ const QUICK = { warmUpSeconds: 10, seconds: 10 };
 const OURS = "ours";
 const FLUENT_BIT_NAME = "Fluent Bit";
 const P99_MS_MAX = 1500;
+/** A writer that is further behind has not written the stated load. */
+const WRITER_LAG_MS_MAX = 1000;
 
-type Metric = Exclude<keyof Result, "written" | "delivered" | "duplicates">;
+type Metric = Exclude<keyof Result, "writerLagMs" | "written" | "delivered" | "duplicates">;
 
-const METRICS: Readonly<Record<Metric, { readonly name: string; readonly unit: string }>> = {
+/** A total is scaled to the length of a full run, for which its goal is set. */
+const METRICS: Readonly<
+  Record<Metric, { readonly name: string; readonly unit: string; readonly isTotal?: true }>
+> = {
   corePercent: { name: "CPU", unit: "% of a core" },
   residentMb: { name: "resident memory", unit: "MB" },
   requestsPerSecond: { name: "produce requests", unit: "per second" },
-  batches: { name: "record batches", unit: "batches" },
-  storedMb: { name: "bytes at the broker", unit: "MB" },
+  batches: { name: `record batches in ${FULL.seconds} s`, unit: "batches", isTotal: true },
+  storedMb: { name: `bytes at the broker in ${FULL.seconds} s`, unit: "MB", isTotal: true },
   medianMs: { name: "latency, median", unit: "ms" },
   p99Ms: { name: "latency, 99th percentile", unit: "ms" },
 };
@@ -42,7 +47,8 @@ const WORKS: readonly Work[] = [
       corePercent: { ratio: 3 },
       residentMb: { value: 85 },
       requestsPerSecond: { value: 1.1 },
-      batches: { value: Math.min(QUIET_HOST.files, PARTITIONS) * FULL.seconds },
+      // One per second for each partition that has a file.
+      batches: { value: QUIET_HOST.files * FULL.seconds },
       storedMb: { value: 1 },
       p99Ms: { value: P99_MS_MAX },
     },
@@ -89,6 +95,7 @@ export const benchmark: Benchmark = async (context) => {
   const broker = stack.use(await startRequestLoggingKafka(kafkaFolder)).brokers.join();
 
   const rows: Row[] = [];
+  const durations = context.isQuick ? QUICK : FULL;
   for (const work of works) {
     const { load } = work;
     const shippers = {
@@ -102,13 +109,19 @@ export const benchmark: Benchmark = async (context) => {
       const results = await measureLoad(load, shippers, {
         broker,
         kafkaFolder,
-        ...(context.isQuick ? QUICK : FULL),
+        ...durations,
       });
       for (const [name, result] of Object.entries(results))
         printResult(round, `${load.name}, ${name}`, result);
+      const lagMs = results[OURS]?.writerLagMs ?? 0;
+      if (lagMs > WRITER_LAG_MS_MAX) {
+        const problem = `The writer fell ${Math.round(lagMs)} ms behind. Use an idle machine, or fewer peers at a time.`;
+        assert.ok(context.isQuick, problem);
+        console.error(`  ${problem}`);
+      }
       rounds.push(results);
     }
-    rows.push(...rowsOf(work, rounds));
+    rows.push(...rowsOf(work, rounds, durations.seconds));
   }
   return rows;
 };
@@ -117,6 +130,7 @@ export const benchmark: Benchmark = async (context) => {
 function rowsOf(
   { load, goals, metrics = METRICS }: Work,
   rounds: readonly Record<string, Result>[],
+  seconds: number,
 ): readonly Row[] {
   const resultsOf = (name: string) => rounds.map((round) => round[name] ?? assert.fail(name));
   const peers = Object.keys(rounds[0] ?? {}).filter((name) => name !== OURS);
@@ -135,10 +149,12 @@ function rowsOf(
     resultsOf(name).reduce((sum, result) => sum + result[count], 0);
   const written = total(OURS, "written");
   return [
-    ...Object.entries(metrics).flatMap(([metric, { name, unit }]) =>
+    ...Object.entries(metrics).flatMap(([metric, { name, unit, isTotal }]) =>
       versusPeers(
         { work: `${load.name}: ${name}`, unit, better: "less" },
-        (shipper) => median(resultsOf(shipper).map((result) => result[metric as Metric])),
+        (shipper) =>
+          median(resultsOf(shipper).map((result) => result[metric as Metric])) *
+          (isTotal ? FULL.seconds / seconds : 1),
         goals[metric as Metric],
       ),
     ),

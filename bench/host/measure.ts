@@ -14,11 +14,11 @@ import { type Load, logGlob, PARTITIONS } from "./loads.ts";
 import { openWriter, type Writer } from "./writer.ts";
 
 const READY_MS_MAX = 60_000;
-/** After the last write, a line that takes longer than this counts as lost. Filebeat's defaults can take 20 s. */
-const DRAIN_MS_MAX = 30_000;
+/** After the last write and this long a silence, missing lines count as lost. Filebeat's defaults can take 20 s. */
+const SILENCE_MS_MAX = 30_000;
 const POLL_MS = 100;
 
-/** `written`, `delivered` and `duplicates` cover the whole run. The rest leaves out the warm-up. */
+/** `writerLagMs`, `written`, `delivered` and `duplicates` cover the whole run. The rest leaves out the warm-up. */
 export type Result = Readonly<
   Record<
     | "corePercent"
@@ -28,6 +28,7 @@ export type Result = Readonly<
     | "storedMb"
     | "medianMs"
     | "p99Ms"
+    | "writerLagMs"
     | "written"
     | "delivered"
     | "duplicates",
@@ -77,7 +78,7 @@ export async function measureLoad(
       throw new Error(`A shipper has exited: ${running.output()}`, { cause });
     });
     const last = position(consumer);
-    await writing;
+    const writerLagMs = await writing;
     // Reading the request log earlier would delay the other consumers.
     await Promise.all(shipments.values().map((one) => drain(one.consumer, writer)));
     const latenciesMs = consumer.latenciesMs(first.line, writer.lines());
@@ -94,6 +95,7 @@ export async function measureLoad(
       storedMb: (last.bytes - first.bytes) / 1e6,
       medianMs: percentile(0.5),
       p99Ms: percentile(0.99),
+      writerLagMs,
       written: writer.lines(),
       delivered: consumer.delivered,
       duplicates: consumer.duplicates,
@@ -148,8 +150,12 @@ export async function startShipment(
 
 /** Waits until all lines have arrived, or until the rest counts as lost. */
 export async function drain(consumer: Consumer, writer: Writer): Promise<void> {
-  const deadlineMs = performance.now() + DRAIN_MS_MAX;
-  while (consumer.delivered < writer.lines() && performance.now() < deadlineMs) await sleep(POLL_MS);
+  let last = { delivered: consumer.delivered, atMs: performance.now() };
+  while (last.delivered < writer.lines() && performance.now() - last.atMs < SILENCE_MS_MAX) {
+    await sleep(POLL_MS);
+    if (consumer.delivered > last.delivered)
+      last = { delivered: consumer.delivered, atMs: performance.now() };
+  }
 }
 
 async function countProduceRequests(

@@ -85,6 +85,8 @@ export function filebeat(program: string, { format, isParsed, churnSeconds }: Lo
         // By default, a deleted file is closed with its last lines unread.
         "close.on_state_change": { removed: false, inactive: "15s" },
         clean_removed: false,
+        // After the default of 10 s, the first file can be closed as inactive and deleted before it is polled again.
+        "backoff.max": "4s",
       }),
     };
     const config = {

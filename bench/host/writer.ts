@@ -15,8 +15,8 @@ export interface Writer extends AsyncDisposable {
   readonly writtenAtMs: Float64Array;
   /** The number of lines written so far. */
   lines(): number;
-  /** Writes the load, and resolves after the last line. */
-  run(): Promise<void>;
+  /** Writes the load. Resolves to the longest time by which a line was behind schedule, in ms. */
+  run(): Promise<number>;
 }
 
 interface Task {
@@ -40,7 +40,8 @@ export async function openWriter(load: Load, folder: string, seconds: number): P
     lines: () => Atomics.load(progress, 0),
     run: async () => {
       worker.postMessage("start");
-      await once(worker, "message");
+      const [lagMs] = await once(worker, "message");
+      return lagMs as number;
     },
     [Symbol.asyncDispose]: async () => void (await worker.terminate()),
   };
@@ -86,16 +87,18 @@ async function writeLoad({ load, folder, writtenAtMs, progress }: Task, port: Me
   port.postMessage("created");
   await once(port, "message");
   const startMs = nowMs();
+  let lagMs = 0;
   while (line < writtenAtMs.length) {
     const dueSeconds = (line - initial + 1) / linesPerSecond;
     const aheadMs = startMs + dueSeconds * 1000 - nowMs();
+    lagMs = Math.max(lagMs, -aheadMs);
     // Nobody notifies, so this is a sleep.
     if (aheadMs > 0) Atomics.wait(progress, 0, line, Math.max(aheadMs, SLEEP_MS_MIN));
     while ((created - initial + 1) * churnSeconds <= dueSeconds) create();
     write();
   }
   for (const fd of fds) closeSync(fd);
-  port.postMessage("done");
+  port.postMessage(lagMs);
 }
 
 if (parentPort !== null) await writeLoad(workerData as Task, parentPort);

@@ -39,7 +39,10 @@ export function ourAgent(
       ip: AGENT_ID,
       store: { endpoints: [endpoint] },
       dataDir: join(folder, "data"),
-      allow: [log, ...entries].map(({ path }) => `${path}*`),
+      // 0.3.0 accepts a glob only below an allowed folder.
+      allow: [log, ...entries].map(({ path }) =>
+        path.includes("*") ? path.replace(/[^/]*\*.*/, "**") : `${path}*`,
+      ),
       http: "127.0.0.1:0",
       ...more,
       // With the previous round's positions, the file would count as shipped.
