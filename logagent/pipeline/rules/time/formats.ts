@@ -39,7 +39,7 @@ export const CLOCK_CHARACTERS_MAX = 64;
 /** A timestamp further into a line is probably content, and not the line's own time. */
 export const SEARCHED_CHARACTERS = 160;
 /** Words after the seconds that CLOCK interprets by what follows them, or by whether a fraction precedes them. */
-const NEEDS_CONTEXT = new RegExp(String.raw`^(?::\d| -1[0-2]| (?:\d{4}|${PLAIN_ZONE}) $)`);
+const NEEDS_CONTEXT = new RegExp(String.raw`^(?: -1[0-2]| (?:\d{4}|${PLAIN_ZONE}) $)`);
 
 /** Date formats that can precede the time of day. `03/04/2026` is left out because it is ambiguous. */
 const DATES = [

@@ -24,15 +24,25 @@ const NO_DATE = -1;
 /** The key alone does not determine the hour. */
 const UNDETERMINED = -2;
 const IN_DATE = byteSet(/[\w\s/.:,-]/);
+const IN_WORD = byteSet(/\w/);
+const LOWER_CASE = byteSet(/[a-z]/);
+/** The second character of `am`, `p.m.` or `utc`. No other word after a time begins with a lower-case letter. */
+const SECOND_OF_SUFFIX = byteSet(/[.mMt]/);
 const IN_ZONE = byteSet(/[\w+/.:()[\]-]/);
+/** A longer key is not cached. */
+const KEY_BYTES_MAX = 64;
 
 interface Slot {
-  readonly hash: number;
-  /** The date and hour, followed by the word after the time. Undefined until the hash is seen a second time. */
-  key: Buffer | undefined;
-  dateBytes: number;
+  /** The date and hour, followed by the word after the time. */
+  readonly key: Uint8Array;
+  readonly dateBytes: number;
+  /** The key begins at the start of its text, so other text before it could change its meaning. */
+  readonly isAtStart: boolean;
+  readonly parts: ReturnType<typeof timeAtFirstClock>;
   /** The start of the hour, in seconds since the Unix epoch, or else NO_DATE or UNDETERMINED. */
   seconds: number;
+  /** The cache's generation in which `seconds` was resolved. */
+  generation: number;
 }
 
 /** `unknown`: only the full search can tell. */
@@ -45,14 +55,17 @@ export type Lookup = "found" | "none" | "unknown";
 export class HourCache {
   readonly #resolve: (parts: TimeParts) => Instant | undefined;
   readonly #slots: (Slot | undefined)[] = new Array(SLOTS).fill(undefined);
+  #last: Slot | undefined;
+  #generation = 0;
 
-  /** `resolve` must give the same result for the same parts until {@link clear} is called. */
+  /** `resolve` must give the same result for the same parts until {@link expire} is called. */
   constructor(resolve: (parts: TimeParts) => Instant | undefined) {
     this.#resolve = resolve;
   }
 
-  clear(): void {
-    this.#slots.fill(undefined);
+  /** Each hour is resolved again when it is next used. Its text is not parsed again. */
+  expire(): void {
+    this.#generation += 1;
   }
 
   /** Searches the bytes [start, end), and writes the result to `time`. */
@@ -60,45 +73,75 @@ export class HourCache {
     const { bytes } = source;
     const colon = nextClock(source, start, start, end);
     if (colon < 0) return colon === NO_CLOCK ? "none" : "unknown";
-    const date = dateStart(bytes, start, colon);
-    const zone = time.readFraction(bytes, colon + MINUTE_AND_SECOND_BYTES, end);
+    const secondsEnd = colon + MINUTE_AND_SECOND_BYTES;
+    const zone = time.readFraction(bytes, secondsEnd, end, hasMillis(bytes, secondsEnd, end));
     const zoneEnd = wordEnd(bytes, zone, end);
     if (bytes[zoneEnd - 1]! >= 0x80 || zoneEnd - start > SEARCHED_CHARACTERS + CLOCK_CHARACTERS_MAX)
       return "unknown";
 
-    const hash = hashOf(bytes, zone, zoneEnd, hashOf(bytes, date, colon, 0));
-    const slot = this.#slots[hash & (SLOTS - 1)];
-    if (slot?.hash !== hash) {
-      // Filling a slot costs more than one search, so it waits for a repeat.
-      this.#slots[hash & (SLOTS - 1)] = { hash, key: undefined, dateBytes: 0, seconds: UNDETERMINED };
-      return "unknown";
+    const last = this.#last;
+    const slot =
+      last !== undefined && hasKey(last, bytes, start, colon, zone, zoneEnd)
+        ? last
+        : this.#slotFor(bytes, start, colon, zone, zoneEnd);
+    if (slot === undefined) return "unknown";
+    if (slot.generation !== this.#generation) {
+      slot.seconds = this.#hourOf(slot.parts);
+      slot.generation = this.#generation;
     }
-    if (slot.key === undefined) {
-      slot.key = Buffer.concat([bytes.subarray(date, colon), bytes.subarray(zone, zoneEnd)]);
-      slot.dateBytes = colon - date;
-      slot.seconds = this.#hourOf(bytes.toString("latin1", start, zoneEnd), zone - start);
-    }
-    const { key, dateBytes, seconds } = slot;
+    const { seconds } = slot;
+    if (seconds === NO_DATE)
+      return nextClock(source, start, secondsEnd + 1, end) === NO_CLOCK ? "none" : "unknown";
     const minute = twoDigits(bytes, colon + 1);
     const second = twoDigits(bytes, colon + 4);
     if (seconds === UNDETERMINED || minute > 59 || second > 59) return "unknown";
-    if (dateBytes !== colon - date || key.length !== dateBytes + zoneEnd - zone) return "unknown";
-    for (let i = 0; i < dateBytes; i++) if (key[i] !== bytes[date + i]) return "unknown";
-    for (let i = zone; i < zoneEnd; i++) if (key[dateBytes + i - zone] !== bytes[i]) return "unknown";
-    if (seconds === NO_DATE)
-      return nextClock(source, start, colon + 1, end) === NO_CLOCK ? "none" : "unknown";
     time.seconds = seconds + minute * 60 + second;
     return "found";
   }
 
+  #slotFor(bytes: Buffer, start: number, colon: number, zone: number, zoneEnd: number): Slot | undefined {
+    const date = dateStart(bytes, start, colon);
+    const dateBytes = colon - date;
+    if (dateBytes + zoneEnd - zone > KEY_BYTES_MAX) return undefined;
+    const index = hashOf(bytes, zone, zoneEnd, hashOf(bytes, date, colon, 0)) & (SLOTS - 1);
+    let slot = this.#slots[index];
+    if (slot === undefined || !hasKey(slot, bytes, start, colon, zone, zoneEnd)) {
+      const key = new Uint8Array(dateBytes + zoneEnd - zone);
+      for (let i = 0; i < key.length; i++) key[i] = bytes[i < dateBytes ? date + i : zone + i - dateBytes]!;
+      const text = bytes.toString("latin1", start, zoneEnd);
+      const parts = timeAtFirstClock(text, text.slice(zone - start));
+      slot = { key, dateBytes, isAtStart: date === start, parts, seconds: UNDETERMINED, generation: -1 };
+      this.#slots[index] = slot;
+    }
+    this.#last = slot;
+    return slot;
+  }
+
   /** An hour is also undetermined if it has a discontinuity, such as a change of DST or of the inferred year. */
-  #hourOf(text: string, zone: number): number {
-    const parts = timeAtFirstClock(text, text.slice(zone));
+  #hourOf(parts: Slot["parts"]): number {
     if (typeof parts === "string") return parts === "no date" ? NO_DATE : UNDETERMINED;
     const first = this.#resolve({ ...parts, minute: "0", second: "0" })?.seconds;
     const last = this.#resolve({ ...parts, minute: "59", second: "59" })?.seconds;
     return first !== undefined && last === first + 3599 ? first : UNDETERMINED;
   }
+}
+
+/** Whether the slot's key is the text before `colon`, followed by the word [zone, zoneEnd). */
+function hasKey(
+  slot: Slot,
+  bytes: Buffer,
+  start: number,
+  colon: number,
+  zone: number,
+  zoneEnd: number,
+): boolean {
+  const { key, dateBytes } = slot;
+  const date = colon - dateBytes;
+  if (date < start || (slot.isAtStart && date > start) || key.length !== dateBytes + zoneEnd - zone)
+    return false;
+  for (let i = dateBytes - 1; i >= 0; i--) if (key[i] !== bytes[date + i]) return false;
+  for (let i = zone; i < zoneEnd; i++) if (key[dateBytes + i - zone] !== bytes[i]) return false;
+  return true;
 }
 
 /** The first colon of the next `H:MM:SS` or `HH:MM:SS` that is not part of longer numbers. The text begins at `start`. */
@@ -138,8 +181,24 @@ function dateStart(bytes: Buffer, start: number, colon: number): number {
   return at;
 }
 
-/** The end of an optional space, a word that could be a zone, and the character that ends this word. */
+/** Whether the seconds, which end at `at`, are followed by milliseconds in the form `:123`. */
+function hasMillis(bytes: Buffer, at: number, end: number): boolean {
+  if (at + 4 > end || bytes[at] !== COLON) return false;
+  return (
+    twoDigits(bytes, at + 1) >= 0 &&
+    isDigit(bytes[at + 3]!) &&
+    (at + 4 === end || IN_WORD[bytes[at + 4]!] === 0)
+  );
+}
+
+/**
+ * The end of an optional space, a word that could be a zone, and the character that ends this word. A word that
+ * can't belong to a time counts as empty, so that host names and messages don't make different keys.
+ */
 function wordEnd(bytes: Buffer, start: number, end: number): number {
+  if (start < end && bytes[start] === COLON) return start;
+  const isLowerCase = start + 2 < end && bytes[start] === SPACE && LOWER_CASE[bytes[start + 1]!] === 1;
+  if (isLowerCase && SECOND_OF_SUFFIX[bytes[start + 2]!] === 0) return start;
   let at = start < end && bytes[start]! <= SPACE ? start + 1 : start;
   while (at < end) if (IN_ZONE[bytes[at++]!] === 0) break;
   return at;
@@ -160,7 +219,7 @@ function hashOf(bytes: Buffer, start: number, end: number, seed: number): number
 }
 
 function byteSet(pattern: RegExp): Uint8Array {
-  return Uint8Array.from({ length: 256 }, (_, byte) =>
-    byte < 0x80 && pattern.test(String.fromCharCode(byte)) ? 1 : 0,
-  );
+  const set = new Uint8Array(256);
+  for (let byte = 0; byte < 0x80; byte++) set[byte] = pattern.test(String.fromCharCode(byte)) ? 1 : 0;
+  return set;
 }

@@ -58,7 +58,7 @@ export class RecordTimes {
     if (origin !== this.#origin) {
       this.#origin = origin;
       this.#readAtMs = Date.parse(origin.readAt);
-      this.#hours.clear();
+      this.#hours.expire();
     }
     const { timeField, timePattern, parse } = this.#entry;
     if (fields !== undefined && (timeField !== undefined || timePattern === undefined)) {

@@ -31,10 +31,10 @@ export class Timestamp {
   }
 
   /** Reads `.123` or `,123` at `start`, or else sets the fraction to zero. Returns the index after it. */
-  readFraction(bytes: Buffer, start: number, end: number): number {
+  readFraction(bytes: Buffer, start: number, end: number, hasOtherSeparator = false): number {
     let at = start + 1;
     let value = 0;
-    if (start < end && (bytes[start] === DOT || bytes[start] === COMMA))
+    if (start < end && (hasOtherSeparator || bytes[start] === DOT || bytes[start] === COMMA))
       for (; at < end && isDigit(bytes[at]!); at++)
         if (at - start <= FRACTION_DIGITS_MAX) value = value * 10 + bytes[at]! - DIGIT_0;
     this.digits = Math.min(at - start - 1, FRACTION_DIGITS_MAX);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { ByteWriter, Text } from "../../../../../../logagent/pipeline/encode/byte-writer.ts";
+import { findTime } from "../../../../../../logagent/pipeline/rules/time/formats.ts";
 import { HourCache } from "../../../../../../logagent/pipeline/rules/time/hour-cache.ts";
 import { toRfc3339 } from "../../../../../../logagent/pipeline/rules/time/instant.ts";
 import { LineTimes } from "../../../../../../logagent/pipeline/rules/time/line-times.ts";
@@ -24,7 +25,7 @@ const date = some(
   "2026-02-30 02",
 );
 const clock = some(":00:00", ":19:59", ":20:30", ":59:59", ":59:60", ":61:00", ":00:001", ":0a:00");
-const fraction = some("", ".5", ",123", ".123456789012", ":123");
+const fraction = some("", ".5", ",123", ".123456789012", ":123", ":23", ":1234", ":23:45:10", ".123:4");
 const zone = some(
   "",
   "Z",
@@ -38,6 +39,15 @@ const zone = some(
   " Japan",
   " Asia/Tokyo",
   "|x",
+  " web-1",
+  " am",
+  " a.m.",
+  " pM",
+  " an1",
+  " utc",
+  "z",
+  "_",
+  ":",
 );
 const after = some("", " a", " 2024", " +0200", " EST", " [7] LOG:  x", " 2026-01-01 00:00:00");
 
@@ -67,4 +77,35 @@ test("HourCache.find() agrees with the full search, whatever lines came before",
     { numRuns: 500 },
   );
   assert.ok(found > 200, `only ${found} lines took the fast path`);
+});
+
+test("HourCache.find() agrees with the full search when the format and the time of the read change between lines", () => {
+  const readMs = fc.constantFrom(
+    WRITTEN_MS - 3_600_000,
+    WRITTEN_MS,
+    READ_MS,
+    Date.parse("2027-11-01T00:00:00Z"),
+  );
+  const lines = fc.array(fc.tuple(before, date, clock, fraction, zone, after), { minLength: 100 });
+  fc.assert(
+    fc.property(fc.array(readMs, { minLength: 3 }), lines, (reads, all) => {
+      const times = new LineTimes({ timeZone: "Europe/Berlin" });
+      let nowMs = 0;
+      const cache = new HourCache((parts) => times.instantOf(parts, nowMs));
+      const [text, time] = [new Text(), new Timestamp()];
+      for (const line of all.map((pieces) => pieces.join(""))) {
+        for (nowMs of reads) {
+          cache.expire();
+          text.moveTo(Buffer.from(line));
+          const lookup = cache.find(text, text.start, text.end, time);
+          if (lookup === "unknown") continue;
+          const parts = findTime(line);
+          const expected = new Timestamp();
+          assert.equal(lookup === "found", expected.set(parts && times.instantOf(parts, nowMs)), line);
+          if (lookup === "found") assert.deepEqual(time, expected, line);
+        }
+      }
+    }),
+    { numRuns: 60, seed: 1 },
+  );
 });
