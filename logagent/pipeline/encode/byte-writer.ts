@@ -5,10 +5,9 @@ const KEPT_BYTES_MAX = 1024 * 1024;
 /** Copies use whole words, so they may run past their end by less than this. */
 const SLACK_BYTES = 8;
 /** From this size on, a native copy is faster than a loop. */
-const NATIVE_COPY_BYTES_MIN = 256;
+const NATIVE_COPY_BYTES_MIN = 128;
 /** `\u001f` is the longest output for one byte. */
 const ESCAPE_BYTES_MAX = 6;
-const DIGIT_0 = 0x30;
 const LF = 0x0a;
 const CR = 0x0d;
 const SPACE = 0x20;
@@ -106,25 +105,22 @@ export class ByteWriter implements ByteSource {
 
   /** Writes a non-negative safe integer in decimal, with leading zeros up to `digitsMin` digits. */
   integer(value: number, digitsMin = 1): void {
-    if (value >= 1e9) {
-      // Division is much faster on an int32.
-      const high = Math.floor(value / 1e9);
-      this.integer(high, digitsMin - 9);
-      this.integer(value - high * 1e9, 9);
+    if (value >= 1e8 || digitsMin > 8) {
+      const high = Math.floor(value / 1e8);
+      this.integer(high, digitsMin - 8);
+      this.integer(value - high * 1e8, 8);
       return;
     }
-    let rest = value | 0;
-    let digits = 1;
-    for (let limit = 10; rest >= limit; limit *= 10) digits += 1;
-    if (digits < digitsMin) digits = digitsMin;
-    this.reserve(digits);
-    const { bytes, length } = this;
-    for (let at = length + digits - 1; at >= length; at--) {
-      const quotient = (rest / 10) | 0;
-      bytes[at] = DIGIT_0 + rest - quotient * 10;
-      rest = quotient;
-    }
-    this.length = length + digits;
+    this.reserve(8);
+    const high = ((value | 0) / 10_000) | 0;
+    const hasHigh = high > 0 || digitsMin > 4;
+    const word = fourDigits(hasHigh ? high : value | 0);
+    const zeros = Math.min(firstFlagged((word & 0x0f0f_0f0f) | (1 << 24)), (hasHigh ? 8 : 4) - digitsMin);
+    this.view.setInt32(this.length, word >> (8 * zeros), true);
+    this.length += 4 - zeros;
+    if (!hasHigh) return;
+    this.view.setInt32(this.length, fourDigits((value | 0) - high * 10_000), true);
+    this.length += 4;
   }
 
   copy({ bytes, view }: ByteSource, start: number, end: number): void {
@@ -145,21 +141,22 @@ export class ByteWriter implements ByteSource {
   /** Writes text as the content of a JSON string, exactly as `JSON.stringify` would after decoding it. */
   escape(source: ByteSource, start: number, end: number): void {
     const { bytes, view } = source;
+    // The last word may extend past the text.
+    const wordsEnd = Math.min(end, bytes.length - 3);
     for (let i = start; i < end; ) {
       this.reserve(end - i + ESCAPE_BYTES_MAX);
       const target = this.view;
       let at = this.length;
-      for (; i + 4 <= end; i += 4, at += 4) {
+      for (; i < wordsEnd; i += 4, at += 4) {
         const word = view.getInt32(i, true);
-        // Sets a high bit if a byte is a control character, a quote, a backslash or not ASCII.
-        const special =
-          (word - 0x2020_2020) | ((word ^ 0x2222_2222) - 0x0101_0101) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101);
-        if ((special | word) & HIGH_BITS) break;
         target.setInt32(at, word, true);
+        const special = specialBytes(word);
+        if (special === 0) continue;
+        at += firstFlagged(special);
+        i += firstFlagged(special);
+        break;
       }
-      for (; i < end && bytes[i]! < 0x80 && ESCAPES[bytes[i]!] === undefined; i++)
-        this.bytes[at++] = bytes[i]!;
-      this.length = at;
+      this.length = i > end ? at - (i - end) : at;
       if (i < end) i = this.#escapeCharacter(bytes, i, end);
     }
   }
@@ -183,7 +180,7 @@ export class ByteWriter implements ByteSource {
     }
   }
 
-  /** Writes the character at `at`, which needs an escape or is not ASCII, and returns its end. */
+  /** Writes the character at `at`, escaped or replaced if necessary, and returns its end. */
   #escapeCharacter(bytes: Buffer, at: number, end: number): number {
     const isAscii = bytes[at]! < 0x80;
     const length = isAscii ? 1 : utf8Length(bytes, at, end);
@@ -207,6 +204,28 @@ export class ByteWriter implements ByteSource {
     this.bytes = bytes;
     this.view = viewOf(bytes);
   }
+}
+
+/**
+ * Flags the bytes of a little-endian word that a JSON string can't take unchecked: control characters, quotes,
+ * backslashes and non-ASCII bytes. Only the first flag is exact.
+ */
+export function specialBytes(word: number): number {
+  // The XOR turns a quote into a space, and keeps control characters below that.
+  return (((word ^ 0x0202_0202) - 0x2121_2121) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101) | word) & HIGH_BITS;
+}
+
+/** The index of the first byte of a little-endian word that has a bit set. */
+export function firstFlagged(flags: number): number {
+  return (31 - Math.clz32(flags & -flags)) >> 3;
+}
+
+/** Four ASCII digits with leading zeros, as a little-endian word. Each multiplication and shift is a division. */
+function fourDigits(value: number): number {
+  const hundreds = Math.imul(value, 5243) >> 19;
+  const pairs = hundreds | ((value - hundreds * 100) << 16);
+  const tens = (Math.imul(pairs, 103) >> 10) & 0x000f_000f;
+  return tens | ((pairs - tens * 10) << 8) | 0x3030_3030;
 }
 
 function viewOf(bytes: Buffer): DataView {

@@ -24,6 +24,8 @@ export class Fields {
   shape: Shape = new ShapeTree({ pathOf: () => [], typeOf: () => undefined }).root();
   /** The parser left out some of the line. */
   isPartial = false;
+  /** The line is JSON in valid UTF-8, without whitespace between its tokens. A record can include any range of it as it is. */
+  isVerbatim = false;
   readonly kinds = new Uint8Array(FIELDS_MAX);
   readonly starts = new Uint32Array(FIELDS_MAX);
   readonly ends = new Uint32Array(FIELDS_MAX);
@@ -36,6 +38,7 @@ export class Fields {
     this.#line = line;
     this.shape = shapes.root();
     this.isPartial = false;
+    this.isVerbatim = false;
     this.copies.clear();
   }
 

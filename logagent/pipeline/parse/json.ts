@@ -1,4 +1,5 @@
-import type { Text } from "../encode/byte-writer.ts";
+import { utf8Length } from "../../../base/text/utf8.ts";
+import { firstFlagged, specialBytes, Text } from "../encode/byte-writer.ts";
 import {
   type Fields,
   JSON_STRING,
@@ -15,6 +16,7 @@ export const JSON_DEPTH_MAX = 18;
 /** A number of at most this many digits, without an exponent, fits into a double. */
 const FINITE_DIGITS_MAX = 308;
 
+const SPACE = 0x20;
 const QUOTE = 0x22;
 const PLUS = 0x2b;
 const COMMA = 0x2c;
@@ -66,22 +68,28 @@ export function digitsEnd(bytes: Buffer, start: number, end: number): number {
 
 /** Each method takes the index at which a value starts, and returns its end or FAILED. */
 class JsonScanner {
-  #bytes: Buffer = NO_BYTES;
+  #bytes: Buffer = NO_TEXT.bytes;
+  #view = NO_TEXT.view;
   #start = 0;
   #end = 0;
   #error = "";
+  #isVerbatim = true;
 
-  scan({ bytes, start, end }: Text, fields: Fields): string | undefined {
+  scan({ bytes, view, start, end }: Text, fields: Fields): string | undefined {
     this.#bytes = bytes;
+    this.#view = view;
     this.#start = start;
     this.#end = end;
     const first = this.#skipSpace(start);
+    this.#isVerbatim = true;
     let at =
       this.#byte(first) === OPENING_BRACE
         ? this.#object(first, 0, fields)
         : this.#fail("the line is not a JSON object");
+    fields.isVerbatim = this.#isVerbatim;
     if (at !== FAILED && this.#skipSpace(at) < end) at = this.#unexpected(this.#skipSpace(at));
-    this.#bytes = NO_BYTES;
+    this.#bytes = NO_TEXT.bytes;
+    this.#view = NO_TEXT.view;
     return at === FAILED ? this.#error : undefined;
   }
 
@@ -97,32 +105,44 @@ class JsonScanner {
     return end === FAILED ? this.#unexpected(at) : end;
   }
 
+  /** The loop runs for every member, so it makes calls only for values, new keys and whitespace. */
   #object(start: number, depth: number, fields: Fields | undefined): number {
+    const bytes = this.#bytes;
+    const end = this.#end;
     let at = this.#skipSpace(start + 1);
     if (this.#byte(at) === CLOSING_BRACE) return at + 1;
     for (;;) {
-      at = this.#member(at, depth, fields);
+      if (at >= end || bytes[at] !== QUOTE) return this.#unexpected(at);
+      const known = fields?.shape.plusQuoted(bytes, at + 1, end, depth);
+      const keyEnd = known === undefined ? this.#string(at) : at + known.key.length + 2;
+      if (keyEnd === FAILED) return FAILED;
+      let value = keyEnd + 1;
+      if (value >= end || bytes[keyEnd] !== COLON || bytes[value]! <= SPACE) {
+        const colon = this.#skipSpace(keyEnd);
+        if (this.#byte(colon) !== COLON) return this.#unexpected(colon);
+        value = this.#skipSpace(colon + 1);
+      }
+      if (fields === undefined) at = this.#value(value, depth + 1);
+      else {
+        if (known !== undefined) fields.shape = known;
+        else if (fields.add(bytes, at + 1, keyEnd - 1, depth) === -1) return this.#fail(TOO_MANY_FIELDS);
+        const { index, isOpened } = fields.shape;
+        const first = value < end ? bytes[value]! : -1;
+        at =
+          first === QUOTE
+            ? this.#string(value)
+            : this.#value(value, depth + 1, isOpened ? fields : undefined);
+        if (first === QUOTE) fields.set(index, JSON_STRING, value + 1, at - 1);
+        else fields.set(index, isNumberStart(first) ? NUMBER : JSON_VALUE, value, at);
+      }
       if (at === FAILED) return FAILED;
-      at = this.#skipSpace(at);
-      if (this.#byte(at) !== COMMA) return this.#byte(at) === CLOSING_BRACE ? at + 1 : this.#unexpected(at);
-      at = this.#skipSpace(at + 1);
+      if (at + 1 < end && bytes[at] === COMMA && bytes[at + 1] === QUOTE) at += 1;
+      else {
+        at = this.#skipSpace(at);
+        if (this.#byte(at) !== COMMA) return this.#byte(at) === CLOSING_BRACE ? at + 1 : this.#unexpected(at);
+        at = this.#skipSpace(at + 1);
+      }
     }
-  }
-
-  #member(key: number, depth: number, fields: Fields | undefined): number {
-    const keyEnd = this.#byte(key) === QUOTE ? this.#string(key) : this.#unexpected(key);
-    if (keyEnd === FAILED) return FAILED;
-    const colon = this.#skipSpace(keyEnd);
-    if (this.#byte(colon) !== COLON) return this.#unexpected(colon);
-    const value = this.#skipSpace(colon + 1);
-    if (fields === undefined) return this.#value(value, depth + 1);
-    const index = fields.add(this.#bytes, key + 1, keyEnd - 1, depth);
-    if (index === -1) return this.#fail(TOO_MANY_FIELDS);
-    const end = this.#value(value, depth + 1, fields.shape.isOpened ? fields : undefined);
-    const first = this.#byte(value);
-    if (first === QUOTE) fields.set(index, JSON_STRING, value + 1, end - 1);
-    else fields.set(index, isNumberStart(first) ? NUMBER : JSON_VALUE, value, end);
-    return end;
   }
 
   #array(start: number, depth: number): number {
@@ -139,15 +159,28 @@ class JsonScanner {
 
   #string(start: number): number {
     const bytes = this.#bytes;
+    const view = this.#view;
     const end = this.#end;
     for (let at = start + 1; at < end; ) {
+      for (; at + 4 < end; at += 4) {
+        const special = specialBytes(view.getInt32(at, true));
+        if (special === 0) continue;
+        at += firstFlagged(special);
+        break;
+      }
       const byte = bytes[at]!;
       if (byte === QUOTE) return at + 1;
-      if (byte < 0x20) return this.#unexpected(at);
-      at = byte === BACKSLASH ? this.#escape(at) : at + 1;
+      if (byte < SPACE) return this.#unexpected(at);
+      at = byte === BACKSLASH ? this.#escape(at) : byte < 0x80 ? at + 1 : this.#nonAscii(at);
       if (at === FAILED) return FAILED;
     }
     return this.#unexpected(end);
+  }
+
+  #nonAscii(at: number): number {
+    const length = utf8Length(this.#bytes, at, this.#end);
+    if (length < 0) this.#isVerbatim = false;
+    return at + Math.abs(length);
   }
 
   #escape(at: number): number {
@@ -179,6 +212,7 @@ class JsonScanner {
   #skipSpace(start: number): number {
     let at = start;
     while (isSpace(this.#byte(at))) at += 1;
+    if (at > start) this.#isVerbatim = false;
     return at;
   }
 
@@ -198,7 +232,7 @@ class JsonScanner {
   }
 }
 
-const NO_BYTES = Buffer.alloc(0);
+const NO_TEXT = new Text();
 
 function isNumberStart(byte: number): boolean {
   return byte === MINUS || (byte >= DIGIT_0 && byte <= DIGIT_0 + 9);

@@ -6,6 +6,7 @@ const SHAPE_BYTES = 400;
 const INDEX_ENTRY_BYTES = 40;
 /** Up to this many successors are compared one by one. Further ones are looked up by a string. */
 const SCANNED_MAX = 8;
+const QUOTE = 0x22;
 const NO_KEY = Buffer.alloc(0);
 
 /** How a parser names and types its fields. */
@@ -37,8 +38,9 @@ export class Shape {
   readonly isOpened: boolean;
   readonly parent: Shape | undefined;
   readonly type: FieldType | undefined;
+  /** As it is written in the line or the config. */
+  readonly key: Buffer;
   readonly #tree: ShapeTree;
-  readonly #key: Buffer;
   readonly #scanned: Shape[] = [];
   /** The last result of `plusNamed`, and its argument. */
   #named: { readonly key: Buffer; readonly shape: Shape } | undefined;
@@ -49,7 +51,7 @@ export class Shape {
   constructor(tree: ShapeTree, parent?: Shape, key: Buffer = NO_KEY, depth = 0) {
     const { naming } = tree;
     this.#tree = tree;
-    this.#key = key;
+    this.key = key;
     this.parent = parent;
     this.depth = depth;
     this.index = parent === undefined ? -1 : parent.index + 1;
@@ -94,13 +96,31 @@ export class Shape {
     const scanned = this.#scanned;
     for (let i = 0; i < scanned.length; i++) {
       const next = scanned[i]!;
-      const key = next.#key;
+      const { key } = next;
       if (key.length !== end - start || next.depth !== depth) continue;
       let same = 0;
       while (same < key.length && key[same] === bytes[start + same]) same += 1;
       if (same === key.length) return next;
     }
     return this.#lookUp(bytes.subarray(start, end), depth);
+  }
+
+  /**
+   * Like {@link plus}, for a JSON key that has not been scanned yet and ends with a quote before `limit`. It only finds
+   * keys that earlier lines had here, which are valid.
+   */
+  plusQuoted(bytes: Buffer, start: number, limit: number, depth: number): Shape | undefined {
+    const scanned = this.#scanned;
+    for (let i = 0; i < scanned.length; i++) {
+      const next = scanned[i]!;
+      const { key } = next;
+      const { length } = key;
+      if (start + length >= limit || bytes[start + length] !== QUOTE || next.depth !== depth) continue;
+      let same = 0;
+      while (same < length && key[same] === bytes[start + same]) same += 1;
+      if (same === length) return next;
+    }
+    return undefined;
   }
 
   /** Like {@link plus}, for a key from the config. The same buffer always holds the same key. */

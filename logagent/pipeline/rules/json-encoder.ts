@@ -49,6 +49,7 @@ const IS_MESSAGE = 64;
 const IS_TRUNCATED = 128;
 const IS_MULTILINE = 256;
 const IS_PARTIAL_MATCH = 512;
+const IS_VERBATIM = 1024;
 
 const NEWLINE = 0x0a;
 const NO_ATTRIBUTES: NamedAttributes = {};
@@ -144,6 +145,7 @@ export class JsonEncoder {
     if (parseError !== undefined) variant |= HAS_PARSE_ERROR;
     if (fields === undefined || fields.isPartial || parse?.keepLine === true) variant |= HAS_LINE;
     if (fields?.isPartial) variant |= IS_PARTIAL_MATCH;
+    if (fields?.isVerbatim) variant |= IS_VERBATIM;
     if (json !== undefined && this.#embeds(json)) {
       this.#derived.object = json;
       variant |= HAS_OBJECT;
@@ -210,7 +212,7 @@ export class JsonEncoder {
     const rules = { ...this.#entry, keepFields: keepFields?.concat(line.map(({ path }) => path.join("."))) };
     // A line's objects are not merged with the metadata, so that it can't add labels.
     const reserved = new Set(contents.metadata.map(({ path }) => path[0]));
-    const parsed = parsedMembers(shape, parse?.target).map((one) => ({
+    const parsed = parsedMembers(shape, parse?.target, (variant & IS_VERBATIM) !== 0).map((one) => ({
       ...one,
       path: parse?.target === undefined ? avoiding(reserved, one.path) : one.path,
       reserved,
@@ -256,10 +258,14 @@ function templateKey(variant: number, attributes: NamedAttributes): string {
   return key;
 }
 
-function parsedMembers(shape: Shape | undefined, target: string | undefined): readonly Member[] {
+function parsedMembers(
+  shape: Shape | undefined,
+  target: string | undefined,
+  isVerbatim: boolean,
+): readonly Member[] {
   const parents = target?.split(".") ?? [];
-  return (shape?.leaves ?? []).map(({ index, path }) => ({
-    path: [...parents, ...path],
-    value: parsedField(index),
+  return (shape?.leaves ?? []).map((field) => ({
+    path: [...parents, ...field.path],
+    value: parsedField(field, isVerbatim),
   }));
 }

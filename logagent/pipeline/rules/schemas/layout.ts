@@ -1,7 +1,7 @@
 // The members of a JSON record as a list, which is reshaped and then serialized. None of this runs for each record.
 import type { FieldRules } from "../../../../conf/collect/field-rules.ts";
 import type { Piece } from "./template.ts";
-import type { Value } from "./values.ts";
+import { type JsonValue, joinedJson, type Value } from "./values.ts";
 
 /** A value at a path of nested objects. A key in the path may itself contain dots. */
 export interface Member {
@@ -75,10 +75,15 @@ export function avoiding(reserved: Member["reserved"], path: readonly string[]):
 /** Serializes the members as a JSON object. */
 export function jsonObject(members: readonly Member[]): readonly Piece[] {
   const object = (tree: Tree): readonly Piece[] => {
-    const pairs = [...tree].map(([key, node]) => [
-      `${JSON.stringify(key)}:`,
-      ...(node instanceof Map ? object(node) : (node.value?.json ?? [])),
-    ]);
+    const values: [key: string, value: JsonValue][] = [];
+    for (const [key, node] of tree) {
+      const value = node instanceof Map ? { json: object(node) } : (node.value ?? { json: [] });
+      const last = values.at(-1);
+      const joined = last && joinedJson(last[1], key, value);
+      if (last !== undefined && joined !== undefined) last[1] = joined;
+      else values.push([key, value]);
+    }
+    const pairs = values.map(([key, { json }]) => [`${JSON.stringify(key)}:`, ...json]);
     return ["{", ...commaSeparated(pairs), "}"];
   };
   return object(treeOf(members));

@@ -20,56 +20,75 @@ export type Writer = (out: ByteWriter, record: LogRecord, derived: Derived) => v
 /** A piece of a serialized record: constant text, text that is the same for a whole read, or a writer. */
 export type Piece = string | { readonly ofOrigin: (origin: RecordOrigin) => string } | Writer;
 
-/** Serializes records that have the same members. The text between two writers is encoded once for each read. */
+/** The text before a writer, or after the last one. */
+interface Gap {
+  readonly pieces: Exclude<Piece, Writer>[];
+  /** Its place in the template's text, and a view of it if it is long. */
+  start: number;
+  end: number;
+  view: Buffer | undefined;
+  writer: Writer | undefined;
+}
+
+/** Serializes records that have the same members. The text between two writers is encoded at most once for each read. */
 export class Template {
   /** An estimate. */
   readonly memoryBytes: number;
-  readonly #writers: Writer[] = [];
-  /** The pieces before each writer, and after the last one. */
-  readonly #gaps: Exclude<Piece, Writer>[][] = [[]];
+  readonly #gaps: Gap[] = [];
+  /** The gaps that depend on the origin. In `#text` they follow the constant ones. */
+  readonly #variableGaps: Gap[] = [];
   readonly #text = new ByteWriter();
-  /** Where each gap ends in `#text`. */
-  readonly #ends: number[] = [];
-  /** A view of each long gap in `#text`. */
-  readonly #views: (Buffer | undefined)[] = [];
+  readonly #constantBytes: number;
   #origin: RecordOrigin | undefined;
 
   constructor(pieces: readonly Piece[], origin: RecordOrigin) {
+    let gap = this.#addGap();
     for (const piece of pieces) {
-      if (typeof piece !== "function") this.#gaps.at(-1)?.push(piece);
-      else {
-        this.#writers.push(piece);
-        this.#gaps.push([]);
-      }
+      const last = gap.pieces.at(-1);
+      if (typeof piece === "function") [gap.writer, gap] = [piece, this.#addGap()];
+      else if (typeof piece === "string" && typeof last === "string") gap.pieces.splice(-1, 1, last + piece);
+      else gap.pieces.push(piece);
     }
+    for (const one of this.#gaps) {
+      if (one.pieces.every((piece) => typeof piece === "string")) this.#encode(one, origin);
+      else this.#variableGaps.push(one);
+    }
+    this.#constantBytes = this.#text.length;
     this.#bind(origin);
     this.memoryBytes = pieces.length * PIECE_BYTES + 2 * this.#text.bytes.length;
   }
 
   write(out: ByteWriter, record: LogRecord, derived: Derived): void {
     if (record.origin !== this.#origin) this.#bind(record.origin);
-    const writers = this.#writers;
-    const ends = this.#ends;
-    for (let i = 0, start = 0; i < ends.length; start = ends[i++]!) {
-      const view = this.#views[i];
-      if (view === undefined) out.copy(this.#text, start, ends[i]!);
+    const gaps = this.#gaps;
+    for (let i = 0; i < gaps.length; i++) {
+      const { start, end, view, writer } = gaps[i]!;
+      if (view === undefined) out.copy(this.#text, start, end);
       else out.write(view);
-      if (i < writers.length) writers[i]!(out, record, derived);
+      writer?.(out, record, derived);
     }
   }
 
+  #addGap(): Gap {
+    const gap: Gap = { pieces: [], start: 0, end: 0, view: undefined, writer: undefined };
+    this.#gaps.push(gap);
+    return gap;
+  }
+
   #bind(origin: RecordOrigin): void {
-    this.#text.clear();
-    for (const [index, gap] of this.#gaps.entries()) {
-      this.#text.text(
-        gap.map((piece) => (typeof piece === "string" ? piece : piece.ofOrigin(origin))).join(""),
-      );
-      this.#ends[index] = this.#text.length;
-    }
-    for (const [index, end] of this.#ends.entries()) {
-      const start = this.#ends[index - 1] ?? 0;
-      this.#views[index] = end - start < VIEW_BYTES_MIN ? undefined : this.#text.bytes.subarray(start, end);
-    }
+    this.#text.length = this.#constantBytes;
+    for (const gap of this.#variableGaps) this.#encode(gap, origin);
     this.#origin = origin;
+  }
+
+  /** If `#text` grows later, the view keeps the old buffer, where its bytes no longer change. */
+  #encode(gap: Gap, origin: RecordOrigin): void {
+    let text = "";
+    for (const piece of gap.pieces) text += typeof piece === "string" ? piece : piece.ofOrigin(origin);
+    gap.start = this.#text.length;
+    this.#text.text(text);
+    gap.end = this.#text.length;
+    gap.view =
+      gap.end - gap.start < VIEW_BYTES_MIN ? undefined : this.#text.bytes.subarray(gap.start, gap.end);
   }
 }

@@ -3,6 +3,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import type { ByteWriter } from "../../encode/byte-writer.ts";
 import { partHeader, STREAM_NAMES } from "../../framing/types.ts";
 import { type Fields, JSON_STRING, NUMBER, STRING } from "../../parse/fields.ts";
+import type { Shape } from "../../parse/shapes.ts";
 import type { RecordOrigin } from "../log-record.ts";
 import { anyValue, anyValueOfJson, numberValue } from "./any-value.ts";
 import type { Derived, Piece, Writer } from "./template.ts";
@@ -15,7 +16,11 @@ const [OPEN_STRING_VALUE, CLOSE_STRING_VALUE] = [Buffer.from('{"stringValue":"')
 export interface Value {
   readonly json: readonly Piece[];
   readonly otlp: readonly Piece[];
+  /** Set if the JSON is a copy of the line from the value of the first field to that of the last. */
+  readonly verbatim?: { readonly first: Shape; readonly last: Shape };
 }
+
+export type JsonValue = Omit<Value, "otlp">;
 
 /** A string whose pieces are escaped already. */
 export function stringOf(...pieces: readonly Piece[]): Value {
@@ -62,11 +67,33 @@ export const OBJECT: Value = {
   otlp: [(out, _, { object }) => out.text(anyValue(object?.value, object?.rawNumbers))],
 };
 
-export function parsedField(index: number): Value {
-  return {
-    json: [(out, { fields }) => writeField(out, parsed(fields), index)],
-    otlp: [(out, { fields }) => writeAnyValue(out, parsed(fields), index)],
+/** `isVerbatim` is that of the {@link Fields}. */
+export function parsedField(field: Shape, isVerbatim: boolean): Value {
+  const { index } = field;
+  const otlp: readonly Piece[] = [(out, { fields }) => writeAnyValue(out, parsed(fields), index)];
+  if (isVerbatim && field.type === undefined) return { ...verbatimFields(field, field), otlp };
+  return { json: [(out, { fields }) => writeField(out, parsed(fields), index)], otlp };
+}
+
+/** One JSON value that stands for `before`, a comma and the next member, if the line has them in just this form. */
+export function joinedJson(before: JsonValue, key: string, next: JsonValue): JsonValue | undefined {
+  if (before.verbatim === undefined || next.verbatim === undefined) return undefined;
+  const { first, last } = before.verbatim;
+  const field = next.verbatim.first;
+  const follows = field.parent === last && field.depth === last.depth;
+  const isSameKey = field.key.equals(Buffer.from(JSON.stringify(key).slice(1, -1)));
+  return follows && isSameKey ? verbatimFields(first, field) : undefined;
+}
+
+function verbatimFields(first: Shape, last: Shape): JsonValue {
+  const [from, to] = [first.index, last.index];
+  const write: Writer = (out, record) => {
+    const fields = parsed(record.fields);
+    const { kinds, starts, ends } = fields;
+    const start = starts[from]! - (kinds[from] === JSON_STRING ? 1 : 0);
+    out.copy(fields.sourceOf(from), start, ends[to]! + (kinds[to] === JSON_STRING ? 1 : 0));
   };
+  return { json: [write], verbatim: { first, last } };
 }
 
 function parsed(fields: Fields | undefined): Fields {
