@@ -13,6 +13,8 @@ const IS_REST = 4;
 const IS_FULL = 8;
 /** Four 32-bit columns, which come first for alignment, and three 8-bit ones. */
 const ROW_BYTES = 4 * 4 + 3;
+/** Longer columns are not kept for reuse. */
+const KEPT_ROWS_MAX = 4096;
 
 /** The accepted formats. Any other row is shipped unchanged. */
 export type RowFormat = "auto" | "docker" | "cri";
@@ -40,7 +42,16 @@ export interface RowSearch {
   readonly rowsMax: number;
   /** A longer row is read in pieces. */
   readonly rowBytesMax: number;
+  /** The search reuses the arrays of the previous one with the same owner, which invalidates those rows. */
+  readonly owner?: object;
 }
+
+type Columns = Readonly<
+  Record<"starts" | "textStarts" | "textEnds" | "timeStarts", Uint32Array> &
+    Record<"streams" | "timeLengths" | "flags", Uint8Array>
+>;
+
+const keptColumns = new WeakMap<object, Columns>();
 
 /** Consecutive rows as a structure of arrays, with no object per row. Positions are indexes into `bytes`. */
 export class Rows implements RuntimeStamps {
@@ -68,20 +79,18 @@ export class Rows implements RuntimeStamps {
   /** Number of rows in none of the accepted formats. */
   foreign = 0;
 
-  constructor({ bytes, base, from, end, rowsMax }: RowSearch) {
-    const capacity = Math.min(rowsMax, end - from);
+  constructor({ bytes, base, from, end, rowsMax, owner }: RowSearch) {
+    const columns = columnsFor(Math.min(rowsMax, end - from), owner);
     this.bytes = bytes;
     this.base = base;
     this.to = from;
-    // The columns share one buffer, because each ArrayBuffer is expensive to allocate and collect.
-    const buffer = new ArrayBuffer(ROW_BYTES * capacity);
-    this.starts = new Uint32Array(buffer, 0, capacity);
-    this.textStarts = new Uint32Array(buffer, 4 * capacity, capacity);
-    this.textEnds = new Uint32Array(buffer, 8 * capacity, capacity);
-    this.timeStarts = new Uint32Array(buffer, 12 * capacity, capacity);
-    this.streams = new Uint8Array(buffer, 16 * capacity, capacity);
-    this.timeLengths = new Uint8Array(buffer, 17 * capacity, capacity);
-    this.#flags = new Uint8Array(buffer, 18 * capacity, capacity);
+    this.starts = columns.starts;
+    this.textStarts = columns.textStarts;
+    this.textEnds = columns.textEnds;
+    this.timeStarts = columns.timeStarts;
+    this.streams = columns.streams;
+    this.timeLengths = columns.timeLengths;
+    this.#flags = columns.flags;
   }
 
   /** Whether the row ends a line of its stream. */
@@ -155,6 +164,24 @@ export function findRows(search: RowSearch): Rows {
   }
   rows.rest = rest;
   return rows;
+}
+
+function columnsFor(rows: number, owner: object | undefined): Columns {
+  const kept = owner && keptColumns.get(owner);
+  if (kept !== undefined && kept.starts.length >= rows) return kept;
+  // The columns share one buffer, because each ArrayBuffer is expensive to allocate and collect.
+  const buffer = new ArrayBuffer(ROW_BYTES * rows);
+  const columns = {
+    starts: new Uint32Array(buffer, 0, rows),
+    textStarts: new Uint32Array(buffer, 4 * rows, rows),
+    textEnds: new Uint32Array(buffer, 8 * rows, rows),
+    timeStarts: new Uint32Array(buffer, 12 * rows, rows),
+    streams: new Uint8Array(buffer, 16 * rows, rows),
+    timeLengths: new Uint8Array(buffer, 17 * rows, rows),
+    flags: new Uint8Array(buffer, 18 * rows, rows),
+  };
+  if (owner !== undefined && rows <= KEPT_ROWS_MAX) keptColumns.set(owner, columns);
+  return columns;
 }
 
 /** Whether this byte could start a Docker or CRI row. */

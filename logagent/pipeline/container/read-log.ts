@@ -46,10 +46,15 @@ export function readLog(input: LogInput, rules: LogRules): ReadLog {
 }
 
 function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
-  const { position, flush, starts } = input;
+  const { bytes, base, from, format, position, flush, starts } = input;
   const { framing, timeouts, rowBytesMax, spreadBytesMax } = rules;
   const rows = findRows({
-    ...input,
+    bytes,
+    base,
+    from,
+    end: input.end,
+    format,
+    owner: starts.buffer,
     rest: restOf(position),
     final: flush.final,
     partialLine: flush.partialLine,
