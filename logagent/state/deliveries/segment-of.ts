@@ -1,6 +1,10 @@
 import { addToChecksum } from "../../../conf/fleet/segment.ts";
 import { type Delivery, topicsOf } from "../../outputs/output.ts";
+import { simdModule } from "../../pipeline/encode/simd/module.ts";
 import type { FileSegment } from "./segment-codec.ts";
+
+/** For fewer records, loading and calling WebAssembly costs more than it saves. */
+const SIMD_RECORDS_MIN = 64;
 
 /** Summarizes a delivery for the delivery log. Records before `loggedTo` are left out. */
 export function segmentOf(
@@ -14,15 +18,19 @@ export function segmentOf(
   const topics = topicsOf(delivery);
   const indexOfRoute = delivery.topics?.map((topic) => topics.indexOf(topic)) ?? [];
   const byTopic = topics.length > 1 ? topics.map((): [number, number] => [0, 0]) : undefined;
-  let checksum = 0;
-  for (let record = first; record < count; record++) {
-    const topicIndex = routes === undefined ? 0 : (indexOfRoute[routes[record]!] ?? 0);
-    const hash = addToChecksum(0, base + positions[record]!, topicIndex);
-    checksum = (checksum + hash) >>> 0;
-    const own = byTopic?.[topicIndex];
-    if (own === undefined) continue;
-    own[0] += 1;
-    own[1] = (own[1] + hash) >>> 0;
+  const isOneTopic = routes === undefined && byTopic === undefined;
+  let checksum = isOneTopic ? simdChecksum(base, positions.subarray(first, count)) : undefined;
+  if (checksum === undefined) {
+    checksum = 0;
+    for (let record = first; record < count; record++) {
+      const topicIndex = routes === undefined ? 0 : (indexOfRoute[routes[record]!] ?? 0);
+      const hash = addToChecksum(0, base + positions[record]!, topicIndex);
+      checksum = (checksum + hash) >>> 0;
+      const own = byTopic?.[topicIndex];
+      if (own === undefined) continue;
+      own[0] += 1;
+      own[1] = (own[1] + hash) >>> 0;
+    }
   }
   return {
     file: file.id,
@@ -39,4 +47,20 @@ export function segmentOf(
     rejected: 0,
     unknown: headers ? undefined : "no-headers",
   };
+}
+
+/**
+ * The checksum of records with one topic, or undefined if the caller must compute it. For raw lines, no other JavaScript
+ * runs for each line, and V8 only interprets during the agent's first second.
+ */
+function simdChecksum(base: number, positions: Uint32Array): number | undefined {
+  const simd = positions.length < SIMD_RECORDS_MIN ? undefined : simdModule();
+  if (simd === undefined) return undefined;
+  let sum = 0;
+  for (let first = 0; first < positions.length; first += simd.positions.length) {
+    const some = positions.subarray(first, first + simd.positions.length);
+    simd.positions.set(some);
+    sum = simd.exports.sumPositions(some.length, base, sum);
+  }
+  return sum >>> 0;
 }

@@ -6,7 +6,7 @@ import { checksum } from "../../../logagent/pipeline/encode/checksum.ts";
 import { simdModule } from "../../../logagent/pipeline/encode/simd/module.ts";
 import { returnSlot, SLOT_BYTES, takeSlot } from "../../../logagent/pipeline/encode/slots.ts";
 import { findLines } from "../../../logagent/pipeline/framing/find-lines.ts";
-import type { LineSpans } from "../../../logagent/pipeline/framing/types.ts";
+import { type LineSpans, PLAIN, type RuntimeStamps } from "../../../logagent/pipeline/framing/types.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 export const SEEDS = 300;
@@ -59,6 +59,7 @@ export function digestOfSeed(seed: number): string {
     to: base + found.to,
     parts: found.parts,
     ...pick({}, {}, { keys: Buffer.alloc(below(200), "k") }, { positions: starts.map((start) => start * 3) }),
+    ...pick({}, { stamps: stampsOf(found.count, below) }),
   };
   const file = {
     id: "abc",
@@ -82,6 +83,18 @@ export function digestOfSeed(seed: number): string {
   encoder.release();
   if (slot !== undefined) returnSlot(slot);
   return `${seed} ${hash.digest("hex")}`;
+}
+
+/** The columns of a container log. In some, lines are not in the runtime's format, or the timestamps lie far apart. */
+function stampsOf(count: number, below: (limit: number) => number): RuntimeStamps {
+  const [plainEvery = 1, step = 1] = [[3, 100, 1e9, 1e9][below(4)], [40, 200][below(2)]];
+  const streams = Uint8Array.from({ length: count }, () => (below(plainEvery) === 0 ? PLAIN : 1 + below(2)));
+  return {
+    bytes: Buffer.alloc(count * step, "2026-01-02T03:04:05.123456789+01:00"),
+    streams,
+    timeStarts: Uint32Array.from(streams, (_, record) => record * step),
+    timeLengths: streams.map((stream) => (stream === PLAIN ? 0 : 20 + below(16))),
+  };
 }
 
 if (import.meta.main) {

@@ -58,9 +58,8 @@ export class RecordBatchEncoder {
     const { spans } = delivery;
     const headers = new RecordHeaders(spans, { template, first });
     const delta = this.#timestampDelta(delivery.readAtMs);
-    const areUniform =
-      headers.areUniform && !Array.isArray(spans.keys) && spans.count - first >= RUN_LINES_MIN;
-    if (!areUniform || simdModule() === undefined)
+    const haveRuns = headers.haveRuns && !Array.isArray(spans.keys) && spans.count - first >= RUN_LINES_MIN;
+    if (!haveRuns || simdModule() === undefined)
       return this.#appendEach(spans, { headers, delta, first, end: spans.count });
 
     const front = Buffer.concat([NO_ATTRIBUTES, delta]);
@@ -73,8 +72,9 @@ export class RecordBatchEncoder {
       this.#appendEach(spans, { headers, delta, first: next, end: next + 1 }) > next
     ) {
       next += 1;
-      if (next === spans.count) break;
-      const run = { first: next, offsetDelta: this.#count, front, key, ...headers.layout };
+      const end = headers.runEnd(next, spans.count);
+      if (end - next < RUN_LINES_MIN - 1) continue;
+      const run = { first: next, end, offsetDelta: this.#count, front, key, ...headers.layout };
       const { lines, bytes } = encodeRecords(
         spans,
         run,

@@ -1,8 +1,15 @@
-import type { LineSpans, PartMark, RuntimeStamps } from "../../../pipeline/framing/types.ts";
+import type { Run } from "../../../pipeline/encode/encode-records.ts";
+import {
+  type LineSpans,
+  type PartMark,
+  type RuntimeStamps,
+  STREAM_NAMES,
+} from "../../../pipeline/framing/types.ts";
 import { copyBytes } from "../../batching/copy-bytes.ts";
 import { type HeaderTemplate, onlyPartHeader } from "./header-template.ts";
 
 const DIGIT_0 = 48;
+const STDOUT = STREAM_NAMES.indexOf("stdout");
 /** A header count of 0. */
 const NO_HEADERS = Buffer.alloc(1);
 const NOTHING = Buffer.alloc(0);
@@ -50,14 +57,26 @@ export class RecordHeaders {
     return this.#stamped.length + this.#timeLength + this.#prefix.length + this.#digits;
   }
 
-  /** Whether the records' headers differ only in the offset digits. If so, `moveTo` may skip records. */
-  get areUniform(): boolean {
-    return this.#parts.length === 0 && this.#stamps === undefined;
+  /** Whether records can be encoded in runs. If so, `moveTo` may skip records. */
+  get haveRuns(): boolean {
+    return this.#parts.length === 0;
   }
 
-  /** The current record's header prefix and digit count. Meaningful only if `areUniform`. */
-  get layout(): { readonly headers: Buffer; readonly digits: number } {
-    return { headers: this.#prefix, digits: this.#digits };
+  /** The end of the run that starts at `first`. In a container log, a line without a timestamp is in no run. */
+  runEnd(first: number, count: number): number {
+    const timeLengths = this.#stamps?.timeLengths;
+    if (timeLengths === undefined) return count;
+    const unstamped = timeLengths.subarray(first, count).indexOf(0);
+    return unstamped === -1 ? count : first + unstamped;
+  }
+
+  /** The headers of a run that follows the current record. */
+  get layout(): Pick<Run, "headers" | "digits" | "stamp"> {
+    const digits = this.#digits;
+    if (this.#stamps === undefined || this.#template === undefined)
+      return { headers: this.#prefix, digits, stamp: undefined };
+    const stamp = { headers: this.#template.stamped(STDOUT, 0), stamps: this.#stamps };
+    return { headers: this.#template.position(digits), digits, stamp };
   }
 
   /** Call once for each record, in order. */

@@ -1,7 +1,8 @@
-// AssemblyScript. Finds lines, encodes them as Kafka records, and folds bytes for CRC-32C. No state survives a call.
+// AssemblyScript. Finds lines, encodes them as Kafka records, and computes checksums. No state survives a call.
 
 export const INPUT_BYTES: u32 = 256 * 1024;
 export const OUTPUT_BYTES: u32 = 448 * 1024;
+export const TIMES_BYTES: u32 = 256 * 1024;
 export const TEMPLATE_BYTES: u32 = 16 * 1024;
 export const LINES_MAX: u32 = 4096;
 export const SLOT_BYTES: u32 = 1024 * 1024;
@@ -12,12 +13,20 @@ const SPARE: u32 = 64;
 export const STARTS: u32 = 1024;
 export const ENDS: u32 = STARTS + 4 * LINES_MAX;
 export const POSITIONS: u32 = ENDS + 4 * LINES_MAX;
-export const TEMPLATE: u32 = POSITIONS + 4 * LINES_MAX;
+export const TIME_STARTS: u32 = POSITIONS + 4 * LINES_MAX;
+export const TIME_LENGTHS: u32 = TIME_STARTS + 4 * LINES_MAX;
+export const STREAMS: u32 = TIME_LENGTHS + LINES_MAX;
+export const TEMPLATE: u32 = STREAMS + LINES_MAX;
 export const INPUT: u32 = TEMPLATE + TEMPLATE_BYTES + SPARE;
 export const OUTPUT: u32 = INPUT + INPUT_BYTES + SPARE;
-/** The slots are lent as chunks and batches. INPUT and OUTPUT are windows for copies of other buffers. */
-export const FIRST_SLOT: u32 = OUTPUT + OUTPUT_BYTES + SPARE;
+export const TIMES: u32 = OUTPUT + OUTPUT_BYTES + SPARE;
+/** The slots are lent as chunks and batches. INPUT, OUTPUT and TIMES are windows for copies of other buffers. */
+export const FIRST_SLOT: u32 = TIMES + TIMES_BYTES + SPARE;
 export const SLOT_STEP: u32 = SLOT_BYTES + SPARE;
+
+const STDERR: u8 = 2;
+/** "derr" as a little-endian word. */
+const DERR: u32 = 0x72726564;
 
 /** The second result of the last call: the bytes that `scan` consumed or `encode` wrote. */
 export let bytesDone: u32 = 0;
@@ -53,15 +62,18 @@ export function scan(input: u32, origin: u32, length: u32, linesMax: u32, lineBy
  * Encodes up to `lines` records into `output`, and returns their count. It stops before a line that is not entirely
  * in `input`, that does not fit into `room`, or whose position needs more digits.
  *
- *     length · front · offset delta · key · value length · value · headers · digits of `base` + position
+ *     length · front · offset delta · key · value length · value · [stamp · time] · headers · digits of `base` + position
  *
- * TEMPLATE holds the concatenation of front, key and headers.
+ * TEMPLATE holds the concatenation of front, key, stamp and headers. Only container logs have a stamp, which ends with
+ * the `stream` header of stdout and the key of `time`. Their timestamps must be in `times`, like the lines in `input`.
  */
 export function encode(
   input: u32, origin: u32, inputBytes: u32, lines: u32, output: u32, room: u32, firstOffsetDelta: u32,
   frontBytes: u32, keyBytes: u32, headersBytes: u32, digits: u32, base: f64,
+  stampBytes: u32, times: u32, timesOrigin: u32, timesBytes: u32,
 ): u32 {
-  const fixedBytes = frontBytes + keyBytes + headersBytes + digits;
+  const fixedBytes = frontBytes + keyBytes + stampBytes + headersBytes + digits;
+  const stamp = TEMPLATE + frontBytes + keyBytes;
   let positionsEnd: u64 = digits == 0 ? u64.MAX_VALUE : 1;
   for (let digit: u32 = 0; digit < digits; digit += 1) positionsEnd *= 10;
 
@@ -72,8 +84,15 @@ export function encode(
     const end = load<u32>(ENDS + 4 * line);
     const position = <u64>(<i64>base + load<u32>(POSITIONS + 4 * line));
     if (start < origin || end - origin > inputBytes || position >= positionsEnd) break;
+    let time: u32 = 0;
+    let timeBytes: u32 = 0;
+    if (stampBytes > 0) {
+      time = load<u32>(TIME_STARTS + 4 * line);
+      timeBytes = load<u8>(TIME_LENGTHS + line);
+      if (time < timesOrigin || time + timeBytes - timesOrigin > timesBytes) break;
+    }
     const valueBytes = end - start;
-    const length = fixedBytes + varintBytes(firstOffsetDelta + line) + varintBytes(valueBytes) + valueBytes;
+    const length = fixedBytes + timeBytes + varintBytes(firstOffsetDelta + line) + varintBytes(valueBytes) + valueBytes;
     if (out + varintBytes(length) + length > output + room) break;
 
     out = writeVarint(out, length);
@@ -82,10 +101,28 @@ export function encode(
     out = copy(out, TEMPLATE + frontBytes, keyBytes);
     out = writeVarint(out, valueBytes);
     out = copy(out, input + start - origin, valueBytes);
-    out = copy(out, TEMPLATE + frontBytes + keyBytes, headersBytes);
+    if (stampBytes > 0) {
+      out = copy(out, stamp, stampBytes);
+      // The stamp ends with "dout", the key "time" with its length, and one byte for the length of the timestamp.
+      if (load<u8>(STREAMS + line) == STDERR) store<u32>(out - 10, DERR);
+      store<u8>(out - 1, timeBytes << 1);
+      out = copy(out, times + time - timesOrigin, timeBytes);
+    }
+    out = copy(out, stamp + stampBytes, headersBytes);
     out = writeDigits(out, position, digits);
   }
   return done(line, out - output);
+}
+
+/** Adds the hashes of the first `count` POSITIONS to `sum`, as `addToChecksum` in conf/fleet/segment.ts does for topic 0. */
+export function sumPositions(count: u32, base: u32, sum: u32): u32 {
+  for (let line: u32 = 0; line < count; line += 1) {
+    let hash = base + load<u32>(POSITIONS + 4 * line);
+    hash = (hash ^ (hash >> 16)) * 0x85ebca6b;
+    hash = (hash ^ (hash >> 13)) * 0xc2b2ae35;
+    sum += hash ^ (hash >> 16);
+  }
+  return sum;
 }
 
 // The CRC-32C polynomial divides x^5321 + x^3574 + x^2491 + 1, and so also that polynomial in x^8. Removing a byte and

@@ -5,11 +5,16 @@ type Constant =
   | "INPUT_BYTES"
   | "OUTPUT"
   | "OUTPUT_BYTES"
+  | "TIMES"
+  | "TIMES_BYTES"
   | "TEMPLATE"
   | "TEMPLATE_BYTES"
   | "STARTS"
   | "ENDS"
   | "POSITIONS"
+  | "TIME_STARTS"
+  | "TIME_LENGTHS"
+  | "STREAMS"
   | "LINES_MAX"
   | "SLOTS"
   | "SLOT_BYTES"
@@ -33,14 +38,20 @@ interface Exports extends Record<Constant | "bytesDone", { readonly value: numbe
     headersBytes: number,
     digits: number,
     base: number,
+    stampBytes: number,
+    times: number,
+    timesOrigin: number,
+    timesBytes: number,
   ): number;
+  sumPositions(count: number, base: number, sum: number): number;
   fold(input: number, length: number, register: number): number;
 }
 
 /** The instance of lines.as, with a view of each region of its memory. The memory never grows. */
 export interface SimdModule
-  extends Record<"input" | "output" | "template", Buffer>,
-    Record<"starts" | "ends" | "positions", Uint32Array> {
+  extends Record<"input" | "output" | "times" | "template", Buffer>,
+    Record<"starts" | "ends" | "positions" | "timeStarts", Uint32Array>,
+    Record<"timeLengths" | "streams", Uint8Array> {
   readonly exports: Exports;
   readonly slots: readonly Buffer[];
   /** Whether `bytes` is a view of the module's memory. If so, its `byteOffset` is its address. */
@@ -61,15 +72,14 @@ export function simdModule(): SimdModule | undefined {
   return loaded.module;
 }
 
-/** Returns [from, to) inside the module's memory: in place if possible, or else as much as fits into the input window. */
+/** Returns [from, to) inside the module's memory: in place if possible, or else as much as fits into the window. */
 export function placeInModule(
   simd: SimdModule,
   bytes: Buffer,
   [from, to]: readonly [number, number],
+  window: Buffer = simd.input,
 ): Buffer {
-  return simd.holds(bytes)
-    ? bytes.subarray(from, to)
-    : simd.input.subarray(0, bytes.copy(simd.input, 0, from, to));
+  return simd.holds(bytes) ? bytes.subarray(from, to) : window.subarray(0, bytes.copy(window, 0, from, to));
 }
 
 function load(): SimdModule | undefined {
@@ -83,9 +93,11 @@ function load(): SimdModule | undefined {
   // WebAssembly is always little-endian, but typed arrays use the host's byte order.
   if (new Uint8Array(Uint16Array.of(1).buffer)[0] !== 1) return undefined;
   const { buffer } = exports.memory;
-  const bytes = (area: "INPUT" | "OUTPUT" | "TEMPLATE") =>
+  const bytes = (area: "INPUT" | "OUTPUT" | "TIMES" | "TEMPLATE") =>
     Buffer.from(buffer, exports[area].value, exports[`${area}_BYTES`].value);
   const numbers = (area: Constant) => new Uint32Array(buffer, exports[area].value, exports.LINES_MAX.value);
+  const smallNumbers = (area: Constant) =>
+    new Uint8Array(buffer, exports[area].value, exports.LINES_MAX.value);
   return {
     exports,
     slots: Array.from({ length: exports.SLOTS.value }, (_, slot) =>
@@ -98,9 +110,13 @@ function load(): SimdModule | undefined {
     holds: (some) => some.buffer === buffer,
     input: bytes("INPUT"),
     output: bytes("OUTPUT"),
+    times: bytes("TIMES"),
     template: bytes("TEMPLATE"),
     starts: numbers("STARTS"),
     ends: numbers("ENDS"),
     positions: numbers("POSITIONS"),
+    timeStarts: numbers("TIME_STARTS"),
+    timeLengths: smallNumbers("TIME_LENGTHS"),
+    streams: smallNumbers("STREAMS"),
   };
 }
