@@ -117,15 +117,15 @@ export const NEEDED_OPS: Readonly<Record<string, Operation["op"]>> = {
 
 /** The search for a fault begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
 export const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "hashes that are forgotten at a restart": 66,
-  "a successor that ships before its turn": 138,
-  "a deleted file that gives way before it is read": 47,
-  "unread bytes that are seen and forgotten": 723,
-  "an id that is used before it is on disk": 184,
-  "a file that is not held because it can't be read": 834,
-  "a copy-up that is taken for a new file": 256,
-  "noise that is not passed over": 62,
-  "preallocated zeros that count as written": 44,
+  "hashes that are forgotten at a restart": 68,
+  "a successor that ships before its turn": 153,
+  "a deleted file that gives way before it is read": 77,
+  "unread bytes that are seen and forgotten": 1083,
+  "an id that is used before it is on disk": 303,
+  "a file that is not held because it can't be read": 890,
+  "a copy-up that is taken for a new file": 329,
+  "noise that is not passed over": 70,
+  "preallocated zeros that count as written": 48,
 };
 
 /** Changes each event on its way to the state machine. */

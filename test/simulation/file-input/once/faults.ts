@@ -22,7 +22,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       }),
   },
   "a position that runs ahead of its lines": {
-    seed: 374,
+    seed: 407,
     switchOn(mock) {
       const { checkpointAt } = AckTracker.prototype;
       mock.method(AckTracker.prototype, "checkpointAt", function (this: AckTracker) {
@@ -60,15 +60,15 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
     },
   },
   "a task that outlives its session": {
-    seed: 54,
+    seed: 55,
     switchOn: (mock) => mock.method(SessionTask.prototype, "leave", async () => undefined),
   },
   "lines that are committed after their task has ended": {
-    seed: 126,
+    seed: 186,
     switchOn: (mock) => mock.method(SessionSink.prototype, "abandon", () => undefined),
   },
   "a removed record that comes back from the topic": {
-    seed: 323,
+    seed: 396,
     switchOn: (mock) => mock.method(Tombstones.prototype, "add", () => undefined),
   },
 };
