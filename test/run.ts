@@ -30,6 +30,13 @@ const CONCURRENCY = Math.max(2, os.availableParallelism()) + 2;
 const TEST_TIMEOUT_MS = 300_000;
 /** kafkajs sets negative timeouts. */
 const NODE_FLAGS = ["--disable-warning=TimeoutNegativeWarning"];
+const TEST_FILE_FLAGS = [
+  ...NODE_FLAGS,
+  // No core is free for the collector's helper threads, which then only wait for each other.
+  "--single-threaded-gc",
+  `--import=${import.meta.resolve("./support/runner/untracked-promises.ts")}`,
+  `--import=${import.meta.resolve("./support/runner/exit-watchdog.ts")}`,
+];
 
 process.env.NODE_COMPILE_CACHE ??= path.join(root, ".cache", "compiled");
 try {
@@ -114,7 +121,7 @@ async function runTestFiles(suites: readonly Selection[]): Promise<boolean> {
     cwd: root,
     concurrency: CONCURRENCY,
     timeout: TEST_TIMEOUT_MS,
-    execArgv: [...NODE_FLAGS, `--import=${import.meta.resolve("./support/runner/exit-watchdog.ts")}`],
+    execArgv: TEST_FILE_FLAGS,
     ...(suites.some(({ hasSharedKafka }) => hasSharedKafka) && {
       globalSetupPath: path.join(import.meta.dirname, "support/runner/shared-kafka.ts"),
     }),

@@ -23,9 +23,9 @@ const SCRIPTS = [
   "zero.txt",
 ];
 
-suite("etcd-io/raft's confchange scripts", async () => {
-  const folder = path.join(await ensureRaftScripts(), "confchange", "testdata");
+const folder = path.join(await ensureRaftScripts(), "confchange", "testdata");
 
+suite("etcd-io/raft's confchange scripts", () => {
   test("are all listed", () => assert.deepEqual(readdirSync(folder).sort(), SCRIPTS));
 
   for (const script of SCRIPTS) {

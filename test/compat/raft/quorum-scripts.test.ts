@@ -10,9 +10,9 @@ import { describeAcked, describeIndex } from "./describe.ts";
 const RESULTS = { won: "VoteWon", lost: "VoteLost", pending: "VotePending" };
 const SCRIPTS = ["joint_commit.txt", "joint_vote.txt", "majority_commit.txt", "majority_vote.txt"];
 
-suite("etcd-io/raft's quorum scripts", async () => {
-  const folder = path.join(await ensureRaftScripts(), "quorum", "testdata");
+const folder = path.join(await ensureRaftScripts(), "quorum", "testdata");
 
+suite("etcd-io/raft's quorum scripts", () => {
   test("are all listed", () => assert.deepEqual(readdirSync(folder).sort(), SCRIPTS));
 
   for (const script of SCRIPTS) {
