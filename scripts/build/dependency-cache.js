@@ -33,8 +33,7 @@ export class DependencyError extends Error {
 }
 
 /**
- * Builds a dependency unless it is cached. It is built in a temporary folder and renamed, so a cached dependency is
- * always complete. If two processes race, the loser discards its copy.
+ * Builds a dependency unless it is cached.
  *
  * @param {string} name
  * @param {string} recipe the folder of its input files; changing them triggers a rebuild
@@ -43,17 +42,28 @@ export class DependencyError extends Error {
  */
 export async function ensureDependency(name, recipe, make) {
   const folder = await dependencyFolder(name, recipe);
-  if (existsSync(folder)) return folder;
+  await ensureFolder(folder, (target) => withDependencyError(name, () => make(target)));
+  return folder;
+}
+
+/**
+ * Creates `folder` unless it exists. `make` fills a temporary folder, which is then renamed, so `folder` is always
+ * complete. If two processes race, the loser discards its copy.
+ *
+ * @param {string} folder
+ * @param {(target: string) => Promise<void>} make
+ */
+export async function ensureFolder(folder, make) {
+  if (existsSync(folder)) return;
   await mkdir(path.dirname(folder), { recursive: true });
   const target = await mkdtemp(`${folder}.making-`);
   try {
-    await withDependencyError(name, () => make(target));
+    await make(target);
     await rename(target, folder);
   } catch (error) {
     await rm(target, { recursive: true, force: true });
     if (!existsSync(folder)) throw error;
   }
-  return folder;
 }
 
 /**

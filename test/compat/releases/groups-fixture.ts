@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
-import { root } from "../../../scripts/build/dependency-cache.js";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { Scrape } from "../../support/etcd/scrape.ts";
 import {
   eventually,
   freePort,
+  PROGRAMS,
   type RunningProcess,
   runBin,
   startProcess,
@@ -37,7 +37,7 @@ export class Server implements AsyncDisposable {
   }
 
   /** `project` is the folder of the version to run. */
-  async start(project = root): Promise<void> {
+  async start(project = PROGRAMS): Promise<void> {
     await this.stop();
     this.#http = `127.0.0.1:${await freePort()}`;
     const own = {
