@@ -1,5 +1,6 @@
 import { ensureChromium } from "./support/deps/chromium.js";
 import { ensureJournalTools } from "./support/deps/journal-tools.js";
+import { ensureKustomize } from "./support/deps/kustomize.ts";
 import {
   ensureEtcd,
   ensureKafka,
@@ -34,7 +35,7 @@ export const SUITES = {
   simulation: ONLY_NPM,
   packaging: {
     tools: ["git clone", "go", "java", "mvn", "python3", "apt-get", "ip", "namespaces", "subuid"],
-    downloads: [ensureKafka, promtoolProgram],
+    downloads: [ensureKafka, ensureKustomize, promtoolProgram],
   },
   e2e: {
     tools: ["java", "mvn", "go", "cc", "python3", "openssl", "apt-get", "ip", "namespaces"],

@@ -1,12 +1,12 @@
 /** The suites share one file, because building the image and starting Kafka take longer than the tests. */
 import { after, before, suite } from "node:test";
+import { ensureKustomize } from "../../support/deps/kustomize.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
 import { startKafka } from "../../support/kafka/broker.ts";
 import { inNamespace } from "../../support/namespace.ts";
 import { BROKER, type Harness } from "./checks.ts";
 import { ensureBase, runBuildStage, runLastStage } from "./image.ts";
 import { testImage } from "./image-suite.ts";
-import { ensureKustomize } from "./manifests.ts";
 import { BRIDGE_ADDRESS, Network } from "./network.ts";
 import { testPods } from "./pods-suite.ts";
 

@@ -2,13 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { parseAllDocuments } from "yaml";
-import {
-  DependencyError,
-  ensureDependency,
-  GO_BUILD,
-  onPath,
-} from "../../../scripts/build/dependency-cache.js";
-import { runWithProgress } from "../../../scripts/build/progress.js";
+import { ensureKustomize } from "../../support/deps/kustomize.ts";
 import { run, temporaryFolder } from "../../support/process.ts";
 import { read, root } from "../deploy/deployed-files.ts";
 
@@ -114,25 +108,4 @@ async function outputOf(program: string, args: readonly string[]): Promise<strin
   const { code, stdout, stderr } = await run(program, args);
   assert.equal(code, 0, stderr);
   return stdout;
-}
-
-export async function ensureKustomize(): Promise<string> {
-  const recipe = path.join(root, "test/support/deps/recipes/kustomize");
-  const folder = await ensureDependency("kustomize", recipe, (target) => {
-    if (!onPath("go"))
-      throw new DependencyError(
-        "kustomize cannot be built: go is not on the PATH. Install Go 1.24 or newer.",
-      );
-    const args = [
-      ...GO_BUILD.args,
-      "-o",
-      path.join(target, "kustomize"),
-      "sigs.k8s.io/kustomize/kustomize/v5",
-    ];
-    return runWithProgress("kustomize: building it with Go", "go", args, {
-      cwd: recipe,
-      env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" },
-    });
-  });
-  return path.join(folder, "kustomize");
 }

@@ -36,7 +36,7 @@ export function ensureNodePackages(recipe) {
 export function ensurePythonPackages(recipe) {
   return ensureWith(["python3"], recipe, (title, target) => {
     const requirements = path.join(recipe, "requirements.txt");
-    const args = ["-m", "pip", "install", "--quiet", "--require-hashes", "--target", target];
+    const args = ["-m", "pip", "install", "--quiet", "--require-hashes", "--no-compile", "--target", target];
     return runWithProgress(title, "python3", [...args, "--requirement", requirements]);
   });
 }
