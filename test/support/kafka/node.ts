@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, writeFileSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { KafkaDistribution } from "../deps/programs.js";
 import { type RunningProcess, run, startProcess } from "../process.ts";
@@ -40,7 +41,7 @@ export async function startKafkaNode(node: KafkaNode): Promise<RunningProcess> {
   writeProperties(file, { "log.dirs": data, ...node.settings });
   started += 1;
   const named = { ...node, container: `logagent-kafka-${process.pid}-${started}` };
-  if (!existsSync(path.join(data, "meta.properties"))) await format(named, file);
+  if (!existsSync(path.join(data, "meta.properties"))) await format(named, { file, data });
   return startProcess(...command(named, SERVER_CLASS, [file]), {
     readyLine: "Kafka Server started",
     readyTimeoutMs: READY_TIMEOUT_MS,
@@ -68,12 +69,31 @@ interface NamedNode extends KafkaNode {
   readonly container: string;
 }
 
-async function format(node: NamedNode, file: string): Promise<void> {
-  const args = ["format", `--cluster-id=${node.clusterId ?? CLUSTER_ID_DEFAULT}`, "--config", file];
+/**
+ * Kafka's storage tool writes the node's identity, and the cluster's first metadata records. Those depend only on the
+ * release, so they are kept next to its jars, which saves later nodes a JVM start.
+ */
+async function format(node: NamedNode, { file, data }: { file: string; data: string }): Promise<void> {
+  const clusterId = node.clusterId ?? CLUSTER_ID_DEFAULT;
+  const bootstrap = path.join(data, "bootstrap.checkpoint");
+  const kept = node.distribution.kind === "jars" ? `${node.distribution.folder}.bootstrap` : undefined;
+  if (kept !== undefined && existsSync(kept)) {
+    mkdirSync(data, { recursive: true });
+    copyFileSync(kept, bootstrap);
+    // The node adds its `directory.id` when it starts.
+    const identity = { version: "1", "cluster.id": clusterId, "node.id": node.settings["node.id"] ?? "" };
+    writeProperties(path.join(data, "meta.properties"), identity);
+    return;
+  }
+  const args = ["format", `--cluster-id=${clusterId}`, "--config", file];
   const { code, stdout, stderr } = await run(...command(node, "kafka.tools.StorageTool", args), {
     timeoutMs: READY_TIMEOUT_MS,
   });
   if (code !== 0) throw new Error(`Kafka's storage cannot be formatted: code ${code}\n${stdout}${stderr}`);
+  if (kept === undefined) return;
+  const temporary = `${kept}.making-${randomUUID()}`;
+  copyFileSync(bootstrap, temporary);
+  renameSync(temporary, kept);
 }
 
 function command(node: NamedNode, main: string, args: readonly string[]): [string, string[]] {
