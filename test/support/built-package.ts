@@ -1,4 +1,4 @@
-import { symlinkSync } from "node:fs";
+import { copyFileSync, mkdirSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { packageVersion } from "../../base/version.ts";
 import { bundleCommand } from "../../scripts/package/bundle.ts";
@@ -41,13 +41,15 @@ export async function builtPackage(): Promise<string> {
   }
   // The bin.js files are CommonJS like the launcher, regardless of any package.json in a parent folder.
   writeFiles([{ path: "package.json", content: '{ "type": "commonjs" }\n', mode: 0o644 }], folder);
+  copyFileSync(path.join(import.meta.dirname, "runner/code-cache.cjs"), path.join(folder, "code-cache.cjs"));
+  mkdirSync(path.join(folder, "code-cache"));
   return folder;
 }
 
 function binScript(name: ProgramName, command: CommandName): PackageFile {
   return {
     path: `${SOURCES[command]}/bin.js`,
-    content: `#!/usr/bin/env node\nprocess.argv.splice(2, 0, "${command}");\nrequire("../usr/lib/${name}/launch.cjs");\n`,
+    content: `#!/usr/bin/env node\nrequire("../code-cache.cjs");\nprocess.argv.splice(2, 0, "${command}");\nrequire("../usr/lib/${name}/launch.cjs");\n`,
     mode: 0o755,
   };
 }

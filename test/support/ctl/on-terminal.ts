@@ -1,5 +1,4 @@
-import path from "node:path";
-import { type RunOptions, run } from "../process.ts";
+import { binOf, type RunOptions, run } from "../process.ts";
 
 export interface TerminalResult {
   /** As a shell reports it: 128 plus the signal number if a signal ended the process. */
@@ -41,10 +40,7 @@ export function logctlOnTerminal(
   args: readonly string[],
   ...turns: readonly Turn[]
 ): Promise<TerminalResult> {
-  return onTerminal(
-    [process.execPath, path.resolve(import.meta.dirname, "../../../ctl/bin.js"), ...args],
-    turns,
-  );
+  return onTerminal([process.execPath, binOf("logctl"), ...args], turns);
 }
 
 /** Like {@link logctlOnTerminal}, for any command. */
