@@ -23,6 +23,9 @@ const READY_TIMEOUT_MS = 30_000;
 const STOP_TIMEOUT_MS = 15_000;
 const RUN_TIMEOUT_MS = 60_000;
 const POLL_MS = 15;
+const RETRY_MS_MIN = 25;
+/** Some assertions advance a manual clock, and need many attempts. */
+const ATTEMPTS_MIN = 400;
 const LINES_SHOWN = 40;
 
 export interface Exit {
@@ -189,7 +192,8 @@ export function temporaryFolder(name = "test"): string {
 const temporaryFolders: string[] = [];
 
 /**
- * Retries an assertion until it passes. Use it instead of sleeping.
+ * Retries an assertion until it passes. Use it instead of sleeping. With a long timeout it backs off, so give
+ * `intervalMs` to catch a brief state.
  *
  * @throws the assertion's last error, on timeout
  */
@@ -197,16 +201,28 @@ export async function eventually<T>(
   assertion: () => T | Promise<T>,
   options: { readonly timeoutMs?: number; readonly intervalMs?: number } = {},
 ): Promise<T> {
-  const { timeoutMs = 10_000, intervalMs = 25 } = options;
-  const deadline = performance.now() + timeoutMs;
+  const { timeoutMs = 10_000, intervalMs } = options;
+  const startMs = performance.now();
+  const deadline = startMs + timeoutMs;
   for (;;) {
     try {
       return await assertion();
     } catch (error) {
       if (performance.now() >= deadline) throw error;
     }
-    await sleep(intervalMs);
+    await sleep(intervalMs ?? backoffMs({ waitedMs: performance.now() - startMs, timeoutMs }));
   }
+}
+
+/** A tenth of the wait so far. Each attempt costs CPU in the test, and often in the program that it waits for. */
+function backoffMs({
+  waitedMs,
+  timeoutMs,
+}: {
+  readonly waitedMs: number;
+  readonly timeoutMs: number;
+}): number {
+  return Math.max(RETRY_MS_MIN, Math.min(waitedMs / 10, timeoutMs / ATTEMPTS_MIN));
 }
 
 class ChildHandle implements RunningProcess {
