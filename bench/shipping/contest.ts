@@ -16,6 +16,7 @@ const QUICK_PEER_SECONDS = 2;
 
 const METRICS = {
   millionsPerCpuSecond: { unit: "M lines per CPU second", better: "more" },
+  millionsPerSecond: { unit: "M lines per second", better: "more" },
   peakMb: { unit: "MB", better: "less" },
   storedBytesPerLine: { unit: "bytes per line", better: "less" },
 } as const;
@@ -34,6 +35,8 @@ interface Contestants<Ours extends string, Peer extends string> {
 export interface Contest extends AsyncDisposable {
   /** Where to write the file. */
   readonly logPath: string;
+  /** Returns another version of our agent with these entry fields, to run as a peer. */
+  otherAgent(command: readonly [string, ...string[]], fields: object): Shipper;
   run<Ours extends string, Peer extends string>(
     log: LogFile,
     contestants: Contestants<Ours, Peer>,
@@ -65,6 +68,7 @@ export async function startContest(context: BenchContext): Promise<Contest> {
   const started = starting.move();
   return {
     logPath: join(folder, "a.log"),
+    otherAgent: (command, fields) => ourAgent({ command, endpoint }, fields),
     run(log, { ours, agentConfig, peers, isWholeFile }) {
       const peerSeconds = context.isQuick ? QUICK_PEER_SECONDS : PEER_SECONDS;
       const turn = (shipper: Shipper, secondsMax: number) => () => {
