@@ -47,7 +47,8 @@ export async function withCompressed<Result>(
     return take(await inPool.add(() => library.compress(bytes)));
   }
   const { codec, contexts } = poolOf(name, level);
-  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota()) return take(codec.compressSync(bytes));
+  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota())
+    return take(codec === CODECS.zstd ? inlineZstd.compress(bytes) : codec.compressSync(bytes));
   const inline = codec === CODECS.zstd && bytes.length > SYNC_BYTES_MAX ? inlineZstd : undefined;
   const observeAndTake = (compressed: Buffer) => {
     inline?.observe(bytes, compressed);

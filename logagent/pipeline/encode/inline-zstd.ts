@@ -15,8 +15,8 @@ interface Internals {
 }
 
 /**
- * Compresses repetitive batches, such as JSON records with pod metadata, on the main thread at the default level. For them,
- * the handoff to the thread pool and the other core's cache misses cost nearly as much as the compression.
+ * Compresses small batches, and repetitive ones such as JSON records with pod metadata, on the main thread at the default
+ * level. For them, a new context, or the handoff to the thread pool, costs nearly as much as the compression.
  */
 export class InlineZstd {
   readonly #inputBytesMax: number;

@@ -163,6 +163,12 @@ test("InlineZstd makes the same frames as the public API, in one reused buffer",
   assert.equal(used.size, 1);
 });
 
+test("small zstd batches share one output buffer", async () => {
+  await nextTurn();
+  const outputOf = (bytes: Buffer) => withCompressed(bytes, { name: "zstd" }, ({ buffer }) => buffer);
+  assert.equal(await outputOf(randomBytes(50_000)), await outputOf(randomBytes(20_000)));
+});
+
 test("InlineZstd recovers from an output that exceeds its buffer", async () => {
   const zstd = new InlineZstd({ inputBytesMax: 1000 });
   for (const bytes of [randomBytes(5000), randomBytes(500)])
