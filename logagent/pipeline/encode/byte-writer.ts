@@ -96,6 +96,14 @@ export class ByteWriter implements ByteSource {
     this.length += bytes.length;
   }
 
+  /** Writes the first `length` bytes of little-endian words. For short constants, this is faster than a copy. */
+  words(words: readonly number[], length: number): void {
+    this.reserve(length);
+    const { view, length: at } = this;
+    for (let i = 0; i < words.length; i++) view.setInt32(at + 4 * i, words[i]!, true);
+    this.length = at + length;
+  }
+
   /** In UTF-8. */
   text(text: string): void {
     // A UTF-16 code unit takes at most three bytes in UTF-8.
@@ -147,6 +155,13 @@ export class ByteWriter implements ByteSource {
       this.reserve(end - i + ESCAPE_BYTES_MAX);
       const target = this.view;
       let at = this.length;
+      for (; i + 8 <= end; i += 8, at += 8) {
+        const first = view.getInt32(i, true);
+        const second = view.getInt32(i + 4, true);
+        if (specialBytes(first) | specialBytes(second)) break;
+        target.setInt32(at, first, true);
+        target.setInt32(at + 4, second, true);
+      }
       for (; i < wordsEnd; i += 4, at += 4) {
         const word = view.getInt32(i, true);
         target.setInt32(at, word, true);
@@ -213,6 +228,14 @@ export class ByteWriter implements ByteSource {
 export function specialBytes(word: number): number {
   // The XOR turns a quote into a space, and keeps control characters below that.
   return (((word ^ 0x0202_0202) - 0x2121_2121) | ((word ^ 0x5c5c_5c5c) - 0x0101_0101) | word) & HIGH_BITS;
+}
+
+/** The bytes as little-endian words. The last one is padded with zeros. */
+export function wordsOf(bytes: Uint8Array): readonly number[] {
+  const words: number[] = [];
+  for (let at = 0; at < bytes.length; at++)
+    words[at >> 2] = (words[at >> 2] ?? 0) | (bytes[at]! << (8 * (at & 3)));
+  return words;
 }
 
 /** The index of the first byte of a little-endian word that has a bit set. */

@@ -57,6 +57,15 @@ const NO_ATTRIBUTES: NamedAttributes = {};
 /** The variant, with the names of a message's attributes or of a container's metadata. */
 type TemplateKey = number | string;
 
+/** The templates of one shape, and the one that was used last. A log's lines mostly alternate between a few shapes. */
+interface ShapeTemplates {
+  readonly shape: Shape | undefined;
+  readonly byKey: Map<TemplateKey, Template>;
+  key: TemplateKey;
+  metadata: RecordOrigin["metadata"];
+  template: Template;
+}
+
 /** Serializes records as single-line JSON, with a cached {@link Template} for each combination of members. */
 export class JsonEncoder {
   readonly #entry: Entry;
@@ -66,17 +75,10 @@ export class JsonEncoder {
   readonly #messageInput: "journal" | "syslog";
   readonly #metadataNames: MetadataNames;
   readonly #derived: Derived = { object: undefined, attributes: NO_ATTRIBUTES };
-  /** By the shape of the parsed fields, or by the encoder itself if there are none, and then by {@link templateKey}. */
-  #templates = new WeakMap<Shape | JsonEncoder, Map<TemplateKey, Template>>();
+  /** By the shape of the parsed fields, or by the encoder itself if there are none. */
+  #templates = new WeakMap<Shape | JsonEncoder, ShapeTemplates>();
   #cachedBytes = 0;
-  #last:
-    | {
-        readonly shape: Shape | undefined;
-        readonly key: TemplateKey;
-        readonly metadata: RecordOrigin["metadata"];
-        readonly template: Template;
-      }
-    | undefined;
+  #last: ShapeTemplates | undefined;
   #readAt: { readonly origin: RecordOrigin; readonly instant: Instant | undefined } | undefined;
 
   constructor(entry: Entry, meter: Meter) {
@@ -124,12 +126,12 @@ export class JsonEncoder {
     const variant = this.#variantOf(record);
     const shape = record.fields?.shape;
     const key = variant & IS_MESSAGE ? templateKey(variant, this.#derived.attributes) : variant;
-    const { metadata } = record.origin;
-    if (this.#last?.key !== key || this.#last.shape !== shape || this.#last.metadata !== metadata) {
-      const fullKey = metadata === undefined ? key : `${key} ${this.#metadataNames.keyOf(record.origin)}`;
-      this.#last = { shape, key, metadata, template: this.#templateFor(record, variant, fullKey) };
-    }
-    this.#last.template.write(out, record, this.#derived);
+    let known = this.#last;
+    if (known === undefined || known.shape !== shape) known = this.#templates.get(shape ?? this);
+    if (known?.key !== key || known.metadata !== record.origin.metadata)
+      known = this.#select(record, variant, key, known);
+    this.#last = known;
+    known.template.write(out, record, this.#derived);
     this.#derived.object = undefined;
   }
 
@@ -177,20 +179,34 @@ export class JsonEncoder {
     return fits && json.isReadable(JSON_DEPTH_MAX);
   }
 
-  #templateFor({ fields, origin }: LogRecord, variant: number, key: TemplateKey): Template {
+  /** Makes the record's template the last one of its shape, whose templates are `known`. */
+  #select(
+    { fields, origin }: LogRecord,
+    variant: number,
+    key: TemplateKey,
+    known: ShapeTemplates | undefined,
+  ): ShapeTemplates {
     const shape = fields?.shape;
-    const known = this.#templates.get(shape ?? this)?.get(key);
-    if (known !== undefined) return known;
+    const { metadata } = origin;
+    const fullKey = metadata === undefined ? key : `${key} ${this.#metadataNames.keyOf(origin)}`;
+    let template = known?.byKey.get(fullKey);
+    if (known !== undefined && template !== undefined) {
+      known.key = key;
+      known.metadata = metadata;
+      known.template = template;
+      return known;
+    }
     this.#meter.spend((shape?.index ?? 0) * STEPS_PER_MEMBER + STEPS_PER_MEMBER);
-    const template = new Template(this.#piecesOf(shape, variant, origin), origin);
+    template = new Template(this.#piecesOf(shape, variant, origin), origin);
     this.#cachedBytes += template.memoryBytes;
     if (this.#cachedBytes > CACHED_BYTES_MAX) {
       this.#templates = new WeakMap();
       this.#cachedBytes = template.memoryBytes;
     }
-    const byKey = this.#templates.get(shape ?? this) ?? new Map<TemplateKey, Template>();
-    this.#templates.set(shape ?? this, byKey.set(key, template));
-    return template;
+    const byKey = this.#templates.get(shape ?? this)?.byKey ?? new Map<TemplateKey, Template>();
+    const templates = { shape, byKey: byKey.set(fullKey, template), key, metadata, template };
+    this.#templates.set(shape ?? this, templates);
+    return templates;
   }
 
   #piecesOf(shape: Shape | undefined, variant: number, origin: RecordOrigin): readonly Piece[] {

@@ -1,10 +1,11 @@
-import { ByteWriter } from "../../encode/byte-writer.ts";
+import { ByteWriter, wordsOf } from "../../encode/byte-writer.ts";
 import type { JsonLine } from "../json-line.ts";
 import type { LogRecord, RecordOrigin } from "../log-record.ts";
 
 const PIECE_BYTES = 96;
-/** From this size on, copying a whole view is faster than copying a range. Pod metadata makes gaps of hundreds of bytes. */
-const VIEW_BYTES_MIN = 32;
+/** From this size on, a native copy is faster than writing words. Pod metadata makes gaps of hundreds of bytes. */
+const NATIVE_COPY_BYTES_MIN = 64;
+const NO_BYTES = Buffer.alloc(0);
 
 /** What the encoder has worked out for the current record. */
 export interface Derived {
@@ -23,10 +24,10 @@ export type Piece = string | { readonly ofOrigin: (origin: RecordOrigin) => stri
 /** The text before a writer, or after the last one. */
 interface Gap {
   readonly pieces: Exclude<Piece, Writer>[];
-  /** Its place in the template's text, and a view of it if it is long. */
-  start: number;
-  end: number;
-  view: Buffer | undefined;
+  /** The encoded text. A short one is also in `words`. */
+  bytes: Buffer;
+  length: number;
+  words: readonly number[] | undefined;
   writer: Writer | undefined;
 }
 
@@ -62,15 +63,15 @@ export class Template {
     if (record.origin !== this.#origin) this.#bind(record.origin);
     const gaps = this.#gaps;
     for (let i = 0; i < gaps.length; i++) {
-      const { start, end, view, writer } = gaps[i]!;
-      if (view === undefined) out.copy(this.#text, start, end);
-      else out.write(view);
+      const { bytes, length, words, writer } = gaps[i]!;
+      if (words === undefined) out.write(bytes);
+      else out.words(words, length);
       writer?.(out, record, derived);
     }
   }
 
   #addGap(): Gap {
-    const gap: Gap = { pieces: [], start: 0, end: 0, view: undefined, writer: undefined };
+    const gap: Gap = { pieces: [], bytes: NO_BYTES, length: 0, words: undefined, writer: undefined };
     this.#gaps.push(gap);
     return gap;
   }
@@ -81,14 +82,14 @@ export class Template {
     this.#origin = origin;
   }
 
-  /** If `#text` grows later, the view keeps the old buffer, where its bytes no longer change. */
+  /** If `#text` grows later, `gap.bytes` keeps the old buffer, which no longer changes. */
   #encode(gap: Gap, origin: RecordOrigin): void {
     let text = "";
     for (const piece of gap.pieces) text += typeof piece === "string" ? piece : piece.ofOrigin(origin);
-    gap.start = this.#text.length;
+    const start = this.#text.length;
     this.#text.text(text);
-    gap.end = this.#text.length;
-    gap.view =
-      gap.end - gap.start < VIEW_BYTES_MIN ? undefined : this.#text.bytes.subarray(gap.start, gap.end);
+    gap.bytes = this.#text.bytes.subarray(start, this.#text.length);
+    gap.length = gap.bytes.length;
+    gap.words = gap.length < NATIVE_COPY_BYTES_MIN ? wordsOf(gap.bytes) : undefined;
   }
 }

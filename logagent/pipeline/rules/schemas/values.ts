@@ -1,6 +1,6 @@
 // The values that schemas arrange into records.
 import { invariant } from "../../../../base/invariant.ts";
-import type { ByteWriter } from "../../encode/byte-writer.ts";
+import { type ByteWriter, wordsOf } from "../../encode/byte-writer.ts";
 import { partHeader, STREAM_NAMES } from "../../framing/types.ts";
 import { type Fields, JSON_STRING, NUMBER, STRING } from "../../parse/fields.ts";
 import type { Shape } from "../../parse/shapes.ts";
@@ -9,7 +9,7 @@ import { anyValue, anyValueOfJson, numberValue } from "./any-value.ts";
 import type { Derived, Piece, Writer } from "./template.ts";
 
 const QUOTE = 0x22;
-const STREAMS = STREAM_NAMES.map((name) => Buffer.from(name));
+const STREAMS = STREAM_NAMES.map((name) => wordsOf(Buffer.from(name)));
 const [OPEN_STRING_VALUE, CLOSE_STRING_VALUE] = [Buffer.from('{"stringValue":"'), Buffer.from('"}')];
 
 /** How a value is serialized in plain JSON, and as an `AnyValue` of OTLP/JSON. */
@@ -32,9 +32,18 @@ export function constant(value: unknown): Value {
 }
 
 export function ofOrigin(pick: (origin: RecordOrigin) => unknown): Value {
+  return { json: [originText(pick, JSON.stringify)], otlp: [originText(pick, anyValue)] };
+}
+
+/** Each template of a read asks for the text, and many values are the same in all reads. */
+function originText(pick: (origin: RecordOrigin) => unknown, serialize: (value: unknown) => string): Piece {
+  let last: { readonly value: unknown; readonly text: string } | undefined;
   return {
-    json: [{ ofOrigin: (origin) => JSON.stringify(pick(origin)) }],
-    otlp: [{ ofOrigin: (origin) => anyValue(pick(origin)) }],
+    ofOrigin: (origin) => {
+      const value = pick(origin);
+      if (last === undefined || last.value !== value) last = { value, text: serialize(value) };
+      return last.text;
+    },
   };
 }
 
@@ -57,7 +66,9 @@ export const PATH = ofOrigin(({ path }) => path);
 export const READ_AT = ofOrigin(({ readAt }) => readAt);
 export const TIME = stringOf((out, { time }) => time.writeRfc3339(out));
 export const STAMP = stringOf((out, { stamp }) => out.copy(stamp, stamp.start, stamp.end));
-export const STREAM = stringOf((out, { stream }) => out.write(STREAMS[stream]!));
+export const STREAM = stringOf((out, { stream }) =>
+  out.words(STREAMS[stream]!, STREAM_NAMES[stream]!.length),
+);
 export const PART = computed(({ part }) => part && partHeader(part));
 export const PARSE_ERROR = computed(({ parseError }) => parseError);
 
