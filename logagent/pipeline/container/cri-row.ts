@@ -1,6 +1,7 @@
+import type { ByteSource } from "../encode/byte-writer.ts";
 import { PLAIN } from "../framing/types.ts";
 import { type Row, streamNamed } from "./row.ts";
-import { timeEnd } from "./row-time.ts";
+import { runtimeTimeEnd } from "./row-time.ts";
 
 const SPACE = 32;
 const COLON = 58;
@@ -14,11 +15,12 @@ const STREAM_BYTES = 6;
  * (full: the line ends here) or `P` (partial). Returns false if the row is not in this format. Source:
  * kubernetes/cri-api, `LogTag`.
  */
-export function readCriRow(bytes: Buffer, start: number, end: number, row: Row): boolean {
-  const nameStart = timeEnd(bytes, start) + 1;
+export function readCriRow(source: ByteSource, start: number, end: number, row: Row): boolean {
+  const { bytes } = source;
+  const nameStart = runtimeTimeEnd(source, start) + 1;
   if (nameStart === 0 || bytes[nameStart - 1] !== SPACE) return false;
   const tag = nameStart + STREAM_BYTES + 1;
-  // `timeEnd` does not stop at `end`, so it may have read past the row.
+  // `runtimeTimeEnd` does not stop at `end`, so it may have read past the row.
   if (tag >= end) return false;
   const stream = streamNamed(bytes, nameStart, tag - 1);
   if (stream === PLAIN || bytes[tag - 1] !== SPACE) return false;

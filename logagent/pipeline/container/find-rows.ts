@@ -1,3 +1,4 @@
+import { type ByteSource, Text } from "../encode/byte-writer.ts";
 import type { RuntimeStamps } from "../framing/types.ts";
 import { readCriRow } from "./cri-row.ts";
 import { readDockerRow } from "./docker-row.ts";
@@ -137,6 +138,8 @@ export function findRows(search: RowSearch): Rows {
   const { bytes, end, format, final, rowsMax, rowBytesMax } = search;
   const rows = new Rows(search);
   const row = newRow();
+  const source = new Text();
+  source.moveTo(bytes);
   let { rest } = search;
   while (rows.count < rowsMax) {
     const start = rows.to;
@@ -152,7 +155,7 @@ export function findRows(search: RowSearch): Rows {
     }
     const rowEnd = isTooLong ? start + rowBytesMax : hasEnd ? newline : end;
     if (rest !== undefined) readRest(start, rowEnd, rest, row);
-    else if (!readRow(bytes, start, rowEnd, format, row)) {
+    else if (!readRow(source, start, rowEnd, format, row)) {
       readPlainRow(start, rowEnd, row);
       if (rowEnd > start) rows.foreign += 1;
     }
@@ -190,9 +193,9 @@ function mayBeRow(first: number | undefined): boolean {
 }
 
 /** The two formats differ in the first byte, so detection is unambiguous. */
-function readRow(bytes: Buffer, start: number, end: number, format: RowFormat, row: Row): boolean {
-  if (format !== "docker" && readCriRow(bytes, start, end, row)) return true;
-  return format !== "cri" && readDockerRow(bytes, start, end, row);
+function readRow(source: ByteSource, start: number, end: number, format: RowFormat, row: Row): boolean {
+  if (format !== "docker" && readCriRow(source, start, end, row)) return true;
+  return format !== "cri" && readDockerRow(source.bytes, start, end, row);
 }
 
 function readRest(start: number, end: number, rest: RowRest, row: Row): void {

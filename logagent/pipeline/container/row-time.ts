@@ -1,3 +1,5 @@
+import { type ByteSource, wordsOf } from "../encode/byte-writer.ts";
+
 const DIGIT_0 = 48;
 const DIGIT_9 = 57;
 const DOT = 46;
@@ -10,11 +12,30 @@ const Z = 90;
 const SECONDS_BYTES = 19;
 /** A decimal point and nine digits. */
 const FRACTION_BYTES_MAX = 10;
+const USUAL = Buffer.from("0000-00-00T00:00:00.00000000");
+const USUAL_WORDS = wordsOf(USUAL);
+/** Adding these sets the high bit of a byte that differs from a digit of USUAL by more than 9, or from a separator at all. */
+const HEADROOM = wordsOf(USUAL.map((byte) => (byte === DIGIT_0 ? 0x7f - 9 : 0x7f)));
 
 /** The end of the RFC 3339 timestamp at `start`, with up to nine fractional digits, or -1 if there is none. */
 export function timeEnd(bytes: Buffer, start: number): number {
-  if (!isDateAndTime(bytes, start)) return -1;
-  const zone = zoneStart(bytes, start);
+  return isDateAndTime(bytes, start) ? zoneEnd(bytes, start, zoneStart(bytes, start)) : -1;
+}
+
+/** Like {@link timeEnd}, but faster for the eight or nine fractional digits that runtimes nearly always write. */
+export function runtimeTimeEnd({ bytes, view }: ByteSource, start: number): number {
+  const ninth = start + 4 * USUAL_WORDS.length;
+  if (ninth >= bytes.length) return timeEnd(bytes, start);
+  let excess = 0;
+  for (let i = 0; i < USUAL_WORDS.length; i++) {
+    const difference = view.getInt32(start + 4 * i, true) ^ USUAL_WORDS[i]!;
+    excess |= difference | (difference + HEADROOM[i]!);
+  }
+  if (excess & 0x8080_8080) return timeEnd(bytes, start);
+  return zoneEnd(bytes, start, isDigit(bytes[ninth]!) ? ninth + 1 : ninth);
+}
+
+function zoneEnd(bytes: Buffer, start: number, zone: number): number {
   if (zone > start + SECONDS_BYTES + FRACTION_BYTES_MAX) return -1;
   const sign = bytes[zone];
   if (sign === Z) return zone + 1;
@@ -53,7 +74,7 @@ function zoneStart(bytes: Buffer, start: number): number {
   return at;
 }
 
-/** Matches `2006-01-02T15:04:05`. It runs for every row, so it is unrolled and reads each byte once. */
+/** Matches `2006-01-02T15:04:05`. It runs for every Docker row, so it is unrolled and reads each byte once. */
 function isDateAndTime(bytes: Buffer, at: number): boolean {
   return (
     bytes[at + 4] === MINUS &&

@@ -3,7 +3,8 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { findRows, type RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
 import { closingQuote, writeJsonText } from "../../../../../logagent/pipeline/container/json-text.ts";
-import { timeEnd, timeMs } from "../../../../../logagent/pipeline/container/row-time.ts";
+import { runtimeTimeEnd, timeEnd, timeMs } from "../../../../../logagent/pipeline/container/row-time.ts";
+import { Text } from "../../../../../logagent/pipeline/encode/byte-writer.ts";
 import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/types.ts";
 
 /** Each row as its stream, its CRI tag and its text. */
@@ -124,6 +125,20 @@ suite("row-time", () => {
       assert.equal(timeMs(bytes, 1), Date.parse(text));
     });
     fc.assert(property, { numRuns: 1000 });
+  });
+
+  test("runtimeTimeEnd() agrees with timeEnd(), whichever byte is changed or missing", () => {
+    const text = new Text();
+    for (const end of ["7Z s", "78Z s", "789Z s", "7890Z s", "789+01:00 s"]) {
+      const usual = Buffer.from(`x2026-01-02T03:04:05.9123456${end}`);
+      for (let at = 1; at < usual.length; at++) {
+        const changed = Array.from({ length: 256 }, (_, byte) => Buffer.from(usual).fill(byte, at, at + 1));
+        for (const bytes of [usual.subarray(0, at), ...changed]) {
+          text.moveTo(bytes);
+          assert.equal(runtimeTimeEnd(text, 1), timeEnd(bytes, 1));
+        }
+      }
+    }
   });
 });
 
