@@ -19,6 +19,15 @@ export const GO_BUILD = {
   env: { CGO_ENABLED: "0", GOGC: "400" },
 };
 
+/**
+ * For a program that runs for a moment. Without optimization it compiles in a quarter less time. The standard library
+ * keeps the flags of GO_BUILD, and so its place in Go's cache.
+ */
+export const GO_BUILD_UNOPTIMIZED = {
+  ...GO_BUILD,
+  args: [...GO_BUILD.args, "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false"],
+};
+
 /** A dependency is unavailable. The message says what is missing and how to get it. */
 export class DependencyError extends Error {
   /**

@@ -2,7 +2,7 @@ import path from "node:path";
 import {
   DependencyError,
   ensureDependency,
-  GO_BUILD,
+  GO_BUILD_UNOPTIMIZED,
   onPath,
 } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
@@ -14,14 +14,14 @@ export async function ensureH2spec(): Promise<string> {
     if (!onPath("go"))
       throw new DependencyError("h2spec cannot be built: go is not on the PATH. Install Go 1.24 or newer.");
     const args = [
-      ...GO_BUILD.args,
+      ...GO_BUILD_UNOPTIMIZED.args,
       "-o",
       path.join(target, "h2spec"),
       "github.com/summerwind/h2spec/cmd/h2spec",
     ];
     return runWithProgress("h2spec: building it with Go", "go", args, {
       cwd: recipe,
-      env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" },
+      env: { ...process.env, ...GO_BUILD_UNOPTIMIZED.env, GOFLAGS: "-mod=readonly" },
     });
   });
   return path.join(folder, "h2spec");

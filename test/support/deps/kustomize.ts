@@ -2,7 +2,7 @@ import path from "node:path";
 import {
   DependencyError,
   ensureDependency,
-  GO_BUILD,
+  GO_BUILD_UNOPTIMIZED,
   onPath,
 } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
@@ -16,14 +16,14 @@ export async function ensureKustomize(): Promise<string> {
         "kustomize cannot be built: go is not on the PATH. Install Go 1.24 or newer.",
       );
     const args = [
-      ...GO_BUILD.args,
+      ...GO_BUILD_UNOPTIMIZED.args,
       "-o",
       path.join(target, "kustomize"),
       "sigs.k8s.io/kustomize/kustomize/v5",
     ];
     return runWithProgress("kustomize: building it with Go", "go", args, {
       cwd: recipe,
-      env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" },
+      env: { ...process.env, ...GO_BUILD_UNOPTIMIZED.env, GOFLAGS: "-mod=readonly" },
     });
   });
   return path.join(folder, "kustomize");

@@ -86,15 +86,21 @@ export async function ensureOldestKafka() {
  */
 function ensureJars(version, recipe) {
   return ensureDependency(`kafka-${version}`, recipe, (target) =>
-    runWithProgress(`Kafka ${version}: fetching its jars with Maven`, "mvn", [
-      "--batch-mode",
-      "--no-transfer-progress",
-      "--file",
-      path.join(recipe, "pom.xml"),
-      "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
-      "-DincludeScope=runtime",
-      `-DoutputDirectory=${target}`,
-    ]),
+    runWithProgress(
+      `Kafka ${version}: fetching its jars with Maven`,
+      "mvn",
+      [
+        "--batch-mode",
+        "--no-transfer-progress",
+        "--file",
+        path.join(recipe, "pom.xml"),
+        "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies",
+        "-DincludeScope=runtime",
+        `-DoutputDirectory=${target}`,
+      ],
+      // The optimizing compiler would take half of the CPU time of so short a run.
+      { env: { ...process.env, MAVEN_OPTS: `-XX:TieredStopAtLevel=1 ${process.env.MAVEN_OPTS ?? ""}` } },
+    ),
   );
 }
 

@@ -4,7 +4,7 @@ import path from "node:path";
 import {
   DependencyError,
   ensureDependency,
-  GO_BUILD,
+  GO_BUILD_UNOPTIMIZED,
   onPath,
 } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
@@ -65,9 +65,9 @@ async function renderMixin(recipe: string, target: string): Promise<void> {
     throw new DependencyError(
       "etcd's alert rules cannot be rendered: go is not on the PATH. Install Go 1.26 or newer.",
     );
-  const go = { cwd: recipe, env: { ...process.env, ...GO_BUILD.env, GOFLAGS: "-mod=readonly" } };
+  const go = { cwd: recipe, env: { ...process.env, ...GO_BUILD_UNOPTIMIZED.env, GOFLAGS: "-mod=readonly" } };
   const jsonnet = path.join(target, "jsonnet");
-  const build = [...GO_BUILD.args, "-o", jsonnet, "github.com/google/go-jsonnet/cmd/jsonnet"];
+  const build = [...GO_BUILD_UNOPTIMIZED.args, "-o", jsonnet, "github.com/google/go-jsonnet/cmd/jsonnet"];
   await runWithProgress("go-jsonnet: building it with Go", "go", build, go);
   await runWithProgress(
     "etcd's alert rules: fetching them with Go",
