@@ -110,7 +110,7 @@ export function spawnBin(
   args: readonly string[],
   options: StartOptions & BinOptions = {},
 ): Promise<RunningProcess> {
-  return startProcess(process.execPath, [binOf(name, options), ...args], options);
+  return startProcess(process.execPath, [binOf(name, options), ...args], withoutMachineCas(options));
 }
 
 export interface RunOptions {
@@ -175,7 +175,12 @@ export function runBin(
   args: readonly string[],
   options: RunOptions & BinOptions = {},
 ): Promise<RunResult> {
-  return run(process.execPath, [binOf(name, options), ...args], options);
+  return run(process.execPath, [binOf(name, options), ...args], withoutMachineCas(options));
+}
+
+/** Our commands talk only to servers that the test started, and Node parses the extra CAs at every start. */
+function withoutMachineCas<T extends Pick<RunOptions, "env">>(options: T): T {
+  return { ...options, env: { NODE_EXTRA_CA_CERTS: undefined, ...options.env } };
 }
 
 /** Creates a temporary folder that is deleted when the test process exits. */

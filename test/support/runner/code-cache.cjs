@@ -9,6 +9,7 @@ const { cachedDataVersionTag } = require("node:v8");
 const vm = require("node:vm");
 
 const FOLDER = path.join(__dirname, "code-cache");
+const AGENT_BUILTINS = ["child_process", "crypto", "dns", "fs/promises", "http", "http2", "tls", "zlib"];
 
 /** @typedef {Module & { _compile(code: string, file: string, format?: string): unknown }} CompilingModule */
 
@@ -31,6 +32,9 @@ prototype._compile = function (code, filename, format) {
   const { exports } = this;
   return script.runInThisContext().call(exports, exports, this.require, this, filename, path.dirname(filename));
 };
+
+// `logagent run` changes V8's flags, after which V8 rejects the code cache of Node's own modules.
+if (process.argv[2] === "run") for (const name of AGENT_BUILTINS) require(`node:${name}`);
 
 process.once("exit", () => {
   for (const { script, file, tag } of uncached) {
