@@ -1,4 +1,5 @@
-import { type ByteSource, wordsOf } from "../encode/byte-writer.ts";
+import type { ByteSource } from "../encode/byte-writer.ts";
+import { DigitPattern } from "../encode/digit-pattern.ts";
 
 const DIGIT_0 = 48;
 const DIGIT_9 = 57;
@@ -12,10 +13,8 @@ const Z = 90;
 const SECONDS_BYTES = 19;
 /** A decimal point and nine digits. */
 const FRACTION_BYTES_MAX = 10;
-const USUAL = Buffer.from("0000-00-00T00:00:00.00000000");
-const USUAL_WORDS = wordsOf(USUAL);
-/** Adding these sets the high bit of a byte that differs from a digit of USUAL by more than 9, or from a separator at all. */
-const HEADROOM = wordsOf(USUAL.map((byte) => (byte === DIGIT_0 ? 0x7f - 9 : 0x7f)));
+const USUAL_TEXT = Buffer.from("0000-00-00T00:00:00.00000000");
+const USUAL = new DigitPattern(USUAL_TEXT, (index) => USUAL_TEXT[index] === DIGIT_0);
 
 /** The end of the RFC 3339 timestamp at `start`, with up to nine fractional digits, or -1 if there is none. */
 export function timeEnd(bytes: Buffer, start: number): number {
@@ -24,14 +23,8 @@ export function timeEnd(bytes: Buffer, start: number): number {
 
 /** Like {@link timeEnd}, but faster for the eight or nine fractional digits that runtimes nearly always write. */
 export function runtimeTimeEnd({ bytes, view }: ByteSource, start: number): number {
-  const ninth = start + 4 * USUAL_WORDS.length;
-  if (ninth >= bytes.length) return timeEnd(bytes, start);
-  let excess = 0;
-  for (let i = 0; i < USUAL_WORDS.length; i++) {
-    const difference = view.getInt32(start + 4 * i, true) ^ USUAL_WORDS[i]!;
-    excess |= difference | (difference + HEADROOM[i]!);
-  }
-  if (excess & 0x8080_8080) return timeEnd(bytes, start);
+  const ninth = start + USUAL.length;
+  if (ninth >= bytes.length || !USUAL.matches(view, start)) return timeEnd(bytes, start);
   return zoneEnd(bytes, start, isDigit(bytes[ninth]!) ? ninth + 1 : ninth);
 }
 

@@ -1,4 +1,5 @@
 import type { ByteSource } from "../../encode/byte-writer.ts";
+import { DigitPattern } from "../../encode/digit-pattern.ts";
 import {
   CLOCK_CHARACTERS_MAX,
   DATE_CHARACTERS_MAX,
@@ -23,6 +24,7 @@ const NOT_ASCII = -2;
 const NO_DATE = -1;
 /** The key alone does not determine the hour. */
 const UNDETERMINED = -2;
+const NEVER_RESOLVED = -1;
 const IN_DATE = byteSet(/[\w\s/.:,-]/);
 const IN_WORD = byteSet(/\w/);
 const LOWER_CASE = byteSet(/[a-z]/);
@@ -31,18 +33,31 @@ const SECOND_OF_SUFFIX = byteSet(/[.mMt]/);
 const IN_ZONE = byteSet(/[\w+/.:()[\]-]/);
 /** A longer key is not cached. */
 const KEY_BYTES_MAX = 64;
+const LAYOUT_BYTES_MAX = 64;
+/** How far `hasMillis` and `wordEnd` look past a time that has no word after it. */
+const LOOKAHEAD_BYTES = 5;
 
 interface Slot {
   /** The date and hour, followed by the word after the time. */
   readonly key: Uint8Array;
   readonly dateBytes: number;
-  /** The key begins at the start of its text, so other text before it could change its meaning. */
-  readonly isAtStart: boolean;
   readonly parts: ReturnType<typeof timeAtFirstClock>;
   /** The start of the hour, in seconds since the Unix epoch, or else NO_DATE or UNDETERMINED. */
   seconds: number;
   /** The cache's generation in which `seconds` was resolved. */
   generation: number;
+  /** From the second text with this key, if its timestamp is near its start. */
+  layout: Layout | undefined;
+}
+
+/** The start of a text, up to the last byte that its lookup depended on, with any minute, second and fraction. */
+interface Layout {
+  readonly pattern: DigitPattern;
+  /** The text ended with the pattern. */
+  readonly isWhole: boolean;
+  /** The offset of the colon after the hour. */
+  readonly colon: number;
+  readonly hasFraction: boolean;
 }
 
 /** `unknown`: only the full search can tell. */
@@ -55,6 +70,7 @@ export type Lookup = "found" | "none" | "unknown";
 export class HourCache {
   readonly #resolve: (parts: TimeParts) => Instant | undefined;
   readonly #slots: (Slot | undefined)[] = new Array(SLOTS).fill(undefined);
+  /** The slot of the last timestamp. The next text is first compared with its layout. */
   #last: Slot | undefined;
   #generation = 0;
 
@@ -70,6 +86,16 @@ export class HourCache {
 
   /** Searches the bytes [start, end), and writes the result to `time`. */
   find(source: ByteSource, start: number, end: number, time: Timestamp): Lookup {
+    const { bytes, view } = source;
+    const last = this.#last;
+    const layout = last?.layout;
+    if (last === undefined || layout === undefined || !hasLayout(layout, view, start, end))
+      return this.#search(source, start, end, time);
+    time.readFraction(bytes, start + layout.colon + MINUTE_AND_SECOND_BYTES, end, layout.hasFraction);
+    return setSeconds(time, this.#secondsOf(last), bytes, start + layout.colon);
+  }
+
+  #search(source: ByteSource, start: number, end: number, time: Timestamp): Lookup {
     const { bytes } = source;
     const colon = nextClock(source, start, start, end);
     if (colon < 0) return colon === NO_CLOCK ? "none" : "unknown";
@@ -79,24 +105,24 @@ export class HourCache {
     if (bytes[zoneEnd - 1]! >= 0x80 || zoneEnd - start > SEARCHED_CHARACTERS + CLOCK_CHARACTERS_MAX)
       return "unknown";
 
-    const last = this.#last;
-    const slot =
-      last !== undefined && hasKey(last, bytes, start, colon, zone, zoneEnd)
-        ? last
-        : this.#slotFor(bytes, start, colon, zone, zoneEnd);
+    const slot = this.#slotFor(bytes, start, colon, zone, zoneEnd);
     if (slot === undefined) return "unknown";
-    if (slot.generation !== this.#generation) {
-      slot.seconds = this.#hourOf(slot.parts);
-      slot.generation = this.#generation;
-    }
-    const { seconds } = slot;
+    const isRepeat = slot.generation !== NEVER_RESOLVED;
+    const seconds = this.#secondsOf(slot);
     if (seconds === NO_DATE)
       return nextClock(source, start, secondsEnd + 1, end) === NO_CLOCK ? "none" : "unknown";
-    const minute = twoDigits(bytes, colon + 1);
-    const second = twoDigits(bytes, colon + 4);
-    if (seconds === UNDETERMINED || minute > 59 || second > 59) return "unknown";
-    time.seconds = seconds + minute * 60 + second;
-    return "found";
+    if (isRepeat && slot.layout === undefined) {
+      const length = Math.min(end, zoneEnd > zone ? zoneEnd : zone + LOOKAHEAD_BYTES) - start;
+      if (length <= LAYOUT_BYTES_MAX)
+        slot.layout = layoutOf(
+          bytes.subarray(start, start + length),
+          colon - start,
+          zone - start,
+          start + length === end,
+        );
+    }
+    this.#last = slot;
+    return setSeconds(time, seconds, bytes, colon);
   }
 
   #slotFor(bytes: Buffer, start: number, colon: number, zone: number, zoneEnd: number): Slot | undefined {
@@ -104,17 +130,30 @@ export class HourCache {
     const dateBytes = colon - date;
     if (dateBytes + zoneEnd - zone > KEY_BYTES_MAX) return undefined;
     const index = hashOf(bytes, zone, zoneEnd, hashOf(bytes, date, colon, 0)) & (SLOTS - 1);
-    let slot = this.#slots[index];
-    if (slot === undefined || !hasKey(slot, bytes, start, colon, zone, zoneEnd)) {
-      const key = new Uint8Array(dateBytes + zoneEnd - zone);
-      for (let i = 0; i < key.length; i++) key[i] = bytes[i < dateBytes ? date + i : zone + i - dateBytes]!;
-      const text = bytes.toString("latin1", start, zoneEnd);
-      const parts = timeAtFirstClock(text, text.slice(zone - start));
-      slot = { key, dateBytes, isAtStart: date === start, parts, seconds: UNDETERMINED, generation: -1 };
-      this.#slots[index] = slot;
-    }
-    this.#last = slot;
+    const known = this.#slots[index];
+    if (known?.dateBytes === dateBytes && hasKey(known, bytes, date, zone, zoneEnd)) return known;
+    const key = new Uint8Array(dateBytes + zoneEnd - zone);
+    for (let i = 0; i < key.length; i++) key[i] = bytes[i < dateBytes ? date + i : zone + i - dateBytes]!;
+    const text = bytes.toString("latin1", start, zoneEnd);
+    const parts = timeAtFirstClock(text, text.slice(zone - start));
+    const slot = {
+      key,
+      dateBytes,
+      parts,
+      seconds: UNDETERMINED,
+      generation: NEVER_RESOLVED,
+      layout: undefined,
+    };
+    this.#slots[index] = slot;
     return slot;
+  }
+
+  #secondsOf(slot: Slot): number {
+    if (slot.generation !== this.#generation) {
+      slot.seconds = this.#hourOf(slot.parts);
+      slot.generation = this.#generation;
+    }
+    return slot.seconds;
   }
 
   /** An hour is also undetermined if it has a discontinuity, such as a change of DST or of the inferred year. */
@@ -126,20 +165,37 @@ export class HourCache {
   }
 }
 
-/** Whether the slot's key is the text before `colon`, followed by the word [zone, zoneEnd). */
+/** Adds the minute and second after `colon` to the start of the hour. */
+function setSeconds(time: Timestamp, hourSeconds: number, bytes: Buffer, colon: number): Lookup {
+  const minute = twoDigits(bytes, colon + 1);
+  const second = twoDigits(bytes, colon + 4);
+  if (hourSeconds === UNDETERMINED || minute > 59 || second > 59) return "unknown";
+  time.seconds = hourSeconds + minute * 60 + second;
+  return "found";
+}
+
+/** The digits between `colon` and `zone` are those of the minute, the second and the fraction. */
+function layoutOf(text: Buffer, colon: number, zone: number, isWhole: boolean): Layout {
+  const pattern = new DigitPattern(text, (at) => at > colon && at < zone && isDigit(text[at]!));
+  return { pattern, isWhole, colon, hasFraction: zone > colon + MINUTE_AND_SECOND_BYTES };
+}
+
+function hasLayout({ pattern, isWhole }: Layout, view: DataView, start: number, end: number): boolean {
+  return (
+    (isWhole ? end - start === pattern.length : end - start > pattern.length) && pattern.matches(view, start)
+  );
+}
+
+/** Whether the slot's key is the text at `date`, followed by the word [zone, zoneEnd). */
 function hasKey(
-  slot: Slot,
+  { key, dateBytes }: Slot,
   bytes: Buffer,
-  start: number,
-  colon: number,
+  date: number,
   zone: number,
   zoneEnd: number,
 ): boolean {
-  const { key, dateBytes } = slot;
-  const date = colon - dateBytes;
-  if (date < start || (slot.isAtStart && date > start) || key.length !== dateBytes + zoneEnd - zone)
-    return false;
-  for (let i = dateBytes - 1; i >= 0; i--) if (key[i] !== bytes[date + i]) return false;
+  if (key.length !== dateBytes + zoneEnd - zone) return false;
+  for (let i = 0; i < dateBytes; i++) if (key[i] !== bytes[date + i]) return false;
   for (let i = zone; i < zoneEnd; i++) if (key[dateBytes + i - zone] !== bytes[i]) return false;
   return true;
 }

@@ -109,3 +109,33 @@ test("HourCache.find() agrees with the full search when the format and the time 
     { numRuns: 60, seed: 1 },
   );
 });
+
+test("HourCache.find() agrees with the full search if a line differs from the lines before it in one byte", () => {
+  const times = new LineTimes({ timeZone: "UTC" });
+  const [text, time] = [new Text(), new Timestamp()];
+  const usuals = [
+    "2026-10-25T02:19:30.123Z",
+    "2026-10-25 02:19:30,123 INFO started",
+    "2026-10-25 02:19:30:123 web1 started",
+    "[25/Oct/2026:02:19:30 +0100] GET",
+    "Oct 25 02:19:30 amy sshd",
+    "Oct 25 02:19:30 an1 sshd",
+    "Oct 25 02:19:30:12x sshd",
+  ];
+  for (const usual of usuals) {
+    const cache = new HourCache((parts) => times.instantOf(parts, READ_MS));
+    for (let at = 0; at <= usual.length; at++) {
+      const changed = [..."079/:.,+ mZa_é"].map((one) => usual.slice(0, at) + one + usual.slice(at + 1));
+      for (const line of [usual.slice(0, at), ...changed].flatMap((other) => [usual, usual, other])) {
+        text.moveTo(Buffer.from(line));
+        const lookup = cache.find(text, text.start, text.end, time);
+        if (line === usual) assert.equal(lookup, "found");
+        if (lookup === "unknown") continue;
+        const parts = findTime(line);
+        const expected = new Timestamp();
+        assert.equal(lookup === "found", expected.set(parts && times.instantOf(parts, READ_MS)), line);
+        if (lookup === "found") assert.deepEqual(time, expected, line);
+      }
+    }
+  }
+});
