@@ -34,6 +34,17 @@ export class ScanSchedule {
     this.#excludedMs += ms;
   }
 
+  /** The pause for a periodic search delays only the next search. A short-lived file must not wait for it. */
+  searchedPeriodically(span: { readonly beganAtMs: number; readonly endedAtMs: number }): void {
+    const tookMs = span.endedAtMs - span.beganAtMs;
+    this.excludeFromPause(tookMs);
+    if (this.nextSearchMs > 0)
+      this.nextSearchMs = Math.max(
+        this.nextSearchMs,
+        span.endedAtMs + Math.min(tookMs * PAUSE_FACTOR, REST_MAX_MS),
+      );
+  }
+
   /** Schedules the next scan. `isStale`: files were renamed during this one. */
   scanned(scan: { readonly beganAtMs: number; readonly endedAtMs: number; readonly isStale: boolean }): void {
     const { beganAtMs, endedAtMs, isStale } = scan;

@@ -1,7 +1,7 @@
 import type { Dirent } from "node:fs";
 import { dirname, join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { errorCode } from "../../../../base/errors.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { readFolder } from "../../../../base/fs/read-folder.ts";
 import type { Checkpoint, FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
@@ -41,6 +41,9 @@ export interface DirectoryListing {
   /** Paths that were listed, but gone by the time of the stat. */
   readonly vanished?: readonly string[];
 }
+
+/** The listing of a directory that doesn't exist. */
+export const NO_DIRECTORY: DirectoryListing = { files: new Map(), folders: [], isComplete: true };
 
 export interface ListedFile {
   readonly path: string;
@@ -83,6 +86,10 @@ export class DirectoryCache {
     const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
     if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
     const mtimeNs = folderMtimeNs(folder);
+    if (mtimeNs === undefined && isMissing(folder)) {
+      this.#cache.delete(folder);
+      return NO_DIRECTORY;
+    }
     const known = this.#cache.get(folder);
     const isSame = mtimeNs !== undefined && known?.mtimeNs === mtimeNs;
     if (isSame && known.isSettled) return known.listing;
@@ -141,6 +148,11 @@ export function folderMtimeNs(folder: string): bigint | undefined {
 /** Whether a name was added to or removed from a directory at or after this time. */
 export function hasChangedSince(folder: string, sinceMs: number): boolean {
   return msOf(folderMtimeNs(folder) ?? 0n) >= sinceMs;
+}
+
+/** Cheaper than a listing that fails, because it throws no error. */
+function isMissing(folder: string): boolean {
+  return unlessSystemError(() => statFile(folder) === undefined) === true;
 }
 
 async function readOnce(

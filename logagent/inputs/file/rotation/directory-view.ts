@@ -23,6 +23,7 @@ import {
   type Folders,
   foldersToSearch,
   type ListedFile,
+  NO_DIRECTORY,
   toListedFile,
 } from "../fs/directory-cache.ts";
 import { findInode } from "../fs/locate.ts";
@@ -68,6 +69,13 @@ export class DirectoryView {
   async foldersFor(path: string, checkpoints: readonly Checkpoint[]): Promise<ReadonlySet<string>> {
     const folders = foldersToSearch(dirname(path), await this.list(dirname(path)), checkpoints);
     return new Set([...folders, ...(await this.declared.matches(path)).map(dirname)]);
+  }
+
+  /** Whether all those directories are deleted, as a container's are. Nothing can then be found for the path. */
+  async hasNoFolder({ path, checkpoints }: PathFacts): Promise<boolean> {
+    for (const folder of await this.foldersFor(path, checkpoints))
+      if ((await this.list(folder)) !== NO_DIRECTORY) return false;
+    return true;
   }
 
   /** Finds a checkpoint's file by its inode. `moving`: it was renamed after the listing. `unknown`: a directory is unreadable. */

@@ -41,7 +41,7 @@ export async function updateIdentities(
 ): Promise<void> {
   const { context } = streams;
   for (const file of streams.files.values())
-    if (!file.isDecompressed && !present.has(file.key)) updateOpenFile(file, streams);
+    if (!file.isNameless && !present.has(file.key)) updateOpenFile(file, streams);
   if (isEmpty(context.deps.checkpoints.ofEntry(context.entry.path))) return;
   const newPaths = pathsOfNewFiles(present, streams);
   const view = new DirectoryView(context, options);

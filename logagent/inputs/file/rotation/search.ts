@@ -51,7 +51,8 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   const wanted: { readonly facts: PathFacts; readonly isInWindow: IsInWindow | undefined }[] = [];
   for (const facts of paths.values()) {
     if (slice.isOver) await slice.yieldTurn(options);
-    if (context.isForeign(facts.path)) continue;
+    if (context.isForeign(facts.path) || (facts.active === undefined && (await view.hasNoFolder(facts))))
+      continue;
     const isInWindow = options.blindWindowOf(facts);
     const missesFile = facts.checkpoints.some(
       (checkpoint) =>

@@ -7,18 +7,17 @@ import type {
   Findings,
   MatchedFile,
   PathFacts,
-  ScanResult,
   SearchOptions,
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import { blindSinceMs, isCreatedSince, mayBeArchiveOf, mayHideTruncation } from "../stream/blind-window.ts";
-import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { applyCandidates, applyLocations } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
+import { needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches } from "./matches.ts";
 import { type Circumstances, plan, type Step } from "./plan.ts";
 
@@ -66,6 +65,7 @@ export class ScanPlanner {
     readonly blindWindowOf?: BlindWindowRule;
   }): Promise<ScanPlan> {
     const streams = this.#streams;
+    const { timing } = this.#context;
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
     const findings: Findings = {
@@ -91,7 +91,9 @@ export class ScanPlanner {
       findings.scanResults.set(key, scanResultOf(key, file, streams));
       if (slice.isOver) await slice.yieldTurn(options);
     }
-    const hasSearched = this.#isSearchDue || this.#hasChanged(findings);
+    const beganAtMs = clock.monotonicMs();
+    const isPeriodic = this.#isSearchDue && timing.nextSearchMs > 0;
+    const hasSearched = this.#isSearchDue || (await needsSearch(findings, streams));
     if (hasSearched) {
       // The directory that an open file was rotated to may have newer rotated files.
       for (const file of streams.files.values())
@@ -105,6 +107,7 @@ export class ScanPlanner {
       });
     }
     const closed = await applyLocations(findings, streams, { ...options, hasSearched, isComplete });
+    if (isPeriodic) timing.searchedPeriodically({ beganAtMs, endedAtMs: clock.monotonicMs() });
     streams.quiet.review();
     if (isSteady && closed.size === 0) this.#sameNames.remember(stamp);
     const circumstances: Circumstances = {
@@ -150,23 +153,19 @@ export class ScanPlanner {
     return deps.clock.monotonicMs() >= timing.nextSearchMs || deps.owners.version !== this.#ownersVersion;
   }
 
-  /** The usual case: the pattern matches just the open live files, and no other file is open or waits. Then there is nothing to plan. */
+  /**
+   * The usual case: the pattern matches just the open live files, any other open file is already known to be rotated, and no
+   * file waits. Then there is nothing to plan.
+   */
   #isSteady(present: ReadonlyMap<string, MatchedFile>): boolean {
     const { files, all } = this.#streams;
-    if (present.size !== files.size) return false;
-    for (const [{ key, logPath, isActive }, { failedReads }] of files) {
-      if (!isActive || failedReads > 0 || present.get(key)?.paths[0] !== logPath) return false;
+    let live = 0;
+    for (const [{ key, logPath, isActive, isMatched }, { failedReads }] of files) {
+      if (failedReads > 0 || (isActive ? present.get(key)?.paths[0] !== logPath : isMatched)) return false;
+      if (isActive) live += 1;
     }
+    if (live !== present.size) return false;
     return all.every(({ isOpen, isMatched, state }) => isOpen || (!isMatched && state !== "queued"));
-  }
-
-  #hasChanged({ scanResults }: Findings): boolean {
-    const streams = this.#streams;
-    const hasChanged = ({ key, checkpoint, place }: ScanResult) =>
-      streams.find(key, checkpoint)?.isActive !== (place.kind === "live");
-    const isMissing = ({ key, isMatched, state }: Stream) =>
-      (isMatched || state === "queued") && !scanResults.has(key);
-    return scanResults.values().some(hasChanged) || streams.all.some(isMissing);
   }
 
   async #search(
