@@ -30,6 +30,11 @@ export async function sleepUnlessAborted(
   }
 }
 
+/** The first multiple of `everyMs` that is later than `ms`. */
+export function nextMultiple(ms: number, everyMs: number): number {
+  return (Math.floor(ms / everyMs) + 1) * everyMs;
+}
+
 /** Timers can fire slightly early. */
 const EARLY_MS_MAX = 10;
 

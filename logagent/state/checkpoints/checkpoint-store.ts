@@ -145,7 +145,7 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Starts writing new checkpoints. Without one, a waiting file that is rotated while the agent is down is missed. */
   writeNewIds(): void {
-    if (this.#pending.size > 0) void this.persisted();
+    if (this.#pending.size > 0) this.#writer.writeEarly();
   }
 
   /** Starts a write now, unless the store is so large that writes are rate limited. */

@@ -1,9 +1,11 @@
-import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { type Clock, nextMultiple, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 
 /** Minimum interval between progress writes. It bounds what is resent after a crash. */
 export const CHECKPOINT_INTERVAL_MS = 1_000;
+/** Lines are usually sent at whole seconds. Progress is written this much later, so that a crash rarely repeats them. */
+export const ACKS_TAKE_MS = 200;
 export const CHECKPOINT_RETRY_MS = 5_000;
 /**
  * Every write rewrites all checkpoints, about 500 bytes per file. This limit on the average rate (about 2% of a core)
@@ -15,6 +17,9 @@ export const CHECKPOINT_INTERVAL_MAX_MS = 30_000;
 export const NEW_ID_BYTES_PER_SECOND_MAX = 16 * 1024 * 1024;
 /** Below this size, writes for new ids are not rate limited. */
 const NEW_ID_FREE_BYTES = 1024 * 1024;
+
+/** The limit on writes that start ahead of their schedule although no line waits for them. */
+export const EARLY_WRITES = { burst: 16, everyMs: 5_000 } as const;
 
 export interface CheckpointWriterOptions {
   /** For messages only. */
@@ -67,12 +72,19 @@ export class CheckpointWriter {
   /** Schedules a write within a second, or later if the store is large. */
   touch(): void {
     this.#version += 1;
-    void this.#schedule(this.#failure === undefined ? this.#limiter.intervalMs : CHECKPOINT_RETRY_MS);
+    void this.#schedule(this.#failure === undefined ? this.#limiter.untilProgressMs : CHECKPOINT_RETRY_MS);
   }
 
   /** Writes now if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
   writeIfSmall(): void {
-    if (this.#limiter.isSmall) void this.persisted();
+    if (this.#limiter.isSmall) this.writeEarly();
+  }
+
+  /** Writes now, unless new files keep appearing. They then share the write that `touch()` has scheduled. */
+  writeEarly(): void {
+    const isUnderway =
+      this.#queued !== undefined || Math.max(this.#durableVersion, this.#writingVersion) >= this.#version;
+    if (!isUnderway && this.#limiter.takeEarlyWrite()) void this.persisted();
   }
 
   /** Resolves when a version is durable, or its write has failed (see `failure`). Never rejects. */
@@ -139,6 +151,8 @@ export class WriteRateLimiter {
   #bytes = 0;
   /** Earliest start of the next write of any kind, in monotonic milliseconds. */
   #nextWriteAtMs = 0;
+  /** When all early writes so far have left the burst allowance. */
+  #earlyUntilMs = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -150,8 +164,25 @@ export class WriteRateLimiter {
     return Math.ceil(Math.min(Math.max(intervalMs, CHECKPOINT_INTERVAL_MS), CHECKPOINT_INTERVAL_MAX_MS));
   }
 
+  /** The time until the next write of progress. */
+  get untilProgressMs(): number {
+    if (this.intervalMs > CHECKPOINT_INTERVAL_MS) return this.intervalMs;
+    const sinceMs = this.#clock.monotonicMs() - ACKS_TAKE_MS;
+    // A timer may fire a little early.
+    return Math.ceil(nextMultiple(sinceMs + 1, CHECKPOINT_INTERVAL_MS) - sinceMs);
+  }
+
   get isSmall(): boolean {
     return this.#bytes < NEW_ID_FREE_BYTES;
+  }
+
+  /** Returns false if there have been too many writes ahead of their schedule. */
+  takeEarlyWrite(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    const untilMs = Math.max(this.#earlyUntilMs, nowMs) + EARLY_WRITES.everyMs;
+    if (untilMs - nowMs > EARLY_WRITES.burst * EARLY_WRITES.everyMs) return false;
+    this.#earlyUntilMs = untilMs;
+    return true;
   }
 
   wrote(bytes: number): void {

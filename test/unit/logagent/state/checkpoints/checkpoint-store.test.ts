@@ -32,6 +32,7 @@ import {
 } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import {
+  ACKS_TAKE_MS,
   CHECKPOINT_INTERVAL_MS,
   CHECKPOINT_RETRY_MS,
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
@@ -109,6 +110,8 @@ suite("checkpoints on disk", () => {
     test("touch() writes at most once per interval", async () => {
       const disk = new CrashingDisk();
       const store = await open({ disk });
+      // The start of an interval.
+      clock.advance(CHECKPOINT_INTERVAL_MS - (clock.monotonicMs() % CHECKPOINT_INTERVAL_MS) + ACKS_TAKE_MS);
       const checkpoint = store.create(fields("/var/log/a"));
       if (!store.isDurable(checkpoint)) await store.persisted();
       const inode = statSync(current()).ino;

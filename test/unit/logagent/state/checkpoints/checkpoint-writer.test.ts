@@ -18,9 +18,11 @@ import {
 import { readNewest } from "../../../../../logagent/state/checkpoints/checkpoint-file.ts";
 import { CheckpointStore } from "../../../../../logagent/state/checkpoints/checkpoint-store.ts";
 import {
+  ACKS_TAKE_MS,
   CHECKPOINT_BYTES_PER_SECOND_MAX,
   CHECKPOINT_INTERVAL_MAX_MS,
   CHECKPOINT_INTERVAL_MS,
+  EARLY_WRITES,
   NEW_ID_BYTES_PER_SECOND_MAX,
   WriteRateLimiter,
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
@@ -112,6 +114,21 @@ suite("WriteRateLimiter", () => {
     assert.equal(limiter.intervalMs, 5_000);
     limiter.wrote(1_000 * CHECKPOINT_BYTES_PER_SECOND_MAX);
     assert.equal(limiter.intervalMs, CHECKPOINT_INTERVAL_MAX_MS);
+  });
+
+  test("writes progress shortly after each whole second", () => {
+    const clock = new ManualClock();
+    clock.advance(7_010);
+    assert.equal(new WriteRateLimiter(clock).untilProgressMs, ACKS_TAKE_MS - 10);
+  });
+
+  test("allows a burst of early writes, and then few", () => {
+    const clock = new ManualClock();
+    const limiter = new WriteRateLimiter(clock);
+    const allowed = () => Array.from({ length: 100 }).filter(() => limiter.takeEarlyWrite()).length;
+    assert.equal(allowed(), EARLY_WRITES.burst);
+    clock.advance(EARLY_WRITES.everyMs);
+    assert.equal(allowed(), 1);
   });
 
   test("wait() spaces out the writes for new ids, and returns on abort", async () => {
