@@ -115,7 +115,10 @@ export async function runAgent(
   });
   const silence = new SilenceDetector();
   const slowSink = new SlowSink(
-    Math.max(...sinkNames(config).map((name) => configOfSink(config, name).sink.transactions.lingerMs)),
+    Math.max(
+      config.flushIntervalMs,
+      ...sinkNames(config).map((name) => configOfSink(config, name).sink.transactions.lingerMs ?? 0),
+    ),
   );
   const conditions: AgentView["conditions"] = (tasks) => [
     ...[member, folder, http, sinks].flatMap((part) => part?.conditions ?? []),

@@ -18,6 +18,7 @@ import type { InputDeps } from "./inputs/input.ts";
 import { openInputs } from "./inputs/kinds.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "./inputs/shared/chunk-pool.ts";
 import type { BatchedSink } from "./outputs/batching/batched-sink.ts";
+import { FlushSchedule } from "./outputs/flush-schedule.ts";
 import { openSink } from "./outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "./outputs/options.ts";
 import type { TopicStatus } from "./outputs/output.ts";
@@ -75,7 +76,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const deliveries = await openDeliveryLog(config, checkpoints, log);
   const scanned = new Map<string, SourceContext>();
   const options = sinkOptionsOf(config);
-  const sink = resources.use(openSink(options, { ...common, observer, variables }));
+  const flush = new FlushSchedule(clock, config.flushIntervalMs);
+  const sink = resources.use(openSink(options, { ...common, observer, variables, flush }));
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const owners = new PathOwners(name);
   // The transactional sink shares the memory budget and the dead letters of the at-least-once sink.
@@ -85,7 +87,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   };
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
   const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, log };
-  const supervisor = openSupervisor(config, { ...parts, sink, deliveries, scanned });
+  const supervisor = openSupervisor(config, { ...parts, sink, flush, deliveries, scanned });
   const opened = resources.move();
   return {
     name,
@@ -125,7 +127,7 @@ export function openSupervisor(
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
     readonly log: Logger;
-  } & Pick<TailDeps, "deliveries" | "scanned">,
+  } & Pick<TailDeps, "flush" | "deliveries" | "scanned">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, ...rest } = parts;
   const { checkpoints, owners, scans } = parts;

@@ -167,6 +167,14 @@ export const agentConfigSchema = z
       .describe(
         "Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8.",
       ),
+    flushIntervalMs: z
+      .int()
+      .min(0)
+      .max(10_000)
+      .default(1_000)
+      .describe(
+        "How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line after a pause, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a steady load.",
+      ),
     dataDir: ownPath
       .default("/var/lib/logagent")
       .describe(

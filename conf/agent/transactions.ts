@@ -25,9 +25,9 @@ export const transactionsSection = z.strictObject({
     .int()
     .min(0)
     .max(60_000)
-    .default(40)
+    .optional()
     .describe(
-      "How long to collect lines before starting a transaction, in milliseconds. A higher value means fewer transactions and more latency.",
+      "How long to collect lines before starting a transaction, in milliseconds. A higher value means fewer transactions and more latency. By default, transactions follow `flushIntervalMs`.",
     ),
   bytes: z
     .int()

@@ -178,9 +178,9 @@ sink:
   # Kafka transactions. These options apply only to entries with `delivery: exactly-once`.
   transactions:
     # How long to collect lines before starting a transaction, in milliseconds. A higher value means fewer transactions
-    # and more latency.
+    # and more latency. By default, transactions follow `flushIntervalMs`.
     # integer, 0 to 60000 [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
-    lingerMs: 40
+    # lingerMs:
     # Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size
     # reaches a tenth of `memory.maxInFlightBytes`.
     # integer, 64 KiB to 1 GiB [LOGAGENT_SINK_TRANSACTIONS_BYTES]
@@ -200,6 +200,12 @@ sink:
 # Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8.
 # map
 sinks: {}
+
+# How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line
+# after a pause, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a
+# steady load.
+# integer, 0 to 10000 [LOGAGENT_FLUSH_INTERVAL_MS]
+flushIntervalMs: 1000
 
 # Data directory for checkpoints, the last good config, dead letters and syslog buffers. Each agent needs its own.
 # string [LOGAGENT_DATA_DIR]

@@ -96,6 +96,7 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
             signal,
           });
         }
+        if (bytes > 0) runtime.sink.deps.flush?.hurry();
         await acks.settled(bytes);
         progress.bytes += bytes;
         progress.records += selected.reduce((sum, { count }) => sum + count, 0);

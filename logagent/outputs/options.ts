@@ -5,6 +5,7 @@ import type { Random } from "../../base/random.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { Variables } from "../../conf/collect/variables.ts";
 import type { DeadLetters } from "./batching/dead-letters.ts";
+import type { FlushSchedule } from "./flush-schedule.ts";
 
 type SinkConfig = AgentConfig["sink"];
 
@@ -24,6 +25,8 @@ export interface SinkDeps {
   readonly random: Random;
   readonly logger: Logger;
   readonly observer?: SinkObserver | undefined;
+  /** When partial batches are sent. Its inputs share it. Undefined: as soon as possible. */
+  readonly flush?: FlushSchedule | undefined;
   /** Variables for `sink.clientId`. A function, because `ip: auto` is resolved after the sink opens and can change. */
   readonly variables?: (() => Variables) | undefined;
 }

@@ -11,7 +11,7 @@ export class SlowSink {
   readonly #lingerMs: number;
   #topic: string | undefined;
 
-  /** `lingerMs` is how long a line may wait for its transaction by design. */
+  /** `lingerMs` is how long a line may wait for its batch or transaction by design. */
   constructor(lingerMs: number) {
     this.#lingerMs = lingerMs;
   }

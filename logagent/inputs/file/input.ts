@@ -2,6 +2,7 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
+import { FlushSchedule } from "../../outputs/flush-schedule.ts";
 import { startLazyTask } from "../../runtime/lazy-task.ts";
 import { type ScheduledTask, Scheduler } from "../../runtime/scheduler.ts";
 import type { InputTask, Sender, TaskStatus } from "../../runtime/task.ts";
@@ -15,6 +16,11 @@ import { SourceContext, type TailDeps } from "./task/context.ts";
 /** The code for exactly-once delivery and for container metadata is loaded on demand. */
 export function openFileInput(shared: InputDeps): Input<FileEntry> {
   const { exactlyOnce, scheduler, taps } = shared;
+  const { clock, config, flush } = shared;
+  const { lingerMs } = config.sink.transactions;
+  // With a linger of their own, transactions ignore the flush interval. Their lines must not wait longer in the file.
+  const exactlyOnceFlush =
+    lingerMs === undefined ? flush : new FlushSchedule(clock, Math.min(lingerMs, config.flushIntervalMs));
   let pods: Promise<PodCache> | undefined;
 
   /** Only the tail task gets `openMetadata`, because nothing else would close the source. */
@@ -25,7 +31,11 @@ export function openFileInput(shared: InputDeps): Input<FileEntry> {
       const loaded = await exactlyOnce.load(deps.registry);
       return () =>
         loaded.startTask(entry, sender, (sink) =>
-          startTailTask(entry, { ...deps, ...metadata, sink: taps.wrap(sink) }, scheduler),
+          startTailTask(
+            entry,
+            { ...deps, ...metadata, sink: taps.wrap(sink), flush: exactlyOnceFlush },
+            scheduler,
+          ),
         );
     });
   }
@@ -103,6 +113,10 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     if (this.#source.hint(hint)) this.#scheduler.requestTick(this);
   }
 
+  followsWritesIn(folder: string): boolean {
+    return this.#source.followsWritesIn(folder);
+  }
+
   async #poll(): Promise<number> {
     try {
       await this.#source.poll();
@@ -123,6 +137,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     this.#scheduler.hints.forget(this);
     const { logger, deps } = this.#context;
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
+    if (options.drain) await this.#source.readWaitingLines(options);
     await this.#source.stop();
     await this.#lastTick;
     await this.#context.metadata?.close?.();

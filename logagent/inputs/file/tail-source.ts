@@ -1,4 +1,6 @@
-import { untilAborted } from "../../../base/async/abort.ts";
+import { dirname } from "node:path";
+import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorCode } from "../../../base/errors.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
@@ -14,6 +16,9 @@ import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
+
+/** A task that stops waits this long for its last reads. */
+const LAST_READ_MS = 500;
 
 /**
  * Finds the files of one entry, holds them open, and ships their new lines. Only `poll()` starts work, and it never waits for a sink.
@@ -78,23 +83,35 @@ export class TailSource {
    * because its next poll is near.
    */
   hint(hint: Hint): boolean {
-    const isCrowded = this.#context.deps.clock.monotonicMs() < this.#tailer.crowdedUntilMs;
+    const { deps, pacing } = this.#context;
+    const nowMs = deps.clock.monotonicMs();
+    const isCrowded = nowMs < this.#tailer.crowdedUntilMs;
     let isOurs = hint.kind === "names";
     if (hint.kind !== "names") {
       for (const file of this.streams.filesAt(hint.path)) {
-        if (file.failedReads === 0) file.pollAt(0);
+        if (file.failedReads === 0 && (hint.kind === "name" || pacing.written(file, nowMs))) file.pollAt(0);
         isOurs = true;
       }
     }
+    const folder = hint.kind === "names" ? hint.path : dirname(hint.path);
+    if (hint.kind !== "content" && !this.streams.isWide) pacing.namesChanged(folder, this.files, nowMs);
+    // The next tick restarts the watch.
+    if (hint.kind === "content") return isOurs && !isCrowded && pacing.readsAtOnceIn(folder, nowMs);
     // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
     if (hint.kind === "name")
       isOurs ||= this.#withoutFilesSinceMs !== undefined || this.#scanner.planner.pattern.mayMatch(hint.path);
-    if (isOurs && hint.kind !== "content") this.#context.timing.hurry();
-    return isOurs && !(isCrowded && hint.kind === "content");
+    if (isOurs) this.#context.timing.hurry();
+    return isOurs || this.streams.polls.firstMs === 0;
+  }
+
+  /** Whether writes in a folder are read at once. Otherwise a hint for them would only cost a wakeup. */
+  followsWritesIn(folder: string): boolean {
+    return this.#context.pacing.readsAtOnceIn(folder, this.#context.deps.clock.monotonicMs());
   }
 
   /** Runs the scan and the polls that are due, and starts to ship new lines. */
   async poll(): Promise<void> {
+    using _reading = this.#context.flush.reading();
     try {
       if (this.#context.deps.clock.monotonicMs() >= this.#context.timing.nextMs) await this.#scan();
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
@@ -126,6 +143,24 @@ export class TailSource {
     return this.idle();
   }
 
+  /**
+   * Ships the lines that wait in their files for the flush interval, because the files may not outlive a stop. A backlog or a
+   * blocked sink delays this only briefly.
+   */
+  async readWaitingLines({ signal }: Abortable): Promise<void> {
+    const { pacing, deps } = this.#context;
+    if (pacing.everyMs === undefined) return;
+    for (const file of this.files)
+      if (file.failedReads === 0 && (!file.showsChanges || file.hasChanged())) file.pollAt(0);
+    await this.#tailer.pollDue();
+    const done = new AbortController();
+    const limit = sleepUnlessAborted(deps.clock, LAST_READ_MS, {
+      signal: AbortSignal.any([signal, done.signal]),
+    });
+    await Promise.race([this.idle(), limit]);
+    done.abort(null);
+  }
+
   /** Aborts waiting deliveries, and stops reading. Files stay open. */
   async stop(): Promise<void> {
     const reason = new Error("the task is stopping");
@@ -136,6 +171,7 @@ export class TailSource {
 
   /** Resolves when everything delivered is acknowledged; rejects with the signal's reason. */
   async settled(options: { readonly signal: AbortSignal }): Promise<void> {
+    this.#context.flush.hurry();
     const acks = this.streams.all.flatMap(({ cursor }) =>
       cursor === undefined ? [] : [cursor.acks.whenSettled()],
     );

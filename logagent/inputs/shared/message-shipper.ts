@@ -152,6 +152,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.#stopping.abort(new Error("the task is stopping"));
+    this.#deps.flush?.hurry();
     try {
       if (options.drain) await untilAborted(this.#ledger.whenSettled(), options);
     } catch (error) {
@@ -235,7 +236,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   }
 
   async #deliver({ batch, progress, processed, readAtMs }: Draft<Mark>): Promise<void> {
-    const { sink, clock } = this.#deps;
+    const { sink, flush, clock } = this.#deps;
     const { topic, headers, customHeaders, compression, partitioner } = this.#entry;
     const stripeSize = partitioner === "round-robin" ? STRIPE_MESSAGES : undefined;
     this.signal.throwIfAborted();
@@ -262,6 +263,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
         this.#ledger.withdraw();
         throw error;
       }
+      flush?.delivered(clock.monotonicMs());
     } else if (progress !== undefined) this.#ledger.addProgress(progress);
     if (progress === undefined) return;
     for (const one of processed) this.#count(one);

@@ -12,6 +12,8 @@ import type { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
 
 const RETRY_MS = 1_000;
+/** Messages wait for the flush interval only while this share of their buffer is free. */
+const FREE_SHARE_MIN = 3 / 4;
 const NO_ATTRIBUTES = {};
 
 /** Ships a port's buffer with one entry's rules, starting at the first unacknowledged message. */
@@ -55,6 +57,7 @@ export class BufferShipper {
       while (this.#port !== undefined && this.#port.buffer === undefined)
         await this.#port.changed({ signal });
       this.#emptied = Promise.withResolvers();
+      this.#deps.flush?.hurry();
       if (this.#bytesBehind > 0) await untilAborted(this.#emptied.promise, { signal });
       return true;
     } catch (error) {
@@ -108,6 +111,9 @@ export class BufferShipper {
     if (result.kind === "messages") {
       const wanted = result.messages.filter((message) => message.to > acked);
       await this.#shipper.ship(wanted.map((message) => messageOf(message, result.id)));
+      // Only acknowledgments free the buffer, and a full one drops datagrams.
+      if (this.#emptied !== undefined || buffer.freeBytes < port.entry.syslog.bufferBytes * FREE_SHARE_MIN)
+        this.#deps.flush?.hurry();
     } else {
       const from = Math.max(position, acked, port.damageReportedTo);
       port.damageReportedTo = Math.max(port.damageReportedTo, to);

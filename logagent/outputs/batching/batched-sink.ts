@@ -19,8 +19,10 @@ import { TopicQueues } from "./topic-queues.ts";
 
 /** Buffer pools may hold this fraction of the in-flight limit, on top of it. */
 const SPARE_SHARE = 1 / 4;
-/** Like `linger.ms`. While earlier batches of its partition are unacknowledged, a partial batch waits for those too. */
+/** A partial batch that is due waits this long for the reads in progress, and also for the acks of its partition. */
 const LINGER_MS = 10;
+/** That wait is repeated while more lines arrive, for at most this share of the flush interval. */
+const LINGER_SHARE_MAX = 1 / 5;
 /** After this much idle time, more lines are unlikely. The batch then lingers only for reads in progress. */
 const IDLE_MS = 2_000;
 const LINGER_AFTER_IDLE_MS = 1;
@@ -58,6 +60,7 @@ export class BatchedSink implements Sink {
   #closed: Promise<void> | undefined;
   #lingeredAtMs = Number.NEGATIVE_INFINITY;
   #lingering: Promise<void> | undefined;
+  #deliveries = 0;
   #inFlightBytes = 0;
   #spareBytes: number | undefined;
 
@@ -124,6 +127,7 @@ export class BatchedSink implements Sink {
       slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
     }));
     await this.#accept(shares, options);
+    this.#deliveries += 1;
     this.#inFlightBytes += spans.to - spans.from;
   }
 
@@ -168,6 +172,7 @@ export class BatchedSink implements Sink {
     for (const { topic } of shares) waiting.use(topic.expectDelivery());
     for (const { topic } of shares) if (!topic.admission.isOpen) await topic.admission.wait({ signal });
     while (!budget.tryAcquire(claims, isPaused)) {
+      this.deps.flush?.hurry();
       await budget.acquire(claims, { signal, isPaused });
       // A partition may have filled up or failed since the memory was granted.
       if (!isPaused()) break;
@@ -180,6 +185,7 @@ export class BatchedSink implements Sink {
   async #close(): Promise<void> {
     const reason = new CodedError("ESINKCLOSED", "Cannot deliver: the sink is closed");
     this.#closing.abort(reason);
+    this.deps.flush?.hurry();
     this.#budget.fail(reason);
     for (const topic of this.#topics.values()) topic.fail(reason);
     await this.#destination.close();
@@ -199,7 +205,7 @@ export class BatchedSink implements Sink {
         destination: this.#destination,
         deps: this.deps,
         signal: this.#closing.signal,
-        linger: () => this.#linger(),
+        linger: (sinceMs) => this.#linger(sinceMs),
         failureLog: this.#failureLog,
         onFreed: ({ bytes }) => {
           this.#inFlightBytes -= bytes;
@@ -211,13 +217,23 @@ export class BatchedSink implements Sink {
   }
 
   /** All partitions share one linger timer, so their batches share a request. */
-  #linger(): Promise<void> {
-    const { clock } = this.deps;
+  async #linger(sinceMs: number): Promise<void> {
+    if (this.deps.flush !== undefined) await this.deps.flush.whenDue(sinceMs);
+    this.#lingering ??= this.#waitForReads();
+    await this.#lingering;
+  }
+
+  async #waitForReads(): Promise<void> {
+    const { clock, flush } = this.deps;
     const wasIdle = clock.monotonicMs() - this.#lingeredAtMs >= IDLE_MS;
-    this.#lingering ??= clock.sleep(wasIdle ? LINGER_AFTER_IDLE_MS : LINGER_MS).then(() => {
-      this.#lingeredAtMs = clock.monotonicMs();
-      this.#lingering = undefined;
-    });
-    return this.#lingering;
+    const lastMs = clock.monotonicMs() + (flush?.intervalMs ?? 0) * LINGER_SHARE_MAX - LINGER_MS;
+    let deliveries = 0;
+    const mayGetMore = () => this.#deliveries > deliveries || (!wasIdle && flush?.isReading === true);
+    do {
+      deliveries = this.#deliveries;
+      await clock.sleep(wasIdle ? LINGER_AFTER_IDLE_MS : LINGER_MS);
+    } while (mayGetMore() && clock.monotonicMs() < lastMs);
+    this.#lingeredAtMs = clock.monotonicMs();
+    this.#lingering = undefined;
   }
 }

@@ -29,8 +29,8 @@ export interface QueueHost {
 export interface QueueContext {
   readonly destination: Destination;
   readonly deps: QueueDeps;
-  /** Resolves when the linger time is over. */
-  readonly linger: () => Promise<void>;
+  /** Resolves when a partial batch that was opened at this monotonic time should be sent. */
+  readonly linger: (sinceMs: number) => Promise<void>;
   /** Aborted when the sink closes. */
   readonly signal: AbortSignal;
 }
@@ -58,6 +58,7 @@ export class PartitionQueue {
   readonly #drainWaiters: { readonly number: number; readonly resolve: () => void }[] = [];
   #open: Batch | undefined;
   #openCompression: Delivery["compression"];
+  #openedAtMs = 0;
   #closedBatches = 0;
   #queuedBytes = 0;
   #unpreparedBytes = 0;
@@ -96,6 +97,7 @@ export class PartitionQueue {
     const { from, to, count } = delivery.spans;
     this.#queuedBytes += to - from + count * lineOverheadBytes;
     for (let first = 0; first < delivery.spans.count; ) {
+      if (this.#open === undefined) this.#openedAtMs = this.#context.deps.clock.monotonicMs();
       this.#open ??= this.#context.destination.newBatch(this.#host.info, delivery.compression);
       first = this.#open.append(delivery, { first, lineOverheadBytes });
       if (first < delivery.spans.count) this.#closeOpen();
@@ -167,7 +169,9 @@ export class PartitionQueue {
 
   async #linger(): Promise<void> {
     const closedBefore = this.#closedBatches;
-    void this.#context.linger().then(() => this.#closedBatches === closedBefore && this.wake());
+    void this.#context
+      .linger(this.#openedAtMs)
+      .then(() => this.#closedBatches === closedBefore && this.wake());
     await this.#wait(undefined);
     this.#closeOpen();
   }

@@ -62,6 +62,7 @@ export class Backlog {
       topics: [...this.#topics.values().filter(({ isCandidate }) => isCandidate)],
       stagedSinceMs: this.#staged.values().next().value,
       lingerMs: this.#flushes.size > 0 ? 0 : limits.lingerMs,
+      lingerFromMs: this.#flushes.size > 0 ? undefined : deps.flush?.dueMs.bind(deps.flush),
       chargedBytesMax: limits.bytes * history.sizeFactor,
       heldBytesMax: budget.limitBytes * SHARE_OF_MEMORY,
     };
@@ -78,17 +79,18 @@ export class Backlog {
     const chargedBytes = slices.length === 0 ? EMPTY_DELIVERY_BYTES : chargeOf(slices);
     const isPaused = () => ended.aborted || !topic.acceptsLines || this.#unwanted.has(delivery.file);
     while (!topic.tryAdmit(chargedBytes, isPaused)) {
+      this.#context.deps.flush?.hurry();
       await topic.admit(chargedBytes, { signal, isPaused });
       if (!isPaused()) break;
       budget.release(topic.account, chargedBytes);
     }
-    if (topic.append({ delivery, slices, chargedBytes }, this.#txnBatchBytes)) this.#onChange();
+    if (topic.append({ delivery, slices, chargedBytes }, this.#txnBatchBytes)) this.#arrived();
   }
 
   stage(changes: StagedChanges): void {
     if (this.#staged.has(changes)) return;
     this.#staged.set(changes, this.#context.deps.clock.monotonicMs());
-    this.#onChange();
+    this.#arrived();
   }
 
   /** Moves the staged changes into a transaction. `committed()` or `aborted()` must follow. */
@@ -141,6 +143,13 @@ export class Backlog {
   discard(): void {
     for (const topic of this.#topics.values()) topic.discard();
     for (const { resolve } of this.#flushes) resolve();
+  }
+
+  #arrived(): void {
+    const { flush, clock } = this.#context.deps;
+    this.#onChange();
+    // `hurry()` can bring the flush time forward.
+    void flush?.whenDue(clock.monotonicMs()).then(this.#onChange);
   }
 
   get #txnBatchBytes(): number {

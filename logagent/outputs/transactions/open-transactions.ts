@@ -5,6 +5,9 @@ import type { TransactionalSink } from "../output.ts";
 import { transactionOptionsOf } from "./names.ts";
 import { TransactionSink } from "./transaction-sink.ts";
 
+/** A transaction that follows the flush interval waits this long for the reads of its flush time. */
+const LINGER_MS = 40;
+
 /**
  * Creates the transactional Kafka sink for an identity, without connecting. It shares the memory budget, dead letters
  * and observer of `host`, the agent's at-least-once sink.
@@ -26,8 +29,8 @@ export function openTransactions(
   const sink: TransactionSink = new TransactionSink({
     identity,
     destination,
-    limits: transactions,
-    deps: host.deps,
+    limits: { ...transactions, lingerMs: transactions.lingerMs ?? LINGER_MS },
+    deps: transactions.lingerMs === undefined ? host.deps : { ...host.deps, flush: undefined },
     budget,
     onClose: leave,
   });

@@ -25,6 +25,8 @@ export interface BacklogState<P> {
   /** When the oldest pending position change was staged. */
   readonly stagedSinceMs: number | undefined;
   readonly lingerMs: number;
+  /** When the linger of something that arrived at this time begins. By default, at once. */
+  readonly lingerFromMs?: ((sinceMs: number) => number) | undefined;
   /** A transaction is full when it reaches either limit. */
   readonly chargedBytesMax: number;
   readonly heldBytesMax: number;
@@ -55,8 +57,8 @@ export class Schedule {
     // The sort is stable, so the batches of a topic keep their order.
     healthy.sort((a, b) => a.sinceMs - b.sinceMs);
     const full = firstFull(healthy, state);
-    const dueMs =
-      full !== undefined ? nowMs : Math.min(stagedSinceMs, healthy[0]?.sinceMs ?? stagedSinceMs) + lingerMs;
+    const sinceMs = Math.min(stagedSinceMs, healthy[0]?.sinceMs ?? stagedSinceMs);
+    const dueMs = full !== undefined ? nowMs : (state.lingerFromMs?.(sinceMs) ?? sinceMs) + lingerMs;
     const failed = firstFailed(topics);
     const trialMs = Math.max(failed?.trialAtMs ?? Number.POSITIVE_INFINITY, this.#cooldownUntilMs);
     if (failed !== undefined && trialMs <= nowMs && !(this.#wasTrial && dueMs <= nowMs)) {

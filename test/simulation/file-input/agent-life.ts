@@ -13,6 +13,7 @@ import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
 import { SourceContext } from "../../../logagent/inputs/file/task/context.ts";
 import { ChunkPool } from "../../../logagent/inputs/shared/chunk-pool.ts";
+import { FlushSchedule } from "../../../logagent/outputs/flush-schedule.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
@@ -36,6 +37,7 @@ export interface LifeOptions {
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
   readonly isWide: boolean;
+  readonly flushIntervalMs: number;
   /** Open files are polled in this many turns of the event loop from the start of each scan. */
   readonly pollsDuringScan: number;
   /** The number of file system calls and deliveries so far. */
@@ -75,6 +77,7 @@ export class AgentLife {
       ip: "10.0.0.1",
       ...(options.isWide && { wideFilesMin: 1 }),
       sink,
+      flush: new FlushSchedule(clock, options.flushIntervalMs),
       checkpoints,
       owners,
       chunks: new ChunkPool(options.chunkPoolBytes),

@@ -128,7 +128,7 @@ export abstract class Agents {
 
   protected async begin({ sink, clock }: Pick<LifeOptions, "sink" | "clock">): Promise<AgentLife> {
     const { history, random } = this.options;
-    const { chunkPoolBytes, openFilesMax, isWide, pollsDuringScan } = history.settings;
+    const { chunkPoolBytes, openFilesMax, isWide, pollsDuringScan, flushIntervalMs } = history.settings;
     let life: AgentLife | undefined;
     life = await AgentLife.begin({
       ...{
@@ -140,7 +140,7 @@ export abstract class Agents {
         random,
         sink,
       },
-      ...{ chunkPoolBytes, openFilesMax, isWide, pollsDuringScan },
+      ...{ chunkPoolBytes, openFilesMax, isWide, pollsDuringScan, flushIntervalMs },
       activity: () => history.calls + this.sink.deliveries,
     });
     return life;

@@ -77,6 +77,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
     chunkPoolBytes: rng.chance(0.3) ? SMALL_CHUNK_BYTES : DEFAULTS.chunkPoolBytes,
     isWide: specialty !== "overlay" && rng.chance(0.5),
     pollsDuringScan: rng.below(4),
+    flushIntervalMs: seed % 2 === 0 ? 1_000 : 0,
     randomSeed: seed,
   };
   const writes = writeChoices(rng, layout, specialty);

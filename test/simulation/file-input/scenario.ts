@@ -25,6 +25,8 @@ export interface Settings {
   readonly isWide: boolean;
   /** Open files are polled in this many turns of the event loop during each scan. */
   readonly pollsDuringScan: number;
+  /** With 0, every poll covers all files that are not idle. */
+  readonly flushIntervalMs: number;
   /** For file ids, torn writes and commits in doubt. */
   readonly randomSeed: number;
 }
@@ -46,6 +48,7 @@ export const DEFAULTS: Settings = {
   chunkPoolBytes: 64 * 1024 * 1024,
   isWide: false,
   pollsDuringScan: 0,
+  flushIntervalMs: 0,
   randomSeed: 1,
 };
 

@@ -1,6 +1,6 @@
 import { type FSWatcher, statSync, watch } from "node:fs";
 import { join } from "node:path";
-import type { Clock } from "../../../../base/async/clock.ts";
+import { type Clock, untilGridMs } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
@@ -10,18 +10,27 @@ import { KERNEL_TICK_MS } from "../fs/times.ts";
 /** One task watches at most this many directories. Changes in the others are noticed one tick later. */
 export const WATCHED_FOLDERS_MAX = 64;
 
+/** The names of a busy directory are checked this often. */
+const NAMES_CHECK_MS = 100;
+/** The same, if there are at least this many busy directories. */
+const MANY_BUSY = { folders: 16, checkMs: 250 };
+/** A busy directory is watched again after this long, because its writes may have ended. */
+const BUSY_MS = 10_000;
+
 /** A change in a directory. */
 export type Hint =
   /** The file with this name was written. */
   | { readonly kind: "content"; readonly path: string }
   /** This name was added or removed. */
   | { readonly kind: "name"; readonly path: string }
-  /** Unknown names were added or removed. */
-  | { readonly kind: "names" };
+  /** Unknown names were added to or removed from this directory. */
+  | { readonly kind: "names"; readonly path: string };
 
 /** Receives every hint for its directories, including hints about unrelated files. */
 export interface HintTarget {
   hint(hint: Hint): void;
+  /** Whether it wants hints for writes in this directory now. By default it does. */
+  followsWritesIn?(folder: string): boolean;
 }
 
 interface Folder {
@@ -37,6 +46,9 @@ interface Folder {
  * Watches directories with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch ends at
  * its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The directory's
  * mtime reveals names that were added or removed between two watches.
+ *
+ * Node can't watch for new names without also waking for each write. So if no target wants to hear of writes, a written
+ * directory is *busy*: it has no watch, and its mtime is polled.
  */
 export class DirectoryWatcher {
   readonly #clock: Clock;
@@ -45,6 +57,9 @@ export class DirectoryWatcher {
   readonly #wanted = new Map<HintTarget, readonly string[]>();
   /** Directories whose watch has ended with an event. */
   readonly #ended = new Set<string>();
+  /** Busy directories, each with the time when it is watched again. */
+  readonly #busy = new Map<string, number>();
+  #isCheckingBusy = false;
   #isWarned = false;
   /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
   #lastEventAtMs = 0;
@@ -64,7 +79,8 @@ export class DirectoryWatcher {
       const folder = this.#folders.get(path) ?? { targets: new Set() };
       this.#folders.set(path, folder);
       folder.targets.add(target);
-      if (folder.watcher === undefined && !this.#ended.has(path)) this.#open(path, folder);
+      if (folder.watcher === undefined && !this.#ended.has(path) && !this.#busy.has(path))
+        this.#open(path, folder);
     }
   }
 
@@ -107,6 +123,7 @@ export class DirectoryWatcher {
     folder.watcher?.close();
     this.#folders.delete(path);
     this.#ended.delete(path);
+    this.#busy.delete(path);
   }
 
   #open(path: string, folder: Folder): void {
@@ -116,6 +133,7 @@ export class DirectoryWatcher {
         this.#end(path, folder, watcher);
         const kind = event === "rename" ? "name" : "content";
         this.#notify(folder, { kind, path: join(path, String(name)) });
+        if (kind === "content" && !isFollowed(path, folder) && this.#ended.delete(path)) this.#markBusy(path);
       });
       watcher.on("error", () => this.#end(path, folder, watcher));
       folder.watcher = watcher;
@@ -139,10 +157,38 @@ export class DirectoryWatcher {
     this.#ended.add(path);
   }
 
+  #markBusy(path: string): void {
+    this.#busy.set(path, this.#clock.monotonicMs() + BUSY_MS);
+    if (!this.#isCheckingBusy) void this.#checkBusyFolders();
+  }
+
+  async #checkBusyFolders(): Promise<void> {
+    this.#isCheckingBusy = true;
+    while (this.#busy.size > 0) {
+      const everyMs = this.#busy.size < MANY_BUSY.folders ? NAMES_CHECK_MS : MANY_BUSY.checkMs;
+      await this.#clock.sleep(untilGridMs(this.#clock, everyMs));
+      const nowMs = this.#clock.monotonicMs();
+      for (const [path, untilMs] of this.#busy) {
+        const folder = this.#folders.get(path);
+        if (folder === undefined || (nowMs < untilMs && this.#staysBusy(path, folder))) continue;
+        this.#busy.delete(path);
+        this.#open(path, folder);
+      }
+    }
+    this.#isCheckingBusy = false;
+  }
+
+  #staysBusy(path: string, folder: Folder): boolean {
+    const mtimeNs = statOf(path)?.mtimeNs;
+    // Any other change is reported by the new watch.
+    if (mtimeNs === undefined) this.#notify(folder, { kind: "names", path });
+    return mtimeNs !== undefined && mtimeNs === folder.changedAtNs && !isFollowed(path, folder);
+  }
+
   #checkForNewNames(path: string, folder: Folder): void {
     const { mtimeNs, mtimeMs, dev, ino } = statSync(path, { bigint: true });
     folder.watched = { key: keyOf({ dev, ino }), sinceMs: this.#clock.monotonicMs() };
-    if (mtimeNs !== folder.changedAtNs) this.#notify(folder, { kind: "names" });
+    if (mtimeNs !== folder.changedAtNs) this.#notify(folder, { kind: "names", path });
     const isSettled = this.#clock.wallMs() - Number(mtimeMs) >= KERNEL_TICK_MS;
     folder.changedAtNs = isSettled ? mtimeNs : undefined;
   }
@@ -150,4 +196,8 @@ export class DirectoryWatcher {
   #notify(folder: Folder, hint: Hint): void {
     for (const target of folder.targets) target.hint(hint);
   }
+}
+
+function isFollowed(path: string, { targets }: Folder): boolean {
+  return targets.values().some((target) => target.followsWritesIn?.(path) ?? true);
 }

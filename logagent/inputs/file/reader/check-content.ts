@@ -128,6 +128,8 @@ export function truncate(
   streams: Streams,
 ): void {
   streams.dispatch(checkpoint, { kind: "truncated", reason, isComplete, size: successor?.seen ?? 0 });
+  if (successor !== undefined && (!isComplete || checkpoint.followsTruncation === true))
+    streams.dispatch(successor, { kind: "predecessorTruncated", hasCopy: false });
   if (!mayBeCopied) {
     streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: streams.sentTo(checkpoint) });
     return;

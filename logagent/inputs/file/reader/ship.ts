@@ -317,9 +317,16 @@ async function deliver(
     shipment.deliveringSinceMs = undefined;
   }
   stream.offeredAtMs = undefined;
+  shipping.context.flush.delivered(waitingSinceMs(shipment, shipping));
   shipping.topicTurns.took(shipment);
   cursor.advance(spans.to, tail, position);
   shipment.file.recheck();
+}
+
+/** Since when a shipment's lines have waited. They may not linger if a timeout has expired, or if other files wait for their acks. */
+function waitingSinceMs({ file, stream, flush }: Shipment, { context }: Shipping): number {
+  const mayLinger = stream.isActive && flush === NO_FLUSH && context.deps.registry.descriptors.hasRoomFor(1);
+  return mayLinger ? file.unreadSinceMs : Number.NEGATIVE_INFINITY;
 }
 
 /** Addresses records as the settings of their file say. */

@@ -176,7 +176,7 @@ export class Tailer {
       const poll = file.poll(nowMs);
       if (wasDeleted && file.size > poll.sizeBefore)
         streams.dispatch(file.checkpoint, { kind: "writerPresent" });
-      file.pollAt(nextPollMs(file, nowMs));
+      file.pollAt(this.#context.pacing.polled(file, nowMs));
       this.#polledDuringScan?.add(file);
       // A write can show that the previous file of the series has ended.
       if (file.size !== poll.sizeBefore) streams.quiet.wake(streams.series.before(file));

@@ -61,6 +61,8 @@ export class OpenFile implements DescriptorHolder {
   size: number;
   /** When `size` last changed. */
   grownAtMs: number;
+  /** Its unread bytes were written after this time. */
+  unreadSinceMs = Number.NEGATIVE_INFINITY;
   /** Its link count is zero. */
   isDeleted = false;
   usage: Usage = "in use";
@@ -79,6 +81,9 @@ export class OpenFile implements DescriptorHolder {
   #isStill: boolean;
   /** When the current mtime and ctime were first seen. */
   #timesSinceMs: number;
+  /** A deleted file can't get a name again. */
+  #hasNoPath = false;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
   #mtimeMs: number;
   #ctimeMs: number;
   #givesWaySinceMs: number | undefined;
@@ -129,7 +134,10 @@ export class OpenFile implements DescriptorHolder {
 
   /** Its current path among the logs. Undefined if it is deleted, or in the data directory. */
   get path(): string | undefined {
-    return this.isDecompressed ? undefined : currentPath(this.fd);
+    if (this.isDecompressed || this.#hasNoPath) return undefined;
+    const path = currentPath(this.fd);
+    this.#hasNoPath = path === undefined && this.isDeleted;
+    return path;
   }
 
   /** No scan can find this file again. */
@@ -211,6 +219,8 @@ export class OpenFile implements DescriptorHolder {
   poll(nowMs: number): Poll {
     const stats = fstatSync(this.fd);
     const sizeBefore = this.size;
+    if (sizeBefore <= (this.stream.cursor?.readTo ?? 0)) this.unreadSinceMs = this.#polledAtMs;
+    this.#polledAtMs = nowMs;
     const isChanged = stats.mtimeMs !== this.#mtimeMs || stats.ctimeMs !== this.#ctimeMs;
     const touched = isChanged || this.#isFresh;
     if (isChanged) this.#timesSinceMs = nowMs;

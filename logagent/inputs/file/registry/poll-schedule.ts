@@ -1,13 +1,18 @@
-/** How often an open file is polled. */
+import { nextMultiple } from "../../../../base/async/clock.ts";
+
+/** How often an open file is polled, unless it waits for the flush interval. See pacing.ts. */
 export const POLL_MS = 250;
 /** The same for a file that has not grown for POLL_IDLE_AFTER_MS. */
 export const POLL_IDLE_MS = 1_000;
 export const POLL_IDLE_AFTER_MS = 30_000;
 
 /** Polls are aligned to a grid of the monotonic clock. So all files share one wake-up, and their lines share batches. */
-export function nextPollMs({ grownAtMs }: { readonly grownAtMs: number }, nowMs: number): number {
-  const everyMs = nowMs - grownAtMs > POLL_IDLE_AFTER_MS ? POLL_IDLE_MS : POLL_MS;
-  return (Math.floor(nowMs / everyMs) + 1) * everyMs;
+export function nextPollMs(
+  { grownAtMs }: { readonly grownAtMs: number },
+  nowMs: number,
+  everyMs = POLL_MS,
+): number {
+  return nextMultiple(nowMs, nowMs - grownAtMs > POLL_IDLE_AFTER_MS ? POLL_IDLE_MS : everyMs);
 }
 
 /**

@@ -85,6 +85,9 @@ function applyCopy(
   }
 
   const { cutBy, seen } = checkpoint;
+  const active = streams.path(checkpoint.path)?.streams.at(-1)?.checkpoint;
+  if (cutBy !== undefined && active?.followsTruncation === true)
+    streams.dispatch(active, { kind: "predecessorTruncated", hasCopy: true });
   const hasAll = (digest?.size ?? seen) >= seen;
   if (cutBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
     streams.dispatch(checkpoint, { kind: "streamsMissed", reason: cutBy ?? "gone while nobody held it" });
@@ -288,6 +291,8 @@ function updateKnown(
     if (file !== undefined && "stats" in result.place)
       noteScannedSize(file, Number(result.place.stats.size), streams);
   } else if (file !== undefined) {
+    // Hundreds of deleted files may be open. Only a search can find a stream that needs their age.
+    if (!coverage.hasSearched && !stream.isMatched && stream.location === "unlinked") return;
     const atPath = coverage.isComplete ? undefined : statOf(stream.logPath);
     if (atPath !== undefined && fileKeyOf(atPath) === stream.key) return;
     if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });
@@ -300,7 +305,9 @@ function updateKnown(
 function noteScannedSize(file: OpenFile, size: number, streams: Streams): void {
   if (file.paddedTo !== undefined) return;
   if (file.failedReads > 0) streams.dispatch(file.checkpoint, { kind: "unreadable", size });
-  if (file.failedReads > 0 ? size < file.size : size > file.size) file.pollAt(0);
+  const { pacing, deps } = streams.context;
+  const hasNewLines = size > file.size && pacing.readsAtOnce(file, deps.clock.monotonicMs());
+  if (file.failedReads > 0 ? size < file.size : hasNewLines) file.pollAt(0);
 }
 
 const LOCATIONS = { live: "active", moved: "rotated", copying: "rotated", compressed: "archived" } as const;

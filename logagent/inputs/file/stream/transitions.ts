@@ -150,6 +150,8 @@ export type StreamEvent =
       readonly isComplete: boolean;
       readonly size: number;
     }
+  /** Whether the stream before this one in its file was truncated without a copy, as far as is known. */
+  | { readonly kind: "predecessorTruncated"; readonly hasCopy: boolean }
   | { readonly kind: "deleted" }
   /** Whether a program may still have its deleted file open. */
   | { readonly kind: "writerPresent" | "writerGone" }
@@ -244,6 +246,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "vanished":
       next.location = isDone(changes) || location === "done" ? "done" : "missing";
+      return;
+
+    case "predecessorTruncated":
+      changes.followsTruncation = event.hasCopy ? undefined : true;
       return;
 
     case "moved":
@@ -354,6 +360,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "rewritten":
+      changes.followsTruncation = true;
       changes.rewrittenAtMs = Math.ceil(event.mtimeMs);
       lose(next, { from: changes.seen, to: "unknown", reason: "rewritten in place" });
       return;

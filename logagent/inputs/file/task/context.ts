@@ -3,6 +3,7 @@ import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import type { Sink } from "../../../outputs/output.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { RuleWorkers } from "../../../runtime/rules/rule-workers.ts";
@@ -20,6 +21,7 @@ import { type AllowList, type OpenedFile, type OpenLimits, type OwnFiles, peek }
 import type { NamedFile } from "../fs/times.ts";
 import type { FileRegistry } from "../registry/registry.ts";
 import { FileSettingsTable, type MetadataSource } from "./file-settings.ts";
+import { Pacing } from "./pacing.ts";
 
 /** The dependencies of tail tasks. All tasks of an agent share one object. The supervisor owns its parts and closes them. */
 export interface TailDeps {
@@ -30,6 +32,8 @@ export interface TailDeps {
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
   readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon">;
+  /** The schedule of `sink`. Undefined: lines are read and sent at once. */
+  readonly flush?: FlushSchedule | undefined;
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
   /** Absent if nothing can verify the deliveries: the agent has no store, or the sink is not Kafka. */
@@ -68,12 +72,16 @@ export class SourceContext {
   readonly metadata: MetadataSource | undefined;
   readonly settings: FileSettingsTable;
   readonly timing = new ScanSchedule();
+  readonly flush: FlushSchedule;
+  readonly pacing: Pacing;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
 
   constructor(entry: FileEntry, deps: TailDeps) {
     this.entry = entry;
     this.deps = deps;
+    this.flush = deps.flush ?? new FlushSchedule(deps.clock);
+    this.pacing = new Pacing(this.flush);
     this.logger = deps.logger.child({ entry: entry.path, topic: entry.topic });
     this.problems = new Problems(this.logger);
     const { logger, problems } = this;

@@ -33,7 +33,11 @@ export class QuietFiles {
   readonly #silence: Silence | undefined;
   #distrustedUntilMs = 0;
 
-  constructor(clock: Clock, silence: Silence | undefined) {
+  readonly #everyMs: number | undefined;
+
+  /** `everyMs` is the interval between sweeps of recently written files. */
+  constructor(clock: Clock, silence: Silence | undefined, everyMs?: number) {
+    this.#everyMs = everyMs;
     this.#silence = silence;
     this.#clock = clock;
   }
@@ -48,7 +52,7 @@ export class QuietFiles {
 
   add(file: OpenFile, nowMs: number): void {
     this.#files.add(file);
-    this.#dueMs = Math.min(this.#dueMs, nextPollMs(file, nowMs));
+    this.#dueMs = Math.min(this.#dueMs, nextPollMs(file, nowMs, this.#everyMs));
   }
 
   delete(file: OpenFile): void {
@@ -74,7 +78,7 @@ export class QuietFiles {
       nowMs >= this.#distrustedUntilMs &&
       nowMs - this.#allSweptAtMs < SWEEP_SILENT_MS
     )
-      this.#dueMs = nextPollMs({ grownAtMs: silentSinceMs }, nowMs);
+      this.#dueMs = nextPollMs({ grownAtMs: silentSinceMs }, nowMs, this.#everyMs);
     else await this.#sweep(this.#sweptAtMs);
   }
 
@@ -96,8 +100,8 @@ export class QuietFiles {
     this.#sweptAtMs = nowMs;
     this.#dueMs = Number.POSITIVE_INFINITY;
     for (const file of this.#files) {
-      this.#dueMs = Math.min(this.#dueMs, nextPollMs(file, nowMs));
-      if (lastMs !== undefined && nextPollMs(file, lastMs) > nowMs) {
+      this.#dueMs = Math.min(this.#dueMs, nextPollMs(file, nowMs, this.#everyMs));
+      if (lastMs !== undefined && nextPollMs(file, lastMs, this.#everyMs) > nowMs) {
         isAll = false;
         continue;
       }

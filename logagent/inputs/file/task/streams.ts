@@ -11,7 +11,7 @@ import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
 import { UNKNOWN_AGE } from "../stream/age.ts";
 import { isFuture } from "../stream/blind-window.ts";
 import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts";
-import type { StreamEvent } from "../stream/transitions.ts";
+import type { Location, StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
 import { HeldArchives } from "./held-archives.ts";
 import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
@@ -46,7 +46,7 @@ export class Streams {
     const { deps, totals, refusedLines } = context;
     this.context = context;
     this.archives = new HeldArchives(context);
-    this.quiet = new QuietFiles(deps.clock, silence);
+    this.quiet = new QuietFiles(deps.clock, silence, context.pacing.everyMs);
     this.#ackOptions = {
       ip: deps.ip,
       partitionBy: deps.partitionBy,
@@ -133,13 +133,13 @@ export class Streams {
 
   /** Applies an event to a checkpoint, and to its stream if the task has one. */
   dispatch(checkpoint: Checkpoint, event: StreamEvent): void {
-    const { checkpoints, clock } = this.context.deps;
+    const { checkpoints } = this.context.deps;
     const stream = this.of(checkpoint);
     const state = stream === undefined ? { checkpoint } : { checkpoint, location: stream.location };
     const { location, isRemoved, losses } = commit(checkpoints, state, event);
     for (const loss of losses) reportLoss(loss, this.context);
     if (stream === undefined) return;
-    if (location !== stream.location) stream.moveTo(location, clock.monotonicMs());
+    if (location !== stream.location) this.#move(stream, location);
     if (event.kind === "observed") this.#order(stream);
     // A rotated file often ships in one burst, which a crash should not repeat.
     const hasCaughtUp =
@@ -147,6 +147,16 @@ export class Streams {
     if (hasCaughtUp && !stream.hasCaughtUp) checkpoints.writeSoon();
     stream.hasCaughtUp ||= hasCaughtUp;
     if (isRemoved && !stream.isInFlight) this.remove(stream);
+  }
+
+  /** Lines that are no longer at their path may be in no file after a crash, so they don't wait for the flush interval. */
+  #move(stream: Stream, location: Location): void {
+    const { deps, flush } = this.context;
+    if (stream.isActive && flush.intervalMs > 0) {
+      this.#files.get(stream)?.pollAt(0);
+      if (stream.cursor?.acks.isSettled === false) flush.hurry();
+    }
+    stream.moveTo(location, deps.clock.monotonicMs());
   }
 
   /** Stores the place of a stream in its path, once it has bytes. Until then, a copy may still turn out to be older. */
@@ -221,7 +231,8 @@ export class Streams {
     this.series.add(file, topicOfFile(entry, file.checkpoint.path));
     deps.registry.add(file, this.context);
     file.schedule = this.polls;
-    file.pollAt(0);
+    // Other files may be waiting for its descriptor.
+    file.pollAt(deps.registry.descriptors.hasRoomFor(1) ? this.context.pacing.opened(file, nowMs) : 0);
     return file;
   }
 

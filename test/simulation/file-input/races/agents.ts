@@ -58,7 +58,12 @@ export class Agents {
     const logger = pino({ base: null }, { write: (line) => this.#said(line) });
     const life = await AgentLife.begin({
       ...{ disk: this.#disk.forProcess(), clock, random, logger, sink: producer, logs: world.folder, isWide },
-      ...{ chunkPoolBytes: CHUNK_POOL_BYTES, openFilesMax: ENOUGH, pollsDuringScan: 0 },
+      ...{
+        chunkPoolBytes: CHUNK_POOL_BYTES,
+        openFilesMax: ENOUGH,
+        pollsDuringScan: 0,
+        flushIntervalMs: 1_000,
+      },
       bufferFolder: `${world.folder}.c/buffer`,
       activity: () => calls() + log.deliveries,
     });

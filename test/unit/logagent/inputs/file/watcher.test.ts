@@ -73,7 +73,7 @@ suite("DirectoryWatcher", () => {
       renameSync(join(folder, "app.log"), join(folder, "app.log.1"));
       assert.deepEqual(told, []);
       hints.watchAgain();
-      assert.deepEqual(told, [{ kind: "names" }]);
+      assert.deepEqual(told, [{ kind: "names", path: folder }]);
     });
   });
 
