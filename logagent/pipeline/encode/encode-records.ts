@@ -1,4 +1,3 @@
-import type { RuntimeStamps } from "../framing/types.ts";
 import { placeInModule, type SimdModule, simdModule } from "./simd/module.ts";
 
 /** The subset of `LineSpans` that the encoder needs. */
@@ -9,6 +8,14 @@ interface Lines {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   readonly positions?: Uint32Array;
+}
+
+/** The shape of `RuntimeStamps`, which is in a higher layer. */
+interface Stamps {
+  readonly bytes: Buffer;
+  readonly streams: Uint8Array;
+  readonly timeStarts: Uint32Array;
+  readonly timeLengths: Uint8Array;
 }
 
 /** Consecutive records that differ only in value, offset delta, file position and runtime stamp. */
@@ -29,7 +36,7 @@ export interface Run {
    * For container logs, where `headers` is only `pos`: the headers before it, as for stdout and an empty timestamp.
    * Every line of the run must have a timestamp.
    */
-  readonly stamp?: { readonly headers: Uint8Array; readonly stamps: RuntimeStamps } | undefined;
+  readonly stamp?: { readonly headers: Uint8Array; readonly stamps: Stamps } | undefined;
 }
 
 const NO_BYTES = new Uint8Array(0);
@@ -84,7 +91,7 @@ export function encodeRecords(
 }
 
 /** Copies the columns of the records [first, end) into the module, and returns the bytes with their timestamps. */
-function placeStamps(simd: SimdModule, stamps: RuntimeStamps, first: number, end: number): Buffer {
+function placeStamps(simd: SimdModule, stamps: Stamps, first: number, end: number): Buffer {
   const { bytes, streams, timeStarts, timeLengths } = stamps;
   simd.streams.set(streams.subarray(first, end));
   simd.timeStarts.set(timeStarts.subarray(first, end));
