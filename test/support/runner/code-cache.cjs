@@ -30,7 +30,9 @@ prototype._compile = function (code, filename, format) {
   const script = new vm.Script(source, { filename, ...(cachedData && { cachedData }) });
   if (cachedData === undefined) uncached.push({ script, file, tag });
   const { exports } = this;
-  return script.runInThisContext().call(exports, exports, this.require, this, filename, path.dirname(filename));
+  return script
+    .runInThisContext()
+    .call(exports, exports, this.require, this, filename, path.dirname(filename));
 };
 
 // `logagent run` changes V8's flags, after which V8 rejects the code cache of Node's own modules.
