@@ -10,9 +10,12 @@ export const CHUNK_POOL_BYTES = 64 * 1024 * 1024;
 /** Lines found in a chunk at a time; the rest of the chunk follows in a second round. */
 const LINES_PER_LARGE_CHUNK = 16 * 1024;
 const LINES_PER_SMALL_CHUNK = 4 * 1024;
-/** Limits on the spare chunks of each size while no file waits: a share of the pool, and a count. */
+/**
+ * Limits on the spare chunks of each size while no file waits: a share of the pool, and a count. At a flush time, an entry with
+ * rules holds up to 64 small chunks.
+ */
 const SPARE_SHARE = 1 / 4;
-const SPARE_CHUNKS_MAX = 16;
+const SPARE_CHUNKS_MAX = 64;
 
 /** A buffer to read into, and room for the spans of its lines. The caller of `acquire` owns it until `release`. */
 export interface Chunk {

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { accountFromV1, fullAccount, newRemovedTotals, type RemovedTotals, shortAccount } from "./account.ts";
-import type { Checkpoint } from "./checkpoint.ts";
+import { type Checkpoint, isDone } from "./checkpoint.ts";
 import type { Tombstone } from "./tombstones.ts";
 
 /** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
@@ -19,6 +19,7 @@ export interface CheckpointContent {
 }
 
 const CHECKPOINT_VERSION = 2;
+const NEWLINE = 10;
 const FORMAT = "logagent checkpoints";
 
 interface Header {
@@ -30,22 +31,51 @@ interface Header {
 
 /** Lines encoded between yields to the event loop. */
 const LINES_PER_STEP = 250;
+const BUFFERS_KEPT_MAX = 8;
+
+/** Content in which some checkpoints are already encoded. */
+type Snapshot = Omit<CheckpointContent, "files"> & { readonly files: readonly (Checkpoint | string)[] };
+
+/** What one write leaves for the next. */
+export interface EncodingCache {
+  /** The lines of finished checkpoints, which are most of them on a host with short-lived logs. Delete those that change. */
+  lines: WeakMap<Checkpoint, string>;
+  /** The buffers of the first steps. A new one for each write would stay allocated until a full garbage collection. */
+  readonly buffers: Buffer[];
+}
+
+export function newEncodingCache(): EncodingCache {
+  return { lines: new WeakMap(), buffers: [] };
+}
 
 /** Encoding spans many event loop turns, so it needs a copy in which totals and checkpoints are consistent. */
 export function snapshotOf(
   content: Omit<CheckpointContent, "files"> & { readonly files: Iterable<Checkpoint> },
-): CheckpointContent {
-  const files: Checkpoint[] = [];
-  // The other nested fields are replaced, never mutated.
-  for (const checkpoint of content.files) files.push({ ...checkpoint, account: { ...checkpoint.account } });
+  { lines }: Pick<EncodingCache, "lines"> = newEncodingCache(),
+): Snapshot {
+  const files: (Checkpoint | string)[] = [];
+  let encoded = 0;
+  for (const checkpoint of content.files) {
+    // Exactly-once delivery stamps its checkpoints without telling the store.
+    const isFinished = isDone(checkpoint) && (checkpoint.mirrored ?? checkpoint.committed) === undefined;
+    if (!isFinished) lines.delete(checkpoint);
+    else if (!lines.has(checkpoint) && encoded++ < LINES_PER_STEP)
+      lines.set(checkpoint, encodeCheckpoint(checkpoint));
+    // The other nested fields are replaced, never mutated.
+    files.push(lines.get(checkpoint) ?? { ...checkpoint, account: { ...checkpoint.account } });
+  }
   return { ...content, files, entries: new Map(content.entries), removed: { ...content.removed } };
 }
 
 /**
  * Encodes as JSON Lines, readable with `less` and `jq`: a header with the CRC of the rest, the applied entries, the
- * totals of removed files, then one line per checkpoint. 64-bit numbers are strings.
+ * totals of removed files, then one line per checkpoint. 64-bit numbers are strings. The result is valid until the next
+ * call with the same cache.
  */
-export function* encodeInSteps(content: CheckpointContent): Generator<undefined, readonly Buffer[]> {
+export function* encodeInSteps(
+  content: Snapshot,
+  { buffers }: Pick<EncodingCache, "buffers"> = newEncodingCache(),
+): Generator<undefined, readonly Buffer[]> {
   const { losses, removed, files, entries, isClosed, tombstones = [] } = content;
   const totals = {
     losses,
@@ -54,7 +84,16 @@ export function* encodeInSteps(content: CheckpointContent): Generator<undefined,
   };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(totals)])];
   for (let from = 0; from < files.length; from += LINES_PER_STEP) {
-    parts.push(linesOf(files.slice(from, from + LINES_PER_STEP).map(encodeCheckpoint)));
+    const some = files.slice(from, from + LINES_PER_STEP);
+    const lines = some.map((one) => (typeof one === "string" ? one : encodeCheckpoint(one)));
+    const step = from / LINES_PER_STEP;
+    const allocate = (size: number) => {
+      if (step >= BUFFERS_KEPT_MAX) return Buffer.allocUnsafe(size);
+      const kept = buffers[step];
+      buffers[step] = kept !== undefined && kept.length >= size ? kept : Buffer.allocUnsafeSlow(2 * size);
+      return buffers[step].subarray(0, size);
+    };
+    parts.push(linesOf(lines, allocate));
     yield;
   }
   const crc = parts.reduce((sum, part) => crc32(part, sum), 0);
@@ -62,8 +101,12 @@ export function* encodeInSteps(content: CheckpointContent): Generator<undefined,
   return [linesOf([JSON.stringify(header)]), ...parts];
 }
 
-function linesOf(lines: readonly string[]): Buffer {
-  return Buffer.from(`${lines.join("\n")}\n`);
+function linesOf(lines: readonly string[], allocate: (size: number) => Buffer = Buffer.allocUnsafe): Buffer {
+  // Joining them first would make a string too large for the young generation.
+  const bytes = allocate(lines.reduce((sum, line) => sum + Buffer.byteLength(line) + 1, 0));
+  let at = 0;
+  for (const line of lines) at = bytes.writeUInt8(NEWLINE, at + bytes.write(line, at));
+  return bytes;
 }
 
 function encodeCheckpoint(checkpoint: Checkpoint): string {
@@ -98,7 +141,7 @@ export function verifiableSize(checkpoint: Checkpoint): Pick<Checkpoint, "seen" 
  * "ECHECKPOINT_DAMAGED" for corrupt or incomplete data. `name` is used in error messages.
  */
 export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointContent {
-  const newline = bytes.indexOf(10);
+  const newline = bytes.indexOf(NEWLINE);
   const header = parseHeader(bytes.subarray(0, Math.max(newline, 0)), name);
   if (header.version > CHECKPOINT_VERSION) {
     throw new CodedError(

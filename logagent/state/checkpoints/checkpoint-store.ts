@@ -17,7 +17,7 @@ import {
   isDetached,
   newFileId,
 } from "./checkpoint.ts";
-import { type CheckpointContent, encodeInSteps, snapshotOf } from "./checkpoint-codec.ts";
+import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { Tombstones } from "./tombstones.ts";
@@ -54,6 +54,7 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #removed: RemovedTotals;
   readonly #losses: LossJournal;
   readonly #pending = new PendingCheckpoints();
+  readonly #cache = newEncodingCache();
   readonly #writer: CheckpointWriter;
 
   private constructor(
@@ -167,6 +168,7 @@ export class CheckpointStore implements AsyncDisposable {
     // Like the id, the first fingerprint must be durable before a line is sent: an empty one matches any content.
     if (checkpoint.fingerprint.length === 0 && (changes.fingerprint?.length ?? 0) > 0)
       this.#pending.add(checkpoint, this.#writer.version + 1);
+    this.#cache.lines.delete(checkpoint);
     if (this.#index.update(checkpoint, changes) || losses.length > 0) this.touch(checkpoint);
     return losses.map((loss) => this.#losses.append(checkpoint, loss, this.#options.clock.wallMs()));
   }
@@ -230,6 +232,8 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Schedules a write. It follows within a second, or later if there are thousands of checkpoints. */
   touch(changed?: Checkpoint | string): void {
+    if (changed === undefined) this.#cache.lines = new WeakMap();
+    else if (typeof changed !== "string") this.#cache.lines.delete(changed);
     this.#writer.touch();
     if (changed !== undefined) this.onChange?.(changed);
   }
@@ -250,16 +254,19 @@ export class CheckpointStore implements AsyncDisposable {
 
   async #write(how: { readonly isLast: boolean; readonly isRetry: boolean }): Promise<number> {
     const { folder, disk, clock } = this.#options;
-    const content = snapshotOf({
-      files: this.#index.all(),
-      entries: this.#applied.all(),
-      removed: this.#removed,
-      tombstones: this.tombstones.all(),
-      losses: this.#losses.state.last,
-      isClosed: how.isLast,
-    });
+    const content = snapshotOf(
+      {
+        files: this.#index.all(),
+        entries: this.#applied.all(),
+        removed: this.#removed,
+        tombstones: this.tombstones.all(),
+        losses: this.#losses.state.last,
+        isClosed: how.isLast,
+      },
+      this.#cache,
+    );
     if (this.onSnapshot !== undefined) await this.onSnapshot();
-    const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content));
+    const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content, this.#cache));
     // The folder may have been deleted while the agent was running.
     if (how.isRetry) await disk.makeFolder(folder);
     await this.#losses.flush();

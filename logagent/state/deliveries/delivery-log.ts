@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import type { Clock } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { canMerge, merged } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
@@ -66,6 +67,8 @@ export class DeliveryLog {
   readonly #open = new Map<string, FileSegment>();
   /** The entry whose rules made each open segment. */
   readonly #entries = new WeakMap<FileSegment, FileEntry | undefined>();
+  /** The encodings of open segments. Those of finished files are written again and again until they close. */
+  readonly #lines = new WeakMap<FileSegment, string>();
   #closed: FileSegment[];
   readonly #sent: SentSegments;
   /** By file ID: where the log ends, if a crash has left it ahead of the checkpoint. */
@@ -167,7 +170,8 @@ export class DeliveryLog {
     const compactSent = this.#sent.prepareCompaction();
     try {
       await this.#append(this.#closed.length);
-      await writeFile(join(folder, `${RECENT}.tmp`), recent.map(encodeSegment).join(""), { mode: 0o600 });
+      const lines = recent.map((segment) => getOrCompute(this.#lines, segment, encodeSegment));
+      await writeFile(join(folder, `${RECENT}.tmp`), lines.join(""), { mode: 0o600 });
       await rename(join(folder, `${RECENT}.tmp`), join(folder, RECENT));
       this.#isFailing = false;
     } catch (error) {

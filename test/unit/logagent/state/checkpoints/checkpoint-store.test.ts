@@ -127,6 +127,19 @@ suite("checkpoints on disk", () => {
       assert.equal([...(await open()).all()][0]?.offset, 49);
     });
 
+    test("writes every change to a finished checkpoint, also one that needs no write of its own", async () => {
+      const store = await open();
+      const checkpoint = store.create({ ...fields("/var/log/a"), offset: 0, seen: 0, isResting: true });
+      await store.persisted();
+      store.update(checkpoint, { seenAtMs: 7 });
+      store.markApplied("/var/log/*");
+      await store.persisted();
+      assert.equal([...(await open()).all()][0]?.seenAtMs, 7);
+      store.renewIds();
+      await store.persisted();
+      assert.equal([...(await open()).all()][0]?.id, checkpoint.id);
+    });
+
     test("close() writes pending changes", async () => {
       const store = await open();
       store.create(fields("/var/log/a"));
