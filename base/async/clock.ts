@@ -7,6 +7,8 @@ export interface Clock {
   monotonicMs(): number;
   /** Milliseconds since the Unix epoch. It can jump, so use it only for timestamps. */
   wallMs(): number;
+  /** The CPU time that this thread has used, in milliseconds. A simulated clock has none. */
+  cpuMs?(): number;
   /** Resolves after `ms`, or rejects with the signal's reason. */
   sleep(ms: number, options?: { readonly signal?: AbortSignal | undefined }): Promise<void>;
 }
@@ -14,6 +16,10 @@ export interface Clock {
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
+  cpuMs: () => {
+    const { user, system } = process.threadCpuUsage();
+    return (user + system) / 1000;
+  },
   sleep: (ms, options) => sleepFor(ms, options?.signal),
 };
 

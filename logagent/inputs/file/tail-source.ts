@@ -206,12 +206,13 @@ export class TailSource {
     const { clock, scans } = this.#context.deps;
     const { signal } = this.#stopping;
     const scan = async () => {
-      const beganAtMs = clock.monotonicMs();
+      const [beganAtMs, cpuBeforeMs = 0] = [clock.monotonicMs(), clock.cpuMs?.()];
       try {
         await this.#scanner.scan({ signal });
       } finally {
         const endedAtMs = clock.monotonicMs();
-        this.#context.timing.scanned({ beganAtMs, endedAtMs, isStale: this.#scanner.isStale });
+        const cpuMs = clock.cpuMs && clock.cpuMs() - cpuBeforeMs;
+        this.#context.timing.scanned({ beganAtMs, endedAtMs, cpuMs, isStale: this.#scanner.isStale });
       }
     };
     this.#tailer.scanStarted();

@@ -178,10 +178,19 @@ class Walk {
     await this.#descend(glob.literalPrefix, glob, literalDepth(glob));
   }
 
-  async #descend(folder: string, glob: Glob, at: number): Promise<void> {
+  /** Returns a promise only if it lists a directory, because a promise for each name would cost more than its stat. */
+  #descend(folder: string, glob: Glob, at: number): Promise<void> | undefined {
     const segment = glob.segments[at];
-    if (segment === undefined || !this.#mayEnter(folder, glob)) return;
+    if (segment === undefined || !this.#mayEnter(folder, glob)) return undefined;
     if (segment.kind === "literal") return this.#step(child(folder, segment.name), glob, at);
+    return this.#expand(folder, glob, { at, segment });
+  }
+
+  async #expand(
+    folder: string,
+    glob: Glob,
+    { at, segment }: { readonly at: number; readonly segment: Segment },
+  ): Promise<void> {
     if (segment.kind === "any-depth") {
       if (this.#entered.has(`${at} ${folder}`)) return;
       this.#entered.add(`${at} ${folder}`);
@@ -195,18 +204,21 @@ class Walk {
         const isFolder = entry.isDirectory();
         if (isFolder ? !isLast || segment.kind === "any-depth" : isLast)
           this.#report(problem("name-not-utf8", { path, isFolder }));
-      } else if (segment.kind === "wild") await this.#step(path, glob, at, entry);
-      else if (entry.isDirectory()) await this.#descend(path, glob, at);
+      } else if (segment.kind === "wild") {
+        const listing = this.#step(path, glob, at, entry);
+        if (listing !== undefined) await listing;
+      } else if (entry.isDirectory()) await this.#descend(path, glob, at);
       else this.#add(path, entry);
     }
   }
 
-  async #step(path: string, glob: Glob, at: number, entry?: Dirent): Promise<void> {
-    if (at === glob.segments.length - 1) {
-      if (entry?.isDirectory() !== true) this.#add(path, entry);
-    } else if (entry === undefined || entry.isDirectory() || this.#isLinkToFolder(entry, path)) {
-      await this.#descend(path, glob, at + 1);
+  #step(path: string, glob: Glob, at: number, entry?: Dirent): Promise<void> | undefined {
+    if (at < glob.segments.length - 1) {
+      const isFolder = entry === undefined || entry.isDirectory() || this.#isLinkToFolder(entry, path);
+      return isFolder ? this.#descend(path, glob, at + 1) : undefined;
     }
+    if (entry?.isDirectory() !== true) this.#add(path, entry);
+    return undefined;
   }
 
   async #yieldTurn(): Promise<void> {

@@ -8,7 +8,10 @@ import { MountTable } from "../fs/mounts.ts";
 export const SCAN_MS = 1_000;
 /** A hint starts a scan early, but at least this long after the last one. */
 export const SCAN_MIN_MS = 100;
-/** The pause after a scan is at least this many times its duration. */
+/**
+ * The pause after a scan is this many times its CPU time, and at least its duration. On an overloaded host a scan mostly waits for
+ * a CPU, and a long pause would miss short-lived files.
+ */
 const PAUSE_FACTOR = 4;
 /** Caps that pause, because a scan also seems slow if the process was suspended during it. */
 export const REST_MAX_MS = 30_000;
@@ -18,6 +21,15 @@ export const SEARCH_MS = 10_000;
 
 /** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
 export const SCANS_AT_ONCE_MAX = 4;
+
+interface FinishedScan {
+  readonly beganAtMs: number;
+  readonly endedAtMs: number;
+  /** The thread's CPU time meanwhile. By default, all of it. */
+  readonly cpuMs?: number | undefined;
+  /** Files were renamed during the scan. */
+  readonly isStale: boolean;
+}
 
 /** Schedules the scans of a task, and its searches for rotated files. Times are monotonic milliseconds. */
 export class ScanSchedule {
@@ -45,11 +57,12 @@ export class ScanSchedule {
       );
   }
 
-  /** Schedules the next scan. `isStale`: files were renamed during this one. */
-  scanned(scan: { readonly beganAtMs: number; readonly endedAtMs: number; readonly isStale: boolean }): void {
-    const { beganAtMs, endedAtMs, isStale } = scan;
+  /** Schedules the next scan. */
+  scanned({ beganAtMs, endedAtMs, isStale, cpuMs = endedAtMs - beganAtMs }: FinishedScan): void {
+    const tookMs = endedAtMs - beganAtMs;
+    const factor = Math.max(1, PAUSE_FACTOR * (cpuMs < tookMs ? cpuMs / tookMs : 1));
     this.#endedAtMs = endedAtMs;
-    this.#pauseMs = Math.min((endedAtMs - beganAtMs - this.#excludedMs) * PAUSE_FACTOR, REST_MAX_MS);
+    this.#pauseMs = Math.min((tookMs - this.#excludedMs) * factor, REST_MAX_MS);
     this.#excludedMs = 0;
     // Scans are aligned with polls, so that an idle agent wakes once for both.
     const gridMs = SCAN_MS - (endedAtMs % SCAN_MS);

@@ -199,16 +199,19 @@ function pathsOfNewFiles(present: ReadonlyMap<string, MatchedFile>, streams: Str
 /** The checkpoints of plain files that are neither open nor matched, most recently seen first. */
 function missingCheckpoints(
   present: ReadonlyMap<string, MatchedFile>,
-  { files, context }: Streams,
+  streams: Streams,
 ): readonly Checkpoint[] {
-  const inUse = new Set(files.values().map(({ checkpoint }) => checkpoint));
-  const matched = new Map(present.values().map(({ paths, stats }) => [stableKeyOf(stats), paths]));
-  return [...context.deps.checkpoints.ofEntry(context.entry.path)]
+  const { entry, deps } = streams.context;
+  const closed = [...deps.checkpoints.ofEntry(entry.path)]
+    .filter((checkpoint) => streams.of(checkpoint)?.isOpen !== true)
     .filter(
       ({ isPacked, isGone, cutBy, packedAs }) =>
         isPacked !== true && isGone !== true && (cutBy ?? packedAs) === undefined,
-    )
-    .filter((checkpoint) => !inUse.has(checkpoint) && !isAt(checkpoint, matched.get(stableKeyOf(checkpoint))))
+    );
+  if (closed.length === 0) return closed;
+  const matched = new Map(present.values().map(({ paths, stats }) => [stableKeyOf(stats), paths]));
+  return closed
+    .filter((checkpoint) => !isAt(checkpoint, matched.get(stableKeyOf(checkpoint))))
     .sort((a, b) => b.seenAtMs - a.seenAtMs);
 }
 

@@ -233,6 +233,9 @@ export async function applyLocations(
   const slice = new TimeSlice(deps.clock);
   // Known streams come first, so that new ones are placed among current ages.
   for (const stream of [...streams.all]) {
+    // Hundreds of deleted files may be open. Only a search, which a new config also starts, can learn more about them.
+    if (!coverage.hasSearched && stream.location === "unlinked" && stream.isOpen && !stream.isMatched)
+      continue;
     // The stream may have moved to another file, and then has a result under another key.
     const own = scanResults.get(stream.key);
     updateKnown(stream, own && streams.find(own.key, own.checkpoint) === stream ? own : undefined, {
@@ -291,8 +294,6 @@ function updateKnown(
     if (file !== undefined && "stats" in result.place)
       noteScannedSize(file, Number(result.place.stats.size), streams);
   } else if (file !== undefined) {
-    // Hundreds of deleted files may be open. Only a search can find a stream that needs their age.
-    if (!coverage.hasSearched && !stream.isMatched && stream.location === "unlinked") return;
     const atPath = coverage.isComplete ? undefined : statOf(stream.logPath);
     if (atPath !== undefined && fileKeyOf(atPath) === stream.key) return;
     if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });

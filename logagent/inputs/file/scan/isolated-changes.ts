@@ -1,7 +1,7 @@
 // On a host with short-lived containers, nearly every scan finds a new or a deleted log. A search for rotated files visits
 // every path of the entry. It is not needed if the changed logs have no neighbor that could be a rotated file.
 
-import { dirname } from "node:path";
+import { dirname, join } from "node:path";
 import { FOLDER_DATE, isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../fs/directory-cache.ts";
 import { fileKeyOf } from "../fs/times.ts";
@@ -10,7 +10,7 @@ import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
 
 /** With more changes, or more files in a directory, one search costs less than these checks. */
-const CHANGES_MAX = 16;
+const CHANGES_MAX = 128;
 const NEIGHBORS_MAX = 256;
 
 /** Whether the matches of a scan differ from the task's streams in a way that a search may explain. If in doubt, they do. */
@@ -48,9 +48,10 @@ async function isIsolatedNewFile(
   if (neighbors === undefined) return false;
   const others = neighbors.filter((path) => !names.has(path));
   // A log's rotated files may also be in a subdirectory.
-  const logFolders = new Set([...folders, ...folders.values().map(dirname)]);
+  const prefixes = [...folders, ...folders.values().map(dirname)].map((folder) => join(folder, "/"));
+  const isNear = (path: string) => prefixes.includes(path.slice(0, path.lastIndexOf("/") + 1));
   for (const { path, folder } of deps.checkpoints.ofEntry(entry.path))
-    if (logFolders.has(dirname(path)) || (folder !== undefined && folders.has(folder))) others.push(path);
+    if (isNear(path) || (folder !== undefined && folders.has(folder))) others.push(path);
   const isRelated = (other: string, name: string) =>
     other === name || isNamedAfter(name, { log: other }) || isNamedAfter(other, { log: name });
   return !others.some((other) => names.values().some((name) => isRelated(other, name)));

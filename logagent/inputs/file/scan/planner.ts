@@ -160,9 +160,12 @@ export class ScanPlanner {
   #isSteady(present: ReadonlyMap<string, MatchedFile>): boolean {
     const { files, all } = this.#streams;
     let live = 0;
-    for (const [{ key, logPath, isActive, isMatched }, { failedReads }] of files) {
-      if (failedReads > 0 || (isActive ? present.get(key)?.paths[0] !== logPath : isMatched)) return false;
-      if (isActive) live += 1;
+    for (const { stream, failedReads } of files.values()) {
+      const isAsKnown = stream.isActive
+        ? present.get(stream.key)?.paths[0] === stream.logPath
+        : !stream.isMatched;
+      if (failedReads > 0 || !isAsKnown) return false;
+      if (stream.isActive) live += 1;
     }
     if (live !== present.size) return false;
     return all.every(({ isOpen, isMatched, state }) => isOpen || (!isMatched && state !== "queued"));

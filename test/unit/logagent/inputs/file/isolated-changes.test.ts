@@ -82,6 +82,15 @@ suite("a scan that finds a change", () => {
   });
 });
 
+test("a scan that mostly waited for a CPU is followed by a shorter pause", () => {
+  const pauseMs = (cpuMs: number) => {
+    const schedule = new ScanSchedule();
+    schedule.scanned({ beganAtMs: 0, endedAtMs: 2_000, cpuMs, isStale: false });
+    return schedule.nextMs - 2_000;
+  };
+  assert.deepEqual([2_000, 1_000, 100].map(pauseMs), [8_000, 4_000, 2_000]);
+});
+
 test("a slow periodic search delays the next search, but not the next scan", () => {
   const schedule = new ScanSchedule();
   const span = { beganAtMs: 0, endedAtMs: 5_000 };
