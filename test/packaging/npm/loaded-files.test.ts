@@ -7,11 +7,11 @@ import { run } from "../../support/process.ts";
 import { npmPackage } from "./npm-package.ts";
 
 const PRINT_MODULES = path.resolve(import.meta.dirname, "../../support/ctl/print-modules.js");
-const folder = await npmPackage();
 
 /** Each loaded file adds to the start time. */
 test("logctl put loads only its own bundle, without other commands or schemas", async () => {
   await using store = await startLogstore();
+  const folder = await npmPackage();
   const { code, stdout, stderr } = await run(
     process.execPath,
     ["--import", PRINT_MODULES, path.join(folder, "ctl/bin.js"), "put", "key", "value"],
@@ -38,6 +38,7 @@ test("logctl put loads only its own bundle, without other commands or schemas", 
 
 /** Calls across the files of a bundle are slow. */
 test("logstore starts from one file, although its proxies share its hot path code", async () => {
+  const folder = await npmPackage();
   const args = ["--import", PRINT_MODULES, path.join(folder, "store/bin.js"), "--version"];
   const { stdout } = await run(process.execPath, args);
   const files = [...stdout.matchAll(/^module .*\/dist\/store\/(.*)$/gm)].map(([, name]) => name);

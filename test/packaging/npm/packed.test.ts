@@ -15,8 +15,7 @@ suite("npm install --global of the packed file", () => {
   }, async (context) => {
     context.after(() => rmSync(path.join(root, "dist"), { recursive: true, force: true }));
     const shell = newUserShell();
-    const pack = ["npm", "pack", "--silent", "--pack-destination", shell.folder, root];
-    await shell.run("env", `NODE_OPTIONS=--import=${import.meta.resolve("./walk-once.js")}`, ...pack);
+    await shell.run("npm", "pack", "--silent", "--pack-destination", shell.folder, root);
     await shell.run("npm", "install", "--global", `./logagent-${packageVersion()}.tgz`);
     const installed = (await shell.run("npm", "root", "--global")).stdout.trim();
     assertTestedVersions(path.join(installed, "logagent"));
