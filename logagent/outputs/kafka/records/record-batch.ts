@@ -59,7 +59,7 @@ export class RecordBatchEncoder {
     const headers = new RecordHeaders(spans, { template, first });
     const delta = this.#timestampDelta(delivery.readAtMs);
     const haveRuns = headers.haveRuns && !Array.isArray(spans.keys) && spans.count - first >= RUN_LINES_MIN;
-    if (!haveRuns || simdModule() === undefined)
+    if (!haveRuns || !isInOrder(spans, first) || simdModule() === undefined)
       return this.#appendEach(spans, { headers, delta, first, end: spans.count });
 
     const front = Buffer.concat([NO_ATTRIBUTES, delta]);
@@ -201,4 +201,11 @@ function writeKey(target: Uint8Array, at: number, key: Uint8Array | undefined): 
   const next = writeVarint(target, at, key.length);
   target.set(key, next);
   return next + key.length;
+}
+
+/** The text of a container's two streams may lie in separate regions. A run would then stop at each switch, after a costly start. */
+function isInOrder({ stamps, starts, count }: LineSpans, first: number): boolean {
+  if (stamps === undefined) return true;
+  for (let line = first + 1; line < count; line++) if (starts[line]! < starts[line - 1]!) return false;
+  return true;
 }
