@@ -19,7 +19,11 @@ export function checkOutRelease(): Promise<string> {
  * folder are those of the commit, so they must not follow later renames. All tests share the folder: don't write to it.
  */
 export async function checkOut(commit: string): Promise<string> {
-  const folder = path.join(CHECKOUTS, commit);
+  // A name such as `main` may stand for another commit next time.
+  const resolved = await run("git", ["rev-parse", "--verify", "--quiet", `${commit}^{commit}`], {
+    cwd: root,
+  });
+  const folder = path.join(CHECKOUTS, resolved.stdout.trim() || "unknown");
   if (existsSync(folder)) return folder;
   const archive = path.join(temporaryFolder("released"), "sources.tar");
   const archived = await run("git", ["archive", "--output", archive, commit], { cwd: root });
