@@ -2,7 +2,6 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
-import { FlushSchedule } from "../../outputs/flush-schedule.ts";
 import { startLazyTask } from "../../runtime/lazy-task.ts";
 import { type ScheduledTask, Scheduler } from "../../runtime/scheduler.ts";
 import type { InputTask, Sender, TaskStatus } from "../../runtime/task.ts";
@@ -16,11 +15,8 @@ import { SourceContext, type TailDeps } from "./task/context.ts";
 /** The code for exactly-once delivery and for container metadata is loaded on demand. */
 export function openFileInput(shared: InputDeps): Input<FileEntry> {
   const { exactlyOnce, scheduler, taps } = shared;
-  const { clock, config, flush } = shared;
-  const { lingerMs } = config.sink.transactions;
-  // With a linger of their own, transactions ignore the flush interval. Their lines must not wait longer in the file.
-  const exactlyOnceFlush =
-    lingerMs === undefined ? flush : new FlushSchedule(clock, Math.min(lingerMs, config.flushIntervalMs));
+  // Transactions with a linger of their own ignore the flush interval, so their lines don't wait in the file either.
+  const exactlyOnceFlush = shared.config.sink.transactions.lingerMs === undefined ? shared.flush : undefined;
   let pods: Promise<PodCache> | undefined;
 
   /** Only the tail task gets `openMetadata`, because nothing else would close the source. */
@@ -127,6 +123,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     this.#isStarting = false;
     if (this.#stopped === undefined) {
       this.#scheduler.hints.watch(this, this.#source.folders);
+      this.#scheduler.hints.watchFiles(this, this.#source.silentPaths());
       this.#context.deps.scanned?.set(this.entry.path, this.#context);
     }
     return this.#source.dueMs;

@@ -109,6 +109,14 @@ export class TailSource {
     return this.#context.pacing.readsAtOnceIn(folder, this.#context.deps.clock.monotonicMs());
   }
 
+  /** The paths of the files whose next write must be noticed, even in a folder whose writes are not followed. */
+  *silentPaths(): Iterable<string> {
+    const { pacing, deps } = this.#context;
+    const nowMs = deps.clock.monotonicMs();
+    if (this.streams.isWide) return;
+    for (const file of this.files) if (pacing.isSilent(file, nowMs)) yield file.stream.logPath;
+  }
+
   /** Runs the scan and the polls that are due, and starts to ship new lines. */
   async poll(): Promise<void> {
     using _reading = this.#context.flush.reading();

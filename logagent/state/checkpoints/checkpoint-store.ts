@@ -144,12 +144,12 @@ export class CheckpointStore implements AsyncDisposable {
     return checkpoint;
   }
 
-  /** Starts writing new checkpoints. Without one, a waiting file that is rotated while the agent is down is missed. */
+  /** Writes new checkpoints early, within the limit on such writes. Without one, a waiting file that is rotated while the agent is down is missed. */
   writeNewIds(): void {
     if (this.#pending.size > 0) this.#writer.writeEarly();
   }
 
-  /** Starts a write now, unless the store is so large that writes are rate limited. */
+  /** Starts a write now, unless the store is large or has had many early writes. */
   writeSoon(): void {
     this.#writer.writeIfSmall();
   }

@@ -75,7 +75,7 @@ export class CheckpointWriter {
     void this.#schedule(this.#failure === undefined ? this.#limiter.untilProgressMs : CHECKPOINT_RETRY_MS);
   }
 
-  /** Writes now if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
+  /** Writes early if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
   writeIfSmall(): void {
     if (this.#limiter.isSmall) this.writeEarly();
   }

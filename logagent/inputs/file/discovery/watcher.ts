@@ -1,7 +1,7 @@
 import { type FSWatcher, statSync, watch } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type Clock, untilGridMs } from "../../../../base/async/clock.ts";
-import { errorMessage } from "../../../../base/errors.ts";
+import { errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
@@ -48,7 +48,7 @@ interface Folder {
  * mtime reveals names that were added or removed between two watches.
  *
  * Node can't watch for new names without also waking for each write. So if no target wants to hear of writes, a written
- * directory is *busy*: it has no watch, and its mtime is polled.
+ * directory is *busy*: it has no watch, and its mtime is polled. Its silent files get watches of their own.
  */
 export class DirectoryWatcher {
   readonly #clock: Clock;
@@ -59,6 +59,7 @@ export class DirectoryWatcher {
   readonly #ended = new Set<string>();
   /** Busy directories, each with the time when it is watched again. */
   readonly #busy = new Map<string, number>();
+  readonly #fileWatches = new Map<HintTarget, Map<string, FSWatcher>>();
   #isCheckingBusy = false;
   #isWarned = false;
   /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
@@ -84,8 +85,21 @@ export class DirectoryWatcher {
     }
   }
 
+  /** Sets the files whose next write `target` gets a hint for, even if their directories are busy. */
+  watchFiles(target: HintTarget, paths: Iterable<string>): void {
+    const watches = this.#fileWatches.get(target) ?? new Map<string, FSWatcher>();
+    if (this.#busy.size + watches.size === 0) return;
+    const wanted = new Set(paths);
+    for (const [path, watcher] of watches) if (!wanted.has(path) && watches.delete(path)) watcher.close();
+    for (const path of wanted)
+      if (!watches.has(path) && this.#busy.has(dirname(path))) this.#watchFile(target, path, watches);
+    if (watches.size > 0) this.#fileWatches.set(target, watches);
+    else this.#fileWatches.delete(target);
+  }
+
   /** Stops all hints to `target`. */
   forget(target: HintTarget): void {
+    this.watchFiles(target, []);
     for (const path of this.#wanted.get(target) ?? []) this.#leave(target, path);
     this.#wanted.delete(target);
   }
@@ -155,6 +169,17 @@ export class DirectoryWatcher {
     if (folder.watcher !== watcher) return;
     folder.watcher = undefined;
     this.#ended.add(path);
+  }
+
+  #watchFile(target: HintTarget, path: string, watches: Map<string, FSWatcher>): void {
+    const watcher = unlessSystemError(() => watch(path, { persistent: false }));
+    if (watcher === undefined) return;
+    const end = () => {
+      watcher.close();
+      watches.delete(path);
+      target.hint({ kind: "content", path });
+    };
+    watches.set(path, watcher.on("change", end).on("error", end));
   }
 
   #markBusy(path: string): void {

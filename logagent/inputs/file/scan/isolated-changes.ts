@@ -1,7 +1,8 @@
 // On a host with short-lived containers, nearly every scan finds a new or a deleted log. A search for rotated files visits
 // every path of the entry. It is not needed if the changed logs have no neighbor that could be a rotated file.
 
-import { dirname, join } from "node:path";
+import { dirname } from "node:path";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { FOLDER_DATE, isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../fs/directory-cache.ts";
 import { fileKeyOf } from "../fs/times.ts";
@@ -11,7 +12,7 @@ import type { Streams } from "../task/streams.ts";
 
 /** With more changes, or more files in a directory, one search costs less than these checks. */
 const CHANGES_MAX = 128;
-const NEIGHBORS_MAX = 256;
+const NEIGHBORS_MAX = 1_000;
 
 /** Whether the matches of a scan differ from the task's streams in a way that a search may explain. If in doubt, they do. */
 export async function needsSearch(findings: Findings, streams: Streams): Promise<boolean> {
@@ -25,7 +26,9 @@ export async function needsSearch(findings: Findings, streams: Streams): Promise
   const changes = found.length + missing.length;
   if (changes === 0) return false;
   if (changes > CHANGES_MAX || streams.context.entry.rotated !== undefined) return true;
-  for (const result of found) if (!(await isIsolatedNewFile(result, findings, streams))) return true;
+  const logsIn = found.length === 0 ? new Map() : logsByFolder(streams);
+  for (const result of found)
+    if (!(await isIsolatedNewFile(result, findings, { streams, logsIn }))) return true;
   for (const stream of missing) if (!(await isIsolatedDeletion(stream, findings, streams))) return true;
   return false;
 }
@@ -34,9 +37,9 @@ export async function needsSearch(findings: Findings, streams: Streams): Promise
 async function isIsolatedNewFile(
   { checkpoint, place, logPath }: ScanResult,
   findings: Findings,
-  streams: Streams,
+  { streams, logsIn }: { readonly streams: Streams; readonly logsIn: ReadonlyMap<string, readonly string[]> },
 ): Promise<boolean> {
-  const { entry, deps } = streams.context;
+  const { deps } = streams.context;
   if (checkpoint !== undefined || place.kind !== "live" || isCompressedName(logPath)) return false;
   // Without creation times, it may be a known file or reuse the inode of one.
   if (place.stats.birthtimeNs === 0n) return false;
@@ -46,15 +49,21 @@ async function isIsolatedNewFile(
   const folders = new Set(names.values().map(dirname));
   const neighbors = await matchedFilesIn(folders, findings, streams);
   if (neighbors === undefined) return false;
-  const others = neighbors.filter((path) => !names.has(path));
   // A log's rotated files may also be in a subdirectory.
-  const prefixes = [...folders, ...folders.values().map(dirname)].map((folder) => join(folder, "/"));
-  const isNear = (path: string) => prefixes.includes(path.slice(0, path.lastIndexOf("/") + 1));
-  for (const { path, folder } of deps.checkpoints.ofEntry(entry.path))
-    if (isNear(path) || (folder !== undefined && folders.has(folder))) others.push(path);
+  const logs = [...folders, ...folders.values().map(dirname)].flatMap((folder) => logsIn.get(folder) ?? []);
+  if (logs.length > NEIGHBORS_MAX) return false;
+  const others = [...neighbors.filter((path) => !names.has(path)), ...logs];
   const isRelated = (other: string, name: string) =>
     other === name || isNamedAfter(name, { log: other }) || isNamedAfter(other, { log: name });
   return !others.some((other) => names.values().some((name) => isRelated(other, name)));
+}
+
+/** The log paths of the entry's checkpoints, by the directories in which their files were found. */
+function logsByFolder({ context: { entry, deps } }: Streams): ReadonlyMap<string, readonly string[]> {
+  const logs = new Map<string, string[]>();
+  for (const checkpoint of deps.checkpoints.ofEntry(entry.path))
+    for (const folder of foldersOf(checkpoint)) getOrCompute(logs, folder, () => []).push(checkpoint.path);
+  return logs;
 }
 
 /** Whether its file is deleted but open, and has left no copy or archive. The next periodic search covers its path. */

@@ -150,8 +150,8 @@ export type StreamEvent =
       readonly isComplete: boolean;
       readonly size: number;
     }
-  /** Whether the stream before this one in its file was truncated without a copy, as far as is known. */
-  | { readonly kind: "predecessorTruncated"; readonly hasCopy: boolean }
+  /** The stream before it in its file was truncated. `hasWarning`: a new copy next to the file came first. */
+  | { readonly kind: "predecessorTruncated"; readonly hasWarning: boolean }
   | { readonly kind: "deleted" }
   /** Whether a program may still have its deleted file open. */
   | { readonly kind: "writerPresent" | "writerGone" }
@@ -249,7 +249,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "predecessorTruncated":
-      changes.followsTruncation = event.hasCopy ? undefined : true;
+      changes.followsTruncation = event.hasWarning ? undefined : true;
       return;
 
     case "moved":

@@ -14,7 +14,7 @@ const JOB = { afterSilenceMs: 5_000, eagerMs: 1_000 } as const;
 const JUST_OPENED_MS = 1_000;
 /** A deleted file that has not grown for this long is polled this often. It can hardly be truncated, and rarely grows again. */
 const ABANDONED_POLL_MS = 5_000;
-/** A file that was truncated without a copy is read eagerly until it has not grown for this long. */
+/** A file that was truncated without a warning is read eagerly until it has not grown for this long. */
 const TRUNCATED_EAGER_MS = 3_600_000;
 
 /**
@@ -42,10 +42,14 @@ export class Pacing {
     return this.everyMs === undefined || this.#flush.isIdle || this.#mayBeTruncated(file, nowMs);
   }
 
+  /** Whether the file's next write would be read at once only because it follows a silence. */
+  isSilent(file: OpenFile, nowMs: number): boolean {
+    return this.everyMs !== undefined && file.stream.isActive && nowMs - file.grownAtMs >= JOB.afterSilenceMs;
+  }
+
   /** Call this at an inotify event for a write. Returns whether to read the file at once. */
   written(file: OpenFile, nowMs: number): boolean {
-    if (this.everyMs !== undefined && nowMs - file.grownAtMs >= JOB.afterSilenceMs)
-      this.#readEagerly(file, { nowMs, forMs: JOB.eagerMs });
+    if (this.isSilent(file, nowMs)) this.#readEagerly(file, { nowMs, forMs: JOB.eagerMs });
     return this.readsAtOnce(file, nowMs);
   }
 

@@ -20,6 +20,7 @@ export interface AgentsOptions {
   readonly log: ModelLog<Reader>;
   readonly glob: string;
   readonly isWide: boolean;
+  readonly flushIntervalMs: number;
   readonly clock: Clock;
   readonly random: Random;
   readonly history: string[];
@@ -50,7 +51,7 @@ export class Agents {
   }
 
   async start(folder: Folder): Promise<void> {
-    const { world, log, glob, isWide, random, calls } = this.#options;
+    const { world, log, glob, isWide, flushIntervalMs, random, calls } = this.#options;
     await this.bury();
     if (folder === "lost") this.#disk = quickDisk();
     if (folder === "stale" && this.#backup !== undefined) this.#disk = await this.#copyOf(this.#backup);
@@ -62,7 +63,7 @@ export class Agents {
         chunkPoolBytes: CHUNK_POOL_BYTES,
         openFilesMax: ENOUGH,
         pollsDuringScan: 0,
-        flushIntervalMs: 1_000,
+        flushIntervalMs,
       },
       bufferFolder: `${world.folder}.c/buffer`,
       activity: () => calls() + log.deliveries,

@@ -52,7 +52,8 @@ export class Race {
     this.#random = random;
     const rotation: Rotation = { copies: random.next() < 0.7, compress: this.#pick(COMPRESS) };
     const [glob, tickMs, isWide] = [this.#pick(GLOBS), this.#pick(TICKS_MS), random.next() < 0.3];
-    history.push(JSON.stringify({ ...rotation, glob, tickMs, isWide }));
+    const flushIntervalMs = seed % 2 === 0 ? 1_000 : 0;
+    history.push(JSON.stringify({ ...rotation, glob, tickMs, isWide, flushIntervalMs }));
     const world = new World({ folder, wallMs: () => clock.wallMs(), tickMs, hasBirthTimes: true, lanes: [] });
     const log = new ModelLog(this.reader, random);
     const rotations = 1 + Math.floor(random.next() * ROTATIONS_MAX);
@@ -65,7 +66,17 @@ export class Race {
       random: seededRandom(Number(random.uint64() >> 32n)),
     };
     this.#host = new Host({ world, ...ofHost }).calls();
-    this.#agents = new Agents({ world, log, glob, isWide, clock, random, history, calls: () => this.#calls });
+    this.#agents = new Agents({
+      world,
+      log,
+      glob,
+      isWide,
+      flushIntervalMs,
+      clock,
+      random,
+      history,
+      calls: () => this.#calls,
+    });
     this.#world = world;
     this.#log = log;
     this.#faultChance = this.#pick(FAULT_CHANCES);

@@ -1,6 +1,6 @@
 // A real task on real files and inotify events. Its clock moves only when a test says so.
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
@@ -100,6 +100,30 @@ suite("a file task with a flush interval", () => {
     await agent.run(11_000, deliver);
     truncateSync(agent.log);
     await agent.run(100, deliver);
+    assert.equal(await agent.readsAtOnce(), true);
+  });
+
+  test("reads the first write to a silent file at once, next to a busy one", async () => {
+    await using agent = await steady();
+    const job = agent.fixture.path("job.log");
+    writeFileSync(job, "");
+    await agent.untilNextSecond(1_000);
+    agent.fixture.clock.advance(COPY_TAKES_MS);
+    await agent.untilNextSecond(3_000);
+    appendFileSync(job, "job output\n");
+    await agent.run(300, () => appendFileSync(agent.log, "steady\n"));
+    assert.ok(agent.has("job output"));
+  });
+
+  test("keeps reading a file at once after a copytruncate into another directory", async () => {
+    await using agent = await steady();
+    mkdirSync(agent.fixture.path("old"));
+    copyFileSync(agent.log, agent.fixture.path("old/a.log.1"));
+    truncateSync(agent.log);
+    await agent.untilNextSecond(1_000);
+    assert.equal(agent.task.status.copyTruncations, 1);
+    agent.fixture.clock.advance(COPY_TAKES_MS);
+    await agent.untilNextSecond(3_000);
     assert.equal(await agent.readsAtOnce(), true);
   });
 
