@@ -30,6 +30,11 @@ test("logctl agents reports a frozen broker before any request times out, in bot
   await putConfig(client, agent, entries);
   const slowAgents = async () => String((await logctl(["agents", "--problem", "sink-slow"], store)).stdout);
 
+  // The status names only one slow topic, so neither may have a line in flight when the broker freezes.
+  await eventually(async () => {
+    const metrics = await (await fetch(`http://${agent.http}/metrics`)).text();
+    assert.match(metrics, /^logagent_host_lines_acked_total 2$/m);
+  }, PATIENT);
   for (const { path, topic } of entries) {
     await consumeAll({ brokers, topic, until: (all) => all.length === 1, ...PATIENT });
     {
