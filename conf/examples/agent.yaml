@@ -202,8 +202,8 @@ sink:
 sinks: {}
 
 # How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line
-# after a pause, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a
-# steady load.
+# after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the
+# requests under a steady load.
 # integer, 0 to 10000 [LOGAGENT_FLUSH_INTERVAL_MS]
 flushIntervalMs: 1000
 

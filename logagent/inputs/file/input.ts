@@ -116,6 +116,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
   async #poll(): Promise<number> {
     try {
       await this.#source.poll();
+      await this.#source.refreshCopyFolders();
       this.#context.problems.clear("task");
     } catch (error) {
       this.#context.scanFailed("task", error);

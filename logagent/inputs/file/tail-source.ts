@@ -6,7 +6,10 @@ import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
+import { SEARCH_MS } from "./discovery/scan-schedule.ts";
 import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
+import { hasChangedSince } from "./fs/directory-cache.ts";
+import { FOLDER_SETTLED_MS } from "./fs/stat.ts";
 import { closeFile } from "./reader/close.ts";
 import { Shipping } from "./reader/ship.ts";
 import { Tailer } from "./reader/tailer.ts";
@@ -15,6 +18,7 @@ import { nextPollMs } from "./registry/poll-schedule.ts";
 import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
+import { type CopyFolders, findCopyFolders } from "./task/copy-folders.ts";
 import { Streams } from "./task/streams.ts";
 
 /** A task that stops waits this long for its last reads. */
@@ -33,6 +37,8 @@ export class TailSource {
 
   #withoutFilesSinceMs: number | undefined;
   #pollDuringScan: Promise<void> | undefined;
+  #copyFolders: CopyFolders = new Map();
+  #copyFoldersDueMs = 0;
   readonly #stopping = new AbortController();
 
   constructor(context: SourceContext, watches?: Pick<DirectoryWatcher, "silentSinceMs">) {
@@ -59,9 +65,10 @@ export class TailSource {
     return this.#withoutFilesSinceMs;
   }
 
-  /** The folders that would show a new file, as of the last scan. */
+  /** The folders that would show a new file as of the last scan, and then those that would show a copy. */
   get folders(): readonly string[] {
-    return this.#scanner.planner.folders;
+    const { folders } = this.#scanner.planner;
+    return this.#copyFolders.size === 0 ? folders : [...new Set([...folders, ...this.#copyFolders.keys()])];
   }
 
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
@@ -78,30 +85,42 @@ export class TailSource {
     );
   }
 
-  /**
-   * Takes a hint about a folder. Returns true if it may concern this entry: a poll is then due. A write does not hurry a crowded task,
-   * because its next poll is near.
-   */
+  /** Takes a hint about a folder. Returns true if it may concern this entry: a poll is then due. */
   hint(hint: Hint): boolean {
-    const { deps, pacing } = this.#context;
+    const { deps, pacing, timing } = this.#context;
     const nowMs = deps.clock.monotonicMs();
-    const isCrowded = nowMs < this.#tailer.crowdedUntilMs;
-    let isOurs = hint.kind === "names";
-    if (hint.kind !== "names") {
-      for (const file of this.streams.filesAt(hint.path)) {
-        if (file.failedReads === 0 && (hint.kind === "name" || pacing.written(file, nowMs))) file.pollAt(0);
-        isOurs = true;
-      }
-    }
     const folder = hint.kind === "names" ? hint.path : dirname(hint.path);
-    if (hint.kind !== "content" && !this.streams.isWide) pacing.namesChanged(folder, this.files, nowMs);
-    // The next tick restarts the watch.
-    if (hint.kind === "content") return isOurs && !isCrowded && pacing.readsAtOnceIn(folder, nowMs);
+    const files = hint.kind === "names" ? [] : this.streams.filesAt(hint.path);
+    for (const file of files)
+      if (file.failedReads === 0 && (hint.kind === "name" || pacing.written(file, nowMs))) file.pollAt(0);
+    // A write does not hurry a crowded task, because its next poll is near. Otherwise a tick also restarts the watch.
+    if (hint.kind === "content")
+      return files.length > 0 && nowMs >= this.#tailer.crowdedUntilMs && pacing.readsAtOnceIn(folder, nowMs);
+    this.#warnOfCopy(folder, nowMs);
+    const { pattern, folders } = this.#scanner.planner;
     // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
-    if (hint.kind === "name")
-      isOurs ||= this.#withoutFilesSinceMs !== undefined || this.#scanner.planner.pattern.mayMatch(hint.path);
-    if (isOurs) this.#context.timing.hurry();
-    return isOurs || this.streams.polls.firstMs === 0;
+    const isOurs =
+      files.length > 0 ||
+      hint.kind === "names" ||
+      this.#withoutFilesSinceMs !== undefined ||
+      pattern.mayMatch(hint.path);
+    const needsScan = isOurs && (!this.#copyFolders.has(folder) || folders.includes(folder));
+    if (needsScan) timing.hurry();
+    return needsScan || this.streams.polls.firstMs === 0;
+  }
+
+  /** Updates the folders that logs may be copied to, as often as searches run. Does nothing once the task stops. */
+  async refreshCopyFolders(): Promise<void> {
+    const { pacing, deps } = this.#context;
+    const { signal } = this.#stopping;
+    const nowMs = deps.clock.monotonicMs();
+    if (pacing.everyMs === undefined || this.openFiles === 0 || nowMs < this.#copyFoldersDueMs) return;
+    this.#copyFoldersDueMs = nowMs + SEARCH_MS;
+    try {
+      this.#copyFolders = await findCopyFolders(this.streams, { signal });
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    }
   }
 
   /** Whether writes in a folder are read at once. Otherwise a hint for them would only cost a wakeup. */
@@ -201,6 +220,14 @@ export class TailSource {
       files: inFlight.filter(({ checkpoint }) => !isKept(checkpoint)),
     });
     this.streams.clear();
+  }
+
+  #warnOfCopy(folder: string, nowMs: number): void {
+    const { pacing, deps } = this.#context;
+    if (pacing.everyMs === undefined) return;
+    // A new watch also sends a hint.
+    if (!hasChangedSince(folder, deps.clock.wallMs() - FOLDER_SETTLED_MS)) return;
+    for (const one of [folder, ...(this.#copyFolders.get(folder) ?? [])]) pacing.warn(one, this.files, nowMs);
   }
 
   async #pollFiles(): Promise<void> {

@@ -55,6 +55,7 @@ export class OpenFile implements DescriptorHolder {
   readonly archiveMtimeMs: number | undefined;
   /** It is a copy in the disk buffer. */
   readonly isBuffered: boolean;
+  readonly openedAtMs: number;
   /** The stream that is in the file now. A truncation replaces it. */
   stream: Stream;
   /** The written size. Trailing zeros are preallocated space, and do not count. */
@@ -102,6 +103,7 @@ export class OpenFile implements DescriptorHolder {
     this.#references = orphan === undefined ? { count: 1 } : orphan.#references;
     this.#isFresh = !isStill;
     this.#isStill = isStill;
+    this.openedAtMs = nowMs;
     this.grownAtMs = nowMs;
     this.#timesSinceMs = nowMs;
     this.#fileSize = probe.size;

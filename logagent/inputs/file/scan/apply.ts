@@ -1,6 +1,5 @@
 // Turns what a scan and its search have found into events.
 
-import { dirname } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
@@ -24,7 +23,6 @@ import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
-import { COPY_TAKES_MS } from "../task/pacing.ts";
 import type { Streams } from "../task/streams.ts";
 import { addAmbiguous } from "./ambiguous-files.ts";
 import type { Step } from "./plan.ts";
@@ -87,9 +85,7 @@ function applyCopy(
   }
 
   const { cutBy, seen } = checkpoint;
-  const active = streams.path(checkpoint.path)?.streams.at(-1)?.checkpoint;
-  if (cutBy !== undefined && active?.followsTruncation === true && showsItsCopy(copy, streams))
-    streams.dispatch(active, { kind: "predecessorTruncated", hasWarning: true });
+  if (cutBy !== undefined) noteWarning(checkpoint, streams);
   const hasAll = (digest?.size ?? seen) >= seen;
   if (cutBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
     streams.dispatch(checkpoint, { kind: "streamsMissed", reason: cutBy ?? "gone while nobody held it" });
@@ -122,10 +118,12 @@ function applyCopy(
   addFileResult(copy, own, findings);
 }
 
-/** Whether the agent would notice the next such copy before the truncation, by a new name next to the log. See pacing.ts. */
-function showsItsCopy({ path, logPath, stats }: Candidate, { isWide, context }: Streams): boolean {
-  const isNew = context.deps.clock.wallMs() - msOf(stats.birthtimeNs) < COPY_TAKES_MS;
-  return isNew && dirname(path) === dirname(logPath) && !isWide;
+/** If the agent noticed this copy in time, it will notice the next one, and need not read the log eagerly until then. */
+function noteWarning({ path }: Checkpoint, streams: Streams): void {
+  const { pacing, deps } = streams.context;
+  const active = streams.filesAt(path).at(-1);
+  if (active?.checkpoint.followsTruncation === true && pacing.isWarned(active, deps.clock.monotonicMs()))
+    streams.dispatch(active.checkpoint, { kind: "predecessorTruncated", hasWarning: true });
 }
 
 /**

@@ -150,7 +150,7 @@ export type StreamEvent =
       readonly isComplete: boolean;
       readonly size: number;
     }
-  /** The stream before it in its file was truncated. `hasWarning`: a new copy next to the file came first. */
+  /** The stream before it in its file was truncated. `hasWarning`: the agent had noticed its copy. */
   | { readonly kind: "predecessorTruncated"; readonly hasWarning: boolean }
   | { readonly kind: "deleted" }
   /** Whether a program may still have its deleted file open. */

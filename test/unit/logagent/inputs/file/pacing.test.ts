@@ -12,16 +12,28 @@ import { SourceFixture } from "../../../../support/source-fixture.ts";
 const NEVER = new AbortController().signal;
 const STEP_MS = 25;
 
+interface Options {
+  readonly intervalMs?: number;
+  readonly rotated?: string;
+  readonly wideFilesMin?: number;
+  readonly before?: (parts: { fixture: SourceFixture; log: string }) => void;
+}
+
 /** Runs a task on `*.log`. When this resolves, `a.log` has been written steadily, and a flush time has just passed. */
-async function steady(intervalMs = 1_000) {
+async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Options = {}) {
   const fixture = await SourceFixture.open();
   const { clock, sink } = fixture;
   clock.wallOffsetMs = Date.now();
   const log = fixture.path("a.log");
   writeFileSync(log, "an older line\n".repeat(100));
+  before?.({ fixture, log });
   const flush = new FlushSchedule(clock, intervalMs);
   const start = () =>
-    startTailTask(fixture.entry({ path: fixture.path("*.log") }), { ...fixture.deps, flush });
+    startTailTask(fixture.entry({ path: fixture.path("*.log"), ...(rotated && { rotated }) }), {
+      ...fixture.deps,
+      flush,
+      ...(wideFilesMin && { wideFilesMin }),
+    });
   const agent = {
     fixture,
     log,
@@ -77,12 +89,12 @@ suite("a file task with a flush interval", () => {
   });
 
   test("reads each write at once with an interval of 0", async () => {
-    await using agent = await steady(0);
+    await using agent = await steady({ intervalMs: 0 });
     assert.equal(await agent.readsAtOnce(), true);
   });
 
   test("still reads once a second with a longer interval", async () => {
-    await using agent = await steady(10_000);
+    await using agent = await steady({ intervalMs: 10_000 });
     appendFileSync(agent.log, "next\n");
     await agent.untilNextSecond();
     assert.ok(agent.has("next"));
@@ -115,10 +127,9 @@ suite("a file task with a flush interval", () => {
     assert.ok(agent.has("job output"));
   });
 
-  test("keeps reading a file at once after a copytruncate into another directory", async () => {
-    await using agent = await steady();
-    mkdirSync(agent.fixture.path("old"));
-    copyFileSync(agent.log, agent.fixture.path("old/a.log.1"));
+  test("keeps reading a file at once after a copytruncate that gave no warning", async () => {
+    await using agent = await steady({ before: ({ log }) => writeFileSync(`${log}.1`, "") });
+    copyFileSync(agent.log, `${agent.log}.1`);
     truncateSync(agent.log);
     await agent.untilNextSecond(1_000);
     assert.equal(agent.task.status.copyTruncations, 1);
@@ -153,14 +164,30 @@ suite("a file task with a flush interval", () => {
     assert.equal(await agent.readsAtOnce(), true);
   });
 
-  test("ships the lines between the copy and the truncation of a slow copytruncate, and then reads lazily again", async () => {
-    await using agent = await steady();
-    copyFileSync(agent.log, `${agent.log}.1`);
-    assert.equal(await agent.readsAtOnce(), true);
-    truncateSync(agent.log);
-    await agent.untilNextSecond(1_000);
-    agent.fixture.clock.advance(COPY_TAKES_MS);
-    await agent.untilNextSecond(3_000);
-    assert.equal(await agent.readsAtOnce(), false);
-  });
+  const copies = {
+    "next to the log": { copy: "a.log.1" },
+    "in a subdirectory": { copy: "old/a.log.1" },
+    "where `rotated` says": { copy: "old/logs/a.log.1", rotated: "old/logs/*" },
+    "in an entry with many files": { copy: "a.log.1", wideFilesMin: 1 },
+  };
+  for (const [where, { copy, ...options }] of Object.entries(copies)) {
+    test(`ships the lines between the truncation and a copy ${where}, and then reads lazily again`, async () => {
+      await using agent = await steady({
+        ...options,
+        before: ({ fixture }) => {
+          mkdirSync(fixture.path("old/logs"), { recursive: true });
+          writeFileSync(fixture.path("old/logs/earlier"), "");
+        },
+      });
+      assert.equal(await agent.readsAtOnce(), false);
+      await agent.untilNextSecond();
+      copyFileSync(agent.log, agent.fixture.path(copy));
+      assert.equal(await agent.readsAtOnce(), true);
+      truncateSync(agent.log);
+      await agent.untilNextSecond(1_000);
+      agent.fixture.clock.advance(COPY_TAKES_MS);
+      await agent.untilNextSecond(3_000);
+      assert.equal(await agent.readsAtOnce(), false);
+    });
+  }
 });
