@@ -26,7 +26,7 @@ interface Selection extends Suite {
 }
 
 /** Tests spend much of their time waiting for a broker, an election or a file timestamp, so cores are oversubscribed. */
-const CONCURRENCY = Math.max(2, os.availableParallelism()) + 3;
+const CONCURRENCY = Math.max(2, os.availableParallelism()) + 2;
 const TEST_TIMEOUT_MS = 300_000;
 /** kafkajs sets negative timeouts. */
 const NODE_FLAGS = ["--disable-warning=TimeoutNegativeWarning"];
