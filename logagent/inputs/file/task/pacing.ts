@@ -102,8 +102,8 @@ export class Pacing {
     this.#warnedFolders.add(folder, nowMs);
     for (const file of files) {
       const { isActive, logPath } = file.stream;
-      if (!isActive || this.isSilent(file, nowMs) || !logPath.startsWith(folder)) continue;
-      if (!this.isWarned(file, nowMs)) continue;
+      const mayBeInFolder = isActive && logPath.lastIndexOf("/") <= folder.length;
+      if (!mayBeInFolder || this.isSilent(file, nowMs) || !this.isWarned(file, nowMs)) continue;
       this.#eagerFolders.add(dirname(logPath), nowMs);
       file.pollAt(0);
     }
