@@ -38,6 +38,8 @@ interface Work {
   readonly goals: Partial<Record<Metric, Row["goal"]>>;
   /** Replaces the default of all metrics, under their usual names. */
   readonly metrics?: Partial<typeof METRICS>;
+  /** Two cores can't run more than two shippers side by side, so all but ours and Fluent Bit run alone. */
+  readonly isHeavy?: true;
 }
 
 const WORKS: readonly Work[] = [
@@ -55,6 +57,7 @@ const WORKS: readonly Work[] = [
   },
   {
     load: BUSY_NODE,
+    isHeavy: true,
     goals: {
       corePercent: { ratio: 6 },
       residentMb: { value: 120 },
@@ -106,16 +109,18 @@ export const benchmark: Benchmark = async (context) => {
     };
     const rounds: Record<string, Result>[] = [];
     for (let round = 1; round <= context.rounds; round += 1) {
-      const results = await measureLoad(load, shippers, {
-        broker,
-        kafkaFolder,
-        ...durations,
-      });
+      const results: Record<string, Result> = {};
+      const turnOf = ([name]: [string, unknown]) => (work.isHeavy && name !== FLUENT_BIT_NAME ? name : OURS);
+      for (const together of Map.groupBy(Object.entries(shippers), turnOf).values())
+        Object.assign(
+          results,
+          await measureLoad(load, Object.fromEntries(together), { broker, kafkaFolder, ...durations }),
+        );
       for (const [name, result] of Object.entries(results))
         printResult(round, `${load.name}, ${name}`, result);
-      const lagMs = results[OURS]?.writerLagMs ?? 0;
+      const lagMs = Math.max(...Object.values(results).map(({ writerLagMs }) => writerLagMs));
       if (lagMs > WRITER_LAG_MS_MAX) {
-        const problem = `The writer fell ${Math.round(lagMs)} ms behind. Use an idle machine, or fewer peers at a time.`;
+        const problem = `The writer fell ${Math.round(lagMs)} ms behind. Use an idle machine.`;
         assert.ok(context.isQuick, problem);
         console.error(`  ${problem}`);
       }

@@ -29,11 +29,12 @@ export const benchmark: Benchmark = async (context) => {
   const compare = <Metric extends string>(
     fields: Partial<Entry>,
     turn: (shipper: Shipper) => Promise<Record<Metric, number>>,
+    config: Parameters<typeof ourAgent>[2] = {},
   ) =>
     interleave(
       {
-        peer: () => turn(ourAgent(agent, fields)),
-        ours: () => turn(ourAgent(agent, { ...fields, delivery: "exactly-once" })),
+        peer: () => turn(ourAgent(agent, fields, config)),
+        ours: () => turn(ourAgent(agent, { ...fields, delivery: "exactly-once" }, config)),
       },
       context,
     );
@@ -63,7 +64,10 @@ export const benchmark: Benchmark = async (context) => {
     );
   }
   rmSync(log.path);
-  const delays = await compare({}, (shipper) => measureDelay(shipper, { kafka, seconds: delaySeconds }));
+  // The flush interval would hide the difference.
+  const delays = await compare({}, (shipper) => measureDelay(shipper, { kafka, seconds: delaySeconds }), {
+    flushIntervalMs: 0,
+  });
   for (const [name, metric] of [
     ["median", "medianMs"],
     ["99th percentile", "p99Ms"],

@@ -35,7 +35,12 @@ export const benchmark: Benchmark = async (context) => {
     await kafka.createTopic(topic, { partitions: 4 });
     warm(stored);
     const entries = [{ path: stored.path, topic, from: "end" }];
-    const shipper = ourAgent({ command: await context.command("logagent"), endpoint, entries }, {});
+    // The flush interval would hide the difference.
+    const shipper = ourAgent(
+      { command: await context.command("logagent"), endpoint, entries },
+      {},
+      { flushIntervalMs: 0 },
+    );
     const replayed = () => withAdmin(kafka.brokers, (admin) => linesIn(admin, topic));
     let millionsPerSecond = 0;
     const replay = async (): Promise<AsyncDisposable> => {

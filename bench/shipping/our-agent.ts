@@ -18,7 +18,7 @@ export function ourAgent(
   },
   fields: object,
   /** Further options of the agent config. */
-  more: { readonly sink?: object } = {},
+  more: { readonly sink?: object; readonly flushIntervalMs?: number } = {},
 ): Shipper {
   const {
     command: [node, ...args],
