@@ -101,7 +101,7 @@ suite("a batched sink with a flush interval", () => {
     await sink.deliver(["late"], -1);
     await sink.clock.advance(2 * SOON_MS);
     assert.deepEqual(sink.sent, []);
-    await sink.clock.advance(INTERVAL_MS / 3);
+    await sink.clock.advance(INTERVAL_MS / 5);
     assert.deepEqual(sink.sent, ["late"]);
   });
 });
