@@ -27,7 +27,7 @@ const SENDER = { ip: "web1", partitionBy: "web1" };
 /** Caps sleeps at 50 ms. Shorter ones wait for the network, and are unchanged. */
 const clock: Clock = { ...systemClock, sleep: (ms, options) => systemClock.sleep(Math.min(ms, 50), options) };
 
-type Options = Partial<Pick<SyslogDeps, "tls" | "descriptors">>;
+type Options = Partial<Pick<SyslogDeps, "tls" | "descriptors" | "flush">>;
 
 /** Syslog sources under a real supervisor, with real sockets and files, and an in-memory sink. */
 export class SyslogFixture implements AsyncDisposable {

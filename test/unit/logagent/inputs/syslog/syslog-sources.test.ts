@@ -5,6 +5,8 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
+import { FlushSchedule } from "../../../../../logagent/outputs/flush-schedule.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { eventually } from "../../../../support/process.ts";
 import { asLines, numbered, SLOW, SyslogFixture } from "./syslog-fixture.ts";
 
@@ -23,6 +25,24 @@ async function buffered(fixture: SyslogFixture, messages: readonly string[], mor
   await fixture.apply(fixture.entry("tcp", more));
   await once((await fixture.connect()).end(asLines(messages)), "close");
 }
+
+test("messages wait for the flush interval only while their buffer has room", async () => {
+  const clock = new ManualClock();
+  const flush = new FlushSchedule(clock, 10_000);
+  await using fixture = await SyslogFixture.open({ flush });
+  await fixture.apply(fixture.entry("tcp", { bufferBytes: MIB }));
+  const socket = await fixture.connect();
+  const isSentAtOnce = async (messages: readonly string[]) => {
+    clock.advance(1);
+    const count = fixture.sink.lines().length + messages.length;
+    socket.write(asLines(messages));
+    await eventually(() => assert.equal(fixture.sink.lines().length, count), SLOW);
+    return flush.dueMs(clock.monotonicMs()) === clock.monotonicMs();
+  };
+  assert.equal(await isSentAtOnce(["first"]), true);
+  assert.equal(await isSentAtOnce(["second"]), false);
+  assert.equal(await isSentAtOnce(Array.from({ length: 500 }, () => "x".repeat(1_000))), true);
+});
 
 test("a JSON record has the parsed fields, while filters and redaction see the whole message", async () => {
   await using fixture = await SyslogFixture.open();
