@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { ByteSemaphore } from "../../../base/async/byte-semaphore.ts";
-import type { Clock } from "../../../base/async/clock.ts";
+import { type Clock, threadCpuMs } from "../../../base/async/clock.ts";
 import { SLICE_MS } from "../../../base/async/steps.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
@@ -137,9 +137,4 @@ export class RuleScheduler {
     this.#isLimited = this.#load >= (this.#isLimited ? LIMITED_UNTIL_LOAD : LIMITED_FROM_LOAD);
     return nowMs;
   }
-}
-
-function threadCpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
 }
