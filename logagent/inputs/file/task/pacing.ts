@@ -8,7 +8,7 @@ import type { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_MS, POLL_MS } from "../registry/poll-schedule.ts";
 
 /** After a name has appeared near a file, a `copytruncate` may take this long to copy, sync and truncate it. */
-export const COPY_TAKES_MS = 30_000;
+export const COPY_WARNING_MS = 30_000;
 /** A name change this soon after a file was opened may be the file's own creation. */
 const JUST_OPENED_MS = 1_000;
 /** A write after a silence may be the start of `job > app.log`. A single line also costs less this way than a busy directory. */
@@ -30,7 +30,7 @@ export class Pacing {
   /** The directories with a file that is read eagerly. The file's polls keep them here. */
   readonly #eagerFolders = new RecentFolders(POLL_IDLE_MS + POLL_MS);
   /** The directories whose files may just have been copied. */
-  readonly #warnedFolders = new RecentFolders(COPY_TAKES_MS);
+  readonly #warnedFolders = new RecentFolders(COPY_WARNING_MS);
   readonly #jobStartedAtMs = new WeakMap<OpenFile, number>();
   readonly #isLinked = new WeakMap<OpenFile, boolean>();
 

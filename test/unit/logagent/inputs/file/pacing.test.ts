@@ -4,7 +4,7 @@ import { appendFileSync, copyFileSync, mkdirSync, rmSync, truncateSync, writeFil
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
-import { COPY_TAKES_MS } from "../../../../../logagent/inputs/file/task/pacing.ts";
+import { COPY_WARNING_MS } from "../../../../../logagent/inputs/file/task/pacing.ts";
 import { FlushSchedule } from "../../../../../logagent/outputs/flush-schedule.ts";
 import { eventually } from "../../../../support/process.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
@@ -120,7 +120,7 @@ suite("a file task with a flush interval", () => {
     const job = agent.fixture.path("job.log");
     writeFileSync(job, "");
     await agent.untilNextSecond(1_000);
-    agent.fixture.clock.advance(COPY_TAKES_MS);
+    agent.fixture.clock.advance(COPY_WARNING_MS);
     await agent.untilNextSecond(3_000);
     appendFileSync(job, "job output\n");
     await agent.run(300, () => appendFileSync(agent.log, "steady\n"));
@@ -133,7 +133,7 @@ suite("a file task with a flush interval", () => {
     truncateSync(agent.log);
     await agent.untilNextSecond(1_000);
     assert.equal(agent.task.status.copyTruncations, 1);
-    agent.fixture.clock.advance(COPY_TAKES_MS);
+    agent.fixture.clock.advance(COPY_WARNING_MS);
     await agent.untilNextSecond(3_000);
     assert.equal(await agent.readsAtOnce(), true);
   });
@@ -185,7 +185,7 @@ suite("a file task with a flush interval", () => {
       assert.equal(await agent.readsAtOnce(), true);
       truncateSync(agent.log);
       await agent.untilNextSecond(1_000);
-      agent.fixture.clock.advance(COPY_TAKES_MS);
+      agent.fixture.clock.advance(COPY_WARNING_MS);
       await agent.untilNextSecond(3_000);
       assert.equal(await agent.readsAtOnce(), false);
     });
