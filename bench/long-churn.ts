@@ -22,6 +22,7 @@ import type { Row } from "./runner/benchmark.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
 import { median } from "./runner/interleave.ts";
 import { tableOf } from "./runner/table.ts";
+import { usageOf } from "./runner/usage.ts";
 import { AGENT_ID, otherAgentCommand } from "./shipping/our-agent.ts";
 
 const LOAD: Load = { ...CHURN, isParsed: true };
@@ -30,7 +31,7 @@ const SAMPLES_PER_REPORT = 60 / CHANGE_SECONDS;
 const PUT_MS_MAX = 30_000;
 const MIB = 2 ** 20;
 const RESIDENT_MB_GOAL = 120;
-const GROWTH_MAX = { residentMb: 3, descriptors: 10 } as const;
+const GROWTH_MAX = { anonymousMb: 3, descriptors: 10 } as const;
 /** The limit for shipped and deleted files, plus the live files, plus a minute of files that are not pruned yet. */
 const CHECKPOINTS_MAX = 1000 + LOAD.files + 300;
 /** A file belongs to the first group that matches. A log rotates after the write that fills it, hence one more MiB. */
@@ -46,6 +47,7 @@ const DATA_FILES = [
 interface Sample {
   readonly corePercent: number;
   readonly residentMb: number;
+  readonly anonymousMb: number;
   readonly descriptors: number;
   readonly checkpoints: number;
   /** By index in {@link DATA_FILES}. */
@@ -97,10 +99,10 @@ await assertApplied(samples.length - 1);
 const checks = [
   row(`lines not delivered, of ${writer.lines()} written`, "lines", writer.lines() - consumer.delivered, 0),
   row(
-    "memory growth from the second quarter to the last",
+    "growth of anonymous memory from the second quarter to the last",
     "MB",
-    growthOf("residentMb"),
-    GROWTH_MAX.residentMb,
+    growthOf("anonymousMb"),
+    GROWTH_MAX.anonymousMb,
   ),
   row(
     "descriptor growth from the second quarter to the last",
@@ -177,6 +179,7 @@ async function takeSample(): Promise<Sample> {
   return {
     corePercent,
     residentMb: medianResidentMb,
+    anonymousMb: usageOf(running.pid).anonymousMb,
     descriptors: readdirSync(`/proc/${running.pid}/fd`).length,
     checkpoints: sum([...(await readCheckpoints(dataDir)).values()].map(({ length }) => length)),
     dataMib: DATA_FILES.map((group) => sum((files.get(group) ?? []).map(sizeOf)) / MIB),
@@ -188,6 +191,7 @@ function printProgress(recent: readonly Sample[]): void {
     median(recent.map(value)).toFixed(digits);
   const cells = [
     `${typical((one) => one.residentMb, 1)} MB`,
+    `${typical((one) => one.anonymousMb, 1)} MB anonymous`,
     `${typical((one) => one.corePercent, 1)}% of a core`,
     `${typical((one) => one.descriptors)} descriptors`,
     `${typical((one) => one.checkpoints)} checkpoints`,

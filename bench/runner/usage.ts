@@ -7,6 +7,8 @@ export interface Usage {
   /** User and system time of all threads, plus that of terminated children. */
   readonly cpuSeconds: number;
   readonly residentMb: number;
+  /** Heaps, stacks and buffers, in RAM or swapped out. Unlike the RSS, it doesn't fall when the kernel reclaims code pages. */
+  readonly anonymousMb: number;
   readonly peakMb: number;
 }
 
@@ -23,6 +25,7 @@ export function usageOf(pid: number): Usage {
   return {
     cpuSeconds: ticks.reduce((sum, one) => sum + Number(one), 0) / TICKS_PER_SECOND,
     residentMb: megabytes("VmRSS"),
+    anonymousMb: megabytes("RssAnon") + megabytes("VmSwap"),
     peakMb: megabytes("VmHWM"),
   };
 }
