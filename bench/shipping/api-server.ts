@@ -5,7 +5,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import type { KubernetesConfig } from "../../conf/agent/kubernetes.ts";
-import { scalarAt } from "../../logagent/pipeline/rules/json-line.ts";
+import { scalarAt } from "../../logagent/pipeline/rules/dotted-name.ts";
 import { startLogstore } from "../../test/support/harness.ts";
 import { eventually, freePort, startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { TestCa } from "../../test/support/store-tls.ts";

@@ -5,7 +5,7 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { readIdentity } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { mergedFor, readRunningLists } from "../../../ctl/fleet/running-lists.ts";
-import { scalarAt, valueAt } from "../../../logagent/pipeline/rules/json-line.ts";
+import { scalarAt, valueAt } from "../../../logagent/pipeline/rules/dotted-name.ts";
 import type { SampleRequest, SampleResult, TailState } from "../../protocol/host.ts";
 import type { RequestContext } from "../http/module.ts";
 import type { TailEndpoint } from "./tail-endpoint.ts";

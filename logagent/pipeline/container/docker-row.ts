@@ -1,17 +1,11 @@
 import { PLAIN } from "../framing/types.ts";
-import { closingQuote, endsWithNewline } from "./json-text.ts";
+import { type JsonNode, jsonTree } from "../parse/json-scanner.ts";
+import { membersOf } from "../parse/json-tree.ts";
 import { hasText, type Row, readPlainRow, streamNamed } from "./row.ts";
 import { timeEnd } from "./row-time.ts";
 
-const TAB = 9;
-const CR = 13;
-const SPACE = 32;
 const QUOTE = 34;
-const COMMA = 44;
-const COLON = 58;
-const OPENING_BRACKET = 91;
 const BACKSLASH = 92;
-const CLOSING_BRACKET = 93;
 const LETTER_N = 110;
 const OPENING_BRACE = 123;
 const CLOSING_BRACE = 125;
@@ -62,37 +56,20 @@ function readRowFast(bytes: Buffer, start: number, end: number, row: Row): boole
 
 function readRowSlow(bytes: Buffer, start: number, end: number, row: Row): boolean {
   readPlainRow(start, start, row);
-  for (let at = start; bytes[at] !== CLOSING_BRACE; ) {
-    const name = skipBlanks(bytes, at + 1, end);
-    if (bytes[name] !== QUOTE) return false;
-    const nameEnd = closingQuote(bytes, name + 1, end);
-    if (nameEnd === -1) return false;
-    const colon = skipBlanks(bytes, nameEnd + 1, end);
-    if (bytes[colon] !== COLON) return false;
-    const value = skipBlanks(bytes, colon + 1, end);
-    const valueEnd = endOfValue(bytes, value, end);
-    if (valueEnd === -1 || !readField(bytes, name + 1, nameEnd, value, valueEnd, row)) return false;
-    at = skipBlanks(bytes, valueEnd, end);
-    if (at === end || (bytes[at] !== COMMA && bytes[at] !== CLOSING_BRACE)) return false;
-    if (bytes[at] === CLOSING_BRACE && skipBlanks(bytes, at + 1, end) !== end) return false;
-  }
+  const object = jsonTree({ bytes, start, end })?.root;
+  if (object === undefined || !membersOf(object).every(([key, value]) => readField(bytes, key, value, row)))
+    return false;
   return row.stream !== PLAIN && row.timeEnd > row.timeStart && readText(bytes, row);
 }
 
 /** Returns false for a field that Docker does not write, because unwrapping the row would lose it. */
-function readField(
-  bytes: Buffer,
-  name: number,
-  nameEnd: number,
-  value: number,
-  valueEnd: number,
-  row: Row,
-): boolean {
-  const nameBytes = nameEnd - name;
+function readField(bytes: Buffer, key: JsonNode, value: JsonNode, row: Row): boolean {
+  const name = key.start + 1;
+  const nameBytes = key.end - 1 - name;
   if (nameBytes === ATTRS.length && hasText(bytes, name, ATTRS)) return true;
-  if (bytes[value] !== QUOTE) return false;
-  const from = value + 1;
-  const to = valueEnd - 1;
+  if (value.kind !== "string") return false;
+  const from = value.start + 1;
+  const to = value.end - 1;
   if (nameBytes === LOG.length && hasText(bytes, name, LOG)) {
     row.textStart = from;
     row.textEnd = to;
@@ -128,27 +105,10 @@ function readText(bytes: Buffer, row: Row): boolean {
   return true;
 }
 
-/** The end of a JSON value: after a string, object or array, or else at the next comma or closing bracket. -1 if none. */
-function endOfValue(bytes: Buffer, from: number, end: number): number {
-  let depth = 0;
-  for (let at = from; at < end; at++) {
-    const byte = bytes[at];
-    if (byte === QUOTE) {
-      at = closingQuote(bytes, at + 1, end);
-      if (at === -1) return -1;
-      if (depth === 0) return at + 1;
-    } else if (byte === OPENING_BRACE || byte === OPENING_BRACKET) depth += 1;
-    else if (byte === CLOSING_BRACE || byte === CLOSING_BRACKET) {
-      if (depth === 0) return at;
-      depth -= 1;
-      if (depth === 0) return at + 1;
-    } else if (byte === COMMA && depth === 0) return at;
-  }
-  return -1;
-}
-
-function skipBlanks(bytes: Buffer, from: number, end: number): number {
-  let at = from;
-  while (at < end && (bytes[at] === SPACE || bytes[at] === TAB || bytes[at] === CR)) at += 1;
-  return at;
+/** Whether the JSON string text [from, to) ends with an escaped newline. */
+function endsWithNewline(bytes: Buffer, from: number, to: number): boolean {
+  if (to - from < 2 || bytes[to - 1] !== LETTER_N) return false;
+  let backslashes = 0;
+  for (let at = to - 2; at >= from && bytes[at] === BACKSLASH; at--) backslashes += 1;
+  return backslashes % 2 === 1;
 }

@@ -1,7 +1,7 @@
 import type { LineCoding } from "../framing/line-coding.ts";
 import { LINE_START, type LogPosition, STREAM_NAMES, type StreamPosition } from "../framing/types.ts";
+import { writeUnescaped } from "../parse/escapes.ts";
 import type { Rows } from "./find-rows.ts";
-import { writeJsonText } from "./json-text.ts";
 import { timeMs } from "./row-time.ts";
 
 const LF = 10;
@@ -131,7 +131,7 @@ export class StreamText {
   #write(rows: Rows, row: number, at: number): number {
     const start = rows.textStarts[row]!;
     const end = rows.textEnds[row]!;
-    if (rows.isEscaped(row)) return writeJsonText(this.bytes, at, rows.bytes, start, end);
+    if (rows.isEscaped(row)) return writeUnescaped(this.bytes, at, rows.bytes, start, end);
     return at + rows.bytes.copy(this.bytes, at, start, end);
   }
 

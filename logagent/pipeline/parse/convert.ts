@@ -1,6 +1,6 @@
 import type { FieldType } from "../../../conf/collect/parse/expressions.ts";
 import { type Fields, JSON_STRING, JSON_VALUE, NUMBER, STRING } from "./fields.ts";
-import { digitsEnd, numberEnd } from "./json.ts";
+import { digitsEnd, numberEnd } from "./json-scanner.ts";
 
 const NOUNS = { string: "a string", integer: "an integer", float: "a number", boolean: "a boolean" };
 const DECIMAL = /^(?:\+|(-))?(?=\.?\d)(\d*)(?:\.(\d*))?(e[+-]?\d+)?$/i;

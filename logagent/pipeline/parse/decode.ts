@@ -7,7 +7,7 @@ import type { DecodeRule } from "../../../conf/collect/parse/parse-field.ts";
 import { Text } from "../encode/byte-writer.ts";
 import { convertTypes } from "./convert.ts";
 import { Fields, JSON_STRING, type Parser, STRING } from "./fields.ts";
-import { JSON_DEPTH_MAX } from "./json.ts";
+import { JSON_DEPTH_MAX } from "./json-scanner.ts";
 
 type Rule = DecodeRule & { readonly read: Parser | undefined };
 type JsonObject = Record<string, unknown>;

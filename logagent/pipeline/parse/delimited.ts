@@ -1,5 +1,6 @@
 import type { Parse } from "../../../conf/collect/parse/parse-field.ts";
 import type { Text } from "../encode/byte-writer.ts";
+import { doubledQuotes, type Escaping } from "./escapes.ts";
 import { type Fields, type Parser, STRING } from "./fields.ts";
 import { dottedPath, type FieldNaming, ShapeTree } from "./shapes.ts";
 
@@ -14,6 +15,7 @@ export function delimitedParser(
   const keys = columns.map((name) => Buffer.from(name));
   const separator = Buffer.from(delimiter);
   const quoteByte = quote === "" ? -1 : quote.charCodeAt(0);
+  const escaping = doubledQuotes(quoteByte);
   const isSeparatorAt = ({ bytes, end }: Text, at: number) => {
     let same = 0;
     while (same < separator.length && at + same < end && bytes[at + same] === separator[same]) same += 1;
@@ -33,7 +35,7 @@ export function delimitedParser(
       fields.addNamed(key);
       const first = skipSpaces(line, at);
       if (first < end && bytes[first] === quoteByte) {
-        at = readQuoted(line, first, fields);
+        at = readQuoted(line, first, fields, escaping);
         if (at === -1) return `the quote of column ${index + 1} is not closed`;
         at = skipSpaces(line, at);
         if (at < end && !isSeparatorAt(line, at))
@@ -50,24 +52,17 @@ export function delimitedParser(
 }
 
 /** Sets the last field to the column whose quote is at `open`. Returns the index after its closing quote, or -1. */
-function readQuoted(line: Text, open: number, fields: Fields): number {
-  const { bytes, end } = line;
-  const { copies } = fields;
-  const { index } = fields.shape;
-  const copyStart = copies.length;
-  let from = open + 1;
-  for (let at = from; at < end; at++) {
+function readQuoted({ bytes, end }: Text, open: number, fields: Fields, escaping: Escaping): number {
+  let isEscaped = false;
+  for (let at = open + 1; at < end; at++) {
     if (bytes[at] !== bytes[open]) continue;
     if (at + 1 < end && bytes[at + 1] === bytes[open]) {
-      copies.copy(line, from, ++at);
-      from = at + 1;
+      isEscaped = true;
+      at += 1;
       continue;
     }
-    if (from === open + 1) fields.set(index, STRING, from, at);
-    else {
-      copies.copy(line, from, at);
-      fields.setCopy(index, STRING, copyStart);
-    }
+    if (isEscaped) fields.setEscaped(fields.shape.index, open + 1, at, escaping);
+    else fields.set(fields.shape.index, STRING, open + 1, at);
     return at + 1;
   }
   return -1;

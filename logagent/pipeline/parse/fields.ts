@@ -1,8 +1,9 @@
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { FIELDS_MAX } from "../../../conf/collect/parse/parse-field.ts";
-import { writeJsonText } from "../container/json-text.ts";
 import { type ByteSource, ByteWriter, Text } from "../encode/byte-writer.ts";
+import { type Escaping, JSON_ESCAPES, unescapeJson, writeUnescaped } from "./escapes.ts";
 import { type Shape, ShapeTree } from "./shapes.ts";
+import type { Span } from "./span.ts";
 
 // The kinds of values.
 export const STRING = 0;
@@ -32,6 +33,10 @@ export class Fields {
   /** Holds the values that differ from their text in the line. */
   readonly copies = new ByteWriter();
   readonly #isCopy = new Uint8Array(FIELDS_MAX);
+  /** Where the line has each value that is a copy, and with which escapes. */
+  readonly #lineStarts = new Uint32Array(FIELDS_MAX);
+  readonly #lineEnds = new Uint32Array(FIELDS_MAX);
+  readonly #escapings = new Array<Escaping | undefined>(FIELDS_MAX).fill(undefined);
   #line = new Text();
 
   begin(line: Text, shapes: ShapeTree): void {
@@ -63,10 +68,40 @@ export class Fields {
     this.#isCopy[index] = 0;
   }
 
-  /** Sets a value to what was written to `copies` from `start` on. */
+  /** Replaces a value with what was written to `copies` from `start` on. */
   setCopy(index: number, kind: number, start: number): void {
+    if (this.#isCopy[index] === 0) {
+      this.#lineStarts[index] = this.starts[index]!;
+      this.#lineEnds[index] = this.ends[index]!;
+      this.#escapings[index] = this.kinds[index] === JSON_STRING ? JSON_ESCAPES : undefined;
+    }
     this.set(index, kind, start, this.copies.length);
     this.#isCopy[index] = 1;
+  }
+
+  /** Sets a string to a range of the line that has escapes. */
+  setEscaped(index: number, start: number, end: number, escaping: Escaping): void {
+    const { copies } = this;
+    const copyStart = copies.length;
+    copies.reserve(end - start);
+    copies.length = writeUnescaped(copies.bytes, copyStart, this.#line.bytes, start, end, escaping);
+    this.set(index, STRING, start, end);
+    this.setCopy(index, STRING, copyStart);
+    this.#escapings[index] = escaping;
+  }
+
+  /** A value's unescaped text before it was converted to its type. `line` is the text that was parsed. */
+  spanOf(index: number, line: Span): Span {
+    const isCopy = this.#isCopy[index] === 1;
+    const span = isCopy
+      ? line.slice(this.#lineStarts[index]!, this.#lineEnds[index]!)
+      : line.slice(this.starts[index]!, this.ends[index]!);
+    const escaping = isCopy
+      ? this.#escapings[index]
+      : this.kinds[index] === JSON_STRING
+        ? JSON_ESCAPES
+        : undefined;
+    return escaping === undefined ? span : span.unescaped(escaping);
   }
 
   sourceOf(index: number): ByteSource {
@@ -79,18 +114,13 @@ export class Fields {
     const start = this.starts[index]!;
     const end = this.ends[index]!;
     if (this.kinds[index] === JSON_VALUE && bytes[start] === LETTER_N) return undefined;
-    const text = bytes.toString("utf8", start, end);
-    return this.kinds[index] === JSON_STRING && text.includes("\\") ? unescapeJson(bytes, start, end) : text;
+    return this.kinds[index] === JSON_STRING
+      ? unescapeJson(bytes, start, end)
+      : bytes.toString("utf8", start, end);
   }
 
   textAt(name: string): string | undefined {
     const index = this.shape.indexOf(name);
     return index === undefined ? undefined : this.textOf(index);
   }
-}
-
-/** Decodes the content of a JSON string. */
-export function unescapeJson(bytes: Buffer, start = 0, end = bytes.length): string {
-  const text = Buffer.allocUnsafe(end - start);
-  return text.toString("utf8", 0, writeJsonText(text, 0, bytes, start, end));
 }

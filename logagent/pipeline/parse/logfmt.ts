@@ -1,4 +1,4 @@
-import { closingQuote, writeJsonText } from "../container/json-text.ts";
+import { closingQuote, JSON_ESCAPES } from "./escapes.ts";
 import { type Fields, JSON_VALUE, type Parser, STRING, TOO_MANY_FIELDS } from "./fields.ts";
 import { type FieldNaming, ShapeTree } from "./shapes.ts";
 
@@ -27,6 +27,7 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
       const index = fields.add(bytes, key, at, 0);
       if (index === -1) return TOO_MANY_FIELDS;
       if (at === end || bytes[at] !== EQUALS) {
+        fields.set(index, STRING, at, at);
         fields.copies.write(TRUE);
         fields.setCopy(index, JSON_VALUE, fields.copies.length - TRUE.length);
         continue;
@@ -50,13 +51,6 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
 function setQuoted(fields: Fields, index: number, bytes: Buffer, start: number, end: number): void {
   let at = start;
   while (at < end && bytes[at] !== BACKSLASH) at += 1;
-  if (at === end) {
-    fields.set(index, STRING, start, end);
-    return;
-  }
-  const { copies } = fields;
-  const copyStart = copies.length;
-  copies.reserve(end - start);
-  copies.length = writeJsonText(copies.bytes, copyStart, bytes, start, end);
-  fields.setCopy(index, STRING, copyStart);
+  if (at === end) fields.set(index, STRING, start, end);
+  else fields.setEscaped(index, start, end, JSON_ESCAPES);
 }

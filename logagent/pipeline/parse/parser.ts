@@ -4,7 +4,7 @@ import { convertTypes } from "./convert.ts";
 import { withDecoding } from "./decode.ts";
 import { delimitedParser } from "./delimited.ts";
 import type { Parser } from "./fields.ts";
-import { jsonParser } from "./json.ts";
+import { jsonParser } from "./json-scanner.ts";
 import { logfmtParser } from "./logfmt.ts";
 import { patternParser } from "./patterns.ts";
 import type { FieldNaming } from "./shapes.ts";

@@ -9,7 +9,7 @@ import {
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { STREAM_NAMES } from "../framing/types.ts";
 import { isMetadataName } from "./container-metadata.ts";
-import { valueAt } from "./json-line.ts";
+import { valueAt } from "./dotted-name.ts";
 import type { LogRecord } from "./log-record.ts";
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;

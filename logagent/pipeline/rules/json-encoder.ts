@@ -2,7 +2,6 @@ import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { type Entry, isOfKind } from "../../../conf/collect/entry.ts";
 import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { ByteWriter } from "../encode/byte-writer.ts";
-import { JSON_DEPTH_MAX } from "../parse/json.ts";
 import type { Shape } from "../parse/shapes.ts";
 import { JsonLine } from "./json-line.ts";
 import type { LogRecord, RecordOrigin } from "./log-record.ts";
@@ -139,8 +138,7 @@ export class JsonEncoder {
   #variantOf(record: LogRecord): number {
     const { stamp, part, parseError, fields, message } = record;
     const { jsonField, parse } = this.#entry;
-    const json =
-      jsonField !== undefined && part === undefined ? JsonLine.parse(record.toString()) : undefined;
+    const json = jsonField !== undefined && part === undefined ? JsonLine.parse(record) : undefined;
     let variant = this.#setTime(record, json) ? HAS_TIME : 0;
     if (stamp.start < stamp.end) variant |= HAS_STAMP;
     if (part !== undefined) variant |= HAS_PART;
@@ -148,7 +146,7 @@ export class JsonEncoder {
     if (fields === undefined || fields.isPartial || parse?.keepLine === true) variant |= HAS_LINE;
     if (fields?.isPartial) variant |= IS_PARTIAL_MATCH;
     if (fields?.isVerbatim) variant |= IS_VERBATIM;
-    if (json !== undefined && this.#embeds(json)) {
+    if (json !== undefined && this.#embeds(record, json)) {
       this.#derived.object = json;
       variant |= HAS_OBJECT;
     }
@@ -174,9 +172,11 @@ export class JsonEncoder {
     return record.time.set(this.#readAt.instant);
   }
 
-  #embeds(json: JsonLine): boolean {
-    const fits = this.#schema.objectReplacesLine ?? json.text.length <= DUPLICATE_CHARACTERS_MAX;
-    return fits && json.isReadable(JSON_DEPTH_MAX);
+  #embeds(record: LogRecord, json: JsonLine): boolean {
+    const isShort = () =>
+      record.end - record.start <= DUPLICATE_CHARACTERS_MAX ||
+      record.toString().length <= DUPLICATE_CHARACTERS_MAX;
+    return (this.#schema.objectReplacesLine ?? isShort()) && json.isReadable;
   }
 
   /** Makes the record's template the last one of its shape, whose templates are `known`. */

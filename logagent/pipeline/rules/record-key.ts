@@ -1,13 +1,13 @@
 import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { TEXT_KEY, type Variables } from "../../../conf/collect/variables.ts";
-import { quoteNumbers, scalarAt, valueAt } from "./json-line.ts";
+import { scalarAt } from "./dotted-name.ts";
+import { JsonLine } from "./json-line.ts";
 import type { LogRecord, RecordOrigin } from "./log-record.ts";
 import { expandForFile, pathVariables } from "./path-variables.ts";
 
 const FIELD_PREFIX = "field:";
 const NO_VARIABLES: Variables = new Map();
-const OPENING_BRACE = 0x7b;
 
 type KeyOrigin = Pick<RecordOrigin, "path" | "fields" | "metadata">;
 
@@ -59,23 +59,10 @@ export function keyOfAll(recordKeys: RecordKeys, origin: KeyOrigin): { readonly 
 
 /** A parsed field wins over an attribute of the message. A line that was not parsed may still be a JSON object. */
 function keyInRecord(record: LogRecord, name: string): Buffer | undefined {
-  const key = record.fields?.textAt(name) ?? scalarAt(record.message?.attributes, name);
-  if (key !== undefined) return Buffer.from(key);
-  return record.fields === undefined ? keyInJson(record.toBuffer(), name) : undefined;
-}
-
-function keyInJson(record: Buffer, name: string): Buffer | undefined {
-  if (!record.subarray(0, 16).includes(OPENING_BRACE)) return undefined;
-  const text = record.toString();
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch (error) {
-    if (error instanceof SyntaxError) return undefined;
-    throw error;
-  }
-  const key = valueAt(value, name);
-  // Parsing rounds large numbers, so two ids could get the same key.
-  if (typeof key === "number") return Buffer.from(String(valueAt(JSON.parse(quoteNumbers(text)), name)));
-  return typeof key === "string" || typeof key === "boolean" ? Buffer.from(String(key)) : undefined;
+  const { fields, message } = record;
+  const key =
+    fields?.textAt(name) ??
+    scalarAt(message?.attributes, name) ??
+    (fields === undefined ? JsonLine.parse(record)?.scalarAt(name) : undefined);
+  return key === undefined ? undefined : Buffer.from(key);
 }

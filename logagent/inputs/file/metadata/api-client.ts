@@ -6,7 +6,7 @@ import { isIPv6 } from "node:net";
 import { join } from "node:path";
 import { tryParseJson } from "../../../../base/text/json.ts";
 import type { KubernetesConfig } from "../../../../conf/agent/kubernetes.ts";
-import { scalarAt } from "../../../pipeline/rules/json-line.ts";
+import { scalarAt } from "../../../pipeline/rules/dotted-name.ts";
 
 /** Short enough for a retry while a new pod's lines still wait for their metadata. */
 const CONNECT_TIMEOUT_MS = 3_000;

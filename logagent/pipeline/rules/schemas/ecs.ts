@@ -9,7 +9,7 @@ const ECS_VERSION = "8.11.0";
 const HOST_NAME = "host.name";
 
 const OBJECT_MESSAGE = computed(
-  (_, { object }) => object?.textAt("message") ?? object?.textAt("msg") ?? object?.text,
+  (record, { object }) => object?.textAt("message") ?? object?.textAt("msg") ?? record.toString(),
 );
 
 /** Elastic Common Schema. `log.offset` and `stream` are not in ECS; they follow Filebeat. */

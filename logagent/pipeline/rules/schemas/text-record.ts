@@ -1,6 +1,6 @@
 // Serializes a record as the text of the entry's `template`, instead of as a JSON object.
 import { templateParts } from "../../../../conf/collect/text-template.ts";
-import { writeJsonText } from "../../container/json-text.ts";
+import { writeUnescaped } from "../../parse/escapes.ts";
 import { jsonObject, type Member, pathBelow } from "./layout.ts";
 import type { Piece, Writer } from "./template.ts";
 import { LINE } from "./values.ts";
@@ -40,7 +40,7 @@ function unquoted(json: readonly Piece[]): readonly Piece[] {
   };
   const end: Writer = (out) => {
     const { bytes, length } = out;
-    if (bytes[start] === QUOTE) out.length = writeJsonText(bytes, start, bytes, start + 1, length - 1);
+    if (bytes[start] === QUOTE) out.length = writeUnescaped(bytes, start, bytes, start + 1, length - 1);
   };
   return [begin, ...json, end];
 }

@@ -5,7 +5,7 @@ import { partHeader, STREAM_NAMES } from "../../framing/types.ts";
 import { type Fields, JSON_STRING, NUMBER, STRING } from "../../parse/fields.ts";
 import type { Shape } from "../../parse/shapes.ts";
 import type { RecordOrigin } from "../log-record.ts";
-import { anyValue, anyValueOfJson, numberValue } from "./any-value.ts";
+import { anyValue, anyValueOfJson, anyValueOfNode, numberValue } from "./any-value.ts";
 import type { Derived, Piece, Writer } from "./template.ts";
 
 const QUOTE = 0x22;
@@ -75,7 +75,9 @@ export const PARSE_ERROR = computed(({ parseError }) => parseError);
 /** The line, embedded verbatim so that its numbers keep their digits. */
 export const OBJECT: Value = {
   json: [(out, record) => out.copyJson(record, record.start, record.end)],
-  otlp: [(out, _, { object }) => out.text(anyValue(object?.value, object?.rawNumbers))],
+  otlp: [
+    (out, _, { object }) => out.text(object === undefined ? "{}" : anyValueOfNode(object.bytes, object.root)),
+  ],
 };
 
 /** `isVerbatim` is that of the {@link Fields}. */

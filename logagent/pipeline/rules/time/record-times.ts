@@ -70,7 +70,7 @@ export class RecordTimes {
       if (lookup !== "unknown") return lookup === "found";
     }
     const text = record.toString();
-    const line = json ?? (part === undefined ? JsonLine.parse(text) : undefined);
+    const line = json ?? (part === undefined ? JsonLine.parse(record) : undefined);
     return record.time.set(this.#times.of(text, line, this.#readAtMs, origin.modifiedAtMs));
   }
 

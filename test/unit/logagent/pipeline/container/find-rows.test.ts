@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import fc from "fast-check";
 import { findRows, type RowFormat } from "../../../../../logagent/pipeline/container/find-rows.ts";
-import { closingQuote, writeJsonText } from "../../../../../logagent/pipeline/container/json-text.ts";
 import { runtimeTimeEnd, timeEnd, timeMs } from "../../../../../logagent/pipeline/container/row-time.ts";
 import { Text } from "../../../../../logagent/pipeline/encode/byte-writer.ts";
 import { STREAM_NAMES } from "../../../../../logagent/pipeline/framing/types.ts";
+import { closingQuote, writeUnescaped } from "../../../../../logagent/pipeline/parse/escapes.ts";
 
 /** Each row as its stream, its CRI tag and its text. */
 function rowsOf(log: string, format: RowFormat = "auto"): string[] {
@@ -26,7 +26,7 @@ function rowsOf(log: string, format: RowFormat = "auto"): string[] {
   return Array.from({ length: rows.count }, (_, row) => {
     const text = bytes.subarray(rows.textStarts[row], rows.textEnds[row]);
     const target = Buffer.alloc(text.length);
-    const written = rows.isEscaped(row) ? writeJsonText(target, 0, text, 0, text.length) : text.copy(target);
+    const written = rows.isEscaped(row) ? writeUnescaped(target, 0, text, 0, text.length) : text.copy(target);
     const stream = STREAM_NAMES[rows.streams[row]!];
     return `${stream} ${rows.isLast(row) ? "F" : "P"} ${target.subarray(0, written)}`;
   });
@@ -142,8 +142,8 @@ suite("row-time", () => {
   });
 });
 
-suite("json-text", () => {
-  test("writeJsonText() agrees with JSON.parse(), and never expands its input", () => {
+suite("escapes", () => {
+  test("writeUnescaped() agrees with JSON.parse(), and never expands its input", () => {
     const text = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: "grapheme" }));
     const property = fc.property(text, fc.boolean(), (value, isAscii) => {
       const quoted = JSON.stringify(value);
@@ -154,7 +154,7 @@ suite("json-text", () => {
       const end = closingQuote(bytes, 1, bytes.length);
       assert.equal(end, bytes.length - 1);
       const target = Buffer.alloc(end - 1);
-      const written = writeJsonText(target, 0, bytes, 1, end);
+      const written = writeUnescaped(target, 0, bytes, 1, end);
       assert.equal(target.toString("utf8", 0, written), Buffer.from(value).toString());
     });
     fc.assert(property, { numRuns: 2000 });

@@ -1,18 +1,21 @@
+// The only scanner of JSON text (RFC 8259). It fills the fields of a line without allocating, or makes a tree.
 import { utf8Length } from "../../../base/text/utf8.ts";
 import { firstFlagged, specialBytes, Text } from "../encode/byte-writer.ts";
 import {
-  type Fields,
-  JSON_STRING,
-  JSON_VALUE,
-  NUMBER,
-  type Parser,
-  TOO_MANY_FIELDS,
+  closingQuote,
+  escapeLength,
+  isUnpairedSurrogate,
+  JSON_ESCAPES,
+  NO_ESCAPE,
   unescapeJson,
-} from "./fields.ts";
+} from "./escapes.ts";
+import { type Fields, JSON_STRING, JSON_VALUE, NUMBER, type Parser, TOO_MANY_FIELDS } from "./fields.ts";
 import { type FieldNaming, ShapeTree } from "./shapes.ts";
 
 /** Elasticsearch maps 20 levels, and protobuf parsers stop at about 30. */
 export const JSON_DEPTH_MAX = 18;
+/** Code that reads a tree is recursive, so a deeper value is one opaque node. */
+const TREE_DEPTH_MAX = 32;
 /** A number of at most this many digits, without an exponent, fits into a double. */
 const FINITE_DIGITS_MAX = 308;
 
@@ -28,35 +31,79 @@ const OPENING_BRACKET = 0x5b;
 const BACKSLASH = 0x5c;
 const CLOSING_BRACKET = 0x5d;
 const LETTER_E = 0x65;
-const LETTER_U = 0x75;
 const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 const LOWER_CASE_BIT = 0x20;
-const SHORT_ESCAPES = new Set(Buffer.from('"\\/bfnrt'));
 const LITERALS = ["true", "false", "null"].map((word) => Buffer.from(word));
 const FAILED = -1;
+const NO_CHILDREN: readonly JsonNode[] = [];
 
-/** Parses a line that is a JSON object (RFC 8259). It also rejects what is valid but breaks common consumers. */
+/** A value at `[start, end)`, including its quotes or brackets. */
+export interface JsonNode {
+  readonly kind: "string" | "number" | "literal" | "array" | "object" | "opaque";
+  readonly start: number;
+  readonly end: number;
+  /** An array's items, or an object's keys and values in turn. */
+  readonly children: readonly JsonNode[];
+}
+
+export interface JsonTree {
+  readonly root: JsonNode;
+  /** False if it breaks common consumers: it is too deep, or has an unpaired surrogate or an infinite number. */
+  readonly isPortable: boolean;
+}
+
+/** Parses a line that is a portable JSON object. */
 export function jsonParser(naming: Omit<FieldNaming, "pathOf">): Parser {
   const shapes = new ShapeTree({ ...naming, pathOf: (key) => [unescapeJson(key)] });
-  const scanner = new JsonScanner();
   return (line, fields) => {
     fields.begin(line, shapes);
-    return scanner.scan(line, fields);
+    return scanner.fill(line, fields);
   };
+}
+
+/** Returns undefined unless the text is a JSON object or array. */
+export function jsonTree(text: Pick<Text, "bytes" | "start" | "end">): JsonTree | undefined {
+  const { bytes, end } = text;
+  let { start } = text;
+  while (start < end && isSpace(bytes[start]!)) start += 1;
+  if (start === end || (bytes[start] !== OPENING_BRACE && bytes[start] !== OPENING_BRACKET)) return undefined;
+  treeText.moveTo(bytes, start, end);
+  return scanner.tree(treeText);
 }
 
 /** The end of the JSON number at `start`, or -1 if there is none or it overflows a double. */
 export function numberEnd(bytes: Buffer, start: number, end: number): number {
+  const at = anyNumberEnd(bytes, start, end);
+  return at !== FAILED && isFiniteNumber(bytes, start, at) ? at : FAILED;
+}
+
+/** The index after the bracket that closes the one at `start`, or -1. The text between them is not validated. */
+export function bracketsEnd(bytes: Buffer, start: number, end: number): number {
+  for (let at = start, depth = 0; at < end; at++) {
+    const byte = bytes[at];
+    if (byte === OPENING_BRACE || byte === OPENING_BRACKET) depth += 1;
+    else if ((byte === CLOSING_BRACE || byte === CLOSING_BRACKET) && --depth === 0) return at + 1;
+    else if (byte === QUOTE) at = closingQuote(bytes, at + 1, end);
+    if (at === FAILED) break;
+  }
+  return FAILED;
+}
+
+function anyNumberEnd(bytes: Buffer, start: number, end: number): number {
   const first = start < end && bytes[start] === MINUS ? start + 1 : start;
   let at = first < end && bytes[first] === DIGIT_0 ? first + 1 : digitsEnd(bytes, first, end);
   if (at !== FAILED && at < end && bytes[at] === DOT) at = digitsEnd(bytes, at + 1, end);
-  if (at === FAILED) return FAILED;
-  if (at < end && (bytes[at]! | LOWER_CASE_BIT) === LETTER_E) {
-    const hasSign = bytes[at + 1] === PLUS || bytes[at + 1] === MINUS;
-    at = digitsEnd(bytes, at + (hasSign ? 2 : 1), end);
-  } else if (at - start <= FINITE_DIGITS_MAX) return at;
-  return at !== FAILED && Number.isFinite(Number(bytes.toString("latin1", start, at))) ? at : FAILED;
+  if (at === FAILED || at === end || (bytes[at]! | LOWER_CASE_BIT) !== LETTER_E) return at;
+  const hasSign = bytes[at + 1] === PLUS || bytes[at + 1] === MINUS;
+  return digitsEnd(bytes, at + (hasSign ? 2 : 1), end);
+}
+
+function isFiniteNumber(bytes: Buffer, start: number, end: number): boolean {
+  let at = start;
+  while (at < end && bytes[at]! <= DIGIT_0 + 9) at += 1;
+  if (at === end && end - start <= FINITE_DIGITS_MAX) return true;
+  return Number.isFinite(Number(bytes.toString("latin1", start, end)));
 }
 
 /** The end of one or more digits, or -1. */
@@ -74,23 +121,65 @@ class JsonScanner {
   #end = 0;
   #error = "";
   #isVerbatim = true;
+  #isPortable = true;
+  /** While a tree is made: the children of the current node. */
+  #nodes: JsonNode[] | undefined;
 
-  scan({ bytes, view, start, end }: Text, fields: Fields): string | undefined {
-    this.#bytes = bytes;
-    this.#view = view;
-    this.#start = start;
-    this.#end = end;
-    const first = this.#skipSpace(start);
-    this.#isVerbatim = true;
-    let at =
+  /** Returns the reason if the text is not a portable object. */
+  fill(text: Text, fields: Fields): string | undefined {
+    const first = this.#begin(text, undefined);
+    const at =
       this.#byte(first) === OPENING_BRACE
         ? this.#object(first, 0, fields)
         : this.#fail("the line is not a JSON object");
     fields.isVerbatim = this.#isVerbatim;
-    if (at !== FAILED && this.#skipSpace(at) < end) at = this.#unexpected(this.#skipSpace(at));
+    return this.#finish(at) ? undefined : this.#error;
+  }
+
+  tree(text: Text): JsonTree | undefined {
+    const roots: JsonNode[] = [];
+    const isValid = this.#finish(this.#child(this.#begin(text, roots), 0));
+    return isValid ? { root: roots[0]!, isPortable: this.#isPortable } : undefined;
+  }
+
+  #begin({ bytes, view, start, end }: Text, nodes: JsonNode[] | undefined): number {
+    this.#bytes = bytes;
+    this.#view = view;
+    this.#start = start;
+    this.#end = end;
+    this.#nodes = nodes;
+    const first = this.#skipSpace(start);
+    this.#isVerbatim = true;
+    this.#isPortable = true;
+    return first;
+  }
+
+  /** Returns whether the value that ends at `at` is valid, and the last one. */
+  #finish(at: number): boolean {
+    const end = at === FAILED ? FAILED : this.#skipSpace(at);
+    if (end !== FAILED && end < this.#end) this.#unexpected(end);
     this.#bytes = NO_TEXT.bytes;
     this.#view = NO_TEXT.view;
-    return at === FAILED ? this.#error : undefined;
+    this.#nodes = undefined;
+    return end === this.#end;
+  }
+
+  /** Like `#value`, but adds a node if a tree is made. */
+  #child(at: number, depth: number): number {
+    const siblings = this.#nodes;
+    if (siblings === undefined) return this.#value(at, depth);
+    const kind = kindOf(this.#byte(at));
+    const children = kind === "object" || kind === "array" ? [] : undefined;
+    if (children !== undefined && depth === TREE_DEPTH_MAX) {
+      const end = bracketsEnd(this.#bytes, at, this.#end);
+      siblings.push({ kind: "opaque", start: at, end, children });
+      return end;
+    }
+    this.#nodes = children ?? siblings;
+    const end = this.#value(at, depth);
+    this.#nodes = siblings;
+    siblings.push({ kind, start: at, end, children: children ?? NO_CHILDREN });
+    return end;
   }
 
   /** With `fields`, the members are added to them. */
@@ -98,11 +187,25 @@ class JsonScanner {
     const first = this.#byte(at);
     if (first === QUOTE) return this.#string(at);
     if (first === OPENING_BRACE || first === OPENING_BRACKET) {
-      if (depth === JSON_DEPTH_MAX) return this.#fail(`the JSON has more than ${JSON_DEPTH_MAX} levels`);
+      if (depth >= JSON_DEPTH_MAX && !this.#allowUnportable())
+        return this.#fail(`the JSON has more than ${JSON_DEPTH_MAX} levels`);
       return first === OPENING_BRACE ? this.#object(at, depth, fields) : this.#array(at, depth);
     }
-    const end = isNumberStart(first) ? numberEnd(this.#bytes, at, this.#end) : this.#literal(at);
+    const end = isNumberStart(first) ? this.#number(at) : this.#literal(at);
     return end === FAILED ? this.#unexpected(at) : end;
+  }
+
+  #number(start: number): number {
+    const end = anyNumberEnd(this.#bytes, start, this.#end);
+    return end === FAILED || isFiniteNumber(this.#bytes, start, end) || this.#allowUnportable()
+      ? end
+      : FAILED;
+  }
+
+  /** Only a tree may hold a value that is not portable. */
+  #allowUnportable(): boolean {
+    this.#isPortable = false;
+    return this.#nodes !== undefined;
   }
 
   /** The loop runs for every member, so it makes calls only for values, new keys and whitespace. */
@@ -114,7 +217,7 @@ class JsonScanner {
     for (;;) {
       if (at >= end || bytes[at] !== QUOTE) return this.#unexpected(at);
       const known = fields?.shape.plusQuoted(bytes, at + 1, end, depth);
-      const keyEnd = known === undefined ? this.#string(at) : at + known.key.length + 2;
+      const keyEnd = known === undefined ? this.#child(at, depth) : at + known.key.length + 2;
       if (keyEnd === FAILED) return FAILED;
       let value = keyEnd + 1;
       if (value >= end || bytes[keyEnd] !== COLON || bytes[value]! <= SPACE) {
@@ -122,7 +225,7 @@ class JsonScanner {
         if (this.#byte(colon) !== COLON) return this.#unexpected(colon);
         value = this.#skipSpace(colon + 1);
       }
-      if (fields === undefined) at = this.#value(value, depth + 1);
+      if (fields === undefined) at = this.#child(value, depth + 1);
       else {
         if (known !== undefined) fields.shape = known;
         else if (fields.add(bytes, at + 1, keyEnd - 1, depth) === -1) return this.#fail(TOO_MANY_FIELDS);
@@ -149,7 +252,7 @@ class JsonScanner {
     let at = this.#skipSpace(start + 1);
     if (this.#byte(at) === CLOSING_BRACKET) return at + 1;
     for (;;) {
-      at = this.#value(at, depth + 1);
+      at = this.#child(at, depth + 1);
       if (at === FAILED) return FAILED;
       at = this.#skipSpace(at);
       if (this.#byte(at) !== COMMA) return this.#byte(at) === CLOSING_BRACKET ? at + 1 : this.#unexpected(at);
@@ -184,20 +287,11 @@ class JsonScanner {
   }
 
   #escape(at: number): number {
-    if (SHORT_ESCAPES.has(this.#byte(at + 1))) return at + 2;
-    const unit = this.#codeUnit(at);
-    if (unit === FAILED) return this.#unexpected(at);
-    if (unit < 0xd800 || unit > 0xdfff) return at + 6;
-    const isPair = unit < 0xdc00 && this.#codeUnit(at + 6) >> 10 === 0xdc00 >> 10;
-    return isPair ? at + 12 : this.#fail("the JSON has an unpaired surrogate");
-  }
-
-  /** The value of `\uXXXX` at `at`, or FAILED. */
-  #codeUnit(at: number): number {
-    if (at + 6 > this.#end || this.#bytes[at] !== BACKSLASH || this.#bytes[at + 1] !== LETTER_U)
-      return FAILED;
-    const digits = this.#bytes.toString("latin1", at + 2, at + 6);
-    return /^[\da-f]{4}$/i.test(digits) ? Number.parseInt(digits, 16) : FAILED;
+    const escaped = JSON_ESCAPES.read(this.#bytes, at, this.#end);
+    if (escaped === NO_ESCAPE) return this.#unexpected(at);
+    if (isUnpairedSurrogate(escaped) && !this.#allowUnportable())
+      return this.#fail("the JSON has an unpaired surrogate");
+    return at + escapeLength(escaped);
   }
 
   #literal(at: number): number {
@@ -233,6 +327,16 @@ class JsonScanner {
 }
 
 const NO_TEXT = new Text();
+/** Shared, because a scan is synchronous. */
+const scanner = new JsonScanner();
+const treeText = new Text();
+
+function kindOf(first: number): JsonNode["kind"] {
+  if (first === QUOTE) return "string";
+  if (first === OPENING_BRACE) return "object";
+  if (first === OPENING_BRACKET) return "array";
+  return isNumberStart(first) ? "number" : "literal";
+}
 
 function isNumberStart(byte: number): boolean {
   return byte === MINUS || (byte >= DIGIT_0 && byte <= DIGIT_0 + 9);
