@@ -27,8 +27,8 @@ parentPort?.on("message", (request: Uint8Array) => {
 });
 
 function run(job: LineJob | MessageJob): unknown {
-  const { entry } = job;
-  if (job.kind === "lines") return new LinePipeline(entry, budget).run(job.input);
+  const { entry, hashKey } = job;
+  if (job.kind === "lines") return new LinePipeline(entry, budget, hashKey).run(job.input);
   const { origin, message, readAt } = job;
-  return new MessageRules(entry, origin, { parser: parserFor(entry) }).apply(message, readAt);
+  return new MessageRules(entry, origin, { parser: parserFor(entry), hashKey }).apply(message, readAt);
 }

@@ -4,6 +4,7 @@ import { type ByteRange, Dfa, type Meter } from "./dfa.ts";
 import { Nfa, NO_RUNE } from "./nfa.ts";
 import { re2 } from "./re2.ts";
 import { describeSyntaxError } from "./syntax-error.ts";
+import { unfinishedStart } from "./unfinished-match.ts";
 
 export type { ByteRange, Meter };
 
@@ -114,6 +115,11 @@ export class LinearPattern {
       characters: furthest.characters,
       group: this.names[this.#program.groupBefore(furthest.pc) ?? -1],
     };
+  }
+
+  /** The start of the first match that more text could complete or extend, if any. */
+  unfinishedStart(text: ByteRange, meter = UNMETERED): number | undefined {
+    return unfinishedStart(this.#program, text, meter);
   }
 
   get #program(): Nfa {

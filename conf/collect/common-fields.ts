@@ -3,34 +3,14 @@ import { compileGroups, patternProblem } from "../../base/patterns/linear-patter
 import { customHeadersField } from "./custom-headers.ts";
 import { checkFieldRules, fieldRules } from "./field-rules.ts";
 import { hasMetadata, type MetadataFields } from "./metadata-fields.ts";
-/**
- * JSON and double-quoted YAML turn `\b` into a backspace, which no line contains, so a redaction would silently fail.
- * Other escapes (`\t`, `\n`, `\f`) mean the same in a string and in a regex.
- */
 import { fieldNameField } from "./parse/parse-field.ts";
+import { patternField } from "./pattern-field.ts";
+import { redactionSchema } from "./redaction.ts";
 import { DEFAULT_SINK, sinkNameField } from "./sink-names.ts";
 import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-fields.ts";
 import { templateField } from "./text-template.ts";
 import { topicField } from "./topic.ts";
 import { variablesIn } from "./variables.ts";
-
-const NO_BACKSPACE =
-  'a regular expression without a backspace character ("\\b" in JSON): write "\\\\b" for a word boundary, or "\\\\x08" to match a backspace';
-
-/** A regular expression in RE2 syntax: linear time, no backreferences, no lookaround. */
-export const patternField = z
-  .string()
-  .min(1)
-  .superRefine((text, context) => {
-    if (text.includes("\b")) {
-      context.addIssue({ code: "custom", message: NO_BACKSPACE });
-      return;
-    }
-    const problem = patternProblem(text);
-    if (problem !== undefined) {
-      context.addIssue({ code: "custom", message: `a valid regular expression: ${problem}` });
-    }
-  });
 
 /** The maximum number of patterns or redactions in one entry. */
 const RULES_MAX = 32;
@@ -39,15 +19,6 @@ const KEY_CHARACTERS_MAX = 1024;
 /** A longer line is split into parts, with a warning and a counter. */
 export const MAX_LINE_BYTES_DEFAULT = 512 * 1024;
 export const MAX_LINE_BYTES_MAX = 16 * 1024 * 1024;
-
-const redactionSchema = z.strictObject({
-  pattern: patternField.describe("Regular expression (RE2) that matches the text to replace."),
-  replacement: z
-    .string()
-    .max(1024)
-    .default("***")
-    .describe("Literal text that replaces each match. Group references such as `$1` are not expanded."),
-});
 
 /** The fields that entries of all input kinds share, along with {@link recordFields}. */
 export const commonFields = {
@@ -92,7 +63,7 @@ export const commonFields = {
     .max(RULES_MAX)
     .default([])
     .describe(
-      "Rules that mask sensitive text in each record. They are applied in order, after `include` and `exclude`.",
+      "Rules that mask secrets in each record, after all filters. Each has one of `pattern`, `preset` and `fields`.",
     ),
   format: z.enum(["raw", "json"]).optional().meta({
     description:
@@ -144,8 +115,6 @@ function isKey(key: string): boolean {
   if (key.startsWith("field:")) return FIELD_KEY.test(key);
   return variablesIn(key).length > 0 && key.length <= KEY_CHARACTERS_MAX;
 }
-
-export type Redaction = z.output<typeof redactionSchema>;
 
 /** The named groups that a `timePattern` may have. */
 const TIME_GROUPS = ["time", "year", "month", "day", "hour", "minute", "second", "fraction", "ampm", "zone"];

@@ -1,6 +1,6 @@
 // Warnings for entries that are valid, but probably not what the user intended.
 import type { AgentConfig } from "../agent/config.ts";
-import type { Redaction } from "./common-fields.ts";
+import type { Redaction } from "./redaction.ts";
 
 /** An unescaped character class, such as `[a-z]`. */
 const CLASS = /(?<!\\)\[([^\]]*)\]/g;
@@ -116,7 +116,7 @@ interface LineRules {
 
 /** Warnings for line rules that are valid, but probably never match. */
 export function ruleWarnings({ include, exclude, redact, key }: LineRules): readonly string[] {
-  const patterns = { include, exclude, redact: redact.map(({ pattern }) => pattern) };
+  const patterns = { include, exclude, redact: redact.flatMap(({ pattern }) => pattern ?? []) };
   const warnings = Object.entries(patterns).flatMap(([field, written]) =>
     written.filter((pattern) => DELIMITED.test(pattern)).map((pattern) => delimited(field, pattern)),
   );

@@ -90,6 +90,8 @@ export class RecordReader {
     let position = LINE_START;
     while (offset < Math.min(to, size)) {
       const base = offset;
+      const precedingBytes = Math.min(base, pipeline.precedingBytes(position));
+      const preceding = bytesAt(fd, base - precedingBytes, precedingBytes);
       const chunk = buffer.subarray(0, await readInPool(fd, buffer.subarray(0, size - base), base));
       this.#file.checkUnchanged();
       const isAtEnd = base + chunk.length >= size;
@@ -108,7 +110,18 @@ export class RecordReader {
       const end = hole?.from ?? (isAtEnd ? chunk.length : endBeforePossibleHole(chunk));
       const flush = hole !== undefined ? FINAL_FLUSH : isAtEnd ? lastFlush : NO_FLUSH;
       while (offset < Math.min(to, base + end)) {
-        const input = { bytes: chunk, base, from: offset - base, position, end, flush, starts, ends, origin };
+        const input = {
+          bytes: chunk,
+          base,
+          preceding,
+          from: offset - base,
+          position,
+          end,
+          flush,
+          starts,
+          ends,
+          origin,
+        };
         await this.#scheduler.nextSlice({ signal });
         const run = { inline: () => pipeline.run(input), job: () => pipeline.job(input) };
         const output = await this.#scheduler.run(run, { signal });

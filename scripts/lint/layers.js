@@ -68,7 +68,7 @@ export default {
       "^logagent/(?!inputs/)",
       "^logagent/inputs/(?!shared/|file/)\\w+/",
     ),
-    ...layers("logagent/pipeline/", ["encode", "framing", "parse", "container", "rules"]),
+    ...layers("logagent/pipeline/", ["encode", "framing", "parse", "container redact", "rules"]),
     ...layers("logagent/inputs/file/", [
       "fs",
       "discovery",

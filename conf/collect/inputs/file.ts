@@ -3,10 +3,11 @@ import { compileGlob, GlobError } from "../../../base/patterns/glob.ts";
 import { compileGroups, patternProblem } from "../../../base/patterns/linear-pattern.ts";
 import { shownValue } from "../../schema/field-issues.ts";
 import type { Allowed } from "../allow.ts";
-import { checkRecordFields, commonFields, patternField, recordFields, withFormat } from "../common-fields.ts";
+import { checkRecordFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
 import { CONTAINER_FORMATS } from "../containers.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
 import { checkMetadataFields, metadataFields } from "../metadata-fields.ts";
+import { patternField } from "../pattern-field.ts";
 import { pathWarnings } from "../warnings.ts";
 import type { EntryFinding, InputSchema } from "./input-schema.ts";
 

@@ -138,6 +138,11 @@ const parseFields = formatFields.extend({
     .boolean()
     .optional()
     .meta({ description: "Ship the line as well as its fields.", default: false }),
+  omitUnparsed: z.boolean().optional().meta({
+    description:
+      "Ship a line that fails to parse without its text, so that it can't expose a field that the entry removes. The record keeps `parseError`, its path and its offset.",
+    default: false,
+  }),
 });
 
 export type Parse = z.output<typeof parseFields>;

@@ -3,10 +3,12 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter, Text } from "../../pipeline/encode/byte-writer.ts";
 import { UTF_8_LINES } from "../../pipeline/framing/line-coding.ts";
 import type { PartMark } from "../../pipeline/framing/types.ts";
+import { Span } from "../../pipeline/parse/span.ts";
+import type { Redactor } from "../../pipeline/redact/redactor.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "../../pipeline/rules/log-record.ts";
 import { keyOfAll } from "../../pipeline/rules/record-key.ts";
 import { RecordPipeline } from "../../pipeline/rules/record-pipeline.ts";
-import type { Attributes } from "../../pipeline/rules/schemas/attributes.ts";
+import { redactAttributes, survivingAttributes } from "../../pipeline/rules/redact-attributes.ts";
 import { recordCost, UNLIMITED, type WorkBudget } from "../../pipeline/rules/work-budget.ts";
 import type { Message, MessageContent, MessageParser } from "./types.ts";
 
@@ -30,12 +32,15 @@ export interface ProcessedMessage {
   readonly route: number;
   readonly truncatedBytes: number;
   readonly hasParseError: boolean;
+  /** The matches of each `redact` rule, by index. Undefined if there are none. */
+  readonly redactions?: readonly number[] | undefined;
 }
 
 /** The arguments of `apply()`, for a worker thread. */
 export interface MessageJob {
   readonly kind: "message";
   readonly entry: Entry;
+  readonly hashKey: Uint8Array | undefined;
   readonly origin: MessageOrigin;
   readonly message: Message;
   readonly readAt: string;
@@ -44,6 +49,7 @@ export interface MessageJob {
 interface MessageRulesOptions<Input extends Message> {
   readonly parser?: MessageParser<Input> | undefined;
   readonly budget?: WorkBudget;
+  readonly hashKey?: Uint8Array | undefined;
 }
 
 const DROPPED: ProcessedMessage = {
@@ -62,6 +68,7 @@ export class MessageRules<Input extends Message> {
   readonly isCostly: boolean;
   readonly #entry: Entry;
   readonly #origin: MessageOrigin;
+  readonly #hashKey: Uint8Array | undefined;
   readonly #pipeline: RecordPipeline;
   readonly #parser: MessageParser<Input> | undefined;
   readonly #keyOfAll: Buffer | undefined;
@@ -73,11 +80,12 @@ export class MessageRules<Input extends Message> {
   constructor(
     entry: Entry,
     origin: MessageOrigin,
-    { parser, budget = UNLIMITED }: MessageRulesOptions<Input> = {},
+    { parser, budget = UNLIMITED, hashKey }: MessageRulesOptions<Input> = {},
   ) {
     this.#entry = entry;
     this.#origin = origin;
-    this.#pipeline = new RecordPipeline(entry, budget);
+    this.#hashKey = hashKey;
+    this.#pipeline = new RecordPipeline(entry, budget, hashKey);
     this.#parser = parser;
     this.#keyOfAll = keyOfAll(this.#pipeline.keys, origin).keys;
     this.isCostly = this.#pipeline.inspectsText || this.usesAttributes;
@@ -92,26 +100,41 @@ export class MessageRules<Input extends Message> {
 
   /** `readAt` is ISO 8601 in UTC. */
   apply(message: Input, readAt: string): ProcessedMessage {
+    const pipeline = this.#pipeline;
+    const { skippedBytes = 0 } = message;
     this.#budget.spend(this.#cost(message.bytes.length));
-    const prepared = this.#prepared(message.bytes);
-    if (prepared === undefined) return DROPPED;
-    const { bytes, body = bytes, time, attributes } = this.#contentOf(message, prepared);
-    const text = asBuffer(bytes);
+    const text = this.#prepared(message);
+    if (text === undefined) return DROPPED;
+    const { headerBytes, time, attributes } = this.#contentOf(message, text);
+    const record = new LogRecord(this.#originOf(message.source, readAt));
+    // A JSON record has the text without the header, and a parser reads that text.
+    record.moveTo(text, pipeline.isJson || this.#entry.parse !== undefined ? headerBytes : 0);
+    record.offset = message.offset;
+    record.message = { time, attributes };
+    if (skippedBytes > 0 || !this.#fits(message, record)) {
+      record.isTruncated = skippedBytes > 0 || this.#entry.longLines === "truncate";
+      if (this.#entry.longLines !== "truncate") record.part = { part: 1, isLast: false, of: "line" };
+    }
+    if (!pipeline.select(record)) return DROPPED;
+    // A run that was abandoned may have left counts.
+    pipeline.redactor?.takeCounts();
+    const masked = pipeline.redactor && this.#redact(pipeline.redactor, message, record, headerBytes);
+    pipeline.route(record);
+
+    const value = this.#valueOf(message, record, masked ?? text);
     // Replacements can make a message much longer.
-    if (text.length > message.bytes.length) this.#budget.spend(this.#cost(text.length));
-    const { pieces, truncatedBytes } = piecesOf(text, message.skippedBytes ?? 0, this.#entry);
+    if (value.length > message.bytes.length) this.#budget.spend(this.#cost(value.length));
+    // A part of a parsed message would expose the fields that the entry removes.
+    const isWhole = pipeline.omitsText(record) || (pipeline.isJson && record.fields !== undefined);
+    const { pieces, truncatedBytes } = isWhole
+      ? { pieces: [value], truncatedBytes: 0 }
+      : piecesOf(value, skippedBytes, this.#entry);
     const partAt = (index: number) =>
       pieces.length === 1
         ? undefined
         : ({ part: index + 1, isLast: index === pieces.length - 1, of: "line" } as const);
-
-    const record = new LogRecord(this.#originOf(message.source, readAt));
-    record.moveTo(this.#entry.parse === undefined ? text : asBuffer(body));
-    record.offset = message.offset;
-    record.part = partAt(0);
     record.isTruncated = truncatedBytes > 0;
-    record.message = { time, attributes };
-    if (!this.#pipeline.process(record)) return DROPPED;
+    record.fields?.detach();
 
     const records = pieces.map((piece, index): MessageRecord => {
       // Each part repeats the attributes.
@@ -127,33 +150,86 @@ export class MessageRules<Input extends Message> {
       return { id, part, value: Buffer.from(encoded.written) };
     });
     const { key = this.#keyOfAll, route, parseError } = record;
-    return { records, key, route, truncatedBytes, hasParseError: parseError !== undefined };
+    return {
+      records,
+      key,
+      route,
+      truncatedBytes,
+      hasParseError: parseError !== undefined,
+      redactions: pipeline.redactor?.takeCounts(),
+    };
   }
 
   /** Packages `apply(message, readAt)` for a worker thread. */
   job(message: Input, readAt: string): MessageJob {
     const copy = { ...message, mark: undefined };
-    return { kind: "message", entry: this.#entry, origin: this.#origin, message: copy, readAt };
+    return {
+      kind: "message",
+      entry: this.#entry,
+      hashKey: this.#hashKey,
+      origin: this.#origin,
+      message: copy,
+      readAt,
+    };
   }
 
-  /** Decodes, filters and redacts. Returns `raw` itself if it is unchanged, and undefined if it is dropped. */
-  #prepared(raw: Uint8Array): Uint8Array | undefined {
-    if (!this.#pipeline.inspectsText) return raw;
+  /** Decodes and filters. Returns undefined if the message is dropped. */
+  #prepared({ bytes }: Input): Buffer | undefined {
+    if (!this.isCostly) return asBuffer(bytes);
     const text = new Text();
-    const unchanged = asBuffer(raw);
-    text.moveTo(asBuffer(this.#parser?.decoded(raw) ?? unchanged));
-    if (!this.#pipeline.prepare(text)) return undefined;
-    return text.bytes === unchanged ? raw : Buffer.from(text.toBuffer());
+    text.moveTo(asBuffer(this.#parser?.decoded(bytes) ?? bytes));
+    return this.#pipeline.prepare(text) ? text.toBuffer() : undefined;
   }
 
-  #contentOf(message: Input, text: Uint8Array): MessageContent {
-    if (this.#parser !== undefined) return this.#parser.parse(message, text, this);
-    return { bytes: text, time: message.time, attributes: this.#redacted(message.attributes) };
+  #contentOf(message: Input, text: Buffer): MessageContent {
+    const { time, attributes } = message;
+    return (
+      (this.usesAttributes ? this.#parser?.parse(message, text) : undefined) ?? {
+        headerBytes: 0,
+        time,
+        attributes,
+      }
+    );
   }
 
-  #redacted(attributes: Attributes): Attributes {
-    if (this.#entry.redact.length === 0 || !this.usesAttributes) return attributes;
-    return this.#pipeline.redactor.redactStrings(attributes);
+  /** Whether the message needs only one record, if necessary after rules have removed some of its text. */
+  #fits(message: Input, record: LogRecord): boolean {
+    const { maxLineBytes } = this.#entry;
+    if (this.#valueOf(message, record, record.bytes).length <= maxLineBytes) return true;
+    const { redactor, inspectsFields } = this.#pipeline;
+    if (redactor === undefined || !inspectsFields) return false;
+    const trial = new LogRecord(record.origin);
+    trial.moveTo(record.bytes, record.start);
+    const masked = redactor.redactMessage(trial, new Span(record.bytes), {
+      headerBytes: record.start,
+      isTruncated: false,
+    });
+    return masked !== undefined && this.#valueOf(message, trial, masked.message).length <= maxLineBytes;
+  }
+
+  /** Masks the record and its attributes. Returns the whole message if it changes. */
+  #redact(redactor: Redactor, message: Input, record: LogRecord, headerBytes: number): Buffer | undefined {
+    const { bytes: text, message: original } = record;
+    const isTruncated = (message.skippedBytes ?? 0) > 0;
+    const masked = redactor.redactMessage(record, new Span(text), { headerBytes, isTruncated });
+    if (original === undefined || !this.usesAttributes) return masked?.message;
+    let { time, attributes } = original;
+    if (masked?.header !== undefined) {
+      // The original body follows, because its first bytes can decide where the header ends.
+      const content = this.#contentOf(message, Buffer.concat([masked.header, text.subarray(headerBytes)]));
+      const isIntact = content.headerBytes === masked.header.length;
+      time = content.time;
+      attributes = isIntact ? content.attributes : survivingAttributes(attributes, masked.header.toString());
+    }
+    record.message = { time, attributes: redactAttributes(redactor, attributes, original.attributes) };
+    return masked?.message;
+  }
+
+  /** The text to split into records. `text` is the whole message in UTF-8. */
+  #valueOf(message: Input, record: LogRecord, text: Buffer): Buffer {
+    if (this.#pipeline.isJson || this.#pipeline.omitsText(record)) return record.toBuffer();
+    if (!this.isCostly) return text;
+    return this.#parser?.encoded(message, text) ?? text;
   }
 
   /** The encoder prepares its constant text once for each origin object. */

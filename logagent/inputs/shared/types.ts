@@ -31,18 +31,17 @@ export interface Message<Mark = unknown> {
   readonly mark: Mark;
 }
 
-export interface MessageContent extends Pick<Message, "bytes" | "time" | "attributes"> {
-  /** What `parse` reads, if `bytes` still has the message's header. */
-  readonly body?: Uint8Array;
+export interface MessageContent extends Pick<Message, "time" | "attributes"> {
+  /** The length of the header that the time and attributes come from. */
+  readonly headerBytes: number;
 }
 
-/**
- * Parses a message after the text rules have run on all of it, so that changing `format` can't alter what is filtered
- * or expose a secret.
- */
+/** Parses the header of a message. The text rules see all of the message, so `format` can't alter what they match. */
 export interface MessageParser<Input extends Message> {
   /** The UTF-8 that patterns match against, or undefined to use the entry's encoding. */
   decoded(bytes: Uint8Array): Uint8Array | undefined;
-  /** `text` is decoded and redacted, or `message.bytes` itself if unchanged. The result is not redacted again. */
-  parse(message: Input, text: Uint8Array, wanted: { readonly usesAttributes: boolean }): MessageContent;
+  /** Reverses `decoded` for a raw record. */
+  encoded(message: Input, text: Buffer): Buffer;
+  /** `text` is the decoded message, which may be masked. */
+  parse(message: Input, text: Buffer): MessageContent;
 }

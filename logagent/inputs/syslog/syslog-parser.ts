@@ -1,5 +1,4 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { isJson } from "../../../conf/collect/common-fields.ts";
 import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import type { Message, MessageContent, MessageParser } from "../shared/types.ts";
 import type { Arrival } from "./buffer/frame.ts";
@@ -14,12 +13,10 @@ export interface SyslogMessage<Mark = unknown> extends Message<Mark> {
 /** JSON records get the text without the header. Raw records get the whole message in the sender's encoding. */
 export class SyslogParser implements MessageParser<SyslogMessage> {
   readonly #splitter: MessageSplitter;
-  readonly #isJson: boolean;
   readonly #guessesLatin1: boolean;
 
   constructor(entry: SyslogEntry) {
     this.#splitter = new MessageSplitter(entry);
-    this.#isJson = isJson(entry);
     this.#guessesLatin1 = entry.invalidUtf8 !== "replace";
   }
 
@@ -28,16 +25,13 @@ export class SyslogParser implements MessageParser<SyslogMessage> {
     return this.#isLatin1(bytes) ? fromLatin1(asBuffer(bytes)) : undefined;
   }
 
-  parse(
-    message: SyslogMessage,
-    text: Uint8Array,
-    wanted: { readonly usesAttributes: boolean },
-  ): MessageContent {
-    const needsLatin1 = !this.#isJson && text !== message.bytes && this.#isLatin1(message.bytes);
-    const bytes = needsLatin1 ? toLatin1(asBuffer(text)) : asBuffer(text);
-    if (!wanted.usesAttributes) return { bytes, attributes: message.attributes };
-    const parts = this.#splitter.split({ ...message.arrival, bytes });
-    return this.#isJson ? parts : { ...parts, bytes, body: parts.bytes };
+  encoded(message: SyslogMessage, text: Buffer): Buffer {
+    return this.#isLatin1(message.bytes) ? toLatin1(text) : text;
+  }
+
+  parse(message: SyslogMessage, text: Buffer): MessageContent {
+    const { bytes, time, attributes } = this.#splitter.split({ ...message.arrival, bytes: text });
+    return { headerBytes: text.length - bytes.length, time, attributes };
   }
 
   #isLatin1(bytes: Uint8Array): boolean {

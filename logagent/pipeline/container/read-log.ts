@@ -3,7 +3,7 @@ import { type Flush, type LogPosition, NO_FLUSH, STREAM_NAMES } from "../framing
 import { findRows, type RowFormat, type RowRest, type Rows } from "./find-rows.ts";
 import { FLUSH_ALL, frameStream } from "./frame-stream.ts";
 import { LogRecords, type ReadRecords, WholeLines } from "./log-records.ts";
-import { type StreamTimeouts, unwrapRows } from "./stream-text.ts";
+import { type StreamText, type StreamTimeouts, unwrapRows } from "./stream-text.ts";
 
 export interface LogRules {
   readonly framing: FramingRules;
@@ -32,6 +32,8 @@ export interface LogInput {
 export interface ReadLog {
   readonly rows: Rows;
   readonly records: ReadRecords;
+  /** By stream. Empty if every row is a whole record. */
+  readonly texts: readonly StreamText[];
 }
 
 /**
@@ -66,15 +68,16 @@ function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
   const areLines = rows.areWholeLines && rows.areVerbatim && framing.multiline === undefined;
   if (areLines && position.streams === undefined && rows.count <= starts.length) {
     const records = WholeLines.of(rows, input, joinedBytesMax);
-    if (records !== undefined) return { rows, records };
+    if (records !== undefined) return { rows, records, texts: [] };
   }
   const lineBytesMax = framing.truncatedBytes === undefined ? joinedBytesMax : undefined;
   const options = { position, timeouts, coding: framing.coding, lineBytesMax, spreadBytesMax };
   const end = flush.final ? FLUSH_ALL : flush;
-  const streams = unwrapRows(rows, options).map((text) =>
+  const texts = unwrapRows(rows, options);
+  const streams = texts.map((text) =>
     frameStream(rows, text, { ...rules, rules: framing, flush: rows.isExhausted ? end : NO_FLUSH }),
   );
-  return { rows, records: new LogRecords(rows, streams, input) };
+  return { rows, records: new LogRecords(rows, streams, input), texts };
 }
 
 function restOf({ row }: LogPosition): RowRest | undefined {

@@ -16,6 +16,16 @@ export function convertTypes(fields: Fields): string | undefined {
   return undefined;
 }
 
+/** Like {@link convertTypes}, after redaction: a value that no longer fits its type becomes `null`. */
+export function convertMasked(fields: Fields): void {
+  for (const { field, type } of fields.shape.typed) {
+    if (convert(fields, field.index, type)) continue;
+    const start = fields.copies.length;
+    fields.copies.text("null");
+    fields.setCopy(field.index, JSON_VALUE, start);
+  }
+}
+
 function convert(fields: Fields, index: number, type: FieldType): boolean {
   const { kinds, copies } = fields;
   if (type === "string") {

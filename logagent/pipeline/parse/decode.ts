@@ -2,15 +2,23 @@
 import { getOrCompute } from "../../../base/memoize.ts";
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { LINE_FIELD } from "../../../conf/collect/conditions.ts";
-import { isSection } from "../../../conf/collect/entry.ts";
 import type { DecodeRule } from "../../../conf/collect/parse/parse-field.ts";
 import { Text } from "../encode/byte-writer.ts";
 import { convertTypes } from "./convert.ts";
-import { Fields, JSON_STRING, type Parser, STRING } from "./fields.ts";
+import {
+  copied,
+  type DecodedObject,
+  isObject,
+  Leaf,
+  leavesOf,
+  objectIn,
+  type Reading,
+} from "./decoded-value.ts";
+import { Fields, type Parser } from "./fields.ts";
 import { JSON_DEPTH_MAX } from "./json-scanner.ts";
+import { Span } from "./span.ts";
 
 type Rule = DecodeRule & { readonly read: Parser | undefined };
-type JsonObject = Record<string, unknown>;
 
 /** For parsing the line into objects and serializing it again. */
 const STEPS_PER_BYTE = 8;
@@ -29,13 +37,7 @@ const CONTROL_CHARACTERS: Readonly<Record<string, string>> = {
 let innerFields: Fields | undefined;
 
 /** The keys that were used instead of each taken key of an object. With `count`, a line of equal keys takes linear time. */
-const collisions = new WeakMap<JsonObject, Map<string, { count: number; readonly keys: string[] }>>();
-
-/** TypeScript's libraries lack JSON source text access (ES2026). */
-const { rawJSON, isRawJSON } = JSON as unknown as {
-  rawJSON(text: string): unknown;
-  isRawJSON(value: unknown): boolean;
-};
+const collisions = new WeakMap<DecodedObject, Map<string, { count: number; readonly keys: string[] }>>();
 
 /**
  * Rewrites the line with the objects in place, so that later stages see a single JSON line. `lineParser` reads a
@@ -51,47 +53,61 @@ export function withDecoding(
   const parseLine: Parser = lineParser
     ? (line, fields, meter) => lineParser(line, fields, meter) ?? convertTypes(fields)
     : json;
-  return (line, fields, meter) => {
+  const ruleKeys = new Set(rules.flatMap(({ field }) => field.split(".")));
+  const isRuleKey = (key: string) => key.split(".").every((part) => ruleKeys.has(part));
+  return (line, fields, meter, rewriter) => {
     const error = parseLine(line, fields, meter);
     if (error !== undefined && !readsFailures) return error;
     meter.spend((line.end - line.start) * STEPS_PER_BYTE * (rules.length + 1));
     const isParsed = error === undefined;
-    const own = !isParsed ? Object.create(null) : lineParser ? objectOf(fields) : objectIn(line.toString());
+    const text = new Span(line.bytes, line.start, line.end);
+    const reading = { rewriter, isRuleKey };
+    const own = !isParsed
+      ? Object.create(null)
+      : lineParser
+        ? objectOf(fields, text, reading)
+        : objectIn(text, reading);
     if (own === undefined) return error;
     const root = expandKeys ? expanded(own) : own;
-    if (!applyRules(root, rules, { line, isParsed, meter }) && !(expandKeys && isParsed)) return error;
+    if (!applyRules(root, rules, { line: text, isParsed, meter, reading }) && !(expandKeys && isParsed))
+      return error;
     for (const name of droppedNames) dropCollided(root, name);
     rewritten.moveTo(Buffer.from(JSON.stringify(root)));
     const isPartial = isParsed && fields.isPartial;
+    const tooLarge = json(rewritten, fields, meter);
     // If the result is too deep or too wide, a failure would exempt the line's own fields from filters and `dropFields`.
-    if (json(rewritten, fields, meter) !== undefined) return parseLine(line, fields, meter);
+    if (tooLarge !== undefined) return rewriter === undefined ? parseLine(line, fields, meter) : tooLarge;
     fields.isPartial = isPartial;
+    fields.isRewritten = true;
     return undefined;
   };
 }
 
-function objectOf(fields: Fields): JsonObject {
-  const root: JsonObject = Object.create(null);
-  for (const { index, path } of fields.shape.fields) {
-    const text = fields.textOf(index) ?? "null";
-    const isString = fields.kinds[index] === STRING || fields.kinds[index] === JSON_STRING;
-    put(root, path, isString ? text : rawJSON(text), false);
-  }
+function objectOf(fields: Fields, line: Span, reading: Reading): DecodedObject {
+  const root: DecodedObject = Object.create(null);
+  for (const [path, leaf] of leavesOf(fields, line, reading)) put(root, path, leaf, false);
   return root;
+}
+
+interface Line {
+  readonly line: Span;
+  readonly isParsed: boolean;
+  readonly meter: Meter;
+  readonly reading: Reading;
 }
 
 /** Changes `root` in place. Returns false if no rule applies. */
 function applyRules(
-  root: JsonObject,
+  root: DecodedObject,
   rules: readonly Rule[],
-  { line, isParsed, meter }: { readonly line: Text; readonly isParsed: boolean; readonly meter: Meter },
+  { line, isParsed, meter, reading }: Line,
 ): boolean {
   let isChanged = false;
   for (const rule of rules) {
     const { field, target = field, overwrite = false, remove } = rule;
     if (rule.copy) {
       // A deep copy, because a later rule may change either value.
-      const value = objectIn(JSON.stringify({ value: root[field] }))?.value;
+      const value = copied(root[field]);
       if (value === undefined) continue;
       put(root, [target], value, overwrite);
       isChanged = true;
@@ -99,14 +115,16 @@ function applyRules(
     }
     const path = field.split(".");
     const isFallback: boolean = rule.fallback === true && !isParsed && !isChanged;
-    const text: unknown = isFallback || field === LINE_FIELD ? line.toString() : valueAt(root, path);
-    if (typeof text !== "string") continue;
+    const text: unknown = isFallback || field === LINE_FIELD ? new Leaf(line, reading) : valueAt(root, path);
+    if (!(text instanceof Leaf && text.isString)) continue;
     if (rule.unescape) {
-      put(root, path, unescaped(text).toWellFormed(), true);
-      isChanged ||= text.includes("\\");
+      // The result has no place in the line, so an entry can't have both this rule and `redact`.
+      const escaped = text.span.toString();
+      put(root, path, new Leaf(new Span(Buffer.from(unescaped(escaped))), reading), true);
+      isChanged ||= escaped.includes("\\");
       continue;
     }
-    const parsed = parsedBy(rule, text, meter);
+    const parsed = parsedBy(rule, text.span, meter, reading);
     if (parsed === undefined) continue;
     const object = rule.expandKeys ? expanded(parsed) : parsed;
     isChanged = true;
@@ -123,18 +141,22 @@ function applyRules(
 }
 
 /** A pattern must match the whole string, because the rest of it could be lost. */
-function parsedBy({ read }: Rule, text: string, meter: Meter): JsonObject | undefined {
-  if (read === undefined) return objectIn(text);
+function parsedBy({ read }: Rule, text: Span, meter: Meter, reading: Reading): DecodedObject | undefined {
+  if (read === undefined) return objectIn(text, reading);
   innerFields ??= new Fields();
   const value = new Text();
-  value.moveTo(Buffer.from(text));
+  value.moveTo(text.bytes, text.start, text.end);
   return read(value, innerFields, meter) === undefined && !innerFields.isPartial
-    ? objectOf(innerFields)
+    ? objectOf(innerFields, text, reading)
     : undefined;
 }
 
 /** Copies `source` into `target`, and nests its keys with dots. A key with an empty part stays whole, and so does one that is too deep. */
-function expanded(source: JsonObject, target: JsonObject = Object.create(null), level = 0): JsonObject {
+function expanded(
+  source: DecodedObject,
+  target: DecodedObject = Object.create(null),
+  level = 0,
+): DecodedObject {
   for (const [key, value] of Object.entries(source)) {
     const parts = key.split(".");
     const path = parts.includes("") || level + parts.length > JSON_DEPTH_MAX ? [key] : parts;
@@ -146,10 +168,10 @@ function expanded(source: JsonObject, target: JsonObject = Object.create(null), 
 }
 
 /** The object at a key, which is created if necessary. */
-function objectAt(parent: JsonObject, key: string): JsonObject {
+function objectAt(parent: DecodedObject, key: string): DecodedObject {
   const known = parent[key];
   if (isObject(known)) return known;
-  const created: JsonObject = Object.create(null);
+  const created: DecodedObject = Object.create(null);
   put(parent, [key], created, false);
   return created;
 }
@@ -162,7 +184,12 @@ function unescaped(text: string): string {
   );
 }
 
-function merge(root: JsonObject, path: readonly string[], object: JsonObject, overwrite: boolean): void {
+function merge(
+  root: DecodedObject,
+  path: readonly string[],
+  object: DecodedObject,
+  overwrite: boolean,
+): void {
   const known = valueAt(root, path);
   if (!isObject(known)) put(root, path, object, overwrite);
   else
@@ -171,13 +198,13 @@ function merge(root: JsonObject, path: readonly string[], object: JsonObject, ov
       else put(known, [key], value, overwrite);
 }
 
-function valueAt(root: JsonObject, path: readonly string[]): unknown {
+function valueAt(root: DecodedObject, path: readonly string[]): unknown {
   return path.reduce<unknown>((outer, key) => (isObject(outer) ? outer[key] : undefined), root);
 }
 
 /** Without `overwrite`, a key that is taken gets another name. */
 function put(
-  object: JsonObject,
+  object: DecodedObject,
   [wanted = "", ...rest]: readonly string[],
   value: unknown,
   overwrite: boolean,
@@ -195,7 +222,7 @@ function put(
 }
 
 /** `a`, `_a`, `_a_2` and so on, as in the record. */
-function freeKey(object: JsonObject, wanted: string): string {
+function freeKey(object: DecodedObject, wanted: string): string {
   if (!(wanted in object)) return wanted;
   const byKey = getOrCompute(collisions, object, () => new Map());
   const used = getOrCompute(byKey, wanted, () => ({ count: 0, keys: [] }));
@@ -209,7 +236,7 @@ function freeKey(object: JsonObject, wanted: string): string {
 }
 
 /** A name in `dropFields` also covers the values that lost it in a collision, which later stages can't recognize. */
-function dropCollided(root: JsonObject, name: string): void {
+function dropCollided(root: DecodedObject, name: string): void {
   const drop = (object: unknown, [first = "", ...rest]: readonly string[], hasCollided: boolean): void => {
     if (!isObject(object)) return;
     for (const key of [first, ...(collisions.get(object)?.get(first)?.keys ?? [])]) {
@@ -219,23 +246,4 @@ function dropCollided(root: JsonObject, name: string): void {
     }
   };
   drop(root, name.split("."), false);
-}
-
-/** Numbers keep their digits, and objects have no prototype, so that `__proto__` is an ordinary key. */
-function objectIn(text: string): JsonObject | undefined {
-  if (!text.trimStart().startsWith("{")) return undefined;
-  try {
-    return JSON.parse(text, (_, value: unknown, context?: { readonly source: string }) => {
-      if (typeof value === "number" && context !== undefined) return rawJSON(context.source);
-      return isSection(value) ? Object.setPrototypeOf(value, null) : value;
-    });
-  } catch (error) {
-    // The reviver overflows the stack if the nesting is too deep.
-    if (error instanceof SyntaxError || error instanceof RangeError) return undefined;
-    throw error;
-  }
-}
-
-function isObject(value: unknown): value is JsonObject {
-  return isSection(value) && !isRawJSON(value);
 }

@@ -1,7 +1,7 @@
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { FIELDS_MAX } from "../../../conf/collect/parse/parse-field.ts";
 import { type ByteSource, ByteWriter, Text } from "../encode/byte-writer.ts";
-import { type Escaping, JSON_ESCAPES, unescapeJson, writeUnescaped } from "./escapes.ts";
+import { type Escaping, GO_ESCAPES, JSON_ESCAPES, unescapeJson, writeUnescaped } from "./escapes.ts";
 import { type Shape, ShapeTree } from "./shapes.ts";
 import type { Span } from "./span.ts";
 
@@ -18,7 +18,24 @@ export const TOO_MANY_FIELDS = `the line has more than ${FIELDS_MAX} fields`;
 const LETTER_N = 0x6e;
 
 /** Parses a line into `fields`, and returns the reason if it can't. The reason must not quote the line. */
-export type Parser = (line: Text, fields: Fields, meter: Meter) => string | undefined;
+export type Parser = (line: Text, fields: Fields, meter: Meter, rewriter?: Rewriter) => string | undefined;
+
+/** Lets redaction see and replace what `parse.decode` takes from a line. */
+export interface Rewriter {
+  /** Called after a parser for a format other than JSON has read `line`. */
+  onFields(fields: Fields, line: Span): void;
+  /** Whether an object or array is replaced as a whole. */
+  isHidden(value: Span): boolean;
+  /** Undefined omits the member. */
+  key(key: Span): string | undefined;
+  /** Undefined keeps the value. */
+  value(value: Span): Buffer | undefined;
+}
+
+/** A rewriter that changes nothing. */
+export function observer(onFields: Rewriter["onFields"]): Rewriter {
+  return { onFields, isHidden: () => false, key: (key) => key.toString(), value: () => undefined };
+}
 
 /** The fields of one line, as byte ranges. They are valid until the line changes or the next one is parsed. */
 export class Fields {
@@ -27,6 +44,8 @@ export class Fields {
   isPartial = false;
   /** The line is JSON in valid UTF-8, without whitespace between its tokens. A record can include any range of it as it is. */
   isVerbatim = false;
+  /** The values are ranges of a JSON text that was made from the line. */
+  isRewritten = false;
   readonly kinds = new Uint8Array(FIELDS_MAX);
   readonly starts = new Uint32Array(FIELDS_MAX);
   readonly ends = new Uint32Array(FIELDS_MAX);
@@ -37,6 +56,11 @@ export class Fields {
   readonly #lineStarts = new Uint32Array(FIELDS_MAX);
   readonly #lineEnds = new Uint32Array(FIELDS_MAX);
   readonly #escapings = new Array<Escaping | undefined>(FIELDS_MAX).fill(undefined);
+  /** Where the line has the keys, if a format other than JSON has them in it. */
+  readonly #keyStarts = new Uint32Array(FIELDS_MAX);
+  readonly #keyEnds = new Uint32Array(FIELDS_MAX);
+  #keyCount = 0;
+  readonly #detachedLine = new Text();
   #line = new Text();
 
   begin(line: Text, shapes: ShapeTree): void {
@@ -44,6 +68,8 @@ export class Fields {
     this.shape = shapes.root();
     this.isPartial = false;
     this.isVerbatim = false;
+    this.isRewritten = false;
+    this.#keyCount = 0;
     this.copies.clear();
   }
 
@@ -58,6 +84,34 @@ export class Fields {
   addNamed(key: Buffer): number {
     this.shape = this.shape.plusNamed(key);
     return this.shape.index;
+  }
+
+  /** Notes where the line has the key of the last field. */
+  setKey(start: number, end: number): void {
+    this.#keyStarts[this.#keyCount] = start;
+    this.#keyEnds[this.#keyCount++] = end;
+  }
+
+  keySpanOf(index: number, line: Span): Span | undefined {
+    return index < this.#keyCount
+      ? line.slice(this.#keyStarts[index]!, this.#keyEnds[index]!).unescaped(GO_ESCAPES)
+      : undefined;
+  }
+
+  /** Gives some fields other keys, by index. */
+  rename(keys: ReadonlyMap<number, string>): void {
+    const { fields } = this.shape;
+    this.shape = fields[0]?.parent ?? this.shape;
+    for (const { index, key, depth } of fields) {
+      const bytes = Buffer.from(keys.get(index) ?? key.toString());
+      this.add(bytes, 0, bytes.length, depth);
+    }
+  }
+
+  /** Keeps the values valid if the line is moved to another buffer. */
+  detach(): void {
+    this.#detachedLine.moveTo(this.#line.bytes);
+    this.#line = this.#detachedLine;
   }
 
   /** Sets a value to a range of the line. */

@@ -1,6 +1,7 @@
 // Reads values from the tree that the JSON scanner makes.
-import { unescapeJson } from "./escapes.ts";
+import { JSON_ESCAPES, unescapeJson } from "./escapes.ts";
 import type { JsonNode } from "./json-scanner.ts";
+import type { Span } from "./span.ts";
 
 const BACKSLASH = 0x5c;
 
@@ -14,6 +15,11 @@ export function membersOf({ children }: JsonNode): readonly (readonly [key: Json
 /** A string's value, or the text of any other node. */
 export function nodeText(bytes: Buffer, { kind, start, end }: JsonNode): string {
   return kind === "string" ? unescapeJson(bytes, start + 1, end - 1) : bytes.toString("utf8", start, end);
+}
+
+/** Like {@link nodeText}, as a span. */
+export function valueSpan(json: Span, { kind, start, end }: JsonNode): Span {
+  return kind === "string" ? json.slice(start + 1, end - 1).unescaped(JSON_ESCAPES) : json.slice(start, end);
 }
 
 /** Looks up a dotted name. A key that equals the whole name wins over a nested field. */

@@ -1,15 +1,20 @@
-import { closingQuote, JSON_ESCAPES } from "./escapes.ts";
+import { closingQuote, type Escaping, GO_ESCAPES, JSON_ESCAPES, NO_ESCAPE } from "./escapes.ts";
 import { type Fields, JSON_VALUE, type Parser, STRING, TOO_MANY_FIELDS } from "./fields.ts";
 import { type FieldNaming, ShapeTree } from "./shapes.ts";
+import { Span } from "./span.ts";
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
+const COLON = 0x3a;
 const EQUALS = 0x3d;
 const BACKSLASH = 0x5c;
 const NO_PAIR = "the line does not start with a key=value pair";
 const TRUE = Buffer.from("true");
 
-/** Parses `key=value key="quoted value" flag`. A later key without `=` is true. Escapes apply only inside quotes. */
+/**
+ * Parses `key=value key="quoted value" "quoted key"=value flag`. A later key without `=` is true. Escapes apply only
+ * inside quotes.
+ */
 export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
   const shapes = new ShapeTree({ ...naming, pathOf: (key) => [key.toString()] });
   return (line, fields) => {
@@ -19,14 +24,19 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
     for (let at = start; at < end; at++) {
       if (bytes[at]! <= SPACE) continue;
       const key = at;
-      while (at < end && bytes[at]! > SPACE && bytes[at] !== EQUALS && bytes[at] !== QUOTE) at += 1;
-      if (at === key || (at < end && bytes[at] === QUOTE))
+      const isQuoted = bytes[key] === QUOTE;
+      if (isQuoted) at = closingQuote(bytes, key + 1, end) + 1;
+      else while (at < end && bytes[at]! > SPACE && bytes[at] !== EQUALS && bytes[at] !== QUOTE) at += 1;
+      const isPair = at < end && bytes[at] === EQUALS;
+      if (at <= key || (!isPair && (isQuoted || (at < end && bytes[at] === QUOTE))))
         return `expected a logfmt key at byte ${key - start + 1}`;
       // Otherwise a sentence with one `=` in it would parse, and a filter could drop it.
-      if (!hasPair && (at === end || bytes[at] !== EQUALS)) return NO_PAIR;
-      const index = fields.add(bytes, key, at, 0);
+      if (!hasPair && !isPair) return NO_PAIR;
+      const index = isQuoted ? addQuoted(fields, bytes, key + 1, at - 1) : fields.add(bytes, key, at, 0);
       if (index === -1) return TOO_MANY_FIELDS;
-      if (at === end || bytes[at] !== EQUALS) {
+      if (isQuoted) fields.setKey(key + 1, at - 1);
+      else fields.setKey(key, at);
+      if (!isPair) {
         fields.set(index, STRING, at, at);
         fields.copies.write(TRUE);
         fields.setCopy(index, JSON_VALUE, fields.copies.length - TRUE.length);
@@ -37,7 +47,9 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
       if (value < end && bytes[value] === QUOTE) {
         at = closingQuote(bytes, value + 1, end);
         if (at === -1) return `the quote at byte ${value - start + 1} is not closed`;
-        setQuoted(fields, index, bytes, value + 1, at);
+        const escaping = escapingOf(bytes, value + 1, at);
+        if (escaping === undefined) fields.set(index, STRING, value + 1, at);
+        else fields.setEscaped(index, value + 1, at, escaping);
       } else {
         while (at < end && bytes[at]! > SPACE) at += 1;
         fields.set(index, STRING, value, at);
@@ -47,10 +59,25 @@ export function logfmtParser(naming: Omit<FieldNaming, "pathOf">): Parser {
   };
 }
 
-/** Go's loggers use JSON's escapes. An unknown one, as in a Windows path, keeps its backslash. */
-function setQuoted(fields: Fields, index: number, bytes: Buffer, start: number, end: number): void {
-  let at = start;
-  while (at < end && bytes[at] !== BACKSLASH) at += 1;
-  if (at === end) fields.set(index, STRING, start, end);
-  else fields.setEscaped(index, start, end, JSON_ESCAPES);
+function addQuoted(fields: Fields, bytes: Buffer, start: number, end: number): number {
+  const key = new Span(bytes, start, end).unescaped(GO_ESCAPES);
+  return fields.add(key.bytes, key.start, key.end, 0);
+}
+
+/**
+ * Undefined if the string has no backslash. Go's loggers write `\x1b` and `\a`. Other programs write `C:\apps` without
+ * escaping it, so a string with a drive letter or an unknown escape gets only JSON's escapes.
+ */
+function escapingOf(bytes: Buffer, start: number, end: number): Escaping | undefined {
+  let escaping: Escaping | undefined;
+  for (let at = start; at < end; at++) {
+    if (bytes[at] !== BACKSLASH) continue;
+    const read = GO_ESCAPES.read(bytes, at, end);
+    const isAfterDrive =
+      bytes[at - 1] === COLON && /(?:^|\W)[A-Za-z]$/.test(bytes.toString("latin1", at - 3, at - 1));
+    if (read === NO_ESCAPE || (isAfterDrive && bytes[at + 1] !== BACKSLASH)) return JSON_ESCAPES;
+    escaping = GO_ESCAPES;
+    at += 1;
+  }
+  return escaping;
 }

@@ -9,12 +9,18 @@ import { logfmtParser } from "./logfmt.ts";
 import { patternParser } from "./patterns.ts";
 import type { FieldNaming } from "./shapes.ts";
 
+/** Compiles an entry's `parse`. See {@link compileSplitter}. */
+export function compileParser(parse: Parse, usedNames: readonly string[]): Parser {
+  const split = compileSplitter(parse, usedNames);
+  return (line, fields, meter) => split(line, fields, meter) ?? convertTypes(fields);
+}
+
 /**
- * Compiles an entry's `parse`. `usedNames` are the dotted names that later stages refer to. A nested JSON object is split
- * into its members only if one of these is inside it, and is otherwise copied as it is. `droppedNames` are those that
- * the record will not have.
+ * A parser that does not convert the fields to their types. `usedNames` are the dotted names that later stages refer to.
+ * A nested JSON object is split into its members only if one of these is inside it, and is otherwise copied as it is.
+ * `droppedNames` are those that the record will not have.
  */
-export function compileParser(
+export function compileSplitter(
   parse: Parse,
   usedNames: readonly string[],
   droppedNames: readonly string[] = [],
@@ -30,10 +36,8 @@ export function compileParser(
     { typeOf: (name) => types.get(name), isOpened: (name) => opened.has(name) },
     dropped,
   );
-  return (line, fields, meter) => {
-    if (line.start === line.end) return "the line is empty";
-    return split(line, fields, meter) ?? convertTypes(fields);
-  };
+  return (line, fields, meter, rewriter) =>
+    line.start === line.end ? "the line is empty" : split(line, fields, meter, rewriter);
 }
 
 function parserOf(

@@ -11,6 +11,7 @@ import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-timeouts.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RecordRules, renumberParts } from "./record-rules.ts";
+import { inContainerLog } from "./surroundings.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
 /** A longer row is read in pieces. Runtimes write such rows only for output with hardly any newlines. */
@@ -63,7 +64,8 @@ export class ContainerPipeline {
   /** `input.from` is already past a BOM of `bomBytes` bytes. */
   run(input: PipelineInput, format: RowFormat, bomBytes: number): PipelineOutput {
     const { base, from, origin } = input;
-    const { rows, records } = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);
+    const log = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);
+    const { rows, records } = log;
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
     const result = this.#rules?.apply(found, {
@@ -71,6 +73,7 @@ export class ContainerPipeline {
       parts: records.parts,
       origin,
       bomBytes: 0,
+      surroundingsOf: inContainerLog(input, log, { format, rules: this.#log }),
       isEnd: (record) => records.floorToRow(record) === record,
     });
     const taken = result?.taken ?? found.count;
@@ -94,6 +97,7 @@ export class ContainerPipeline {
       truncatedBytes: truncated.reduce((sum, [, left]) => sum + left, records.skippedBytes),
       droppedRecords: taken - spans.count,
       parseFailures: result?.parseFailures ?? 0,
+      redactions: result?.redactions,
       foreignLines: rows.foreign,
     };
   }

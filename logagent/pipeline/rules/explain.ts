@@ -10,10 +10,13 @@ import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans } from "../framing/types.ts";
 import { type Fields, JSON_STRING, STRING } from "../parse/fields.ts";
 import { NO_MATCH } from "../parse/patterns.ts";
+import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
+import { isFragment } from "./conditions.ts";
 import { withoutMetadataFilters } from "./container-metadata.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
+import { redactAttributes } from "./redact-attributes.ts";
 import { UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
 /** The search for a partial match is slow, so it sees only the start of a line. */
@@ -70,13 +73,16 @@ export class Explainer {
   readonly #entry: Entry;
   readonly #pipeline: RecordPipeline;
   readonly #budget: WorkBudget;
+  /** By stream: the end of the earlier parts of the current line or group. */
+  readonly #earlierParts: (Buffer | undefined)[] = [];
 
-  constructor(entry: Entry, budget: WorkBudget = UNLIMITED) {
+  constructor(entry: Entry, budget: WorkBudget = UNLIMITED, hashKey?: Uint8Array) {
     this.#entry = entry;
     this.#budget = budget;
     this.#pipeline = new RecordPipeline(
       { ...withoutMetadataFilters(entry), encoding: UTF_8, invalidUtf8: "keep" },
       budget,
+      hashKey,
     );
   }
 
@@ -94,19 +100,12 @@ export class Explainer {
     const byText = pipeline.textFilterOf(record);
     if (byText !== undefined) return dropped(byText);
     if (include.length + exclude.length > 0) results.push(ok("filter", "kept by its text"));
-    if (record.message !== undefined)
-      record.message = {
-        ...record.message,
-        attributes: pipeline.redactor.redactStrings(record.message.attributes),
-      };
-    // This comes last, because the result is in a buffer that each redaction reuses.
-    pipeline.redactor.redact(record);
+    const byField = pipeline.select(record) ? undefined : pipeline.fieldFilterOf(record);
+    this.#redact(record);
     if (redact.length > 0)
       results.push(ok("redact", record.toString() === input ? "nothing matches" : record.toString()));
 
-    const isKept = pipeline.process(record);
     if (parse !== undefined) results.push(this.#parseResult(record, parse));
-    const byField = isKept ? undefined : pipeline.fieldFilterOf(record);
     if (byField !== undefined) return dropped(byField);
     if (includeWhen ?? excludeWhen)
       results.push(
@@ -115,6 +114,7 @@ export class Explainer {
           record.parseError === undefined ? "kept by its fields" : "kept, because it was not parsed",
         ),
       );
+    pipeline.route(record);
     const by = record.route === 0 ? "no route matches" : `routes[${record.route - 1}]`;
     if (routes !== undefined)
       results.push(ok("route", `topic ${topicsOfEntry(this.#entry)[record.route]} (${by})`));
@@ -127,9 +127,36 @@ export class Explainer {
     return [...results, ok("output", out.written.toString())];
   }
 
+  /** The matches of each `redact` rule since the last call. */
+  takeRedactions(): readonly number[] | undefined {
+    return this.#pipeline.redactor?.takeCounts();
+  }
+
+  /** Unlike a task, this can't see the text after a cut, so it may mask more. */
+  #redact(record: LogRecord): void {
+    const { redactor } = this.#pipeline;
+    if (redactor === undefined) return;
+    const { message, part, isTruncated, stream } = record;
+    if (message !== undefined)
+      record.message = { ...message, attributes: redactAttributes(redactor, message.attributes) };
+    if (!isFragment(record)) {
+      redactor.redact(record);
+      return;
+    }
+    const after = Buffer.alloc(0);
+    const before = part !== undefined && part.part > 1 ? this.#earlierParts[stream] : after;
+    const separator = Buffer.from(part?.of === "group" ? "\n" : "");
+    this.#earlierParts[stream] = Buffer.concat([before ?? after, record.toBuffer(), separator]).subarray(
+      -SECRET_BYTES_MAX,
+    );
+    if (isTruncated) record.end -= TRUNCATION_MARK.length;
+    redactor.redact(record, { before, after: separator, rest: part?.isLast ? "none" : "unknown" });
+    if (isTruncated) record.moveTo(Buffer.concat([record.toBuffer(), TRUNCATION_MARK]));
+  }
+
   #parseResult(record: LogRecord, parse: Parse): StageResult {
     const { fields, parseError } = record;
-    if (fields !== undefined) return ok("parse", fieldsText(fields));
+    if (fields !== undefined) return ok("parse", fieldsText(fields, this.#entry.keepFields === undefined));
     const detail = parseError === NO_MATCH ? `. ${this.#whyNoMatch(record.toString(), parse)}` : "";
     return { stage: "parse", outcome: "failed", text: `${parseError}${detail}` };
   }
@@ -165,14 +192,14 @@ function ok(stage: StageResult["stage"], text: string): StageResult {
 }
 
 /** `name="text" count=3`. The quotes show which values are strings. */
-function fieldsText(fields: Fields): string {
+function fieldsText(fields: Fields, shipsLine: boolean): string {
   const pairs = fields.shape.leaves.map(({ name, index }) => {
     const text = fields.textOf(index) ?? "null";
     const isString = fields.kinds[index] === STRING || fields.kinds[index] === JSON_STRING;
     return `${name}=${isString ? JSON.stringify(text) : text}`;
   });
   const note = fields.isPartial
-    ? ["(the pattern matches only a part of the line, so the line is shipped too)"]
+    ? [`(the pattern matches only a part of the line${shipsLine ? ", so the line is shipped too" : ""})`]
     : [];
   return [...pairs, ...note].join(" ");
 }

@@ -143,7 +143,9 @@ export class JsonEncoder {
     if (stamp.start < stamp.end) variant |= HAS_STAMP;
     if (part !== undefined) variant |= HAS_PART;
     if (parseError !== undefined) variant |= HAS_PARSE_ERROR;
-    if (fields === undefined || fields.isPartial || parse?.keepLine === true) variant |= HAS_LINE;
+    const hasLine =
+      fields === undefined ? parse?.omitUnparsed !== true : fields.isPartial || parse?.keepLine === true;
+    if (hasLine) variant |= HAS_LINE;
     if (fields?.isPartial) variant |= IS_PARTIAL_MATCH;
     if (fields?.isVerbatim) variant |= IS_VERBATIM;
     if (json !== undefined && this.#embeds(record, json)) {
@@ -223,9 +225,7 @@ export class JsonEncoder {
         ? []
         : [member(containerTimeField, contents.hasStamp ? STAMP : undefined)];
     const offset = offsetField === undefined ? [] : [member(offsetField, OFFSET)];
-    // After a partial match, only the line has the rest of the text.
-    const line = variant & IS_PARTIAL_MATCH ? own.filter(({ value }) => value === LINE) : [];
-    const rules = { ...this.#entry, keepFields: keepFields?.concat(line.map(({ path }) => path.join("."))) };
+    const rules = this.#entry;
     // A line's objects are not merged with the metadata, so that it can't add labels.
     const reserved = new Set(contents.metadata.map(({ path }) => path[0]));
     const parsed = parsedMembers(shape, parse?.target, (variant & IS_VERBATIM) !== 0).map((one) => ({
@@ -237,8 +237,10 @@ export class JsonEncoder {
       [...withoutOverwritten({ own: [...own, ...stamp, ...offset], parsed }, rules), ...parsed],
       rules,
     );
-    if (template !== undefined)
-      return textRecord(template, members, (variant & (HAS_PARSE_ERROR | IS_PARTIAL_MATCH)) !== 0);
+    // After a partial match, only the line has the rest of the text. With `keepFields`, that rest is not wanted.
+    const needsLine =
+      variant & (keepFields === undefined ? HAS_PARSE_ERROR | IS_PARTIAL_MATCH : HAS_PARSE_ERROR);
+    if (template !== undefined) return textRecord(template, members, needsLine !== 0);
     return this.#schema.serialize?.(members, contents) ?? jsonObject(members);
   }
 

@@ -3,12 +3,14 @@ import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
 import { lineCoding } from "../framing/line-coding.ts";
 import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";
 import { lineJoiner } from "../framing/multiline.ts";
-import { LINE_START, type LineSpans } from "../framing/types.ts";
+import { isLineStart, LINE_START, type LinePosition, type LineSpans } from "../framing/types.ts";
+import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
 import { TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
 import { RecordRules, renumberParts } from "./record-rules.ts";
+import { inFile, PRECEDING_BYTES } from "./surroundings.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
@@ -20,12 +22,13 @@ const LINES_PER_RUN_MIN = 256;
 export interface LineJob {
   readonly kind: "lines";
   readonly entry: Entry;
+  readonly hashKey: Uint8Array | undefined;
   readonly input: PipelineInput;
 }
 
 /**
  * Turns file bytes into records by an entry's rules: framing, and then the {@link RecordPipeline}. It keeps no
- * per-file state. The output depends only on the bytes from a record's start and on `input.position`.
+ * per-file state. The output depends only on the file's bytes and on `input.position`.
  */
 export class LinePipeline {
   /** The minimum chunk size, from a record's start, with which a run always makes progress. */
@@ -35,15 +38,17 @@ export class LinePipeline {
   /** The minimum length of `starts` and `ends`. With less, the end of a multiline group might never be found. */
   readonly capacityMin: number;
   readonly #entry: Entry;
+  readonly #hashKey: Uint8Array | undefined;
   readonly #framing: FramingRules;
   readonly #rules: RecordRules | undefined;
   readonly #recordKeys: RecordKeys;
   readonly #containers: ContainerPipeline | undefined;
 
-  /** Throws PatternError. */
-  constructor(entry: Entry, budget: WorkBudget = UNLIMITED) {
+  /** `hashKey` is for the `redact` rules with `hash`. Throws PatternError. */
+  constructor(entry: Entry, budget: WorkBudget = UNLIMITED, hashKey?: Uint8Array) {
     this.#entry = entry;
-    const pipeline = new RecordPipeline(entry, budget);
+    this.#hashKey = hashKey;
+    const pipeline = new RecordPipeline(entry, budget, hashKey);
     const hasRules =
       pipeline.inspectsText || pipeline.inspectsFields || pipeline.isJson || entry.longLines !== "cut";
     const rules = hasRules ? new RecordRules(entry, pipeline, budget) : undefined;
@@ -62,13 +67,19 @@ export class LinePipeline {
     // A group is known to be complete only once the following line has been read.
     const groupBytesMax = multiline === undefined ? 0 : Math.max(multiline.bytesMax, lineBytesMax);
     const rawBytes = (groupBytesMax + lineBytesMax) * coding.bytesPerUtf8Max;
-    const ownBytesMin = coding.byteOrderMark.length + rawBytes + 2 * NEWLINE_BYTES_MAX;
+    const lookAhead = entry.redact.length > 0 ? SECRET_BYTES_MAX : 0;
+    const ownBytesMin = coding.byteOrderMark.length + rawBytes + 2 * NEWLINE_BYTES_MAX + lookAhead;
     this.chunkBytesMin = Math.max(ownBytesMin, this.#containers?.chunkBytesMin ?? 0);
   }
 
   /** The size of a code unit. Lines start at file offsets that are multiples of it. */
   get unitBytes(): number {
     return this.#framing.coding.unitBytes;
+  }
+
+  /** How many bytes before a chunk that starts at this position are needed as `input.preceding`. */
+  precedingBytes(position: LinePosition): number {
+    return this.#entry.redact.length === 0 || isLineStart(position) ? 0 : PRECEDING_BYTES;
   }
 
   run(input: PipelineInput): PipelineOutput {
@@ -99,6 +110,7 @@ export class LinePipeline {
     return {
       kind: "lines",
       entry: this.#entry,
+      hashKey: this.#hashKey,
       input: { ...input, bytes: input.bytes.subarray(0, input.end) },
     };
   }
@@ -143,7 +155,8 @@ export class LinePipeline {
     const truncated = new Set(found.truncated);
     if (bomBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
-    const result = rules.apply(records, { truncated, parts: found.parts, origin, bomBytes });
+    const surroundingsOf = inFile(input, this.#framing.coding);
+    const result = rules.apply(records, { truncated, parts: found.parts, origin, bomBytes, surroundingsOf });
     const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
     const parts = renumberParts(taken.parts, result.outputIndexes);
     return {
@@ -164,6 +177,7 @@ export class LinePipeline {
         .reduce((sum, skip) => sum + skip.bytes, 0),
       droppedRecords: result.taken - result.values.count,
       parseFailures: result.parseFailures,
+      redactions: result.redactions,
     };
   }
 }

@@ -5,14 +5,15 @@ import { UTF_8 } from "../../../conf/collect/encodings.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { testedFields } from "../../../conf/collect/field-rules.ts";
 import type { ByteWriter, Text } from "../encode/byte-writer.ts";
+import { convertTypes } from "../parse/convert.ts";
 import { Fields, type Parser } from "../parse/fields.ts";
-import { compileParser } from "../parse/parser.ts";
+import { compileSplitter } from "../parse/parser.ts";
+import { Redactor } from "../redact/redactor.ts";
 import { compileCondition, isFragment, type Predicate } from "./conditions.ts";
 import { isMetadataName } from "./container-metadata.ts";
 import { JsonEncoder } from "./json-encoder.ts";
 import type { LogRecord } from "./log-record.ts";
 import { type RecordKeys, recordKeys } from "./record-key.ts";
-import { Redactor } from "./redact.ts";
 import type { WorkBudget } from "./work-budget.ts";
 
 type Filters = Readonly<Record<"includeWhen" | "excludeWhen", readonly Predicate[]>>;
@@ -24,18 +25,21 @@ let sharedFields: Fields | undefined;
  * An entry's rules for single records, compiled once and used by every input. After an input has joined lines into a
  * record, the stages run in this order:
  *
- *     prepare:  decode → filter by text → redact
- *     process:  parse → filter by field → route → key
- *     encode:   reshape and serialize
+ *     prepare:   decode → filter by text
+ *     select:    parse → filter by field
+ *     redactor:  mask the text and the fields
+ *     route:     route → key
+ *     encode:    reshape and serialize
  *
- * Everything after `prepare` sees only the redacted text. Between the three calls, the input may split or truncate it.
+ * Filters see the original text, so a mask can't defeat them. Everything after the redactor sees only the masked text.
  */
 export class RecordPipeline {
   readonly keys: RecordKeys;
-  readonly redactor: Redactor;
-  /** Whether `prepare` can drop or change a record. */
+  /** Undefined if the entry masks nothing. */
+  readonly redactor: Redactor | undefined;
+  /** Whether a rule can drop or change a record by its text. */
   readonly inspectsText: boolean;
-  /** Whether `process` reads the record's fields or attributes. */
+  /** Whether a rule reads the record's fields or attributes. */
   readonly inspectsFields: boolean;
   /** Whether a record can be dropped. */
   readonly filters: boolean;
@@ -47,14 +51,15 @@ export class RecordPipeline {
   readonly #decoder: InstanceType<typeof TextDecoder> | undefined;
   readonly #include: readonly LinearPattern[];
   readonly #exclude: readonly LinearPattern[];
+  readonly #omitsUnparsed: boolean;
   readonly #parser: Parser | undefined;
   /** A line that failed to parse, or is split or truncated, gets only the filters whose fields are known. */
   readonly #filters: Readonly<Record<"parsed" | "unparsed" | "part", Filters>>;
   readonly #routes: readonly Predicate[];
   readonly #encoder: JsonEncoder | undefined;
 
-  /** Throws PatternError. */
-  constructor(entry: Entry, budget: WorkBudget) {
+  /** `hashKey` is for the `redact` rules with `hash`. Throws PatternError. */
+  constructor(entry: Entry, budget: WorkBudget, hashKey?: Uint8Array) {
     const { encoding, invalidUtf8, include, exclude, redact, parse } = entry;
     const { includeWhen = [], excludeWhen = [], routes = [] } = entry;
     this.#budget = budget;
@@ -63,9 +68,6 @@ export class RecordPipeline {
     this.#decoder = decodes ? new TextDecoder(encoding, { ignoreBOM: true }) : undefined;
     this.#include = include.map((text) => compilePattern(text));
     this.#exclude = exclude.map((text) => compilePattern(text));
-    this.redactor = new Redactor(redact, budget, {
-      hasEscapes: parse?.preset === "json" || parse?.preset === "logfmt",
-    });
     const included = includeWhen.map((when) => compileCondition(when, entry, budget));
     const excluded = excludeWhen.map((when) => compileCondition(when, entry, budget));
     const filtersOn = (isKnown: (name: string) => boolean): Filters => ({
@@ -85,7 +87,16 @@ export class RecordPipeline {
     const ofKey = this.keys.kind === "of each" ? [this.keys.name] : [];
     this.#parser =
       parse &&
-      compileParser(parse, [...tested, ...ofKey, ...(this.#encoder?.usedNames() ?? [])], droppedNames(entry));
+      compileSplitter(
+        parse,
+        [...tested, ...ofKey, ...(this.#encoder?.usedNames() ?? [])],
+        droppedNames(entry),
+      );
+    const mayMatchPartly = (parse?.grok ?? parse?.pattern) !== undefined && parse?.keepLine !== true;
+    const dropped = mayMatchPartly ? droppedNames(entry) : [];
+    const options = { meter: budget, hashKey, splitter: this.#parser, droppedNames: dropped };
+    this.redactor = redact.length + dropped.length > 0 ? new Redactor(entry, options) : undefined;
+    this.#omitsUnparsed = parse?.omitUnparsed ?? false;
 
     this.isJson = this.#encoder !== undefined;
     this.hasRoutes = routes.length > 0;
@@ -98,19 +109,27 @@ export class RecordPipeline {
   /** Returns false if the record is dropped. */
   prepare(text: Text): boolean {
     if (this.#decoder !== undefined) text.moveTo(this.decoded(text.toBuffer()));
-    if (this.textFilterOf(text) !== undefined) return false;
-    this.redactor.redact(text);
-    return true;
+    return this.textFilterOf(text) === undefined;
   }
 
-  /** Sets the record's fields, route and key. Returns false if it is dropped. */
-  process(record: LogRecord): boolean {
+  /** Sets the record's fields. Returns false if it is dropped. */
+  select(record: LogRecord): boolean {
     if (!this.inspectsFields) return true;
     this.#parse(record);
-    if (this.fieldFilterOf(record) !== undefined) return false;
+    return this.fieldFilterOf(record) === undefined;
+  }
+
+  /** Sets the route and key of a record that has been redacted. */
+  route(record: LogRecord): void {
+    if (!this.inspectsFields) return;
     record.route = this.#routeOf(record);
+    if (this.omitsText(record)) record.end = record.start;
     if (this.keys.kind === "of each") record.key = this.keys.keyOf(record);
-    return true;
+  }
+
+  /** Whether the record is shipped without its text. */
+  omitsText({ parseError }: LogRecord): boolean {
+    return this.#omitsUnparsed && parseError !== undefined;
   }
 
   /** Appends the record's value to `out`. */
@@ -149,7 +168,7 @@ export class RecordPipeline {
     sharedFields ??= new Fields();
     if (record.isTruncated) record.parseError = "the line is truncated";
     else if (record.part !== undefined) record.parseError = "the line is split into parts";
-    else record.parseError = this.#parser(record, sharedFields, this.#budget);
+    else record.parseError = this.#parser(record, sharedFields, this.#budget) ?? convertTypes(sharedFields);
     record.fields = record.parseError === undefined ? sharedFields : undefined;
   }
 

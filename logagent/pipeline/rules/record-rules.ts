@@ -1,9 +1,11 @@
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
+import type { Surroundings } from "../redact/redactor.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import type { RecordPipeline } from "./record-pipeline.ts";
+import type { SurroundingsOf } from "./surroundings.ts";
 import { recordCost, type WorkBudget } from "./work-budget.ts";
 
 /** The output index of a record that was filtered out. */
@@ -32,6 +34,7 @@ export interface RuleResult {
   /** The output index of each processed record, or DROPPED. Undefined if the entry has no filters. */
   readonly outputIndexes: Int32Array | undefined;
   readonly parseFailures: number;
+  readonly redactions: readonly number[] | undefined;
 }
 
 interface ApplyOptions {
@@ -40,6 +43,7 @@ interface ApplyOptions {
   readonly origin: RecordOrigin;
   /** The length of a BOM at the start of the first record. It is not part of the value. */
   readonly bomBytes: number;
+  readonly surroundingsOf: SurroundingsOf;
   /** Whether a run may end before record `index`. By default it may end before any record. */
   readonly isEnd?: (index: number) => boolean;
 }
@@ -60,7 +64,8 @@ export class RecordRules {
     this.#cost = recordCost(entry);
   }
 
-  apply(records: FramedRecords, { truncated, parts, origin, bomBytes, isEnd }: ApplyOptions): RuleResult {
+  apply(records: FramedRecords, options: ApplyOptions): RuleResult {
+    const { truncated, parts, origin, bomBytes, surroundingsOf, isEnd } = options;
     const { bytes, base, count, starts, ends, stamps } = records;
     const pipeline = this.#pipeline;
     const budget = this.#budget;
@@ -76,6 +81,8 @@ export class RecordRules {
     let kept = 0;
     let parseFailures = 0;
     let taken = 0;
+    // A run that was abandoned may have left counts.
+    pipeline.redactor?.takeCounts();
     budget.framed();
     for (; taken < count; taken++) {
       const isOver = budget.isOver || (out !== undefined && out.length >= OUTPUT_BYTES);
@@ -85,15 +92,23 @@ export class RecordRules {
       budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
       if (!pipeline.prepare(record)) continue;
-      // Redaction can make a record much longer than its line.
-      if (record.end - record.start > end - start) budget.spend(this.#cost(record.end - record.start));
 
       const position = (positions ?? starts)[taken]!;
       record.offset = base + position;
-      record.part = marks.size === 0 ? undefined : marks.get(taken);
+      const part = marks.size === 0 ? undefined : marks.get(taken);
+      record.part = part;
       record.isTruncated = truncated.size > 0 && truncated.has(taken);
       if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
-      if (!pipeline.process(record)) continue;
+      if (!pipeline.select(record)) continue;
+      if (pipeline.redactor !== undefined) {
+        const { isTruncated } = record;
+        const mayBeCut = part !== undefined || isTruncated || (taken === 0 && bomBytes === 0);
+        const cut = mayBeCut ? surroundingsOf({ index: taken, start, end, part, isTruncated }) : undefined;
+        if (!pipeline.redactor.redact(record, cut && this.#decoded(cut))) break;
+      }
+      // Decoding and redaction can make a record much longer than its line.
+      if (record.end - record.start > end - start) budget.spend(this.#cost(record.end - record.start));
+      pipeline.route(record);
       if (record.parseError !== undefined) parseFailures += 1;
       if (record.isTruncated) record.moveTo(Buffer.concat([record.toBuffer(), TRUNCATION_MARK]));
 
@@ -115,7 +130,11 @@ export class RecordRules {
       ...(routes && { routes }),
       ...(keys === undefined ? keyOfAll(pipeline.keys, origin) : { keys }),
     };
-    return { values, taken, outputIndexes, parseFailures };
+    return { values, taken, outputIndexes, parseFailures, redactions: pipeline.redactor?.takeCounts() };
+  }
+
+  #decoded({ before, after, rest }: Surroundings): Surroundings {
+    return { before: before && this.#pipeline.decoded(before), after: this.#pipeline.decoded(after), rest };
   }
 }
 

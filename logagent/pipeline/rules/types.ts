@@ -6,6 +6,11 @@ export interface PipelineInput {
   readonly bytes: Buffer;
   /** File offset of `bytes[0]`. */
   readonly base: number;
+  /**
+   * The file's bytes before `bytes[0]`, if `LinePipeline.precedingBytes` asks for them. `lost` if they can't be read any
+   * more.
+   */
+  readonly preceding?: Buffer | "lost" | undefined;
   /** Where the previous run's spans ended. */
   readonly from: number;
   /** From the previous run for this file. If absent, a line starts at `from`. */
@@ -33,6 +38,8 @@ export interface PipelineOutput {
   readonly droppedRecords: number;
   /** Records that were shipped unparsed. Absent if the entry has no record rules. */
   readonly parseFailures?: number;
+  /** The matches of each `redact` rule, by index. Undefined if there are none. */
+  readonly redactions?: readonly number[] | undefined;
   /** Lines of a container log that are not in a runtime's format. Some may have been counted by an earlier run too. */
   readonly foreignLines?: number;
 }

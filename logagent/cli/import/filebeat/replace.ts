@@ -1,5 +1,5 @@
 import { LINE_FIELD } from "../../../../conf/collect/conditions.ts";
-import { MATCHES_MAX } from "../../../pipeline/rules/redact.ts";
+import { MATCHES_MAX } from "../../../pipeline/redact/detectors.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import { matchesPattern } from "../target/predicates.ts";

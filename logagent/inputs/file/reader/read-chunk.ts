@@ -91,6 +91,15 @@ export async function readChunk(
   return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs, hasHole };
 }
 
+/** Reads up to `count` bytes before the next chunk. Throws what `read` throws. */
+export async function readPreceding({ file, cursor }: Shipment, count: number): Promise<Buffer | "lost"> {
+  const base = cursor.offset - cursor.tail.length;
+  const bytes = Buffer.alloc(Math.min(count, base));
+  if (base > 0) await readOnce(file, bytes, base - bytes.length);
+  // The disk buffer has a hole in the place of what was shipped.
+  return file.isBuffered && findHole(bytes, 0) !== undefined ? "lost" : bytes;
+}
+
 /**
  * Compares the whole file with the stream. Call this after reading zeros: if the file has been truncated, they may be
  * the next stream's hole, in the place of this stream's text. Throws what `read` throws.

@@ -10,7 +10,7 @@ import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
-import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
+import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../runtime/rules/rule-scheduler.ts";
 import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
@@ -22,7 +22,7 @@ import type { ReadyFileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
-import { type ChunkRead, isStillInFile, readChunk, type Shipment } from "./read-chunk.ts";
+import { type ChunkRead, isStillInFile, readChunk, readPreceding, type Shipment } from "./read-chunk.ts";
 
 /** Why shipping ended. */
 export type ShipEnd =
@@ -112,12 +112,15 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
   const { context, encodings, rateLimit } = shipping;
   if (file.stream !== stream) return "replaced";
   let head: Buffer | undefined;
+  let preceding: PipelineInput["preceding"];
   let read: ChunkRead | "replaced";
   file.retain();
   try {
-    // The head is read first: if the chunk then shows the same stream, the head belongs to it too.
+    // These bytes are read first: if the chunk then shows the same stream, they belong to it too.
     const needsHead = cursor.encoding === undefined && cursor.offset > cursor.tail.length;
     if (needsHead) head = await encodings.readHead(shipment);
+    const precedingBytes = encodings.pipelineOf(shipment).precedingBytes(cursor.position);
+    if (precedingBytes > 0) preceding = await readPreceding(shipment, precedingBytes);
     read = file.stream === stream ? await readChunk(shipment, chunk.bytes, shipping.streams) : "replaced";
   } finally {
     file.release();
@@ -134,7 +137,13 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
   shipment.abort.signal.throwIfAborted();
   const start = cursor.offset;
   const isAtEnd = failure === undefined && base + end >= file.size;
-  await deliverLines(shipment, shipping, { chunk, read, pipeline, flush: isAtEnd ? flush : NO_FLUSH });
+  await deliverLines(shipment, shipping, {
+    chunk,
+    read,
+    preceding,
+    pipeline,
+    flush: isAtEnd ? flush : NO_FLUSH,
+  });
   if (rateLimit !== undefined && cursor.offset > start) return "more";
   if (failure !== undefined) throw failure;
   if (rateLimit !== undefined) countRead(shipment, base + end, shipping);
@@ -147,6 +156,7 @@ interface ChunkToShip {
   readonly flush: Flush;
   readonly chunk: Chunk;
   readonly read: ChunkRead;
+  readonly preceding: PipelineInput["preceding"];
   readonly pipeline: LinePipeline;
 }
 
@@ -192,6 +202,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     const input = {
       bytes: hole === undefined ? chunk.bytes : chunk.bytes.subarray(0, hole.from),
       base,
+      preceding: work.preceding,
       from: offset - base,
       position,
       end: hole?.from ?? Math.max(textEnd(work), offset - base),

@@ -1,3 +1,4 @@
+import { utf8Length } from "../../../../base/text/utf8.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { Instant } from "../../../pipeline/rules/time/instant.ts";
 import { LineTimes } from "../../../pipeline/rules/time/line-times.ts";
@@ -28,8 +29,7 @@ export class MessageSplitter {
     // If the timestamp is implausible, keep the header in the text so that it isn't lost.
     const end = header === undefined || (header.time !== undefined && time === undefined) ? 0 : header.end;
     return {
-      bytes:
-        text === utf8 && text.length === bytes.length ? bytes.subarray(end) : Buffer.from(text.slice(end)),
+      bytes: text === utf8 ? bytes.subarray(byteIndex(bytes, text, end)) : Buffer.from(text.slice(end)),
       time: time ?? instantAt(atMs),
       attributes: { ...header?.attributes, peer: peer.address },
     };
@@ -41,6 +41,15 @@ export class MessageSplitter {
       this.#last = { text, atMs, time: this.#times.of(text, undefined, atMs) };
     return this.#last.time;
   }
+}
+
+/** The index in `bytes` of `text[index]`. Invalid bytes decode to U+FFFD, which may be longer than they are. */
+function byteIndex(bytes: Buffer, text: string, index: number): number {
+  if (text.length === bytes.length) return index;
+  let at = 0;
+  for (const _ of text.slice(0, index))
+    at += bytes[at]! < 0x80 ? 1 : Math.abs(utf8Length(bytes, at, bytes.length));
+  return at;
 }
 
 function instantAt(ms: number): Instant {

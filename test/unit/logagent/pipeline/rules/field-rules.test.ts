@@ -303,9 +303,13 @@ suite("conditions", () => {
   });
 });
 
-test("keepFields keeps the line of a partial match", () => {
-  const entry = { parse: { pattern: "^(?P<level>\\w+)" }, keepFields: ["level"] };
-  assert.deepEqual(shippedTexts(entry, "INFO rest", "INFO"), [
+test("keepFields ships the line of a partial match only if it names the line", () => {
+  const parse = { pattern: "^(?P<level>\\w+)" };
+  assert.deepEqual(shippedTexts({ parse, keepFields: ["level"] }, "INFO rest"), ['{"level":"INFO"}']);
+  assert.deepEqual(shippedTexts({ parse, keepFields: ["level"], template: "{{level}}" }, "INFO rest"), [
+    "INFO",
+  ]);
+  assert.deepEqual(shippedTexts({ parse, keepFields: ["level", "line"] }, "INFO rest", "INFO"), [
     '{"line":"INFO rest","level":"INFO"}',
     '{"level":"INFO"}',
   ]);

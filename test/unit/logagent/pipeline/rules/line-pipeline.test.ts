@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { FINAL_FLUSH, NO_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
+import { MATCHES_MAX } from "../../../../../logagent/pipeline/redact/detectors.ts";
 import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
-import { MATCHES_MAX } from "../../../../../logagent/pipeline/rules/redact.ts";
 import { entryOf, ORIGIN, type Reading, type Shipped, ship, smallEntry, values } from "./pipeline-fixture.ts";
 
 const shipText = (

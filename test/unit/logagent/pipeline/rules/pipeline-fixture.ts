@@ -8,6 +8,7 @@ import {
 } from "../../../../../logagent/pipeline/framing/types.ts";
 import type { ContainerMetadata } from "../../../../../logagent/pipeline/rules/container-metadata.ts";
 import { LinePipeline } from "../../../../../logagent/pipeline/rules/line-pipeline.ts";
+import { PRECEDING_BYTES } from "../../../../../logagent/pipeline/rules/surroundings.ts";
 import type { WorkBudget } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 
 export const ORIGIN = {
@@ -39,6 +40,7 @@ export interface Shipped {
 
 export interface Reading {
   readonly budget?: WorkBudget;
+  readonly hashKey?: Uint8Array;
   /** The buffer size in bytes, raised to the pipeline's minimum. */
   readonly capacity?: number;
   /** The maximum number of lines per call. */
@@ -68,7 +70,7 @@ export const smallEntry = (
 
 /** Ships a file as the reader does, one buffer at a time, and asserts the pipeline's invariants. */
 export function ship(entry: Entry, file: Buffer, reading: Reading = {}): Shipped {
-  const pipeline = new LinePipeline(entry, reading.budget);
+  const pipeline = new LinePipeline(entry, reading.budget, reading.hashKey);
   const { sizes = [], flush = NO_FLUSH } = reading;
   const capacity = Math.max(reading.capacity ?? file.length, pipeline.chunkBytesMin);
   // The bytes after `end` simulate leftovers from other files.
@@ -84,6 +86,7 @@ export function ship(entry: Entry, file: Buffer, reading: Reading = {}): Shipped
       const output = pipeline.run({
         bytes,
         base,
+        preceding: file.subarray(Math.max(0, base - PRECEDING_BYTES), base),
         from: 0,
         end,
         flush: isAtEnd ? flush : NO_FLUSH,

@@ -1,0 +1,113 @@
+// The values that `parse.decode` rearranges. Each knows its place in the line, so that it can be masked afterwards.
+import { type Fields, JSON_STRING, type Rewriter, STRING } from "./fields.ts";
+import { type JsonNode, jsonTree, numberEnd } from "./json-scanner.ts";
+import { membersOf, valueSpan } from "./json-tree.ts";
+import type { Span } from "./span.ts";
+
+/** It has no prototype, so that `__proto__` is an ordinary key. */
+export type DecodedObject = Record<string, unknown>;
+
+export interface Reading {
+  readonly rewriter: Rewriter | undefined;
+  /** Whether a rule needs this key to find its field. The rewriter can't change such a key, or hide what is below it. */
+  readonly isRuleKey: (key: string) => boolean;
+}
+
+/** TypeScript's libraries lack JSON source text access (ES2026). */
+const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+
+/** A string, number or literal. */
+export class Leaf {
+  readonly span: Span;
+  /** The JSON text of a value that is not a string. */
+  readonly #json: string | undefined;
+  readonly #isTyped: boolean;
+  readonly #rewriter: Rewriter | undefined;
+
+  constructor(span: Span, { rewriter }: Pick<Reading, "rewriter">, json?: string, isTyped = false) {
+    this.span = span;
+    this.#json = json;
+    this.#isTyped = isTyped;
+    this.#rewriter = rewriter;
+  }
+
+  get isString(): boolean {
+    return this.#json === undefined;
+  }
+
+  /** Numbers keep their digits. */
+  toJSON(): unknown {
+    const rewritten = this.#rewriter?.value(this.span);
+    if (this.#json === undefined) return (rewritten ?? this.span).toString();
+    if (rewritten === undefined) return rawJSON(this.#json);
+    if (numberEnd(rewritten, 0, rewritten.length) === rewritten.length) return rawJSON(rewritten.toString());
+    return this.#isTyped ? null : rewritten.toString();
+  }
+}
+
+export function isObject(value: unknown): value is DecodedObject {
+  return typeof value === "object" && value !== null && Object.getPrototypeOf(value) === null;
+}
+
+/** Undefined unless the text is a portable JSON object. */
+export function objectIn(text: Span, reading: Reading): DecodedObject | undefined {
+  const tree = jsonTree(text);
+  return tree?.root.kind === "object" && tree.isPortable ? objectAt(text, tree.root, reading) : undefined;
+}
+
+/** The path and value of each field that a parser for a format other than JSON has taken from `line`. */
+export function leavesOf(
+  fields: Fields,
+  line: Span,
+  reading: Reading,
+): readonly (readonly [readonly string[], Leaf])[] {
+  reading.rewriter?.onFields(fields, line);
+  return fields.shape.fields.flatMap(({ index, path, type }) => {
+    const keySpan = fields.keySpanOf(index, line);
+    const key = keySpan && keyOf(keySpan, reading);
+    if (keySpan !== undefined && key === undefined) return [];
+    const isString = fields.kinds[index] === STRING || fields.kinds[index] === JSON_STRING;
+    const json = isString ? undefined : (fields.textOf(index) ?? "null");
+    const leaf = new Leaf(fields.spanOf(index, line), reading, json, type !== undefined);
+    return [[key === undefined || key === keySpan?.toString() ? path : [key], leaf] as const];
+  });
+}
+
+/** A deep copy. Leaves never change, so they are shared. */
+export function copied(value: unknown): unknown {
+  if (!isObject(value)) return value;
+  const copy: DecodedObject = Object.create(null);
+  for (const key in value) copy[key] = copied(value[key]);
+  return copy;
+}
+
+function objectAt(json: Span, node: JsonNode, reading: Reading): DecodedObject {
+  const { rewriter, isRuleKey } = reading;
+  const object: DecodedObject = Object.create(null);
+  for (const [keyNode, value] of membersOf(node)) {
+    const keySpan = valueSpan(json, keyNode);
+    const original = keySpan.toString();
+    if (rewriter === undefined || isRuleKey(original)) {
+      object[original] = valueAt(json, value, reading);
+      continue;
+    }
+    const key = rewriter.key(keySpan);
+    if (key === undefined || rewriter.isHidden(json.slice(keyNode.start - 1, value.end - 1))) continue;
+    const text = json.slice(value.start, value.end);
+    const isHidden = value.children.length > 0 && rewriter.isHidden(text);
+    object[key] = isHidden ? new Leaf(text, reading, "null") : valueAt(json, value, reading);
+  }
+  return object;
+}
+
+function valueAt(json: Span, node: JsonNode, reading: Reading): unknown {
+  if (node.kind === "object") return objectAt(json, node, reading);
+  if (node.kind === "array") return node.children.map((item) => valueAt(json, item, reading));
+  if (node.kind === "string") return new Leaf(valueSpan(json, node), reading);
+  const text = json.slice(node.start, node.end);
+  return new Leaf(text, reading, text.toString());
+}
+
+function keyOf(key: Span, { rewriter, isRuleKey }: Reading): string | undefined {
+  return rewriter === undefined || isRuleKey(key.toString()) ? key.toString() : rewriter.key(key);
+}

@@ -1,0 +1,186 @@
+// Compiles `redact` rules into detectors, which find secrets in one text.
+import { createHmac } from "node:crypto";
+import {
+  compilePattern,
+  type LinearPattern,
+  type Meter,
+  type PatternLimits,
+} from "../../../base/patterns/linear-pattern.ts";
+import { utf8Length } from "../../../base/text/utf8.ts";
+import type { Redaction } from "../../../conf/collect/redaction.ts";
+import type { Span } from "../parse/span.ts";
+import { fieldNamePattern, labelPattern, namesPattern, valueAfter } from "./field-names.ts";
+import type { Mask } from "./masks.ts";
+import { NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./presets.ts";
+
+/**
+ * Limit on the matches of a user's pattern in one text. Each search can scan the whole rest of the text, so unlimited
+ * matches would take quadratic time. Past the limit, the rest is replaced as a whole.
+ */
+export const MATCHES_MAX = 1000;
+/** `keepFirst` and `keepLast` apply only if they leave this many characters to hide. */
+const HIDDEN_CHARACTERS_MIN = 4;
+/** 128 bits. */
+const HASH_DIGITS = 32;
+/** For patterns that are made of validated rules. */
+const GENERATED: PatternLimits = { characters: 2 ** 20, steps: 2 ** 20 };
+
+const NOTHING = String.raw`[^\x00-\x{10FFFF}]`;
+
+/** Quoted text, a Unicode class, another escape, a character class, the start of a named group, or an anchor. */
+const PATTERN_TOKEN =
+  /\\Q.*?(?:\\E|$)|\\[pP]\{[^}]*\}|\\.|\[\^?\]?(?:\\.|\[:\^?\w+:\]|[^\]\\])*\]|\(\?P?<\w+>|[$^]/gs;
+
+export interface Rule {
+  /** Its position in the entry's list. */
+  readonly index: number;
+  readonly replace: (span: Span, start: number, end: number) => Buffer;
+  /** Matches the names of the fields whose values are secret. */
+  readonly fieldNames: LinearPattern | undefined;
+}
+
+export interface Detector {
+  readonly rule: Rule;
+  /**
+   * - `literal`: a user's pattern with a constant replacement. It also sees the replacements of earlier ones.
+   * - `pattern`: another pattern that may match across the tokens of a JSON line.
+   * - `value`: a secret that stands by itself, and so lies within one token.
+   * - `label`: the name of a field, in text that has no known structure.
+   */
+  readonly kind: "literal" | "pattern" | "value" | "label";
+  readonly pattern: LinearPattern;
+  /** Matches wherever `pattern` does, even in a part of the text. */
+  readonly hint: string;
+  readonly matchesMax: number;
+  /** The range of the secret for a match of `pattern`, or undefined if it is none. */
+  readonly locate: (span: Span, bounds: Int32Array) => readonly [number, number] | undefined;
+}
+
+/** Without a `hashKey`, a rule with `hash` uses its replacement. Throws PatternError. */
+export function compileDetectors(
+  rules: readonly Redaction[],
+  hashKey: Uint8Array | undefined,
+): readonly Detector[] {
+  return rules.flatMap((redaction, index): readonly Detector[] => {
+    const { pattern, group, preset, fields, keepFirst, keepLast, hash = false } = redaction;
+    const fieldNames = fields && compilePattern(fieldNamePattern(fields), GENERATED);
+    const rule = { index, replace: replacer(redaction, hashKey), fieldNames };
+    if (preset !== undefined) return PRESETS[preset].map((one) => presetDetector(rule, one));
+    if (pattern === undefined) return [labelDetector(rule, fields ?? [])];
+    const compiled = compilePattern(pattern);
+    const isLiteral = !hash && (group ?? keepFirst ?? keepLast) === undefined;
+    return [
+      {
+        rule,
+        kind: isLiteral ? "literal" : "pattern",
+        pattern: compiled,
+        hint: withoutAssertions(pattern),
+        matchesMax: MATCHES_MAX,
+        locate: groupLocator(compiled, group),
+      },
+    ];
+  });
+}
+
+/** One pattern that matches any text in which a detector could find something, or in a part of which it could. */
+export function compileHints(detectors: readonly Detector[], ...more: readonly string[]): LinearPattern {
+  return compilePattern(
+    [...detectors.map(({ hint }) => `(${hint})`), ...more].join("|") || NOTHING,
+    GENERATED,
+  );
+}
+
+/** The secrets in a text as edits by index, ascending. Empty matches are ignored. */
+export function detect(
+  { rule, pattern, locate, ...detector }: Detector,
+  span: Span,
+  meter: Meter,
+  matchesMax = detector.matchesMax,
+): Mask[] {
+  const { bytes, end } = span;
+  const edits: Mask[] = [];
+  // Testing for a match is faster than locating it.
+  if (!pattern.test(span, meter)) return edits;
+  for (let at = span.start, matches = 1; at <= end; matches++) {
+    const bounds = pattern.find(span, at, meter);
+    if (bounds === undefined) break;
+    const from = bounds[0]!;
+    const to = bounds[1]!;
+    const [start, stop] = (matches > matchesMax ? [from, end] : locate(span, bounds)) ?? [to, to];
+    if (start < stop) edits.push({ start, end: stop, replacement: rule.replace(span, start, stop) });
+    if (matches > matchesMax) break;
+    if (from < to) at = Math.max(to, stop);
+    else at = to + (to < end && bytes[to]! >= 0x80 ? Math.max(1, utf8Length(bytes, to, end)) : 1);
+  }
+  return edits;
+}
+
+function presetDetector(rule: Rule, { pattern, isSecret }: PresetPattern): Detector {
+  const compiled = compilePattern(pattern, GENERATED);
+  const hasLabel = compiled.names.includes(SECRET_GROUP);
+  const locateCandidate = groupLocator(compiled, hasLabel ? SECRET_GROUP : undefined);
+  return {
+    rule,
+    kind: hasLabel ? "pattern" : "value",
+    pattern: compiled,
+    hint: withoutAssertions(pattern),
+    matchesMax: Number.POSITIVE_INFINITY,
+    locate(span, bounds) {
+      const range = locateCandidate(span, bounds);
+      if (range === undefined || isSecret === undefined) return range;
+      const [start, end] = range;
+      const text = (from: number, to: number) =>
+        span.bytes.toString("latin1", Math.max(span.start, from), Math.min(span.end, to));
+      const before = text(start - NEIGHBOUR_BYTES, start);
+      return isSecret({ before, text: text(start, end), after: text(end, end + NEIGHBOUR_BYTES) })
+        ? range
+        : undefined;
+    },
+  };
+}
+
+function labelDetector(rule: Rule, names: readonly string[]): Detector {
+  return {
+    rule,
+    kind: "label",
+    pattern: compilePattern(labelPattern(names), GENERATED),
+    hint: namesPattern(names),
+    matchesMax: Number.POSITIVE_INFINITY,
+    locate: (span, bounds) => valueAfter(span, bounds[0]!, bounds[1]!),
+  };
+}
+
+function groupLocator({ names }: LinearPattern, group: string | undefined): Detector["locate"] {
+  const slot = group === undefined ? 0 : 2 + 2 * names.indexOf(group);
+  return (_, bounds) => (bounds[slot] === -1 ? undefined : [bounds[slot]!, bounds[slot + 1]!]);
+}
+
+function replacer(
+  { replacement, keepFirst = 0, keepLast = 0, hash }: Redaction,
+  hashKey: Uint8Array | undefined,
+): Rule["replace"] {
+  const constant = Buffer.from(replacement);
+  const key = hash ? hashKey : undefined;
+  if (key === undefined && keepFirst + keepLast === 0) return () => constant;
+  return ({ bytes }, start, end) => {
+    const secret = bytes.subarray(start, end);
+    const hidden =
+      key === undefined
+        ? replacement
+        : `hmac:${createHmac("sha256", key).update(secret).digest("hex").slice(0, HASH_DIGITS)}`;
+    const characters = keepFirst + keepLast === 0 ? [] : [...secret.toString()];
+    if (characters.length < keepFirst + keepLast + HIDDEN_CHARACTERS_MIN) return Buffer.from(hidden);
+    return Buffer.from(
+      characters.toSpliced(keepFirst, characters.length - keepFirst - keepLast, hidden).join(""),
+    );
+  };
+}
+
+/** Also removes the names of groups, which must be unique when patterns are combined. */
+function withoutAssertions(pattern: string): string {
+  return pattern.replace(PATTERN_TOKEN, (token) => {
+    if (/^(?:[$^]|\\[AzbB])$/.test(token)) return "(?:)";
+    if (token.startsWith("\\Q") && !token.slice(2).endsWith("\\E")) return `${token}\\E`;
+    return token.startsWith("(") ? "(" : token;
+  });
+}

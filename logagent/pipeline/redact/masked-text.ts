@@ -1,0 +1,129 @@
+// Applies masks to a text. JSON stays valid, also where it is embedded in a string.
+import { type JsonNode, jsonTree, numberEnd } from "../parse/json-scanner.ts";
+import { membersOf, valueSpan } from "../parse/json-tree.ts";
+import type { Span } from "../parse/span.ts";
+import { isInside, type Mask, type Masks } from "./masks.ts";
+import { LEVELS_MAX } from "./search.ts";
+
+/** What a mask may do if it extends over several tokens of a JSON text, as one for `"token":"[^"]*",` does. */
+export type Restructuring =
+  /** Nothing in the agent reads the JSON, so the replacement is inserted as it is. */
+  | { readonly kind: "any" }
+  /** It is inserted as it is if the result is valid. Otherwise each token is masked by itself. */
+  | { readonly kind: "valid" }
+  /** The entry removes fields by name. No value may move to another name, where it would escape that. */
+  | { readonly kind: "none"; readonly isNamed: (key: string) => boolean };
+
+export class MaskedText {
+  readonly masks: Masks;
+  readonly #restructuring: Restructuring;
+
+  constructor(masks: Masks, restructuring: Restructuring) {
+    this.masks = masks;
+    this.#restructuring = restructuring;
+  }
+
+  /** Undefined if nothing changes. */
+  of(span: Span, level = 0): Buffer | undefined {
+    const { masks } = this;
+    const touching = masks.touching(span);
+    if (touching.length === 0) return undefined;
+    const tree = level < LEVELS_MAX ? jsonTree(span) : undefined;
+    if (tree === undefined || masks.cover(span.slice(tree.root.start, tree.root.end)))
+      return masks.apply(span);
+    const { root } = tree;
+    const loose = new Set(touching);
+    const pieces = [span.bytes.subarray(span.start, root.start)];
+    this.#write({ json: span, level, loose, pieces }, root);
+    pieces.push(span.bytes.subarray(root.end, span.end));
+    const { kind } = this.#restructuring;
+    const literal = loose.size > 0 && kind !== "none" ? masks.apply(span) : undefined;
+    if (literal === undefined) return Buffer.concat(pieces);
+    if (kind === "any" && level === 0) return literal;
+    const result = jsonTree({ bytes: literal, start: 0, end: literal.length });
+    const isValid = result?.root.kind === root.kind && (result.isPortable || !tree.isPortable);
+    return isValid ? literal : Buffer.concat(pieces);
+  }
+
+  /** The masked key, or undefined if its value must not be shipped under another name. */
+  keyOf(key: Span): string | undefined {
+    const original = key.toString();
+    const masked = this.masks.apply(key)?.toString() ?? original;
+    const restructuring = this.#restructuring;
+    if (masked === original || restructuring.kind !== "none") return masked;
+    return restructuring.isNamed(original) || restructuring.isNamed(masked) ? undefined : masked;
+  }
+
+  #write(writing: Writing, node: JsonNode): void {
+    const { json, level, loose, pieces } = writing;
+    const { kind, start, end } = node;
+    const touching = this.masks.touching(json.slice(start, end));
+    const value = touching.length === 0 ? undefined : valueSpan(json, node);
+    if (value !== undefined && (kind === "object" || kind === "array") && !this.masks.cover(value)) {
+      this.#writeChildren(writing, node);
+      return;
+    }
+    for (const mask of touching) if (value !== undefined && isInside(mask, value)) loose.delete(mask);
+    const masked = value && (kind === "string" ? this.of(value, level + 1) : this.masks.apply(value));
+    if (masked === undefined) pieces.push(json.bytes.subarray(start, end));
+    else pieces.push(kind === "number" && isJsonNumber(masked) ? masked : quoted(masked.toString()));
+  }
+
+  /** Keeps the whitespace. Omits the members that lie in a mask which began before them. */
+  #writeChildren(writing: Writing, node: JsonNode): void {
+    const { json, loose, pieces } = writing;
+    const { children } = node;
+    const copy = (start: number, end: number) => pieces.push(json.bytes.subarray(start, end));
+    const members = node.kind === "object" ? membersOf(node) : children.map((item) => [item, item] as const);
+    const keyOf = this.#uniqueKeys();
+    let previousEnd = children[0]?.start ?? node.end;
+    let hasMember = false;
+    copy(node.start, previousEnd);
+    for (const [first, value] of members) {
+      const separatorStart = previousEnd;
+      previousEnd = value.end;
+      if (this.masks.cover(json.slice(first.start - 1, value.end - (value.kind === "string" ? 1 : 0))))
+        continue;
+      const key = first === value ? undefined : valueSpan(json, first);
+      const touching = key === undefined ? [] : this.masks.touching(key);
+      const name = key === undefined || touching.length === 0 ? null : keyOf(key);
+      if (name === undefined) continue;
+      if (hasMember) copy(separatorStart, first.start);
+      hasMember = true;
+      for (const mask of touching) if (key !== undefined && isInside(mask, key)) loose.delete(mask);
+      if (name !== null) pieces.push(quoted(name));
+      copy(name === null ? first.start : first.end, value.start);
+      this.#write(writing, value);
+    }
+    copy(previousEnd, node.end);
+  }
+
+  /** Like {@link keyOf}, but it numbers equal results, because some consumers reject duplicate keys. */
+  #uniqueKeys(): (key: Span) => string | undefined {
+    const counts = new Map<string, number>();
+    return (key) => {
+      const name = this.keyOf(key);
+      if (name === undefined) return undefined;
+      const count = (counts.get(name) ?? 0) + 1;
+      counts.set(name, count);
+      return count === 1 ? name : `${name}_${count}`;
+    };
+  }
+}
+
+/** The state of masking one JSON text token by token. */
+interface Writing {
+  readonly json: Span;
+  readonly level: number;
+  /** The masks that have not been found inside one token. */
+  readonly loose: Set<Mask>;
+  readonly pieces: Buffer[];
+}
+
+function isJsonNumber(text: Buffer): boolean {
+  return numberEnd(text, 0, text.length) === text.length;
+}
+
+function quoted(text: string): Buffer {
+  return Buffer.from(JSON.stringify(text));
+}

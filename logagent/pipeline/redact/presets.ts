@@ -1,0 +1,144 @@
+// Each preset is a few patterns that find candidates, with checks for what a pattern cannot express. A search for any of
+// these patterns reads only a bounded number of bytes past its match, so they need no limit on their matches.
+import type { RedactionPreset } from "../../../conf/collect/redaction.ts";
+
+/** The group of a pattern that is the secret. Without it, the whole match is. */
+export const SECRET_GROUP = "secret";
+/** The checks see this many bytes on each side of a candidate. */
+export const NEIGHBOUR_BYTES = 6;
+
+/** A candidate and the text around it, in Latin-1. */
+export interface Candidate {
+  readonly before: string;
+  readonly text: string;
+  readonly after: string;
+}
+
+export interface PresetPattern {
+  readonly pattern: string;
+  readonly isSecret?: (candidate: Candidate) => boolean;
+}
+
+/** The prefixes and lengths of the card networks (ISO/IEC 7812). */
+const CARD = new RegExp(
+  `^(?:${[
+    String.raw`4(?:\d{12}|\d{15}|\d{18})`, // Visa
+    String.raw`(?:5[0-8]|2[2-7])\d{14}`, // Mastercard, Maestro, Mir
+    String.raw`3[47]\d{13}`, // American Express
+    String.raw`3[0689](?:\d{12}|\d{14})`, // Diners Club
+    String.raw`35\d{14}`, // JCB
+    String.raw`6\d{15}|62\d{17}`, // Discover, UnionPay, RuPay
+  ].join("|")})$`,
+);
+const LETTERS = String.raw`\p{Latin}\p{Greek}\p{Cyrillic}`;
+const MAILBOX = String.raw`[${LETTERS}\w.+%-]+`;
+/** systemd units and images for high-density screens. */
+const NOT_A_DOMAIN =
+  /\.(?:service|socket|slice|scope|timer|target|mount|device|png|jpe?g|gif|svg|webp|js|css)$/i;
+const IPV4 = String.raw`\d{1,3}(?:\.\d{1,3}){3}`;
+const HEXTET = "[0-9a-fA-F]{1,4}";
+const HEXTETS = `${HEXTET}(?::${HEXTET}){0,6}`;
+/** Between a name and its value in JSON, YAML, INI or a URL. */
+const ASSIGNMENT = String.raw`["']?[ \t]{0,8}(?:=>|[:=])[ \t]{0,8}\[?["']?`;
+
+export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>> = {
+  "card-number": [
+    { pattern: String.raw`[2-6]\d{12,18}`, isSecret: isCard },
+    // 4-4-4-4 and 4-6-5, and then 4-4-4-4-3 on its own, because a number may follow a card.
+    ...[" ", "-"].map((gap) => ({
+      pattern: String.raw`[2-6]\d{3}${gap}(?:\d{4}${gap}\d{4}${gap}\d{4}|\d{6}${gap}\d{4,5})`,
+      isSecret: isCard,
+    })),
+    { pattern: String.raw`[46]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`, isSecret: isCard },
+  ],
+  email: [
+    {
+      pattern: String.raw`(?:[oOdD]')?${MAILBOX}(?:@|%40)(?:[${LETTERS}\d-]{1,63}\.)+[${LETTERS}]{2,}`,
+      isSecret: ({ text }) => !NOT_A_DOMAIN.test(text),
+    },
+  ],
+  "ip-address": [
+    { pattern: IPV4, isSecret: isIpv4 },
+    {
+      pattern: `(?:${HEXTET}:){7}${HEXTET}|(?:${HEXTETS})?::(?:(?:${HEXTET}:)?${IPV4}|${HEXTETS})?`,
+      isSecret: isIpv6,
+    },
+  ],
+  "bearer-token": [
+    {
+      pattern: String.raw`(?i:bearer)(?: {1,8}|%20)(?P<secret>[\w.~+/|%-]{6,}=*)`,
+      // A word, as in "bearer authentication failed".
+      isSecret: ({ text }) => !/^[A-Za-z][a-z]{1,15}\.?$/.test(text),
+    },
+    {
+      pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>[\w.~+/|-]+=*)`,
+    },
+  ],
+  // A signed token has three parts, and an encrypted one five. Base64 of `{"` starts with `eyJ`.
+  jwt: [{ pattern: String.raw`eyJ[\w-]{6,}=*\.[\w-]*=*\.[\w-]*=*(?:\.[\w-]+\.[\w-]+)?` }],
+  "cloud-key": [
+    {
+      pattern: String.raw`(?:AKIA|ASIA|ABIA|ACCA)[A-Z0-9]{16}`,
+      isSecret: ({ before, after }) =>
+        !/[A-Z0-9]$/.test(before.replace(/%..$/, "")) && !/^[A-Z0-9]/.test(after),
+    },
+    { pattern: String.raw`AIza[\w-]{35}|(?:ya29\.|GOCSPX-)[\w.-]{20,}` },
+    {
+      pattern: String.raw`(?i:secret[_.-]?access[_.-]?key|aws[_.-]?secret[_.-]?key|session[_.-]?token|x-amz-security-token|x-(?:amz|goog)-signature|accountkey|sharedaccesskey|[?&]sig)${ASSIGNMENT}(?P<secret>[\w+/=%]{20,})`,
+    },
+  ],
+  "private-key": [
+    // Without an END line, the key extends to the end of the text.
+    {
+      pattern: String.raw`-----BEGIN [A-Z0-9 ]{0,16}PRIVATE KEY(?: BLOCK)?-----(?:-{0,4}[^-])*(?:-----END [A-Z0-9 ]{1,40}-----)?`,
+    },
+    // Without `multiline`, each line of a key is a record. PEM wraps at 64 characters, and OpenSSH at 70.
+    {
+      pattern: String.raw`^[ \t]*(?P<secret>[A-Za-z0-9+/]{64}(?:[A-Za-z0-9+/]{6})?)$`,
+      isSecret: ({ text }) => /[a-z]/.test(text) && /[A-Z]/.test(text),
+    },
+  ],
+  "url-credentials": [
+    {
+      pattern: String.raw`://[^\s/:"]*:(?P<secret>[^\s/"]+)@`,
+      // A port, and a query with an @ in it.
+      isSecret: ({ text }) => !/^\d{1,5}[?#;]/.test(text),
+    },
+    { pattern: String.raw`https?://(?P<secret>[\w-]{20,})@` },
+    {
+      pattern: String.raw`[?&;](?i:password|passwd|pwd|(?:access_|refresh_|id_)?token|api_?key|(?:client_)?secret)=(?P<secret>[^\s&;"]+)`,
+    },
+  ],
+};
+
+function isCard({ before, text, after }: Candidate): boolean {
+  const digits = text.replace(/\D/g, "");
+  // A part of a longer identifier, the digits after a decimal point, or a negative number.
+  const isEmbedded =
+    /(?:[A-Za-z\d]|\d\.|[\s_=:]-)$/.test(before.replace(/%[\dA-F]{2}$/, " ")) || /^[A-Za-z\d]/.test(after);
+  return !isEmbedded && CARD.test(digits) && passesLuhn(digits);
+}
+
+function passesLuhn(digits: string): boolean {
+  let sum = 0;
+  for (let i = 0; i < digits.length; i++) {
+    const value = Number(digits[digits.length - 1 - i]) * (1 + (i % 2));
+    sum += value > 9 ? value - 9 : value;
+  }
+  return sum % 10 === 0;
+}
+
+/** One more number may follow, because tcpdump and netstat write the port so. */
+function isIpv4({ before, text, after }: Candidate): boolean {
+  const isInLongerNumber =
+    /\d\.?$/.test(before.replace(/%[\dA-F]{2}$/, " ")) || /^(?:\d|\.\d+\.\d)/.test(after);
+  // v1.2.3.4, Chrome/120.0.0.0
+  const isVersion = /\bv$/.test(before) || (/[A-Za-z]\/$/.test(before) && text.endsWith(".0.0"));
+  return !isInLongerNumber && !isVersion && text.split(".").every((octet) => Number(octet) <= 255);
+}
+
+function isIpv6({ before, text, after }: Candidate): boolean {
+  // std::vector, or a fingerprint such as 0a:1b:2c:3d:4e:5f:60:71.
+  const isOther = /\w$/.test(before) || /^\w/.test(after) || /^(?:\w\w:){7}\w\w$/.test(text);
+  return !isOther && /\d/.test(text);
+}

@@ -1,0 +1,228 @@
+import type { LinearPattern, Meter } from "../../../base/patterns/linear-pattern.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { templateNames } from "../../../conf/collect/text-template.ts";
+import type { Text } from "../encode/byte-writer.ts";
+import { convertMasked } from "../parse/convert.ts";
+import { type Fields, observer, type Parser, type Rewriter, STRING } from "../parse/fields.ts";
+import { Span } from "../parse/span.ts";
+import { compileDetectors, compileHints } from "./detectors.ts";
+import { droppedValues } from "./dropped-values.ts";
+import { MaskedText, type Restructuring } from "./masked-text.ts";
+import { Masks, PLAIN_MASK } from "./masks.ts";
+import { type CompiledRules, Search } from "./search.ts";
+
+/** A secret of up to this many bytes is found even if the agent cuts the record in the middle of it. */
+export const SECRET_BYTES_MAX = 16 * 1024;
+
+/** A record's text, and its fields if it was parsed. */
+export interface Redactable extends Text {
+  fields: Fields | undefined;
+  parseError: string | undefined;
+}
+
+/** The text around a record that is only a part of what was logged. */
+export interface Surroundings {
+  /** Undefined if there was text before it that can no longer be read. */
+  readonly before: Buffer | undefined;
+  readonly after: Buffer;
+  /** What follows `after`: nothing that matters, text that is unknown, or text that is worth waiting for. */
+  readonly rest: "none" | "unknown" | "awaited";
+}
+
+export interface RedactorOptions {
+  readonly meter: Meter;
+  readonly hashKey: Uint8Array | undefined;
+  /** The entry's parser, without the conversion to types. */
+  readonly splitter: Parser | undefined;
+  /** The fields whose values are masked in the line of a partial match, by the parser's names. */
+  readonly droppedNames: readonly string[];
+}
+
+/**
+ * Applies an entry's `redact` rules to a record that has been parsed and filtered already, so that no mask can change
+ * which records and fields are removed. It collects the secrets as ranges of the record, and then masks these ranges
+ * in the line and in each field.
+ */
+export class Redactor {
+  /** The matches of each rule since {@link takeCounts}. */
+  #counts: number[] = [];
+  readonly #entry: Entry;
+  readonly #options: RedactorOptions;
+  readonly #rules: CompiledRules;
+  /** Also matches a backslash, so that most lines are scanned only once. */
+  readonly #hintsOrEscape: LinearPattern;
+  /** Whether a field can hold a secret although no hint matches the line. */
+  readonly #searchesAlways: boolean;
+  readonly #restructuring: Restructuring;
+
+  /** Throws PatternError. */
+  constructor(entry: Entry, options: RedactorOptions) {
+    const { parse, redact } = entry;
+    const detectors = compileDetectors(redact, options.hashKey);
+    const fieldRules = detectors.filter(({ kind }) => kind === "label").map(({ rule }) => rule);
+    this.#entry = entry;
+    this.#options = options;
+    this.#rules = { detectors, hints: compileHints(detectors), fieldRules, meter: options.meter };
+    this.#hintsOrEscape = compileHints(detectors, String.raw`\\`);
+    const isFlat = parse !== undefined && parse.preset !== "json";
+    this.#searchesAlways = isFlat
+      ? parse.decode !== undefined || (fieldRules.length > 0 && parse.preset !== "logfmt")
+      : (parse?.decode?.some(({ parser }) => parser !== undefined) ?? false);
+    this.#restructuring = restructuringOf(entry);
+  }
+
+  /** Moves the record to its masked text, and masks its fields. Returns false if it must wait for the text after it. */
+  redact(record: Redactable, surroundings?: Surroundings): boolean {
+    if (surroundings === undefined || this.#rules.detectors.length === 0) {
+      const mayMatch =
+        record.fields?.isPartial ||
+        this.#mayHaveOtherText(record) ||
+        this.#hintsOrEscape.test(record, this.#options.meter);
+      if (mayMatch) this.#redact(record, new Search(this.#rules));
+      return true;
+    }
+    const { before, after, rest } = surroundings;
+    const whole = this.#moveBetween(record, before ?? Buffer.alloc(0), after);
+    const search = new Search(this.#rules);
+    if (rest !== "none" && search.atOpenEnd(whole) < record.end && rest === "awaited") return false;
+    if (before === undefined) search.suspect(record.start, record.start + SECRET_BYTES_MAX);
+    this.#redact(record, search, whole);
+    return true;
+  }
+
+  /**
+   * Like {@link redact}, for a record that is all of `message`, or its body. Returns undefined if nothing changes, and
+   * otherwise the masked message, and the masked header if that changes.
+   */
+  redactMessage(
+    record: Redactable,
+    message: Span,
+    { headerBytes, isTruncated }: { readonly headerBytes: number; readonly isTruncated: boolean },
+  ): { readonly message: Buffer; readonly header: Buffer | undefined } | undefined {
+    const search = new Search(this.#rules);
+    const before = message.slice(message.start, record.start);
+    const isBody = before.start < before.end;
+    if (isTruncated) search.atOpenEnd(message);
+    const masks = this.#redact(record, search, isBody ? message : undefined, message);
+    if (masks === undefined) return undefined;
+    const header = masks.apply(message.slice(message.start, message.start + headerBytes));
+    if (!isBody) return { message: record.toBuffer(), header };
+    const isAcross = masks.touching(before).some(({ end }) => end > before.end);
+    const whole = isAcross ? masks.apply(message) : undefined;
+    return { message: whole ?? Buffer.concat([header ?? before.toBuffer(), record.toBuffer()]), header };
+  }
+
+  /** Redacts a value that is not in the record's text. `name` is that of its field. */
+  redactValue(value: string, name: string): string {
+    const span = new Span(Buffer.from(value));
+    const search = new Search(this.#rules);
+    search.inText(span, name);
+    const masks = search.finish(span, this.#counts);
+    return new MaskedText(new Masks(masks), { kind: "valid" }).of(span)?.toString() ?? value;
+  }
+
+  /** The number of matches of each rule since the last call, by index. Undefined if there were none. */
+  takeCounts(): readonly number[] | undefined {
+    if (this.#counts.length === 0) return undefined;
+    const counts = Array.from(this.#counts, (count) => count ?? 0);
+    this.#counts = [];
+    return counts;
+  }
+
+  get #isJson(): boolean {
+    return this.#entry.parse?.preset === "json";
+  }
+
+  /** Whether a field can have text that no form of the line has. */
+  #mayHaveOtherText({ fields }: Redactable): boolean {
+    return fields !== undefined && (this.#searchesAlways || fields.copies.length > 0);
+  }
+
+  /** Returns the whole text. The record has no fields, because it is a part. */
+  #moveBetween(record: Redactable, before: Buffer, after: Buffer): Span {
+    const whole = Buffer.concat([before, record.toBuffer(), after]);
+    record.moveTo(whole, before.length, whole.length - after.length);
+    return new Span(whole);
+  }
+
+  /** `whole` is a text around the record, in the same buffer. Matches are counted if they start in `counted`. */
+  #redact(record: Redactable, search: Search, whole?: Span, counted?: Span): Masks | undefined {
+    const { fields } = record;
+    const line = new Span(record.bytes, record.start, record.end);
+    const searchesFields = search.inText(line) || this.#mayHaveOtherText(record);
+    if (searchesFields && fields?.isRewritten)
+      this.#parseAgain(
+        record,
+        fields,
+        observer((found, text) => search.inFields(found, text)),
+      );
+    else if (searchesFields && fields !== undefined && !this.#isJson) search.inFields(fields, line);
+    if (whole !== undefined) search.around(whole);
+    const found = search.finish(counted ?? line, this.#counts);
+    const { splitter, droppedNames: names, meter } = this.#options;
+    const dropped =
+      fields?.isPartial && splitter ? droppedValues(record, fields, { names, splitter, meter }) : [];
+    if (found.length + dropped.length === 0) return undefined;
+    const ofFields = new MaskedText(new Masks(found), this.#restructuring);
+    const ofLine =
+      dropped.length === 0
+        ? ofFields
+        : new MaskedText(new Masks([...found, ...dropped]), this.#restructuring);
+    const masked = ofLine.of(line);
+    if (masked === undefined) return ofLine.masks;
+    if (fields?.isRewritten) this.#parseAgain(record, fields, masking(ofFields));
+    else if (fields !== undefined && !this.#isJson) maskFields(fields, line, ofFields);
+    const isParsedAsIs = fields !== undefined && !fields.isRewritten && this.#isJson;
+    record.moveTo(masked);
+    if (isParsedAsIs) this.#parseAgain(record, fields, undefined);
+    return ofLine.masks;
+  }
+
+  #parseAgain(record: Redactable, fields: Fields, rewriter: Rewriter | undefined): void {
+    const { splitter, meter } = this.#options;
+    record.parseError = splitter?.(record, fields, meter, rewriter);
+    if (record.parseError === undefined) convertMasked(fields);
+    else record.fields = undefined;
+  }
+}
+
+function masking(text: MaskedText): Rewriter {
+  return {
+    onFields: () => undefined,
+    isHidden: (value) => text.masks.cover(value),
+    key: (key) => text.keyOf(key),
+    value: (value) => text.of(value, 1),
+  };
+}
+
+function maskFields(fields: Fields, line: Span, text: MaskedText): void {
+  const names = new Map<number, string>();
+  for (const { index } of fields.shape.fields) {
+    const key = fields.keySpanOf(index, line);
+    const name = key === undefined || text.masks.touching(key).length === 0 ? null : text.keyOf(key);
+    if (name !== null) names.set(index, name ?? PLAIN_MASK.toString());
+    const masked = name === undefined ? PLAIN_MASK : text.of(fields.spanOf(index, line), 1);
+    if (masked === undefined) continue;
+    const start = fields.copies.length;
+    fields.copies.write(masked);
+    fields.setCopy(index, STRING, start);
+  }
+  fields.detach();
+  convertMasked(fields);
+  if (names.size > 0) fields.rename(names);
+}
+
+function restructuringOf({ parse, jsonField, keepFields, dropFields, template }: Entry): Restructuring {
+  if (parse === undefined) return { kind: jsonField === undefined ? "any" : "valid" };
+  const decode = parse.decode ?? [];
+  if (
+    (keepFields ?? dropFields ?? template) === undefined &&
+    decode.every(({ remove }) => remove === undefined)
+  )
+    return { kind: "valid" };
+  const names = [...(keepFields ?? []), ...(dropFields ?? []), ...templateNames(template)];
+  // A key that loses a collision gets underscores and a number.
+  const partsOf = (name: string) => name.split(".").map((part) => part.replace(/^_+|_\d+$/g, ""));
+  const parts = new Set(names.flatMap(partsOf));
+  return { kind: "none", isNamed: (key) => partsOf(key).some((part) => parts.has(part)) };
+}
