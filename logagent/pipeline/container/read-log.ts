@@ -1,9 +1,9 @@
 import type { FramingRules } from "../framing/line-framing.ts";
 import { type Flush, type LogPosition, NO_FLUSH, STREAM_NAMES } from "../framing/types.ts";
 import { findRows, type RowFormat, type RowRest, type Rows } from "./find-rows.ts";
-import { FLUSH_ALL, frameStream } from "./frame-stream.ts";
+import { FLUSH_ALL, frameStream, type StreamRecords } from "./frame-stream.ts";
 import { LogRecords, type ReadRecords, WholeLines } from "./log-records.ts";
-import { type StreamText, type StreamTimeouts, unwrapRows } from "./stream-text.ts";
+import { type StreamTimeouts, unwrapRows } from "./stream-text.ts";
 
 export interface LogRules {
   readonly framing: FramingRules;
@@ -33,7 +33,7 @@ export interface ReadLog {
   readonly rows: Rows;
   readonly records: ReadRecords;
   /** By stream. Empty if every row is a whole record. */
-  readonly texts: readonly StreamText[];
+  readonly streams: readonly StreamRecords[];
 }
 
 /**
@@ -68,16 +68,15 @@ function readRows(input: LogInput, rules: LogRules, rowsMax: number): ReadLog {
   const areLines = rows.areWholeLines && rows.areVerbatim && framing.multiline === undefined;
   if (areLines && position.streams === undefined && rows.count <= starts.length) {
     const records = WholeLines.of(rows, input, joinedBytesMax);
-    if (records !== undefined) return { rows, records, texts: [] };
+    if (records !== undefined) return { rows, records, streams: [] };
   }
   const lineBytesMax = framing.truncatedBytes === undefined ? joinedBytesMax : undefined;
   const options = { position, timeouts, coding: framing.coding, lineBytesMax, spreadBytesMax };
   const end = flush.final ? FLUSH_ALL : flush;
-  const texts = unwrapRows(rows, options);
-  const streams = texts.map((text) =>
+  const streams = unwrapRows(rows, options).map((text) =>
     frameStream(rows, text, { ...rules, rules: framing, flush: rows.isExhausted ? end : NO_FLUSH }),
   );
-  return { rows, records: new LogRecords(rows, streams, input), texts };
+  return { rows, records: new LogRecords(rows, streams, input), streams };
 }
 
 function restOf({ row }: LogPosition): RowRest | undefined {

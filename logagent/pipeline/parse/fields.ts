@@ -98,13 +98,16 @@ export class Fields {
       : undefined;
   }
 
-  /** Gives some fields other keys, by index. */
-  rename(keys: ReadonlyMap<number, string>): void {
+  /** Gives some fields other keys, by index, and removes those whose key is undefined. Their spans are then invalid. */
+  rename(keys: ReadonlyMap<number, string | undefined>): void {
     const { fields } = this.shape;
     this.shape = fields[0]?.parent ?? this.shape;
     for (const { index, key, depth } of fields) {
-      const bytes = Buffer.from(keys.get(index) ?? key.toString());
-      this.add(bytes, 0, bytes.length, depth);
+      const name = keys.has(index) ? keys.get(index) : key.toString();
+      if (name === undefined) continue;
+      const bytes = Buffer.from(name);
+      const moved = this.add(bytes, 0, bytes.length, depth);
+      for (const column of [this.kinds, this.starts, this.ends, this.#isCopy]) column[moved] = column[index]!;
     }
   }
 

@@ -72,12 +72,17 @@ function escapingOf(bytes: Buffer, start: number, end: number): Escaping | undef
   let escaping: Escaping | undefined;
   for (let at = start; at < end; at++) {
     if (bytes[at] !== BACKSLASH) continue;
-    const read = GO_ESCAPES.read(bytes, at, end);
-    const isAfterDrive =
-      bytes[at - 1] === COLON && /(?:^|\W)[A-Za-z]$/.test(bytes.toString("latin1", at - 3, at - 1));
-    if (read === NO_ESCAPE || (isAfterDrive && bytes[at + 1] !== BACKSLASH)) return JSON_ESCAPES;
+    if (GO_ESCAPES.read(bytes, at, end) === NO_ESCAPE || isAfterDrive(bytes, at)) return JSON_ESCAPES;
     escaping = GO_ESCAPES;
     at += 1;
   }
   return escaping;
+}
+
+/** `C:\new` and `c:\apps`, but not `x:\n` or an escaped backslash. */
+function isAfterDrive(bytes: Buffer, at: number): boolean {
+  return (
+    bytes[at - 1] === COLON &&
+    /\W(?:[A-Z]:\\[^\\]|[a-z]:\\[avxU])/.test(bytes.toString("latin1", at - 3, at + 2))
+  );
 }

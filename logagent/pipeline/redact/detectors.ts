@@ -20,6 +20,8 @@ import { NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./pr
 export const MATCHES_MAX = 1000;
 /** `keepFirst` and `keepLast` apply only if they leave this many characters to hide. */
 const HIDDEN_CHARACTERS_MIN = 4;
+/** For checking and replacing it. */
+const STEPS_PER_MATCH = 256;
 /** 128 bits. */
 const HASH_DIGITS = 32;
 /** For patterns that are made of validated rules. */
@@ -51,7 +53,10 @@ export interface Detector {
   readonly pattern: LinearPattern;
   /** Matches wherever `pattern` does, even in a part of the text. */
   readonly hint: string;
+  /** Infinite if a search never reads far past its match. */
   readonly matchesMax: number;
+  /** Whether to search again inside a match that has no secret. */
+  readonly mayOverlap?: boolean;
   /** The range of the secret for a match of `pattern`, or undefined if it is none. */
   readonly locate: (span: Span, bounds: Int32Array) => readonly [number, number] | undefined;
 }
@@ -92,7 +97,7 @@ export function compileHints(detectors: readonly Detector[], ...more: readonly s
 
 /** The secrets in a text as edits by index, ascending. Empty matches are ignored. */
 export function detect(
-  { rule, pattern, locate, ...detector }: Detector,
+  { rule, pattern, locate, mayOverlap, ...detector }: Detector,
   span: Span,
   meter: Meter,
   matchesMax = detector.matchesMax,
@@ -102,20 +107,24 @@ export function detect(
   // Testing for a match is faster than locating it.
   if (!pattern.test(span, meter)) return edits;
   for (let at = span.start, matches = 1; at <= end; matches++) {
-    const bounds = pattern.find(span, at, meter);
+    // A search charges for the whole rest of the text, which only a user's pattern may read each time.
+    const isCharged = matches === 1 || Number.isFinite(matchesMax);
+    meter.spend(STEPS_PER_MATCH);
+    const bounds = pattern.find(span, at, isCharged ? meter : undefined);
     if (bounds === undefined) break;
     const from = bounds[0]!;
     const to = bounds[1]!;
     const [start, stop] = (matches > matchesMax ? [from, end] : locate(span, bounds)) ?? [to, to];
     if (start < stop) edits.push({ start, end: stop, replacement: rule.replace(span, start, stop) });
     if (matches > matchesMax) break;
-    if (from < to) at = Math.max(to, stop);
+    if (mayOverlap && start === stop) at = from + 1;
+    else if (from < to) at = Math.max(to, stop);
     else at = to + (to < end && bytes[to]! >= 0x80 ? Math.max(1, utf8Length(bytes, to, end)) : 1);
   }
   return edits;
 }
 
-function presetDetector(rule: Rule, { pattern, isSecret }: PresetPattern): Detector {
+function presetDetector(rule: Rule, { pattern, isSecret, mayOverlap = false }: PresetPattern): Detector {
   const compiled = compilePattern(pattern, GENERATED);
   const hasLabel = compiled.names.includes(SECRET_GROUP);
   const locateCandidate = groupLocator(compiled, hasLabel ? SECRET_GROUP : undefined);
@@ -125,6 +134,7 @@ function presetDetector(rule: Rule, { pattern, isSecret }: PresetPattern): Detec
     pattern: compiled,
     hint: withoutAssertions(pattern),
     matchesMax: Number.POSITIVE_INFINITY,
+    mayOverlap,
     locate(span, bounds) {
       const range = locateCandidate(span, bounds);
       if (range === undefined || isSecret === undefined) return range;

@@ -7,7 +7,7 @@ import { LEVELS_MAX } from "./search.ts";
 
 /** What a mask may do if it extends over several tokens of a JSON text, as one for `"token":"[^"]*",` does. */
 export type Restructuring =
-  /** Nothing in the agent reads the JSON, so the replacement is inserted as it is. */
+  /** Nothing in the agent reads the JSON. Like `valid`, but a match that starts outside a value may break the JSON. */
   | { readonly kind: "any" }
   /** It is inserted as it is if the result is valid. Otherwise each token is masked by itself. */
   | { readonly kind: "valid" }
@@ -34,23 +34,26 @@ export class MaskedText {
     const { root } = tree;
     const loose = new Set(touching);
     const pieces = [span.bytes.subarray(span.start, root.start)];
-    this.#write({ json: span, level, loose, pieces }, root);
+    const writing = { json: span, level, loose, pieces, hasOverrun: false };
+    this.#write(writing, root);
     pieces.push(span.bytes.subarray(root.end, span.end));
     const { kind } = this.#restructuring;
     const literal = loose.size > 0 && kind !== "none" ? masks.apply(span) : undefined;
     if (literal === undefined) return Buffer.concat(pieces);
-    if (kind === "any" && level === 0) return literal;
+    if (kind === "any" && level === 0 && !writing.hasOverrun) return literal;
     const result = jsonTree({ bytes: literal, start: 0, end: literal.length });
     const isValid = result?.root.kind === root.kind && (result.isPortable || !tree.isPortable);
     return isValid ? literal : Buffer.concat(pieces);
   }
 
-  /** The masked key, or undefined if its value must not be shipped under another name. */
+  /** The masked key. Undefined if a rule removes the key, or if its value must not be shipped under another name. */
   keyOf(key: Span): string | undefined {
     const original = key.toString();
     const masked = this.masks.apply(key)?.toString() ?? original;
     const restructuring = this.#restructuring;
-    if (masked === original || restructuring.kind !== "none") return masked;
+    if (masked === original) return masked;
+    if (masked === "") return undefined;
+    if (restructuring.kind !== "none") return masked;
     return restructuring.isNamed(original) || restructuring.isNamed(masked) ? undefined : masked;
   }
 
@@ -63,7 +66,12 @@ export class MaskedText {
       this.#writeChildren(writing, node);
       return;
     }
-    for (const mask of touching) if (value !== undefined && isInside(mask, value)) loose.delete(mask);
+    for (const mask of touching) {
+      if (value === undefined || isInside(mask, value)) loose.delete(mask);
+      else
+        writing.hasOverrun ||=
+          mask.start >= value.offsetAt(value.start) && mask.start < value.offsetAt(value.end);
+    }
     const masked = value && (kind === "string" ? this.of(value, level + 1) : this.masks.apply(value));
     if (masked === undefined) pieces.push(json.bytes.subarray(start, end));
     else pieces.push(kind === "number" && isJsonNumber(masked) ? masked : quoted(masked.toString()));
@@ -118,6 +126,8 @@ interface Writing {
   /** The masks that have not been found inside one token. */
   readonly loose: Set<Mask>;
   readonly pieces: Buffer[];
+  /** A mask starts in a value and runs past its end, as one for `password=\S+` does. */
+  hasOverrun: boolean;
 }
 
 function isJsonNumber(text: Buffer): boolean {

@@ -17,6 +17,8 @@ export interface Candidate {
 export interface PresetPattern {
   readonly pattern: string;
   readonly isSecret?: (candidate: Candidate) => boolean;
+  /** Whether a secret can start inside a rejected candidate. Only for a pattern of bounded length. */
+  readonly mayOverlap?: boolean;
 }
 
 /** The prefixes and lengths of the card networks (ISO/IEC 7812). */
@@ -48,8 +50,9 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     ...[" ", "-"].map((gap) => ({
       pattern: String.raw`[2-6]\d{3}${gap}(?:\d{4}${gap}\d{4}${gap}\d{4}|\d{6}${gap}\d{4,5})`,
       isSecret: isCard,
+      mayOverlap: true,
     })),
-    { pattern: String.raw`[46]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`, isSecret: isCard },
+    { pattern: String.raw`[46]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`, isSecret: isCard, mayOverlap: true },
   ],
   email: [
     {
@@ -58,10 +61,11 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     },
   ],
   "ip-address": [
-    { pattern: IPV4, isSecret: isIpv4 },
+    { pattern: IPV4, isSecret: isIpv4, mayOverlap: true },
     {
       pattern: `(?:${HEXTET}:){7}${HEXTET}|(?:${HEXTETS})?::(?:(?:${HEXTET}:)?${IPV4}|${HEXTETS})?`,
       isSecret: isIpv6,
+      mayOverlap: true,
     },
   ],
   "bearer-token": [

@@ -8,7 +8,7 @@ import { Span } from "../parse/span.ts";
 import { compileDetectors, compileHints } from "./detectors.ts";
 import { droppedValues } from "./dropped-values.ts";
 import { MaskedText, type Restructuring } from "./masked-text.ts";
-import { Masks, PLAIN_MASK } from "./masks.ts";
+import { Masks } from "./masks.ts";
 import { type CompiledRules, Search } from "./search.ts";
 
 /** A secret of up to this many bytes is found even if the agent cuts the record in the middle of it. */
@@ -73,7 +73,7 @@ export class Redactor {
 
   /** Moves the record to its masked text, and masks its fields. Returns false if it must wait for the text after it. */
   redact(record: Redactable, surroundings?: Surroundings): boolean {
-    if (surroundings === undefined || this.#rules.detectors.length === 0) {
+    if (surroundings === undefined) {
       const mayMatch =
         record.fields?.isPartial ||
         this.#mayHaveOtherText(record) ||
@@ -196,12 +196,11 @@ function masking(text: MaskedText): Rewriter {
 }
 
 function maskFields(fields: Fields, line: Span, text: MaskedText): void {
-  const names = new Map<number, string>();
+  const names = new Map<number, string | undefined>();
   for (const { index } of fields.shape.fields) {
     const key = fields.keySpanOf(index, line);
-    const name = key === undefined || text.masks.touching(key).length === 0 ? null : text.keyOf(key);
-    if (name !== null) names.set(index, name ?? PLAIN_MASK.toString());
-    const masked = name === undefined ? PLAIN_MASK : text.of(fields.spanOf(index, line), 1);
+    if (key !== undefined && text.masks.touching(key).length > 0) names.set(index, text.keyOf(key));
+    const masked = text.of(fields.spanOf(index, line), 1);
     if (masked === undefined) continue;
     const start = fields.copies.length;
     fields.copies.write(masked);

@@ -73,7 +73,7 @@ export class ContainerPipeline {
       parts: records.parts,
       origin,
       bomBytes: 0,
-      surroundingsOf: inContainerLog(input, log, { format, rules: this.#log }),
+      surroundings: () => inContainerLog(input, log, { format, rules: this.#log }),
       isEnd: (record) => records.floorToRow(record) === record,
     });
     const taken = result?.taken ?? found.count;

@@ -137,15 +137,13 @@ export class JsonEncoder {
   /** Also sets the record's time and the derived values. */
   #variantOf(record: LogRecord): number {
     const { stamp, part, parseError, fields, message } = record;
-    const { jsonField, parse } = this.#entry;
+    const { jsonField } = this.#entry;
     const json = jsonField !== undefined && part === undefined ? JsonLine.parse(record) : undefined;
     let variant = this.#setTime(record, json) ? HAS_TIME : 0;
     if (stamp.start < stamp.end) variant |= HAS_STAMP;
     if (part !== undefined) variant |= HAS_PART;
     if (parseError !== undefined) variant |= HAS_PARSE_ERROR;
-    const hasLine =
-      fields === undefined ? parse?.omitUnparsed !== true : fields.isPartial || parse?.keepLine === true;
-    if (hasLine) variant |= HAS_LINE;
+    if (this.#hasLine(fields)) variant |= HAS_LINE;
     if (fields?.isPartial) variant |= IS_PARTIAL_MATCH;
     if (fields?.isVerbatim) variant |= IS_VERBATIM;
     if (json !== undefined && this.#embeds(record, json)) {
@@ -159,6 +157,14 @@ export class JsonEncoder {
     if (message !== undefined) variant |= IS_MESSAGE;
     this.#derived.attributes = message === undefined ? NO_ATTRIBUTES : this.#attributesOf(message.attributes);
     return variant;
+  }
+
+  #hasLine(fields: LogRecord["fields"]): boolean {
+    const { parse, keepFields } = this.#entry;
+    if (fields === undefined) return parse?.omitUnparsed !== true;
+    // A schema that serializes the line by itself has no member for it, which `keepFields` could remove.
+    const mayKeepRest = keepFields === undefined || this.#schema.serialize === undefined;
+    return parse?.keepLine === true || (fields.isPartial && mayKeepRest);
   }
 
   #attributesOf(attributes: Attributes): NamedAttributes {

@@ -79,7 +79,8 @@ export class LinePipeline {
 
   /** How many bytes before a chunk that starts at this position are needed as `input.preceding`. */
   precedingBytes(position: LinePosition): number {
-    return this.#entry.redact.length === 0 || isLineStart(position) ? 0 : PRECEDING_BYTES;
+    const mayBeCut = !isLineStart(position) || this.#framing.multiline !== undefined;
+    return mayBeCut && this.#entry.redact.length > 0 ? PRECEDING_BYTES : 0;
   }
 
   run(input: PipelineInput): PipelineOutput {
@@ -155,8 +156,8 @@ export class LinePipeline {
     const truncated = new Set(found.truncated);
     if (bomBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
-    const surroundingsOf = inFile(input, this.#framing.coding);
-    const result = rules.apply(records, { truncated, parts: found.parts, origin, bomBytes, surroundingsOf });
+    const surroundings = () => inFile(input, found, this.#framing);
+    const result = rules.apply(records, { truncated, parts: found.parts, origin, bomBytes, surroundings });
     const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
     const parts = renumberParts(taken.parts, result.outputIndexes);
     return {

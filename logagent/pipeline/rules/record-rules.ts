@@ -43,7 +43,8 @@ interface ApplyOptions {
   readonly origin: RecordOrigin;
   /** The length of a BOM at the start of the first record. It is not part of the value. */
   readonly bomBytes: number;
-  readonly surroundingsOf: SurroundingsOf;
+  /** Called once, and only if the entry has `redact` rules. */
+  readonly surroundings: () => SurroundingsOf;
   /** Whether a run may end before record `index`. By default it may end before any record. */
   readonly isEnd?: (index: number) => boolean;
 }
@@ -52,6 +53,7 @@ interface ApplyOptions {
 export class RecordRules {
   readonly #pipeline: RecordPipeline;
   readonly #copies: boolean;
+  readonly #redacts: boolean;
   readonly #budget: WorkBudget;
   readonly #cost: ReturnType<typeof recordCost>;
   /** How many records fit into one run's output, estimated from the previous run. */
@@ -60,12 +62,13 @@ export class RecordRules {
   constructor(entry: Entry, pipeline: RecordPipeline, budget: WorkBudget) {
     this.#pipeline = pipeline;
     this.#copies = pipeline.changes || entry.longLines === "truncate";
+    this.#redacts = entry.redact.length > 0;
     this.#budget = budget;
     this.#cost = recordCost(entry);
   }
 
   apply(records: FramedRecords, options: ApplyOptions): RuleResult {
-    const { truncated, parts, origin, bomBytes, surroundingsOf, isEnd } = options;
+    const { truncated, parts, origin, bomBytes, surroundings, isEnd } = options;
     const { bytes, base, count, starts, ends, stamps } = records;
     const pipeline = this.#pipeline;
     const budget = this.#budget;
@@ -83,6 +86,7 @@ export class RecordRules {
     let taken = 0;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
+    const surroundingsOf = this.#redacts ? surroundings() : undefined;
     budget.framed();
     for (; taken < count; taken++) {
       const isOver = budget.isOver || (out !== undefined && out.length >= OUTPUT_BYTES);
@@ -102,8 +106,7 @@ export class RecordRules {
       if (!pipeline.select(record)) continue;
       if (pipeline.redactor !== undefined) {
         const { isTruncated } = record;
-        const mayBeCut = part !== undefined || isTruncated || (taken === 0 && bomBytes === 0);
-        const cut = mayBeCut ? surroundingsOf({ index: taken, start, end, part, isTruncated }) : undefined;
+        const cut = surroundingsOf?.({ index: taken, start, end, part, isTruncated });
         if (!pipeline.redactor.redact(record, cut && this.#decoded(cut))) break;
       }
       // Decoding and redaction can make a record much longer than its line.

@@ -1,11 +1,14 @@
 // Finds the text around a record that is only a part of a line or multiline group, so that redaction can see a secret
 // across the cut. The text comes from the file, so a checkpoint needs no state for it, and never holds a secret.
 import { getOrCompute } from "../../../base/memoize.ts";
+import { rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import { findRows, type RowFormat } from "../container/find-rows.ts";
 import type { LogRules, ReadLog } from "../container/read-log.ts";
 import { unwrapRows } from "../container/stream-text.ts";
+import type { FoundLines } from "../framing/find-lines.ts";
+import { CLOSED, COMPLETE } from "../framing/joiner.ts";
 import type { LineCoding } from "../framing/line-coding.ts";
-import { UTF_8_LINES } from "../framing/line-coding.ts";
+import type { FramingRules } from "../framing/line-framing.ts";
 import type { PartMark } from "../framing/types.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import type { PipelineInput } from "./types.ts";
@@ -17,7 +20,7 @@ const LF = 10;
 const NO_BYTES = Buffer.alloc(0);
 
 /** A framed record at `[start, end)`, in the file's encoding. */
-export interface Cut {
+export interface FramedRecord {
   readonly index: number;
   readonly start: number;
   readonly end: number;
@@ -25,72 +28,156 @@ export interface Cut {
   readonly isTruncated: boolean;
 }
 
-/** Returns undefined for a whole record. It is asked only about marked records, and about the first one of a run. */
-export type SurroundingsOf = (record: Cut) => Surroundings | undefined;
+/** Returns undefined for a record that is whole. */
+export type SurroundingsOf = (record: FramedRecord) => Surroundings | undefined;
 
-export function inFile(input: PipelineInput, coding: LineCoding): SurroundingsOf {
-  const { bytes, flush } = input;
-  return ({ start, end, part, isTruncated }) => {
-    const isGroup = part?.of === "group";
-    const isLaterPart = part !== undefined && part.part > 1;
-    // Reading can also start in the middle of a line, where no part is counted.
-    const startsLine = (text: Buffer) =>
-      coding.newline(text, Math.max(0, text.length - coding.unitBytes), text.length) !== -1;
-    const isMidLine = !isGroup && !startsLine(precedingBytes(input, start, coding.unitBytes));
-    const preceding = isLaterPart || isMidLine ? precedingBytes(input, start, SECRET_BYTES_MAX) : NO_BYTES;
-    const isLost =
-      isLaterPart && (preceding.length === 0 || (input.preceding === "lost" && start < SECRET_BYTES_MAX));
-    const before = isLost ? undefined : isGroup ? preceding : lastLine(preceding, coding);
-    if (!isTruncated && (part?.isLast ?? true))
-      return before?.length === 0 ? undefined : { before, after: NO_BYTES, rest: "none" };
-    const limit = Math.min(input.end, end + SECRET_BYTES_MAX);
-    const newline = isGroup ? -1 : coding.newline(bytes, end, limit);
-    const after = bytes.subarray(end, newline === -1 ? limit : newline);
-    if (newline !== -1 || after.length === SECRET_BYTES_MAX || flush.final)
-      return { before, after, rest: "none" };
-    return { before, after, rest: (isGroup ? flush.group : flush.partialLine) ? "unknown" : "awaited" };
+/** The text of a file, or of one stream of a container log, as far as a run has it. */
+interface Source {
+  readonly bytes: Buffer;
+  readonly end: number;
+  /** The starts of the records that may continue the text before them, although they are not marked as a part. */
+  readonly mayContinue: ReadonlySet<number>;
+  /** The starts of the multiline groups that end only because a split or truncated line follows. */
+  readonly interrupted: ReadonlySet<number>;
+  /** Up to SECRET_BYTES_MAX bytes that end at this index. */
+  before(index: number): Buffer;
+  /** Whether some of these bytes can no longer be read. */
+  isLostBefore(index: number): boolean;
+  /** What follows `end`, for a line or for a group. */
+  rest(isGroup: boolean): Surroundings["rest"];
+}
+
+/** Call it before `input.starts` is overwritten. */
+export function inFile(input: PipelineInput, found: FoundLines, framing: FramingRules): SurroundingsOf {
+  const { bytes, end, flush, starts } = input;
+  const source: Source = {
+    bytes,
+    end,
+    ...besideCuts({ ...found, starts }, framing),
+    before: (index) => precedingBytes(input, index, SECRET_BYTES_MAX),
+    isLostBefore: (index) => input.preceding === "lost" && index < SECRET_BYTES_MAX,
+    rest(isGroup) {
+      if (flush.final) return "none";
+      return flush.partialLine || (isGroup && flush.group) ? "unknown" : "awaited";
+    },
+  };
+  return (record) => surroundingsIn(source, record, framing);
+}
+
+export function inContainerLog(
+  input: PipelineInput,
+  { rows, records, streams }: ReadLog,
+  { format, rules }: { readonly format: RowFormat; readonly rules: LogRules },
+): SurroundingsOf {
+  const beforeRun = new Map<number, Buffer>();
+  const sources = streams.map((found): Source => {
+    const { bytes, stream, from, to, breaks, position, rows: ownRows } = found.text;
+    const readBeforeRun = () => {
+      const textStart = rows.textStarts[ownRows[0]!]!;
+      const taken = rows.bytes.subarray(textStart, textStart + (position.taken ?? 0));
+      const log = precedingBytes(input, rows.startOf(ownRows[0]!), PRECEDING_BYTES);
+      return Buffer.concat([streamTextIn(log, stream, format, rules), taken]);
+    };
+    const { mayContinue, interrupted } = besideCuts(found, rules.framing);
+    return {
+      bytes,
+      end: to,
+      // A runtime marks the rows of a line, so only a group can be continued unmarked.
+      mayContinue: new Set(rules.framing.multiline === undefined ? [] : [...mayContinue, ...breaks]),
+      interrupted,
+      before(index) {
+        if (index - from >= SECRET_BYTES_MAX) return bytes.subarray(index - SECRET_BYTES_MAX, index);
+        const earlier = getOrCompute(beforeRun, stream, readBeforeRun);
+        return Buffer.concat([earlier, bytes.subarray(from, index)]).subarray(-SECRET_BYTES_MAX);
+      },
+      isLostBefore: (index) => input.preceding === "lost" && index - from < SECRET_BYTES_MAX,
+      // A record never waits here, because the other stream's records would wait too.
+      rest: () => "unknown",
+    };
+  });
+  return (record) => {
+    const source = sources[records.stamps.streams[record.index]!];
+    if (source === undefined) return undefined;
+    // Whether the late rest of a line has been written yet must not change the record.
+    const isLate = records.unfinished.has(record.index);
+    return surroundingsIn(isLate ? { ...source, end: record.end } : source, record, rules.framing);
   };
 }
 
-/** A record never waits here, because the other stream's records would wait too. */
-export function inContainerLog(
-  input: PipelineInput,
-  { rows, records, texts }: ReadLog,
-  { format, rules }: { readonly format: RowFormat; readonly rules: LogRules },
-): SurroundingsOf {
-  const earlier = new Map<number, Buffer>();
-  return ({ index, start, end, part, isTruncated }) => {
-    const text = texts[records.stamps.streams[index]!];
-    if (text === undefined || (part === undefined && !isTruncated)) return undefined;
-    const { bytes, stream } = text;
-    const isGroup = part?.of === "group";
-    let before: Buffer | undefined = NO_BYTES;
-    if (part !== undefined && part.part > 1) {
-      const inRun = bytes.subarray(Math.max(text.from, start - SECRET_BYTES_MAX), start);
-      const row = text.rows[0]!;
-      const beforeRun = getOrCompute(earlier, stream, () => {
-        const textStart = rows.textStarts[row]!;
-        const taken = rows.bytes.subarray(textStart, textStart + (text.position.taken ?? 0));
-        const log = precedingBytes(input, rows.startOf(row), PRECEDING_BYTES);
-        return Buffer.concat([streamTextIn(log, stream, format, rules), taken]);
-      });
-      const all = Buffer.concat([beforeRun, inRun]).subarray(-SECRET_BYTES_MAX);
-      before = isGroup ? all : lastLine(all, UTF_8_LINES);
-      if (before.length === 0 || (input.preceding === "lost" && inRun.length < SECRET_BYTES_MAX))
-        before = undefined;
-    }
-    if (!isTruncated && part?.isLast) return { before, after: NO_BYTES, rest: "none" };
-    // Whether the late rest of a line has been written yet must not change the record.
-    if (records.unfinished.has(index)) return { before, after: NO_BYTES, rest: "unknown" };
-    const following = bytes.subarray(end, Math.min(text.to, end + SECRET_BYTES_MAX));
-    const newline = isGroup ? -1 : following.indexOf(LF);
-    const isComplete = newline !== -1 || following.length === SECRET_BYTES_MAX;
-    return {
-      before,
-      after: newline === -1 ? following : following.subarray(0, newline),
-      rest: isComplete ? "none" : "unknown",
-    };
+function surroundingsIn(
+  source: Source,
+  record: FramedRecord,
+  framing: FramingRules,
+): Surroundings | undefined {
+  const { start, end, part, isTruncated } = record;
+  const { coding, multiline } = framing;
+  const isGroup = multiline !== undefined;
+  const isLaterPart = part !== undefined && part.part > 1;
+  let before: Buffer | undefined = NO_BYTES;
+  if (isLaterPart || source.mayContinue.has(start)) {
+    const preceding = source.before(start);
+    const line = lastLine(preceding, coding);
+    const continues =
+      isLaterPart || line.length > 0 || continuesGroup(preceding, source.bytes.subarray(start, end), framing);
+    if (continues) before = isGroup ? preceding : line;
+    if (isLaterPart && (before.length === 0 || source.isLostBefore(start))) before = undefined;
+  }
+  // With `multiline`, the lines after a split line may belong to its group.
+  const isOpen =
+    part === undefined ? source.interrupted.has(start) : !part.isLast || (isGroup && part.of === "line");
+  if (!isOpen && !isTruncated)
+    return before?.length === 0 ? undefined : { before, after: NO_BYTES, rest: "none" };
+  const limit = Math.min(source.end, end + SECRET_BYTES_MAX);
+  const newline = isGroup ? -1 : coding.newline(source.bytes, end, limit);
+  const after = source.bytes.subarray(end, newline === -1 ? limit : newline);
+  return {
+    before,
+    after,
+    rest: newline !== -1 || after.length === SECRET_BYTES_MAX ? "none" : source.rest(isGroup),
   };
+}
+
+/** Reading can start in the middle of a line. A timeout, or a line that is split or truncated, can cut a group. */
+function besideCuts(
+  {
+    count,
+    starts,
+    parts,
+    truncated,
+  }: Pick<FoundLines, "count" | "parts" | "truncated"> & { readonly starts: Uint32Array },
+  { multiline }: FramingRules,
+): Pick<Source, "mayContinue" | "interrupted"> {
+  const lines =
+    multiline === undefined
+      ? []
+      : [...parts.filter(({ of }) => of === "line").map(({ record }) => record), ...truncated];
+  const startsOf = (records: readonly number[]) =>
+    new Set(records.filter((record) => record >= 0 && record < count).map((record) => starts[record]!));
+  return {
+    mayContinue: startsOf([0, ...lines, ...lines.map((record) => record + 1)]),
+    interrupted: startsOf(lines.map((record) => record - 1)),
+  };
+}
+
+/** Whether the record's first line would have joined the line before it. `preceding` ends with a newline, or is empty. */
+function continuesGroup(
+  preceding: Buffer,
+  record: Buffer,
+  { coding, multiline, decode }: FramingRules,
+): boolean {
+  if (multiline === undefined || preceding.length === 0) return false;
+  const { joiner } = multiline;
+  const kindOf = (raw: Buffer) => {
+    const line = Buffer.from(decode(raw).toString().replace(/\r$/, ""));
+    return joiner.classifier(line)(rangeOf(line));
+  };
+  const newline = coding.newline(record, 0, record.length);
+  const state = joiner.begin(kindOf(lastLine(preceding.subarray(0, -coding.unitBytes), coding)));
+  const next =
+    state === CLOSED
+      ? undefined
+      : joiner.join(state, kindOf(newline === -1 ? record : record.subarray(0, newline)));
+  return next !== undefined && next !== COMPLETE;
 }
 
 /** Up to `count` bytes of the file that end at the index `end` of the chunk. */
@@ -102,6 +189,7 @@ function precedingBytes({ bytes, preceding }: PipelineInput, end: number, count:
 
 /** The text after the last newline. */
 function lastLine(text: Buffer, coding: LineCoding): Buffer {
+  if (coding.unitBytes === 1) return text.subarray(text.lastIndexOf(LF) + 1);
   let start = text.length % coding.unitBytes;
   for (let newline = 0; newline !== -1; ) {
     newline = coding.newline(text, start, text.length);

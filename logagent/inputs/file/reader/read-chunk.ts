@@ -94,8 +94,9 @@ export async function readChunk(
 /** Reads up to `count` bytes before the next chunk. Throws what `read` throws. */
 export async function readPreceding({ file, cursor }: Shipment, count: number): Promise<Buffer | "lost"> {
   const base = cursor.offset - cursor.tail.length;
-  const bytes = Buffer.alloc(Math.min(count, base));
-  if (base > 0) await readOnce(file, bytes, base - bytes.length);
+  const bytes = Buffer.allocUnsafe(Math.min(count, base));
+  // After a short read the file has been truncated, which the chunk's read will notice.
+  if (base > 0 && (await readOnce(file, bytes, base - bytes.length)) < bytes.length) return "lost";
   // The disk buffer has a hole in the place of what was shipped.
   return file.isBuffered && findHole(bytes, 0) !== undefined ? "lost" : bytes;
 }

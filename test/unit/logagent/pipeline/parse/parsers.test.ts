@@ -310,3 +310,16 @@ suite("parse", () => {
     }
   });
 });
+
+test("logfmt reads what Go's slog quotes, and leaves a Windows path that is not escaped", () => {
+  const line = String.raw`"user name"=ann "a\"=b"="\x1b[0m\a\v\U0001f600\xc3\xa9" p="C:\apps\xbean" q="c:\video" r="\apps\My" s="C:\\a\x41"`;
+  assert.deepEqual(parsed(LOGFMT, line), {
+    "user name": "ann",
+    'a"=b': "\x1b[0m\x07\v😀é",
+    p: String.raw`C:\apps\xbean`,
+    q: String.raw`c:\video`,
+    r: String.raw`\apps\My`,
+    s: String.raw`C:\aA`,
+  });
+  assert.match(`${parsed(LOGFMT, 'a=1 "b c" d').parseError}`, /expected a logfmt key/);
+});
