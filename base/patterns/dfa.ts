@@ -1,13 +1,8 @@
 import { invariant } from "../invariant.ts";
 import { codePointAt, REPLACEMENT_CHARACTER, utf8Length } from "../text/utf8.ts";
-import { NEW_THREAD, type Nfa, type NfaState, type NfaStep, NO_RUNE, type Transition } from "./nfa.ts";
-
-/** The text `bytes[start, end)`, in UTF-8. */
-export interface ByteRange {
-  readonly bytes: Uint8Array;
-  readonly start: number;
-  readonly end: number;
-}
+import { type ByteRange, LF, NO_RUNE, runeBefore } from "./instructions.ts";
+import type { Lookaround } from "./lookaround.ts";
+import { NEW_THREAD, type Nfa, type NfaState, type NfaStep, type Transition } from "./nfa.ts";
 
 /** Is told of work before it is done, and may throw to abandon it. A step is one instruction applied to one byte. */
 export interface Meter {
@@ -16,6 +11,18 @@ export interface Meter {
 
 /** `unknown`: the DFA has too many states for this input, so another engine must decide. */
 export type Outcome = "match" | "none" | "unknown";
+
+interface DfaState extends NfaState {
+  /** The results of the assertions that were tested on the text at this position, in the order that the NFA asks. */
+  readonly peeked?: readonly boolean[];
+}
+
+/** An assertion to test on the text, and the rows from which to repeat the step. */
+interface Fork {
+  readonly lookaround: Lookaround;
+  readonly rowIfTrue: number;
+  readonly rowIfFalse: number;
+}
 
 /** The approximate memory limit of one DFA. */
 const CACHE_BYTES_MAX = 2 * 1024 * 1024;
@@ -30,14 +37,16 @@ const SPARE_CLASSES = 4;
 const TRAIL_LENGTH = 1024;
 
 // A cell of the table holds the next state's row offset, above these flags.
-const FLAG_BITS = 4;
+const FLAG_BITS = 5;
 const ENDS_MATCH = 1;
-/** No thread is left. */
+/** No thread is left, and none starts in this line. */
 const IS_DEAD = 2;
 /** Threads start, change their order or set captures, so the step must be recorded in the trail. */
 const IS_RECORDED = 4;
 /** All threads are new, so the earlier trail is obsolete. */
 const RESTARTS = 8;
+/** The step depends on an assertion that looks past the adjacent runes. */
+const FORKS = 16;
 const FLAGS = (1 << FLAG_BITS) - 1;
 const UNBUILT = -1;
 
@@ -65,13 +74,14 @@ export class Dfa {
   readonly #runes = [NO_RUNE, NO_RUNE];
   #columns = 0;
   #table = new Int32Array(0);
-  /** For each cell with a match or a recorded step, its index in `#steps`. */
+  /** For each cell with a match or a recorded step, its index in `#steps`. For one that forks, in `#forks`. */
   #stepOfCell = new Int32Array(0);
   #steps: Pick<NfaStep, "transitions" | "match">[] = [];
-  #states: NfaState[] = [];
+  #forks: Fork[] = [];
+  #states: DfaState[] = [];
   #rows = new Map<string, number>();
-  /** The first row of a search, by the previous byte plus one. */
-  readonly #initialRows = new Int32Array(257);
+  /** The first row of a search, by the previous rune plus one, for ASCII. */
+  readonly #initialRows = new Int32Array(0x81);
   #cacheBytes = 0;
   /** Negative while the DFA builds too many transitions for the bytes that it scans. */
   #creditBytes = 0;
@@ -96,12 +106,13 @@ export class Dfa {
   }
 
   /** Searches `text` from the index `from`. With `isAnyMatch`, it stops early instead of finding the preferred match. */
-  search({ bytes, start, end }: ByteRange, from: number, isAnyMatch: boolean, meter: Meter): Outcome {
+  search(text: ByteRange, from: number, isAnyMatch: boolean, meter: Meter): Outcome {
+    const { bytes, start, end } = text;
     meter.spend(end - from);
     this.#creditBytes += end - from;
     if (this.#isPaused && this.#creditBytes < 0) return "unknown";
     this.#isPaused = false;
-    let row = this.#initialRow(from > start ? bytes[from - 1]! : NO_RUNE);
+    let row = this.#initialRow(from > start ? runeBefore(text, from) : NO_RUNE);
     const classOfByte = this.#classOfByte;
     let table = this.#table;
     let trailLength = 0;
@@ -111,6 +122,8 @@ export class Dfa {
       for (; at < end; at++) {
         cell = row + classOfByte[bytes[at]!]!;
         const entry = table[cell]!;
+        // While the state stays the same, the CPU need not wait for one lookup before it starts the next.
+        if (entry === row << FLAG_BITS) continue;
         if (entry & FLAGS) break;
         row = entry >> FLAG_BITS;
       }
@@ -130,6 +143,12 @@ export class Dfa {
         table = this.#table;
       }
       const entry = table[cell]!;
+      if (entry & FORKS) {
+        const { lookaround, rowIfTrue, rowIfFalse } = this.#forks[this.#stepOfCell[cell]!]!;
+        meter.spend(lookaround.steps);
+        row = this.#nfa.holdsAt(lookaround, text, at) ? rowIfTrue : rowIfFalse;
+        continue;
+      }
       if (entry & ENDS_MATCH) {
         if (isAnyMatch) return "match";
         outcome = "match";
@@ -137,7 +156,13 @@ export class Dfa {
         this.#match.end = at;
         this.#match.trailLength = trailLength;
       }
-      if (entry & IS_DEAD) return outcome;
+      if (entry & IS_DEAD) {
+        at = outcome === "none" && this.#nfa.isLineAnchored ? nextLineStart(text, at) : -1;
+        if (at === -1) return outcome;
+        row = this.#initialRow(LF);
+        table = this.#table;
+        continue;
+      }
       if (entry & IS_RECORDED) {
         if (entry & RESTARTS) trailLength = 0;
         if (trailLength === this.#trail.length) this.#trail = grown(this.#trail, 2 * trailLength, 0);
@@ -169,6 +194,7 @@ export class Dfa {
   }
 
   #initialRow(before: number): number {
+    if (before >= 0x80) return this.#rowOf(this.#nfa.initial(before));
     if (this.#initialRows[before + 1] === UNBUILT)
       this.#initialRows[before + 1] = this.#rowOf(this.#nfa.initial(before));
     return this.#initialRows[before + 1]!;
@@ -187,8 +213,20 @@ export class Dfa {
   #build(row: number, column: number, meter: Meter): void {
     meter.spend(this.#nfa.size * STEPS_PER_INSTRUCTION);
     this.#creditBytes -= BYTES_PER_BUILD_MIN;
-    const step = this.#nfa.step(this.#states[row / this.#columns]!, this.#runes[column]!);
-    const flags = flagsOf(step, this.#captures);
+    const state = this.#states[row / this.#columns]!;
+    const { peeked = [] } = state;
+    const asked: Lookaround[] = [];
+    const step = this.#nfa.step(state, this.#runes[column]!, (one) => peeked[asked.push(one) - 1] ?? false);
+    const lookaround = asked[peeked.length];
+    if (lookaround !== undefined) {
+      const rowIfTrue = this.#rowOf({ ...state, peeked: [...peeked, true] });
+      const rowIfFalse = this.#rowOf({ ...state, peeked: [...peeked, false] });
+      this.#table[row + column] = FORKS;
+      this.#stepOfCell[row + column] = this.#forks.push({ lookaround, rowIfTrue, rowIfFalse }) - 1;
+      this.#cacheBytes += OBJECT_BYTES;
+      return;
+    }
+    const flags = flagsOf(step, this.#nfa, this.#captures);
     const nextRow = flags & IS_DEAD ? 0 : this.#rowOf(step.next);
     this.#table[row + column] = (nextRow << FLAG_BITS) | flags;
     if ((flags & (ENDS_MATCH | IS_RECORDED)) === 0) return;
@@ -197,8 +235,8 @@ export class Dfa {
     this.#cacheBytes += OBJECT_BYTES * (2 + transitions.length);
   }
 
-  #rowOf(state: NfaState): number {
-    const key = `${state.before} ${state.isSearching} ${state.threads}`;
+  #rowOf(state: DfaState): number {
+    const key = `${state.before} ${state.isSearching} ${state.threads} ${state.peeked ?? ""}`;
     let row = this.#rows.get(key);
     if (row !== undefined) return row;
     row = (this.#states.push(state) - 1) * this.#columns;
@@ -225,6 +263,7 @@ export class Dfa {
     this.#table = new Int32Array(0);
     this.#stepOfCell = new Int32Array(0);
     this.#steps = [];
+    this.#forks = [];
     this.#states = [];
     this.#rows = new Map();
     this.#initialRows.fill(UNBUILT);
@@ -233,13 +272,20 @@ export class Dfa {
   }
 }
 
-function flagsOf({ next, transitions, match }: NfaStep, captures: boolean): number {
+function flagsOf({ next, transitions, match }: NfaStep, { isLineAnchored }: Nfa, captures: boolean): number {
   const ending = match === undefined ? 0 : ENDS_MATCH;
-  if (next.threads.length === 0) return next.isSearching ? ending : ending | IS_DEAD;
+  if (next.threads.length === 0) return next.isSearching && !isLineAnchored ? ending : ending | IS_DEAD;
   if (!captures || transitions.every(({ thread, slots }, index) => thread === index && slots.length === 0))
     return ending;
   const restarts = match === undefined && transitions.every(({ thread }) => thread === NEW_THREAD);
   return ending | IS_RECORDED | (restarts ? RESTARTS : 0);
+}
+
+/** The index after the first line feed from `at` on, or -1. */
+function nextLineStart({ bytes, end }: ByteRange, at: number): number {
+  // indexOf() takes no end, but in most buffers a line feed follows the text.
+  const lineFeed = (bytes[end] === LF ? bytes : bytes.subarray(0, end)).indexOf(LF, at);
+  return lineFeed === -1 || lineFeed === end ? -1 : lineFeed + 1;
 }
 
 function grown(array: Int32Array, length: number, filler: number): Int32Array<ArrayBuffer> {

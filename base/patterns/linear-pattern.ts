@@ -1,9 +1,11 @@
 import type { RE2JS } from "re2js";
 import { CodedError } from "../errors.ts";
-import { type ByteRange, Dfa, type Meter } from "./dfa.ts";
-import { Nfa, NO_RUNE } from "./nfa.ts";
+import { Dfa, type Meter } from "./dfa.ts";
+import { type ByteRange, NO_RUNE, runeAfter, widthAfter } from "./instructions.ts";
+import { compileExtensions, type Extensions, type MarkedPattern, markExtensions } from "./lookaround.ts";
+import { Nfa, type Peek } from "./nfa.ts";
 import { re2 } from "./re2.ts";
-import { describeSyntaxError } from "./syntax-error.ts";
+import { describeSyntaxError, failureOf } from "./syntax-error.ts";
 
 export type { ByteRange, Meter };
 
@@ -18,6 +20,8 @@ const CACHE_SIZE_MAX = 256;
 export interface PatternLimits {
   readonly characters: number;
   readonly steps: number;
+  /** Allows lookaround of a limited length, and a leading `(?u)` for Unicode word boundaries. */
+  readonly allowsExtensions?: boolean;
 }
 
 const DEFAULT_LIMITS: PatternLimits = { characters: PATTERN_CHARACTERS_MAX, steps: PATTERN_STEPS_MAX };
@@ -34,10 +38,11 @@ class PatternError extends CodedError<"EBADPATTERN"> {
 }
 
 /**
- * A regular expression in RE2 syntax: linear time, no backreferences, no lookaround. It matches UTF-8 bytes directly.
+ * A regular expression in RE2 syntax: linear time, no backreferences. It matches UTF-8 bytes directly.
  * An invalid byte counts as one character, which only `.` and negated classes match.
  *
- * re2js compiles it, and a {@link Dfa} runs it. If the DFA has too many states for an input, re2js runs it instead.
+ * re2js compiles it, and a {@link Dfa} runs it. If the DFA has too many states for an input, re2js runs it instead,
+ * or the {@link Nfa} if it has extensions that re2js lacks.
  */
 export class LinearPattern {
   /** The size of the compiled program. A search costs at most this many steps per byte. */
@@ -45,6 +50,7 @@ export class LinearPattern {
   /** The named groups, in the order of the pattern. */
   readonly names: readonly string[];
   readonly #engine: RE2JS;
+  readonly #extensions: Extensions | undefined;
   readonly #groups: readonly number[];
   readonly #bounds: Int32Array;
   #nfa: Nfa | undefined;
@@ -52,13 +58,15 @@ export class LinearPattern {
   #capturing: Dfa | undefined;
 
   /** Use {@link compilePattern}. */
-  constructor(engine: RE2JS) {
+  constructor(engine: RE2JS, extensions?: Extensions) {
     const groups = Object.entries(engine.namedGroups()).sort(([, a], [, b]) => a - b);
-    this.steps = engine.programSize();
+    const lookarounds = [...(extensions?.lookarounds.values() ?? [])];
+    this.steps = lookarounds.reduce((sum, { steps }) => sum + steps, engine.programSize());
     this.names = groups.map(([name]) => name);
     this.#groups = groups.map(([, group]) => group);
     this.#bounds = new Int32Array(2 + 2 * groups.length);
     this.#engine = engine;
+    this.#extensions = extensions;
   }
 
   /** Whether there is a match anywhere in the text. */
@@ -66,6 +74,7 @@ export class LinearPattern {
     this.#testing ??= new Dfa(this.#program, { captures: false });
     const outcome = this.#testing.search(text, text.start, true, meter);
     if (outcome !== "unknown") return outcome === "match";
+    if (this.#extensions !== undefined) return this.#findSlowly(text, text.start, meter) !== undefined;
     meter.spend((text.end - text.start) * this.steps);
     return this.#engine.test(text.bytes.subarray(text.start, text.end));
   }
@@ -102,9 +111,11 @@ export class LinearPattern {
   ): { readonly characters: number; readonly group: string | undefined } {
     let state = this.#program.initial(NO_RUNE);
     let furthest = { pc: 0, characters: 0 };
-    for (const [index, character] of [...text].entries()) {
+    const range = rangeOf(text);
+    for (let index = 0, at = 0; at < range.end; index++, at += widthAfter(range, at)) {
       meter.spend(this.steps * UNCACHED_STEP_COST);
-      state = this.#program.step(state, character.codePointAt(0) ?? 0).next;
+      const peek: Peek = (lookaround) => this.#program.holdsAt(lookaround, range, at);
+      state = this.#program.step(state, runeAfter(range, at), peek).next;
       // re2js numbers the instructions in the order of the pattern.
       const pc = Math.max(...state.threads);
       if (pc > furthest.pc || (pc === furthest.pc && index === furthest.characters))
@@ -117,12 +128,15 @@ export class LinearPattern {
   }
 
   get #program(): Nfa {
-    this.#nfa ??= new Nfa(this.#engine, this.#groups);
+    this.#nfa ??= new Nfa(this.#engine, this.#groups, this.#extensions);
     return this.#nfa;
   }
 
-  #findSlowly({ bytes, start, end }: ByteRange, from: number, meter: Meter): Int32Array | undefined {
+  #findSlowly(text: ByteRange, from: number, meter: Meter): Int32Array | undefined {
+    const { bytes, start, end } = text;
     meter.spend((end - from) * this.steps);
+    if (this.#extensions !== undefined)
+      return this.#program.search(text, from, this.#bounds) ? this.#bounds : undefined;
     const matcher = this.#engine.matcher(bytes.subarray(start, end));
     if (!matcher.find(from - start)) return undefined;
     const bounds = [0, ...this.#groups].flatMap((group) => [matcher.start(group), matcher.end(group)]);
@@ -153,8 +167,9 @@ export function compilePattern(text: string, limits = DEFAULT_LIMITS): LinearPat
   if (text.length > limits.characters) {
     throw new PatternError(`it has ${text.length} characters, expected ${limits.characters} or less`);
   }
-  const key = `${limits.steps} ${text}`;
-  const pattern = cache.get(key) ?? compile(text, limits);
+  const marked = limits.allowsExtensions ? markExtensions(text) : undefined;
+  const key = `${limits.steps} ${marked !== undefined} ${text}`;
+  const pattern = cache.get(key) ?? compile(text, marked, limits);
   if (!cache.has(key)) addToCache(key, pattern);
   if (pattern instanceof PatternError) throw pattern;
   return pattern;
@@ -168,18 +183,26 @@ function addToCache(key: string, pattern: LinearPattern | PatternError): void {
   cache.set(key, pattern);
 }
 
-function compile(text: string, limits: PatternLimits): LinearPattern | PatternError {
+function compile(
+  text: string,
+  marked: MarkedPattern | undefined,
+  limits: PatternLimits,
+): LinearPattern | PatternError {
   let engine: RE2JS;
   try {
-    engine = re2().RE2JS.compile(text);
+    engine = re2().RE2JS.compile(marked?.source ?? text);
   } catch (error) {
     if (!(error instanceof re2().RE2JSException)) throw error;
-    return new PatternError(describeSyntaxError(text, error), error);
+    const written = marked?.aligned ?? text;
+    return new PatternError(describeSyntaxError(written, (marked && failureOf(written)) ?? error), error);
   }
-  const steps = engine.programSize();
+  const extensions = marked && compileExtensions(engine, marked);
+  if (typeof extensions === "string") return new PatternError(extensions);
+  const pattern = new LinearPattern(engine, extensions);
+  const { steps } = pattern;
   return steps > limits.steps
     ? new PatternError(`it compiles to ${steps} steps, expected ${limits.steps} or less`)
-    : new LinearPattern(engine);
+    : pattern;
 }
 
 /** A pattern with named capture groups. */

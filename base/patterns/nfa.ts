@@ -1,41 +1,35 @@
 import type { RE2JS } from "re2js";
-import { invariant } from "../invariant.ts";
+import {
+  ALL_CONDITIONS,
+  ALT,
+  ALT_MATCH,
+  BEGIN_LINE,
+  BEGIN_TEXT,
+  type ByteRange,
+  CAPTURE,
+  conditionsAt,
+  consumes,
+  EMPTY_WIDTH,
+  END_LINE,
+  FAIL,
+  type Instruction,
+  isAsciiWord,
+  LF,
+  MATCH,
+  NO_RUNE,
+  NO_WORD_BOUNDARY,
+  NOP,
+  RUNE,
+  runeAfter,
+  runeBefore,
+  WORD_BOUNDARY,
+  type WordTest,
+  widthAfter,
+} from "./instructions.ts";
+import { type Extensions, holdsAt, holdsBeside, type Lookaround } from "./lookaround.ts";
 
-/** An instruction of a compiled pattern, as in Go's `regexp/syntax`. */
-interface Instruction {
-  readonly op: number;
-  readonly out: number;
-  readonly arg: number;
-  readonly runes: ArrayLike<number>;
-  matchRune(rune: number): boolean;
-}
-
-const ALT = 1;
-const ALT_MATCH = 2;
-const CAPTURE = 3;
-const EMPTY_WIDTH = 4;
-const FAIL = 5;
-const MATCH = 6;
-const NOP = 7;
-const RUNE = 8;
-const RUNE1 = 9;
-const RUNE_ANY = 10;
-const RUNE_ANY_NOT_NL = 11;
-
-// The conditions of an EMPTY_WIDTH instruction.
-const BEGIN_LINE = 1;
-const END_LINE = 2;
-const BEGIN_TEXT = 4;
-const END_TEXT = 8;
-const WORD_BOUNDARY = 16;
-const NO_WORD_BOUNDARY = 32;
-const ALL_CONDITIONS = 63;
-
-const LF = 0x0a;
 const SPACE = 0x20;
 const LETTER = 0x61;
-/** The rune before the start of the text, and after its end. */
-export const NO_RUNE = -1;
 /** The `thread` of a transition that starts a new match. */
 export const NEW_THREAD = -1;
 
@@ -65,6 +59,9 @@ export interface NfaStep {
   readonly match: Transition | undefined;
 }
 
+/** Tells whether an assertion holds at the current position, if the two adjacent runes don't decide that. */
+export type Peek = (lookaround: Lookaround) => boolean;
+
 /**
  * Steps through a program that re2js has compiled, with the leftmost-first semantics of the Pike VM. See Russ Cox,
  * "Regular Expression Matching: the Virtual Machine Approach".
@@ -72,6 +69,8 @@ export interface NfaStep {
 export class Nfa {
   /** The number of instructions. A step visits each at most once. */
   readonly size: number;
+  /** A match can start only at the start of a line, but not only at the start of the text. */
+  readonly isLineAnchored: boolean;
   readonly #instructions: readonly Instruction[];
   readonly #start: number;
   /** Maps the argument of a CAPTURE instruction to its slot. */
@@ -80,9 +79,14 @@ export class Nfa {
   readonly #runeSets: readonly Instruction[];
   readonly #usedConditions: number;
   readonly #isAnchored: boolean;
+  readonly #isWord: WordTest;
+  readonly #lookarounds: ReadonlyMap<number, Lookaround>;
+  readonly #lookbehinds: readonly Lookaround[];
+  /** One rune for each set of runes that the assertions can't tell apart. */
+  readonly #contexts = new Map<string, number>();
 
   /** `groups` are the numbers of the capture groups to track. */
-  constructor(engine: RE2JS, groups: readonly number[]) {
+  constructor(engine: RE2JS, groups: readonly number[], extensions?: Extensions) {
     const { inst, start }: { inst: readonly Instruction[]; start: number } = engine.re2().prog;
     this.size = inst.length;
     this.#instructions = inst;
@@ -92,7 +96,13 @@ export class Nfa {
     const byRunes = new Map(consuming.map((one) => [`${one.op} ${one.arg} ${Array.from(one.runes)}`, one]));
     this.#runeSets = [...byRunes.values()];
     this.#usedConditions = inst.reduce((all, { op, arg }) => (op === EMPTY_WIDTH ? all | arg : all), 0);
-    this.#isAnchored = this.#closure([], true, ALL_CONDITIONS & ~BEGIN_TEXT).length === 0;
+    this.#isWord = extensions?.isWord ?? isAsciiWord;
+    this.#lookarounds = extensions?.lookarounds ?? new Map();
+    this.#lookbehinds = [...this.#lookarounds.values()].filter(({ isBehind }) => isBehind);
+    const needs = (conditions: number) =>
+      this.#closure([], true, ALL_CONDITIONS & ~conditions, () => true).length === 0;
+    this.#isAnchored = needs(BEGIN_TEXT);
+    this.isLineAnchored = !this.#isAnchored && needs(BEGIN_TEXT | BEGIN_LINE);
   }
 
   /** The state at the start of a search. */
@@ -100,12 +110,18 @@ export class Nfa {
     return { threads: [], before: this.context(before), isSearching: true };
   }
 
-  /** Reduces a rune to what `^` and `\b` can see of it, so that equivalent states are equal. */
+  /** Reduces a rune to what `^`, `\b` and lookbehind can see of it, so that equivalent states are equal. */
   context(rune: number): number {
-    const used = this.#usedConditions;
-    if (rune === NO_RUNE) return used & (BEGIN_TEXT | BEGIN_LINE) ? NO_RUNE : SPACE;
-    if (rune === LF) return used & (BEGIN_LINE | END_LINE) ? LF : SPACE;
-    return used & (WORD_BOUNDARY | NO_WORD_BOUNDARY) && isWord(rune) ? LETTER : SPACE;
+    const plain = this.#plainContext(rune);
+    if (this.#lookbehinds.length === 0) return plain;
+    const key = `${plain} ${this.#lookbehinds.map((one) => holdsBeside(one, rune))}`;
+    const context = this.#contexts.get(key) ?? rune;
+    this.#contexts.set(key, context);
+    return context;
+  }
+
+  holdsAt(lookaround: Lookaround, text: ByteRange, at: number): boolean {
+    return holdsAt(lookaround, text, at, this.#isWord);
   }
 
   /** Runes with the same signature lead to the same step from every state. */
@@ -113,10 +129,12 @@ export class Nfa {
     return `${this.context(rune)} ${this.#runeSets.map((one) => (consumes(one, rune) ? 1 : 0)).join("")}`;
   }
 
-  step({ threads, before, isSearching }: NfaState, rune: number): NfaStep {
+  step({ threads, before, isSearching }: NfaState, rune: number, peek: Peek): NfaStep {
     const next = new Map<number, Transition>();
     let match: Transition | undefined;
-    for (const [instruction, transition] of this.#closure(threads, isSearching, conditionsAt(before, rune))) {
+    const conditions = conditionsAt(before, rune, this.#isWord);
+    const holds: Peek = (one) => holdsBeside(one, one.isBehind ? before : rune) ?? peek(one);
+    for (const [instruction, transition] of this.#closure(threads, isSearching, conditions, holds)) {
       if (instruction.op === MATCH) {
         // The remaining threads have a lower priority than this match.
         match = transition;
@@ -135,6 +153,62 @@ export class Nfa {
     };
   }
 
+  /**
+   * Runs a whole search without a DFA, and writes the match to `bounds` as the DFA would. It follows the same threads as
+   * {@link step}, but is several times faster, because it builds no states and allocates only to capture.
+   */
+  search(text: ByteRange, from: number, bounds: Int32Array): boolean {
+    const instructions = this.#instructions;
+    /** For each instruction, the position after the one at which a thread last reached it. */
+    const visited = new Int32Array(this.size);
+    const unset = Array.from(bounds, () => -1);
+    // The threads are a stack, with the highest priority on top.
+    let pcs: number[] = [];
+    let captures: (readonly number[])[] = [];
+    let isFound = false;
+    for (let at = from, before = runeBefore(text, from); ; at += widthAfter(text, at)) {
+      const rune = runeAfter(text, at);
+      const conditions = conditionsAt(before, rune, this.#isWord);
+      const nextPcs: number[] = [];
+      const nextCaptures: (readonly number[])[] = [];
+      if (!isFound) {
+        pcs.unshift(this.#start);
+        captures.unshift(withBound(unset, 0, at));
+      }
+      for (let own = captures.pop(); own !== undefined; own = captures.pop()) {
+        for (let pc = pcs.pop() ?? 0; visited[pc] !== at + 1; ) {
+          visited[pc] = at + 1;
+          const instruction = instructions[pc]!;
+          const { op, out, arg } = instruction;
+          const lookaround = op === CAPTURE ? this.#lookarounds.get(pc) : undefined;
+          if (lookaround !== undefined) {
+            if (holdsAt(lookaround, text, at, this.#isWord)) pc = lookaround.out;
+          } else if (op === ALT || op === ALT_MATCH) {
+            pcs.push(arg);
+            captures.push(own);
+            pc = out;
+          } else if (op === CAPTURE) {
+            const slot = this.#slots.get(arg);
+            if (slot !== undefined) own = withBound(own, 2 + slot, at);
+            pc = out;
+          } else if (op === NOP || (op === EMPTY_WIDTH && (arg & ~conditions) === 0)) pc = out;
+          else if (op === MATCH) {
+            bounds.set(withBound(own, 1, at));
+            isFound = true;
+            captures = [];
+          } else if (op >= RUNE && consumes(instruction, rune)) {
+            nextPcs.push(out);
+            nextCaptures.push(own);
+          }
+        }
+      }
+      if (rune === NO_RUNE || (nextPcs.length === 0 && (isFound || this.#isAnchored))) return isFound;
+      pcs = nextPcs.reverse();
+      captures = nextCaptures.reverse();
+      before = rune;
+    }
+  }
+
   /** The last tracked group that opens before the instruction `pc`, as an index into `groups`. */
   groupBefore(pc: number): number | undefined {
     const slots = this.#instructions
@@ -144,11 +218,19 @@ export class Nfa {
     return slot === undefined ? undefined : slot / 2;
   }
 
+  #plainContext(rune: number): number {
+    const used = this.#usedConditions;
+    if (rune === NO_RUNE) return used & (BEGIN_TEXT | BEGIN_LINE) ? NO_RUNE : SPACE;
+    if (rune === LF) return used & (BEGIN_LINE | END_LINE) ? LF : SPACE;
+    return used & (WORD_BOUNDARY | NO_WORD_BOUNDARY) && this.#isWord(rune) ? LETTER : SPACE;
+  }
+
   /** The rune and match instructions that the threads reach without consuming input, in priority order. */
   #closure(
     threads: readonly number[],
     isSearching: boolean,
     conditions: number,
+    holds: Peek,
   ): readonly (readonly [Instruction, Transition])[] {
     const reached: [Instruction, Transition][] = [];
     const visited = new Set<number>();
@@ -161,7 +243,10 @@ export class Nfa {
       visited.add(pc);
       const instruction = this.#instructions[pc]!;
       const { op, out, arg } = instruction;
-      if (op === ALT || op === ALT_MATCH) stack.push([arg, transition], [out, transition]);
+      const lookaround = op === CAPTURE ? this.#lookarounds.get(pc) : undefined;
+      if (lookaround !== undefined) {
+        if (holds(lookaround)) stack.push([lookaround.out, transition]);
+      } else if (op === ALT || op === ALT_MATCH) stack.push([arg, transition], [out, transition]);
       else if (op === CAPTURE) stack.push([out, withSlot(transition, this.#slots.get(arg))]);
       else if (op === NOP || (op === EMPTY_WIDTH && (arg & ~conditions) === 0)) stack.push([out, transition]);
       else if (op !== FAIL && op !== EMPTY_WIDTH) reached.push([instruction, transition]);
@@ -172,26 +257,12 @@ export class Nfa {
 
 const NO_SLOTS: readonly number[] = [];
 
+function withBound(bounds: readonly number[], index: number, position: number): readonly number[] {
+  const copy = bounds.slice();
+  copy[index] = position;
+  return copy;
+}
+
 function withSlot(transition: Transition, slot: number | undefined): Transition {
   return slot === undefined ? transition : { thread: transition.thread, slots: [...transition.slots, slot] };
-}
-
-function consumes(instruction: Instruction, rune: number): boolean {
-  if (rune === NO_RUNE) return false;
-  const { op } = instruction;
-  if (op === RUNE) return instruction.matchRune(rune);
-  if (op === RUNE1) return rune === instruction.runes[0];
-  invariant(op === RUNE_ANY || op === RUNE_ANY_NOT_NL, "re2js compiles only known instructions");
-  return op === RUNE_ANY || rune !== LF;
-}
-
-function conditionsAt(before: number, after: number): number {
-  const begin = before === NO_RUNE ? BEGIN_TEXT | BEGIN_LINE : before === LF ? BEGIN_LINE : 0;
-  const end = after === NO_RUNE ? END_TEXT | END_LINE : after === LF ? END_LINE : 0;
-  return begin | end | (isWord(before) === isWord(after) ? NO_WORD_BOUNDARY : WORD_BOUNDARY);
-}
-
-/** RE2's `\b` knows only ASCII words. */
-function isWord(rune: number): boolean {
-  return rune > 0 && rune < 0x80 && /\w/.test(String.fromCharCode(rune));
 }

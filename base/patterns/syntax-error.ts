@@ -80,7 +80,7 @@ function classEnd(text: string, open: number): number {
   return end.test(text) ? end.lastIndex - 1 : -1;
 }
 
-function failureOf(text: string): RE2JSSyntaxException | undefined {
+export function failureOf(text: string): RE2JSSyntaxException | undefined {
   try {
     re2().RE2JS.compile(text);
     return undefined;
