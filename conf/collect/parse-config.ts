@@ -22,6 +22,7 @@ import {
 import { fieldWarnings } from "./field-rules.ts";
 import type { EntryFinding } from "./inputs/input-schema.ts";
 import { MESSAGE_SOURCES } from "./inputs/kinds.ts";
+import { grokWarnings } from "./parse/grok-warnings.ts";
 import { parseEntry } from "./parse-entry.ts";
 import type { Variables } from "./variables.ts";
 import { ruleWarnings } from "./warnings.ts";
@@ -193,6 +194,7 @@ function entryWarnings(entry: Entry): EntryFinding {
       ...(schemaOf(kindOf(entry)).warnings?.(entry) ?? []),
       ...ruleWarnings(entry),
       ...fieldWarnings(entry),
+      ...grokWarnings(entry),
     ],
   };
 }

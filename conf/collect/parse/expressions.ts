@@ -1,29 +1,41 @@
 import { compilePattern, type PatternLimits, patternProblem } from "../../../base/patterns/linear-pattern.ts";
 import { nearestHint } from "../../schema/suggestions.ts";
 import { GROK_PATTERNS } from "./grok-patterns.ts";
+import { translateRuby } from "./ruby-syntax.ts";
 
 export const FIELD_TYPES = ["string", "integer", "float", "boolean"] as const;
 export type FieldType = (typeof FIELD_TYPES)[number];
+/** A `leading` type takes the number that a text starts with, as Ruby's `to_i` and `to_f` do for Logstash. */
+export type Conversion = FieldType | "leading integer" | "leading float";
 
 /** An expression describes a whole line, so it may be larger than other patterns. */
-export const EXPRESSION_LIMITS: PatternLimits = { characters: 32 * 1024, steps: 5000 };
+export const REGEX_LIMITS: PatternLimits = { characters: 32 * 1024, steps: 12_500 };
+/** Admits every valid {@link Expression}. Grok's are longer, because they are expanded and translated. */
+export const EXPRESSION_LIMITS: PatternLimits = {
+  ...REGEX_LIMITS,
+  characters: 256 * 1024,
+  allowsExtensions: true,
+};
 
 interface Field {
   readonly name: string;
-  readonly type: FieldType | undefined;
+  readonly type: Conversion | undefined;
 }
 
 /** A regular expression, and the field that each of its named groups fills. */
 export interface Expression {
   readonly pattern: string;
   readonly fields: readonly Field[];
+  /** How a grok expression can give another result than in Logstash. */
+  readonly differences?: readonly string[];
 }
 
 export type Compiled = Expression | { readonly problem: string };
 
-const GROK_TYPES = new Map<string, FieldType>([
+const GROK_TYPES = new Map<string, Conversion>([
   ...FIELD_TYPES.map((type) => [type, type] as const),
-  ["int", "integer"],
+  ["int", "leading integer"],
+  ["float", "leading float"],
   ["long", "integer"],
   ["double", "float"],
 ]);
@@ -34,9 +46,9 @@ const GROK_TOKEN =
 class GrokError extends Error {}
 
 export function regexExpression(pattern: string): Compiled {
-  const problem = patternProblem(pattern, EXPRESSION_LIMITS);
+  const problem = patternProblem(pattern, REGEX_LIMITS);
   if (problem !== undefined) return { problem };
-  const { names } = compilePattern(pattern, EXPRESSION_LIMITS);
+  const { names } = compilePattern(pattern, REGEX_LIMITS);
   return { pattern, fields: names.map((name) => ({ name, type: undefined })) };
 }
 
@@ -67,14 +79,15 @@ export function grokExpression(grok: string, definitions: Readonly<Record<string
     );
   };
   try {
-    // In Logstash's Ruby syntax, (?m) also lets a dot match a newline.
-    const pattern = expand(grok.replace(/^\(\?m\)/, "(?ms)"), []);
+    const fieldOf = (group: string) => fields[Number(group.slice(1))]?.name ?? group;
+    const { pattern, differences } = translateRuby(expand(grok, []), fieldOf);
     const problem = patternProblem(pattern, EXPRESSION_LIMITS);
-    if (problem === undefined) return { pattern, fields };
+    if (problem === undefined) return { pattern, fields, differences };
     // Positions in the expansion mean nothing to the user, so prefer an error in the text as written.
-    const written = grok.replace(GROK_TOKEN, (token) =>
-      "x".repeat(token.length).replace(/^x/, token[0] === "(" ? "(" : "x"),
-    );
+    const written = grok
+      .replace(GROK_TOKEN, (token) => "x".repeat(token.length).replace(/^x/, token[0] === "(" ? "(" : "x"))
+      .replaceAll("(?>", "(?:")
+      .replace(/(?<=[*+?}])[*+]/g, "x");
     return { problem: patternProblem(written, EXPRESSION_LIMITS) ?? `after expansion, ${problem}` };
   } catch (error) {
     if (error instanceof GrokError) return { problem: error.message };
@@ -87,7 +100,7 @@ function dottedName(name: string): string {
   return name.replace(/^\[(.*)\]$/, "$1").replaceAll("][", ".");
 }
 
-function typeNamed(name: string | undefined): FieldType | undefined {
+function typeNamed(name: string | undefined): Conversion | undefined {
   if (name === undefined || GROK_TYPES.has(name)) return GROK_TYPES.get(name ?? "");
   throw new GrokError(`the type "${name}" is unknown${nearestHint(name, [...GROK_TYPES.keys()])}`);
 }

@@ -1,4 +1,4 @@
-import type { FieldType } from "../../../conf/collect/parse/expressions.ts";
+import type { Conversion } from "../../../conf/collect/parse/expressions.ts";
 
 /** The approximate memory limit for one parser's shapes. Beyond it they are dropped, and built again on demand. */
 const CACHE_BYTES_MAX = 1024 * 1024;
@@ -13,14 +13,14 @@ const NO_KEY = Buffer.alloc(0);
 export interface FieldNaming {
   /** Decodes a key as it is written in the line or the config. */
   pathOf(key: Buffer): readonly string[];
-  typeOf(name: string): FieldType | undefined;
+  typeOf(name: string): Conversion | undefined;
   /** Whether a nested object must be split into its members. Otherwise it is one field. */
   isOpened?(name: string): boolean;
 }
 
 interface TypedField {
   readonly field: Shape;
-  readonly type: FieldType;
+  readonly type: Conversion;
 }
 
 /**
@@ -37,7 +37,7 @@ export class Shape {
   readonly name: string;
   readonly isOpened: boolean;
   readonly parent: Shape | undefined;
-  readonly type: FieldType | undefined;
+  readonly type: Conversion | undefined;
   /** As it is written in the line or the config. */
   readonly key: Buffer;
   readonly #tree: ShapeTree;

@@ -8,14 +8,15 @@ import { escapeRegex } from "../target/wildcards.ts";
 import { AlwaysFails, isAbsent } from "./failures.ts";
 import { pathOf } from "./values.ts";
 
+/** Not `:int` and `:float`, which ignore the text after a number. */
 const DISSECT_TYPES: Readonly<Record<string, string>> = {
   "": "",
   string: "",
   ip: "",
-  integer: ":int",
-  long: ":int",
-  float: ":float",
-  double: ":float",
+  integer: ":long",
+  long: ":long",
+  float: ":double",
+  double: ":double",
   boolean: ":boolean",
 };
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { EXPRESSION_LIMITS, type FieldType } from "../../../../conf/collect/parse/expressions.ts";
+import { type FieldType, REGEX_LIMITS } from "../../../../conf/collect/parse/expressions.ts";
 import type { Parse } from "../../../../conf/collect/parse/parse-field.ts";
 import { countOf } from "../report.ts";
 import { commaList, Scope, Unsupported } from "../source/options.ts";
@@ -311,7 +311,7 @@ function parserPattern(
   parser: Scope,
   { isMultiline, isFirstLine }: Record<"isMultiline" | "isFirstLine", boolean>,
 ): string {
-  let pattern = convertRegex(parser.required("regex"), { keepsNames: true, limits: EXPRESSION_LIMITS });
+  let pattern = convertRegex(parser.required("regex"), { keepsNames: true, limits: REGEX_LIMITS });
   reportUnicode(parser.required("regex"), parser.at("regex"));
   if (isFirstLine) {
     const joined = pattern.replace(/(\(\?P<\w+>(?:\\.|[^()|\\])*)\.([*+])\)\$?$/, "$1(?s:.$2))$");

@@ -21,7 +21,7 @@ for (const [fields, expected] of [
   [{ parse: { pattern: "%{IP:a}" } }, /use "grok" instead/],
   [{ parse: { grok: "%{TIMESTAMP_ISO:a}" } }, /did you mean "TIMESTAMP_ISO8601"/],
   [{ parse: { grok: "%{INT:a:itn}" } }, /the type "itn" is unknown/],
-  [{ parse: { grok: "%{IP:a} (?!x)" } }, /at character 9/],
+  [{ parse: { grok: "%{IP:a} (?!x+)" } }, /at character 9/],
   [{ parse: { grok: "%{A:a}", definitions: { A: "%{B}", B: "%{A}" } } }, /refers to itself/],
   [{ parse: { grok: "%{P29:a}", definitions: bomb } }, /expands to more than/],
   [{ parse: { columns: ["a"], delimiter: "\\t" } }, /a tab/],
