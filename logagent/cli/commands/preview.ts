@@ -7,6 +7,7 @@ import { counted } from "../../../base/text/format.ts";
 import { type Entry, kindOf, schemaOf } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
+import { grokWarnings } from "../../../conf/collect/parse/grok-warnings.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
@@ -159,6 +160,7 @@ async function previewedEntry(path: string, flags: PreviewFlags, variables: Vari
   if (parsed.kind === "invalid") throw refused(parsed.issues[0]?.sentence);
   const { entry, refusal } = interpolateEntry(parsed.value, variables);
   if (refusal !== undefined) throw refused(refusal);
+  for (const warning of grokWarnings(entry)) printNote(`warning: ${warning}`);
   // Only --explain shows the topic.
   return flags.explain && entry.pathPattern === undefined && typeof extra.topic === "string"
     ? { ...entry, topic: extra.topic }

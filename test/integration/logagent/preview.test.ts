@@ -165,6 +165,13 @@ suite("logagent preview", () => {
     assert.equal(code, 0, stderr);
   });
 
+  test("warns about a grok expression that can give another result than in Logstash", async () => {
+    const entry = JSON.stringify({ parse: { grok: "(?>o)%{NOTSPACE:rest}" } });
+    const { code, stderr } = await preview(["a.log", "--entry", entry]);
+    assert.match(stderr, /^warning: field "parse.grok" has an atomic group/m);
+    assert.equal(code, 0, stderr);
+  });
+
   test("fails with a clear message when there is nothing to read", async () => {
     const { code, stderr } = await preview([`${folder}/none*.log`]);
     assert.equal(code, 1);
