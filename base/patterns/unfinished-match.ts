@@ -1,6 +1,6 @@
-import { codePointAt, REPLACEMENT_CHARACTER, utf8Length } from "../text/utf8.ts";
-import type { ByteRange, Meter } from "./dfa.ts";
-import { NEW_THREAD, type Nfa, type NfaState, type NfaStep, NO_RUNE } from "./nfa.ts";
+import type { Meter } from "./dfa.ts";
+import { type ByteRange, NO_RUNE, runeAfter, widthAfter } from "./instructions.ts";
+import { NEW_THREAD, type Nfa, type NfaState, type NfaStep } from "./nfa.ts";
 
 /** Limit on the steps that one scan caches. */
 const CACHED_STEPS_MAX = 4096;
@@ -15,7 +15,8 @@ interface Node {
 
 /**
  * The start of the first match that more text could complete or extend, in a search for successive matches. A match
- * that ends with the text counts too, because the next character could change what `\b` or `$` see.
+ * that ends with the text counts too, because the next character could change what `\b` or `$` see. The pattern must
+ * have no lookaround.
  */
 export function unfinishedStart(nfa: Nfa, text: ByteRange, meter: Meter): number | undefined {
   const { bytes, end } = text;
@@ -32,13 +33,11 @@ export function unfinishedStart(nfa: Nfa, text: ByteRange, meter: Meter): number
   let starts: readonly number[] = [];
   let matchEnd: number | undefined;
   for (let at = text.start; at < end; ) {
-    const width = bytes[at]! < 0x80 ? 1 : Math.max(1, utf8Length(bytes, at, end));
-    const rune =
-      bytes[at]! < 0x80 ? bytes[at]! : width === 1 ? REPLACEMENT_CHARACTER : codePointAt(bytes, at, width);
+    const [rune, width] = [runeAfter(text, at), widthAfter(text, at)];
     let known = node.steps.get(rune);
     meter.spend(known === undefined ? nfa.size * UNCACHED_STEP_COST : UNCACHED_STEP_COST + starts.length);
     if (known === undefined) {
-      const step = nfa.step(node.state, rune);
+      const step = nfa.step(node.state, rune, () => true);
       known = { step, next: nodeOf(step.next) };
       if (cachedSteps++ < CACHED_STEPS_MAX) node.steps.set(rune, known);
     }
