@@ -6,7 +6,7 @@ import { compileExtensions, type Extensions, type MarkedPattern, markExtensions 
 import { Nfa, type Peek } from "./nfa.ts";
 import { re2 } from "./re2.ts";
 import { describeSyntaxError, failureOf } from "./syntax-error.ts";
-import { unfinishedStart } from "./unfinished-match.ts";
+import { UnfinishedMatches } from "./unfinished-match.ts";
 
 export type { ByteRange, Meter };
 
@@ -57,6 +57,7 @@ export class LinearPattern {
   #nfa: Nfa | undefined;
   #testing: Dfa | undefined;
   #capturing: Dfa | undefined;
+  #unfinished: UnfinishedMatches | undefined;
 
   /** Use {@link compilePattern}. */
   constructor(engine: RE2JS, extensions?: Extensions) {
@@ -130,7 +131,8 @@ export class LinearPattern {
 
   /** The start of the first match that more text could complete or extend, if any. */
   unfinishedStart(text: ByteRange, meter = UNMETERED): number | undefined {
-    return unfinishedStart(this.#program, text, meter);
+    this.#unfinished ??= new UnfinishedMatches(this.#program);
+    return this.#unfinished.firstStart(text, meter);
   }
 
   get #program(): Nfa {

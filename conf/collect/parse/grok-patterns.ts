@@ -86,7 +86,7 @@ export const GROK_PATTERNS: Readonly<Record<string, string>> = {
   URI: "%{URIPROTO}://(?:%{USER}(?::[^@]*)?@)?%{URIHOST}?%{URIPATHPARAM}?",
 
   YEAR: raw`\d\d(?:\d\d)?`,
-  MONTH: raw`\b(?:${capitalized(MONTHS)})\b`,
+  MONTH: raw`\b(?:${capitalized(MONTHS)}|${MONTHS.toUpperCase().replaceAll(" ", "|")})\b`,
   MONTHNUM: "0?[1-9]|1[0-2]",
   MONTHNUM2: "1[0-2]|0[1-9]",
   MONTHDAY: raw`3[01]|[12]\d|0?[1-9]`,
@@ -95,7 +95,8 @@ export const GROK_PATTERNS: Readonly<Record<string, string>> = {
   MINUTE: raw`[0-5]\d`,
   SECOND: raw`(?:[0-5]?\d|60)(?:[:.,]\d+)?`,
   TIME: raw`${CLOCK}(?!\d)`,
-  TZ: "UTC|[ACEMP][DS]T",
+  // Logstash knows only the first two alternatives.
+  TZ: "UTC|[ACEMP][DS]T|GMT|MSK|[CEW]ES?T|[BHIJK]ST|(?:A[CEKW]|NZ)[DS]T|(?:AR|BR|[CEW]A|HK|IC|SG)T|SAST|WIB",
   ISO8601_SECOND: "%{SECOND}",
   ISO8601_TIMEZONE: "Z|[+-]%{HOUR}:?%{MINUTE}",
   TIMESTAMP_ISO8601:

@@ -111,7 +111,11 @@ export class MessageRules<Input extends Message> {
     record.moveTo(text, pipeline.isJson || this.#entry.parse !== undefined ? headerBytes : 0);
     record.offset = message.offset;
     record.message = { time, attributes };
-    if (skippedBytes > 0 || !this.#fits(message, record)) {
+    const isFragment =
+      skippedBytes > 0 || this.#valueOf(message, record, text).length > this.#entry.maxLineBytes;
+    const removedBytes = isFragment ? this.#bytesToTruncate(text, record) : 0;
+    record.end -= removedBytes;
+    if (isFragment) {
       record.isTruncated = skippedBytes > 0 || this.#entry.longLines === "truncate";
       if (this.#entry.longLines !== "truncate") record.part = { part: 1, isLast: false, of: "line" };
     }
@@ -121,14 +125,14 @@ export class MessageRules<Input extends Message> {
     const masked = pipeline.redactor && this.#redact(pipeline.redactor, message, record, headerBytes);
     pipeline.route(record);
 
-    const value = this.#valueOf(message, record, masked ?? text);
+    const value = this.#valueOf(message, record, masked ?? text.subarray(0, text.length - removedBytes));
     // Replacements can make a message much longer.
     if (value.length > message.bytes.length) this.#budget.spend(this.#cost(value.length));
     // A part of a parsed message would expose the fields that the entry removes.
     const isWhole = pipeline.omitsText(record) || (pipeline.isJson && record.fields !== undefined);
     const { pieces, truncatedBytes } = isWhole
       ? { pieces: [value], truncatedBytes: 0 }
-      : piecesOf(value, skippedBytes, this.#entry);
+      : piecesOf(value, skippedBytes + removedBytes, this.#entry);
     const partAt = (index: number) =>
       pieces.length === 1
         ? undefined
@@ -192,19 +196,13 @@ export class MessageRules<Input extends Message> {
     );
   }
 
-  /** Whether the message needs only one record, if necessary after rules have removed some of its text. */
-  #fits(message: Input, record: LogRecord): boolean {
-    const { maxLineBytes } = this.#entry;
-    if (this.#valueOf(message, record, record.bytes).length <= maxLineBytes) return true;
-    const { redactor, inspectsFields } = this.#pipeline;
-    if (redactor === undefined || !inspectsFields) return false;
-    const trial = new LogRecord(record.origin);
-    trial.moveTo(record.bytes, record.start);
-    const masked = redactor.redactMessage(trial, new Span(record.bytes), {
-      headerBytes: record.start,
-      isTruncated: false,
-    });
-    return masked !== undefined && this.#valueOf(message, trial, masked.message).length <= maxLineBytes;
+  /** How many bytes at the end of `text` truncation removes. This precedes redaction, so that no mask brings them back. */
+  #bytesToTruncate(text: Buffer, record: LogRecord): number {
+    const { longLines, maxLineBytes } = this.#entry;
+    if (longLines !== "truncate" || this.#pipeline.redactor === undefined) return 0;
+    const start = this.#pipeline.isJson ? record.start : 0;
+    const end = UTF_8_LINES.fit(text, start, text.length, maxLineBytes - TRUNCATION_MARK.length);
+    return text.length - Math.max(end, record.start);
   }
 
   /** Masks the record and its attributes. Returns the whole message if it changes. */

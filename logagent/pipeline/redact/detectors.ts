@@ -1,13 +1,14 @@
 // Compiles `redact` rules into detectors, which find secrets in one text.
-import { createHmac } from "node:crypto";
 import {
   compilePattern,
   type LinearPattern,
   type Meter,
   type PatternLimits,
+  rangeOf,
 } from "../../../base/patterns/linear-pattern.ts";
 import { utf8Length } from "../../../base/text/utf8.ts";
 import type { Redaction } from "../../../conf/collect/redaction.ts";
+import { keyedHash } from "../encode/keyed-hash.ts";
 import type { Span } from "../parse/span.ts";
 import { fieldNamePattern, labelPattern, namesPattern, valueAfter } from "./field-names.ts";
 import type { Mask } from "./masks.ts";
@@ -95,6 +96,15 @@ export function compileHints(detectors: readonly Detector[], ...more: readonly s
   );
 }
 
+/**
+ * Whether a user's pattern can be in progress at the end of a line only after some text that opens it, such as `BEGIN`.
+ * `(?s).*secret` is in progress at the end of every line.
+ */
+export function needsOpening({ pattern, matchesMax }: Detector): boolean {
+  const isOpenAfter = (character: string) => pattern.unfinishedStart(rangeOf(`${character}\n`)) !== undefined;
+  return Number.isFinite(matchesMax) && ![..."aA1 ."].some(isOpenAfter);
+}
+
 /** The secrets in a text as edits by index, ascending. Empty matches are ignored. */
 export function detect(
   { rule, pattern, locate, mayOverlap, ...detector }: Detector,
@@ -174,10 +184,7 @@ function replacer(
   if (key === undefined && keepFirst + keepLast === 0) return () => constant;
   return ({ bytes }, start, end) => {
     const secret = bytes.subarray(start, end);
-    const hidden =
-      key === undefined
-        ? replacement
-        : `hmac:${createHmac("sha256", key).update(secret).digest("hex").slice(0, HASH_DIGITS)}`;
+    const hidden = key === undefined ? replacement : `hmac:${keyedHash(key, secret).slice(0, HASH_DIGITS)}`;
     const characters = keepFirst + keepLast === 0 ? [] : [...secret.toString()];
     if (characters.length < keepFirst + keepLast + HIDDEN_CHARACTERS_MIN) return Buffer.from(hidden);
     return Buffer.from(

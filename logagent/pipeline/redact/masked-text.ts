@@ -2,8 +2,8 @@
 import { type JsonNode, jsonTree, numberEnd } from "../parse/json-scanner.ts";
 import { membersOf, valueSpan } from "../parse/json-tree.ts";
 import type { Span } from "../parse/span.ts";
+import { LEVELS_MAX } from "./forms.ts";
 import { isInside, type Mask, type Masks } from "./masks.ts";
-import { LEVELS_MAX } from "./search.ts";
 
 /** What a mask may do if it extends over several tokens of a JSON text, as one for `"token":"[^"]*",` does. */
 export type Restructuring =

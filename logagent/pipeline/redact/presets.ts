@@ -8,7 +8,7 @@ export const SECRET_GROUP = "secret";
 export const NEIGHBOUR_BYTES = 6;
 
 /** A candidate and the text around it, in Latin-1. */
-export interface Candidate {
+interface Candidate {
   readonly before: string;
   readonly text: string;
   readonly after: string;

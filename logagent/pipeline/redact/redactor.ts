@@ -5,8 +5,9 @@ import type { Text } from "../encode/byte-writer.ts";
 import { convertMasked } from "../parse/convert.ts";
 import { type Fields, observer, type Parser, type Rewriter, STRING } from "../parse/fields.ts";
 import { Span } from "../parse/span.ts";
-import { compileDetectors, compileHints } from "./detectors.ts";
+import { compileDetectors, compileHints, type Detector, needsOpening } from "./detectors.ts";
 import { droppedValues } from "./dropped-values.ts";
+import { Forms } from "./forms.ts";
 import { MaskedText, type Restructuring } from "./masked-text.ts";
 import { Masks } from "./masks.ts";
 import { type CompiledRules, Search } from "./search.ts";
@@ -25,8 +26,14 @@ export interface Surroundings {
   /** Undefined if there was text before it that can no longer be read. */
   readonly before: Buffer | undefined;
   readonly after: Buffer;
-  /** What follows `after`: nothing that matters, text that is unknown, or text that is worth waiting for. */
-  readonly rest: "none" | "unknown" | "awaited";
+  /**
+   * What follows `after`:
+   * - `none`: nothing that matters.
+   * - `unknown`: more text, which has not been written yet.
+   * - `awaited`: the same, and the record can wait for it.
+   * - `unlikely`: a multiline group has timed out, which is how most groups of a quiet log end.
+   */
+  readonly rest: "none" | "unknown" | "awaited" | "unlikely";
 }
 
 export interface RedactorOptions {
@@ -49,11 +56,12 @@ export class Redactor {
   readonly #entry: Entry;
   readonly #options: RedactorOptions;
   readonly #rules: CompiledRules;
-  /** Also matches a backslash, so that most lines are scanned only once. */
+  /** Also matches an escape, so that most lines are scanned only once. */
   readonly #hintsOrEscape: LinearPattern;
   /** Whether a field can hold a secret although no hint matches the line. */
   readonly #searchesAlways: boolean;
   readonly #restructuring: Restructuring;
+  readonly #withOpening: readonly Detector[];
 
   /** Throws PatternError. */
   constructor(entry: Entry, options: RedactorOptions) {
@@ -62,13 +70,17 @@ export class Redactor {
     const fieldRules = detectors.filter(({ kind }) => kind === "label").map(({ rule }) => rule);
     this.#entry = entry;
     this.#options = options;
-    this.#rules = { detectors, hints: compileHints(detectors), fieldRules, meter: options.meter };
-    this.#hintsOrEscape = compileHints(detectors, String.raw`\\`);
+    const { meter } = options;
+    const forms = new Forms(parse?.quote || '"', meter);
+    const acrossTokens = detectors.filter(({ kind }) => kind === "literal" || kind === "pattern");
+    this.#rules = { detectors, acrossTokens, hints: compileHints(detectors), fieldRules, forms, meter };
+    this.#hintsOrEscape = compileHints(detectors, forms.hint);
     const isFlat = parse !== undefined && parse.preset !== "json";
     this.#searchesAlways = isFlat
       ? parse.decode !== undefined || (fieldRules.length > 0 && parse.preset !== "logfmt")
       : (parse?.decode?.some(({ parser }) => parser !== undefined) ?? false);
     this.#restructuring = restructuringOf(entry);
+    this.#withOpening = entry.multiline === undefined ? [] : detectors.filter(needsOpening);
   }
 
   /** Moves the record to its masked text, and masks its fields. Returns false if it must wait for the text after it. */
@@ -84,15 +96,16 @@ export class Redactor {
     const { before, after, rest } = surroundings;
     const whole = this.#moveBetween(record, before ?? Buffer.alloc(0), after);
     const search = new Search(this.#rules);
-    if (rest !== "none" && search.atOpenEnd(whole) < record.end && rest === "awaited") return false;
+    if (rest === "unlikely") search.atOpenEnd(whole, this.#withOpening);
+    else if (rest !== "none" && search.atOpenEnd(whole) < record.end && rest === "awaited") return false;
     if (before === undefined) search.suspect(record.start, record.start + SECRET_BYTES_MAX);
     this.#redact(record, search, whole);
     return true;
   }
 
   /**
-   * Like {@link redact}, for a record that is all of `message`, or its body. Returns undefined if nothing changes, and
-   * otherwise the masked message, and the masked header if that changes.
+   * Like {@link redact}, for a record in `message`. Returns undefined if nothing changes. Otherwise it returns the masked
+   * message up to the end of the record, and the masked header if that changes.
    */
   redactMessage(
     record: Redactable,
@@ -101,14 +114,15 @@ export class Redactor {
   ): { readonly message: Buffer; readonly header: Buffer | undefined } | undefined {
     const search = new Search(this.#rules);
     const before = message.slice(message.start, record.start);
-    const isBody = before.start < before.end;
+    const kept = message.slice(message.start, record.end);
+    const isWhole = record.start === message.start && record.end === message.end;
     if (isTruncated) search.atOpenEnd(message);
-    const masks = this.#redact(record, search, isBody ? message : undefined, message);
+    const masks = this.#redact(record, search, isWhole ? undefined : message, kept);
     if (masks === undefined) return undefined;
     const header = masks.apply(message.slice(message.start, message.start + headerBytes));
-    if (!isBody) return { message: record.toBuffer(), header };
+    if (before.start === before.end) return { message: record.toBuffer(), header };
     const isAcross = masks.touching(before).some(({ end }) => end > before.end);
-    const whole = isAcross ? masks.apply(message) : undefined;
+    const whole = isAcross ? masks.apply(kept) : undefined;
     return { message: whole ?? Buffer.concat([header ?? before.toBuffer(), record.toBuffer()]), header };
   }
 
@@ -138,10 +152,11 @@ export class Redactor {
     return fields !== undefined && (this.#searchesAlways || fields.copies.length > 0);
   }
 
-  /** Returns the whole text. The record has no fields, because it is a part. */
+  /** Returns the whole text. */
   #moveBetween(record: Redactable, before: Buffer, after: Buffer): Span {
     const whole = Buffer.concat([before, record.toBuffer(), after]);
     record.moveTo(whole, before.length, whole.length - after.length);
+    if (record.fields !== undefined) this.#parseAgain(record, record.fields, undefined);
     return new Span(whole);
   }
 

@@ -1,39 +1,30 @@
 import { type LinearPattern, type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
-import { GO_ESCAPES } from "../parse/escapes.ts";
 import { type Fields, NUMBER } from "../parse/fields.ts";
 import { type JsonNode, jsonTree } from "../parse/json-scanner.ts";
 import { nodeText, valueSpan } from "../parse/json-tree.ts";
 import { Span } from "../parse/span.ts";
 import { chained } from "./chain.ts";
 import { type Detector, detect, type Rule } from "./detectors.ts";
+import { type Forms, LEVELS_MAX } from "./forms.ts";
 import { type Mask, maskOf, PLAIN_MASK } from "./masks.ts";
 
-/** How often a text is unescaped in turn. This exceeds what `parse.decode` can do. */
-export const LEVELS_MAX = 20;
 /** The text around a cut has the matches of many short parts. */
 const MATCHES_FACTOR_AROUND_CUT = 16;
-/** The start of an escape whose rest is missing, or of a surrogate pair. */
-const UNFINISHED_ESCAPE = /(?:\\u[dD][89abAB]..)?\\(?:[uxU][\da-fA-F]{0,7})?$/;
-const ESCAPE_BYTES_MAX = 12;
+/** An escape or a character whose rest may be missing, in Latin-1. Half a character is U+FFFD once it is decoded. */
+const UNFINISHED_ESCAPE =
+  /(?:\xef\xbf\xbd)?(?:\\(?:[uxU][\da-fA-F]{0,7})?)*(?:\xef\xbf\xbd|[\xc2-\xf4]|[\xe0-\xf4][\x80-\xbf]|[\xf0-\xf4][\x80-\xbf]{2})?$/;
+const ESCAPE_BYTES_MAX = 24;
 
 export interface CompiledRules {
   readonly detectors: readonly Detector[];
+  /** The detectors whose matches can extend over several tokens of a JSON text. */
+  readonly acrossTokens: readonly Detector[];
   /** See `compileHints`. */
   readonly hints: LinearPattern;
   /** The rules that name fields. */
   readonly fieldRules: readonly Rule[];
+  readonly forms: Forms;
   readonly meter: Meter;
-}
-
-/** Whether a detector could match the text or a part of it, after any amount of unescaping. */
-function mayHaveSecret({ hints, meter }: CompiledRules, span: Span): boolean {
-  for (let text = span, level = 0; level < LEVELS_MAX; level++) {
-    if (hints.test(text, meter)) return true;
-    const plain = text.unescaped(GO_ESCAPES);
-    if (plain === text) return false;
-    text = plain;
-  }
-  return true;
 }
 
 /**
@@ -56,17 +47,15 @@ export class Search {
   /** Searches a record or a value, which may be JSON. `name` is that of its field. Returns false if no part of it can match. */
   inText(span: Span, name?: string, level = 0): boolean {
     if (name !== undefined) this.#ifNamed(name, span);
-    if (level === LEVELS_MAX || !mayHaveSecret(this.#rules, span)) return false;
+    const forms = level < LEVELS_MAX ? this.#formsWithHint(span) : [];
+    if (forms.length === 0) return false;
     const tree = jsonTree(span);
     if (tree === undefined) {
-      this.#inAllForms(span, this.#rules.detectors);
+      for (const form of forms) this.#inForm(form, this.#rules.detectors);
       return true;
     }
     // Unescaping all of a JSON text garbles its structure, and a secret after `\n` would seem to start with `n`.
-    this.#inAllForms(
-      span,
-      this.#rules.detectors.filter(({ kind }) => kind === "literal" || kind === "pattern"),
-    );
+    for (const form of forms) this.#inForm(form, this.#rules.acrossTokens);
     this.#inNode(span, tree.root, level);
     return true;
   }
@@ -89,27 +78,27 @@ export class Search {
 
   /** Searches a record together with the text around it, for the secrets that are only partly in it. */
   around(span: Span): void {
-    if (mayHaveSecret(this.#rules, span))
-      this.#inAllForms(span, this.#rules.detectors, MATCHES_FACTOR_AROUND_CUT);
+    for (const form of this.#formsWithHint(span))
+      this.#inForm(form, this.#rules.detectors, MATCHES_FACTOR_AROUND_CUT);
   }
 
   /** Masks the end of a text whose rest is unknown, from where a secret could start. Returns that offset. */
-  atOpenEnd(span: Span): number {
-    const { detectors, meter } = this.#rules;
+  atOpenEnd(span: Span, detectors = this.#rules.detectors): number {
+    const { forms, meter } = this.#rules;
     const end = span.offsetAt(span.end);
     let first = end;
-    for (let text = span, level = 0; level < LEVELS_MAX; level++) {
-      const last = text.bytes.toString("latin1", Math.max(text.start, text.end - ESCAPE_BYTES_MAX), text.end);
-      const whole = text.slice(text.start, text.end - (UNFINISHED_ESCAPE.exec(last)?.[0].length ?? 0));
-      for (const { kind, pattern } of detectors) {
-        if (kind === "label") continue;
-        for (const form of whole.end === text.end ? [text] : [text, whole]) {
-          const start = pattern.unfinishedStart(form, meter);
-          if (start !== undefined) first = Math.min(first, form.offsetAt(start));
+    for (const form of forms.of(span)) {
+      const last = form.bytes.toString("latin1", Math.max(form.start, form.end - ESCAPE_BYTES_MAX), form.end);
+      const escapeBytes = UNFINISHED_ESCAPE.exec(last)?.[0].length ?? 0;
+      for (const text of escapeBytes === 0
+        ? [form]
+        : [form, form.slice(form.start, form.end - escapeBytes)]) {
+        for (const { kind, pattern } of detectors) {
+          // A label is no secret, and a value that is not closed is masked anyway.
+          const start = kind === "label" ? undefined : pattern.unfinishedStart(text, meter);
+          if (start !== undefined) first = Math.min(first, text.offsetAt(start));
         }
       }
-      text = whole.unescaped(GO_ESCAPES);
-      if (text === whole) break;
     }
     if (first < end) this.suspect(first, end);
     return first;
@@ -137,7 +126,8 @@ export class Search {
     const { kind, children } = node;
     if (kind === "string") this.inText(valueSpan(json, node), undefined, level + 1);
     else if (kind !== "array" && kind !== "object")
-      this.#inAllForms(valueSpan(json, node), this.#rules.detectors);
+      for (const form of this.#formsWithHint(valueSpan(json, node)))
+        this.#inForm(form, this.#rules.detectors);
     for (let i = 0; i < children.length; i++) {
       const child = children[i]!;
       this.#inNode(json, child, level);
@@ -153,17 +143,13 @@ export class Search {
       if (rule.fieldNames?.test(rangeOf(name), meter)) this.#addWhole(rule, value);
   }
 
-  /** Searches the text as it is, and after each round of unescaping. */
-  #inAllForms(span: Span, detectors: readonly Detector[], matchesFactor = 1): void {
-    for (let text = span, level = 0; level < LEVELS_MAX; level++) {
-      this.#inForm(text, detectors, matchesFactor);
-      const plain = text.unescaped(GO_ESCAPES);
-      if (plain === text) return;
-      text = plain;
-    }
+  /** The forms of a text in which a detector could match, either in all of it or in a part. */
+  #formsWithHint(span: Span): readonly Span[] {
+    const { forms, hints, meter } = this.#rules;
+    return forms.of(span).filter((form) => hints.test(form, meter));
   }
 
-  #inForm(span: Span, detectors: readonly Detector[], matchesFactor: number): void {
+  #inForm(span: Span, detectors: readonly Detector[], matchesFactor = 1): void {
     let literals: readonly Mask[] = [];
     let isChained = false;
     for (const detector of detectors) {

@@ -20,7 +20,7 @@ const LF = 10;
 const NO_BYTES = Buffer.alloc(0);
 
 /** A framed record at `[start, end)`, in the file's encoding. */
-export interface FramedRecord {
+interface FramedRecord {
   readonly index: number;
   readonly start: number;
   readonly end: number;
@@ -39,6 +39,8 @@ interface Source {
   readonly mayContinue: ReadonlySet<number>;
   /** The starts of the multiline groups that end only because a split or truncated line follows. */
   readonly interrupted: ReadonlySet<number>;
+  /** The ends of the text after which a timeout has ended the multiline group. */
+  readonly timeouts: ReadonlySet<number>;
   /** Up to SECRET_BYTES_MAX bytes that end at this index. */
   before(index: number): Buffer;
   /** Whether some of these bytes can no longer be read. */
@@ -54,6 +56,7 @@ export function inFile(input: PipelineInput, found: FoundLines, framing: Framing
     bytes,
     end,
     ...besideCuts({ ...found, starts }, framing),
+    timeouts: new Set(flush.group && !flush.final ? [found.to] : []),
     before: (index) => precedingBytes(input, index, SECRET_BYTES_MAX),
     isLostBefore: (index) => input.preceding === "lost" && index < SECRET_BYTES_MAX,
     rest(isGroup) {
@@ -85,6 +88,7 @@ export function inContainerLog(
       // A runtime marks the rows of a line, so only a group can be continued unmarked.
       mayContinue: new Set(rules.framing.multiline === undefined ? [] : [...mayContinue, ...breaks]),
       interrupted,
+      timeouts: new Set(input.flush.group && !input.flush.final ? [...breaks, to] : breaks),
       before(index) {
         if (index - from >= SECRET_BYTES_MAX) return bytes.subarray(index - SECRET_BYTES_MAX, index);
         const earlier = getOrCompute(beforeRun, stream, readBeforeRun);
@@ -125,8 +129,15 @@ function surroundingsIn(
   // With `multiline`, the lines after a split line may belong to its group.
   const isOpen =
     part === undefined ? source.interrupted.has(start) : !part.isLast || (isGroup && part.of === "line");
-  if (!isOpen && !isTruncated)
+  if (!isOpen && !isTruncated) {
+    const nextLine =
+      isGroup && source.timeouts.size > 0
+        ? coding.newline(source.bytes, end, source.end) + coding.unitBytes
+        : -1;
+    if (source.timeouts.has(nextLine))
+      return { before, after: source.bytes.subarray(end, nextLine), rest: "unlikely" };
     return before?.length === 0 ? undefined : { before, after: NO_BYTES, rest: "none" };
+  }
   const limit = Math.min(source.end, end + SECRET_BYTES_MAX);
   const newline = isGroup ? -1 : coding.newline(source.bytes, end, limit);
   const after = source.bytes.subarray(end, newline === -1 ? limit : newline);

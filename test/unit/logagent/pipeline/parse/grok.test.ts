@@ -41,7 +41,10 @@ suite("grok's built-in patterns match as in Logstash", () => {
     ["^%{LOGLEVEL:v} ", "eRRor started", undefined],
     ["%{MONTH:v}", "1. Mär 2026", "Mär"],
     ["%{MONTHNUM:v}", "12", "1"],
-    ["%{TZ:v}", "GMT", undefined],
+    ["%{TZ:v}", "INFO", undefined],
+    // Logstash doesn't know these, but released configs read them.
+    ["%{TZ:v}", "CEST", "CEST"],
+    ["%{MONTH:v}", "DEC", "DEC"],
     ["%{MAC:v}", "02:00-00:aa:bb:cc", undefined],
     ["%{WORD:v}", "données x", "x"],
     ["%{POSINT:v}", "错误404 5", "5"],

@@ -208,7 +208,7 @@ function shipped(given: Scenario, redact: readonly object[]): readonly string[] 
     results.push(ship(entry, file, { flush: FINAL_FLUSH, hashKey, budget: EACH_RECORD_ALONE }));
   } else {
     const reading = { hashKey, ...(cut && { room: cut.room, sizes: [cut.bytes + cut.room] }) };
-    const flush = { ...NO_FLUSH, partialLine: true };
+    const flush = { ...NO_FLUSH, partialLine: true, group: true };
     const first = ship(
       entry,
       text.subarray(0, lateFrom),

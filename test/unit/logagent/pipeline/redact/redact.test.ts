@@ -312,6 +312,25 @@ suite("a secret across a cut", () => {
     assert.deepEqual([...values(first), ...values(second)], ["paid ***", "*** ok"]);
   });
 
+  test("is masked if a timeout cuts a multiline record, but only after the text that opens it", () => {
+    const rules = (pattern: string) =>
+      entryOf({
+        redact: [{ pattern }],
+        multiline: { start: "^INFO" },
+        parse: { grok: "%{GREEDYDATA:m}" },
+        keepFields: ["m"],
+      });
+    const file = Buffer.from("INFO BEGIN\none\ntwo\nEND ok\n");
+    const flush = { ...NO_FLUSH, group: true };
+    const block = rules("(?s)BEGIN.*?END");
+    const first = ship(block, file.subarray(0, 15), { flush });
+    const second = ship(block, file, { from: first.to, flush });
+    assert.deepEqual([...values(first), ...values(second)], ['{"m":"INFO ***"}', '{"m":"*** ok"}']);
+    assert.deepEqual(values(ship(rules("(?s).*secret"), file.subarray(0, 15), { flush })), [
+      raw`{"m":"INFO BEGIN\none"}`,
+    ]);
+  });
+
   test("is masked if the other stream of a container has written a lot since the first part", () => {
     const row = (second: number, text: string) => `2026-12-01T10:00:${second}Z ${text}\n`;
     const flood = row(30, `stderr F ${"e".repeat(1000)}`).repeat(200);
