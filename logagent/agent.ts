@@ -30,6 +30,7 @@ import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
 import { clientIdOf } from "./outputs/kafka/producer-settings.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
+import { loadHashKey } from "./runtime/hash-key.ts";
 import { garbageCollector, processHeap } from "./runtime/memory/heap.ts";
 import { tuneHeap } from "./runtime/memory/heap-tuner.ts";
 import { fullBudgetBytes, MemoryLimit, memoryLimitBytes } from "./runtime/memory/memory-limit.ts";
@@ -63,6 +64,7 @@ export async function runAgent(
   signals: AgentSignals,
   { sharesProcess = false, systemd }: AgentOptions = {},
 ): Promise<void> {
+  const hashKey = loadHashKey(config);
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
   const { warning } = folder;
@@ -91,6 +93,7 @@ export async function runAgent(
       variables,
       taps,
       own,
+      hashKey,
       log,
     }),
   );

@@ -58,6 +58,7 @@ export interface SinkRuntime extends AsyncDisposable {
 
 export interface SinkRuntimeDeps
   extends Pick<SinkDeps, "observer" | "variables">,
+    Pick<TailDeps, "hashKey">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
   readonly taps: Taps;
@@ -67,7 +68,7 @@ export interface SinkRuntimeDeps
 
 /** `config` is that of an agent with only this sink. Throws as {@link openSink} and {@link CheckpointStore.open} do. */
 export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps): Promise<SinkRuntime> {
-  const { name, observer, variables, isAlone, taps, own, log } = deps;
+  const { name, observer, variables, isAlone, taps, own, hashKey, log } = deps;
   await using resources = new AsyncDisposableStack();
   const common = { clock, random, logger: log };
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
@@ -86,7 +87,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     return (identity: string) => openTransactions(options, { host: sink, identity });
   };
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
-  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, log };
+  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, log };
   const supervisor = openSupervisor(config, { ...parts, sink, flush, deliveries, scanned });
   const opened = resources.move();
   return {
@@ -127,7 +128,7 @@ export function openSupervisor(
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
     readonly log: Logger;
-  } & Pick<TailDeps, "flush" | "deliveries" | "scanned">,
+  } & Pick<TailDeps, "flush" | "deliveries" | "scanned" | "hashKey">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, ...rest } = parts;
   const { checkpoints, owners, scans } = parts;

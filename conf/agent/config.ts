@@ -52,6 +52,15 @@ const liveTailSection = z.strictObject({
     ),
 });
 
+/** Configured locally, so that whoever can read the store still cannot compute the hashes. */
+const redactionSection = z.strictObject({
+  keyFile: ownPath
+    .optional()
+    .describe(
+      "File that contains the key for `redact` rules with `hash`, such as the output of `openssl rand -hex 32`. The key is the file's content without trailing whitespace, and has at least 16 bytes. It is read at startup. Hosts with the same key produce the same hashes. Keep the file outside `allow`.",
+    ),
+});
+
 const keyTemplate = z
   .string()
   .max(512)
@@ -211,6 +220,7 @@ export const agentConfigSchema = z
     kubernetes: kubernetesSection
       .prefault({})
       .describe("Access to the Kubernetes API, for entries with `kubernetes`."),
+    redaction: redactionSection.prefault({}).describe("Host settings for `redact` rules."),
     liveTail: liveTailSection.prefault({}).describe("Streaming of lines to the web console."),
     http: z
       .string()

@@ -21,10 +21,11 @@ export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfi
     tls: resolved(sink.tls, ...TLS_FILES),
     sasl: resolved(sink.sasl, "tokenFile", "passwordFile", "keytab"),
   });
-  const { store, sink, sinks, syslog } = config;
+  const { store, sink, sinks, syslog, redaction } = config;
   return {
     ...resolved(config, "collectFile"),
     syslog: { tls: resolved(syslog.tls, ...TLS_FILES) },
+    redaction: resolved(redaction, "keyFile"),
     store: { ...resolved(store, "passwordFile"), tls: resolved(store.tls, ...TLS_FILES) },
     sink: resolvedSink(sink),
     sinks: Object.fromEntries(Object.entries(sinks).map(([name, one]) => [name, resolvedSink(one)])),

@@ -60,6 +60,7 @@ export class RecordReader {
     this.#pipeline = new LinePipeline(
       { ...settings.rules, encoding: this.search.encoding },
       this.#scheduler.budget,
+      context.deps.hashKey,
     );
   }
 

@@ -17,6 +17,7 @@ import { literalNameProblem } from "../../inputs/file/discovery/glob-walk.ts";
 import { MountTable } from "../../inputs/file/fs/mounts.ts";
 import { readTokenFile } from "../../outputs/kafka/connection/oauth-tokens.ts";
 import { checkKeytab, readPasswordFile } from "../../outputs/kafka/connection/secrets.ts";
+import { loadHashKey } from "../../runtime/hash-key.ts";
 import { loadConfig, withConfig } from "./config-option.ts";
 import { printLines, printNote } from "./terminal.ts";
 
@@ -42,6 +43,7 @@ async function check(options: CheckOptions): Promise<void> {
   const { config, warnings } = await loadConfig(options.config);
   await readPemFiles(config, options.config);
   await readSecretFiles(config);
+  loadHashKey(config);
   for (const warning of warnings) printNote(warning);
   printLines([`${options.config}: valid`]);
   if (options.collect !== undefined)

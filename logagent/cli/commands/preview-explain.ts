@@ -5,6 +5,7 @@ import { Explainer, recordIn, type StageResult, withoutRecordRules } from "../..
 import type { LogRecord } from "../../pipeline/rules/log-record.ts";
 import { textsOfFile } from "../../pipeline/rules/path-variables.ts";
 import { fromRfc3339, msToRfc3339 } from "../../pipeline/rules/time/instant.ts";
+import { UNLIMITED } from "../../pipeline/rules/work-budget.ts";
 
 const STAGE_COLUMNS = 8;
 
@@ -17,12 +18,12 @@ export class ExplainedPreview {
   readonly #entry: Entry;
   readonly #explainer: Explainer;
 
-  constructor(entry: Entry) {
+  constructor(entry: Entry, hashKey: Uint8Array | undefined) {
     const bare = withoutRecordRules(entry);
     // A message's time and attributes reach the sink only in a JSON record.
     this.inputEntry = isFileEntry(entry) ? bare : { ...bare, format: "json", fields: {}, lineTime: false };
     this.#entry = entry;
-    this.#explainer = new Explainer(entry);
+    this.#explainer = new Explainer(entry, UNLIMITED, hashKey);
   }
 
   /** A heading, and a line for each stage. */

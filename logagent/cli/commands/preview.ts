@@ -4,6 +4,7 @@ import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { createLogger } from "../../../base/log/logger.ts";
 import { counted } from "../../../base/text/format.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { type Entry, kindOf, schemaOf } from "../../../conf/collect/entry.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
@@ -14,6 +15,7 @@ import { findJsonError } from "../../../conf/schema/json-syntax.ts";
 import { variablesOf } from "../../control/config/entry-checks.ts";
 import type { RuleCounts } from "../../inputs/input.ts";
 import { commandsOf } from "../../inputs/kinds.ts";
+import { loadHashKey } from "../../runtime/hash-key.ts";
 import { nullDisk } from "../../state/checkpoints/null-disk.ts";
 import { loadConfig } from "./config-option.ts";
 import { dryRunDeps } from "./dry-run.ts";
@@ -65,7 +67,7 @@ export function previewCommand(): Command {
     .option("--follow", "keep running and print new records as they are written")
     .option(
       "--config <file>",
-      "agent config whose allow list and variables apply (default: none, so every path is allowed)",
+      "agent config whose allow list, variables and redaction key apply (default: none, so every path is allowed)",
     )
     .action(preview);
 }
@@ -75,6 +77,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   const entry = await previewedEntry(path, flags, variablesOf(config ?? { ip: "auto", variables: {} }));
   const commands = await commandsOf(kindOf(entry));
   invariant(commands.preview !== undefined, "kinds without a preview are rejected");
+  const hashKey = hashKeyFor(entry, config);
   const allow = config?.allow ?? ["/**"];
   const logger = createLogger({ name: "preview", level: "error" });
   const ending = new AbortController();
@@ -84,7 +87,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     if (errorCode(error) === "EPIPE") end();
     else throw error;
   });
-  const explained = flags.explain && new ExplainedPreview(entry);
+  const explained = flags.explain && new ExplainedPreview(entry, hashKey);
   const sink = new PreviewSink({
     output: process.stdout,
     isTerminal: process.stdout.isTTY === true,
@@ -106,7 +109,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   });
   try {
     const counts = await commands.preview(explained?.inputEntry ?? entry, {
-      deps,
+      deps: { ...deps, hashKey },
       follow: flags.follow ?? false,
       signal: ending.signal,
       note: printNote,
@@ -117,6 +120,17 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   } finally {
     await deps.checkpoints.close();
   }
+}
+
+/** Reads the key only if a rule needs it, because usually only the agent's user may. */
+function hashKeyFor({ redact }: Entry, config: AgentConfig | undefined): Uint8Array | undefined {
+  if (!redact.some(({ hash }) => hash)) return undefined;
+  const key = config && loadHashKey(config);
+  if (key === undefined)
+    printNote(
+      "hashes are shown as the rule's replacement: pass --config with an agent config that has redaction.keyFile",
+    );
+  return key;
 }
 
 function reportRules(

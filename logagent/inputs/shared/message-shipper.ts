@@ -69,7 +69,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   /** Throws PatternError. */
   constructor(entry: Entry, deps: MessageDeps, { source, onAcked, parser }: ShipperOptions<Mark, Input>) {
     const { path, topic, fields, rateLimit } = entry;
-    const { ip, partitionBy, clock } = deps;
+    const { ip, partitionBy, hashKey, clock } = deps;
     this.#entry = entry;
     this.#topics = topicsOfEntry(entry);
     this.#deps = deps;
@@ -77,7 +77,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     this.problems = new Problems(this.logger, source);
     this.#scheduler = new RuleScheduler(deps);
     const origin = { ip, host: deps.machineName ?? hostname(), path, fields };
-    this.#rules = new MessageRules(entry, origin, { parser, budget: this.#scheduler.budget });
+    this.#rules = new MessageRules(entry, origin, { parser, budget: this.#scheduler.budget, hashKey });
     this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
     this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
     this.#ledger = new MessageLedger({

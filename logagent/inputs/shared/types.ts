@@ -7,7 +7,16 @@ export type { Attributes } from "../../pipeline/rules/schemas/attributes.ts";
 /** The dependencies of a journal or syslog task. */
 export type MessageDeps = Pick<
   TailDeps,
-  "ip" | "machineName" | "partitionBy" | "sink" | "flush" | "chunks" | "workers" | "clock" | "logger"
+  | "ip"
+  | "machineName"
+  | "partitionBy"
+  | "sink"
+  | "flush"
+  | "chunks"
+  | "workers"
+  | "hashKey"
+  | "clock"
+  | "logger"
 >;
 
 /** One whole message. It becomes one record, or several parts if it is longer than `maxLineBytes`. */

@@ -14,6 +14,7 @@ import type { Target } from "../../../diagnostics/checks/target.ts";
 import { isDenial, obstacleAt } from "../../../diagnostics/facts/obstacles.ts";
 import { readTokenFile } from "../../../outputs/kafka/connection/oauth-tokens.ts";
 import { checkKeytab, readPasswordFile } from "../../../outputs/kafka/connection/secrets.ts";
+import { readKeyFile } from "../../../runtime/hash-key.ts";
 import type { ConfigFacts, FileProblem } from "../checks/config.ts";
 import type { CertificateFacts } from "../checks/time.ts";
 import { certificateFacts } from "./certificates.ts";
@@ -95,7 +96,7 @@ async function readNamedFiles(config: AgentConfig, options: Abortable) {
       await readFile(path);
       await validate(path);
     } catch (error) {
-      unusable.add(section);
+      if (section !== "redaction") unusable.add(section);
       const named = new Error(`${section}.${option} is ${path}: ${fileProblem(error)}`, { cause: error });
       problems.push(await problemOf(path, named, options));
     }
@@ -114,6 +115,7 @@ function secretFiles(config: AgentConfig) {
     ["sink", "sasl.passwordFile", sasl?.passwordFile, readPasswordFile],
     ["sink", "sasl.tokenFile", sasl?.tokenFile, readTokenFile],
     ["sink", "sasl.keytab", sasl?.keytab, checkKeytab],
+    ["redaction", "keyFile", config.redaction.keyFile, readKeyFile],
   ] as const;
   return files.flatMap(([section, option, path, validate]) =>
     path === undefined ? [] : { section, option, path, validate },

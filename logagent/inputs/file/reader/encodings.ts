@@ -25,14 +25,16 @@ export class FileEncodings {
   readonly #entry: FileEntry;
   readonly #problems: Problems;
   readonly #budget: WorkBudget;
+  readonly #hashKey: Uint8Array | undefined;
   readonly #settings: FileSettingsTable;
   /** By the file's rules, and then by encoding. */
   readonly #pipelines = new Map<FileEntry, Map<string, LinePipeline>>();
   readonly #reported = new Set<string>();
 
   /** Throws PatternError. */
-  constructor({ entry, problems, settings }: SourceContext, budget: WorkBudget) {
+  constructor({ entry, problems, settings, deps }: SourceContext, budget: WorkBudget) {
     this.#budget = budget;
+    this.#hashKey = deps.hashKey;
     this.#entry = entry;
     this.#problems = problems;
     this.#settings = settings;
@@ -76,7 +78,12 @@ export class FileEncodings {
     return getOrCompute(
       byEncoding,
       encoding,
-      () => new LinePipeline(encoding === rules.encoding ? rules : { ...rules, encoding }, this.#budget),
+      () =>
+        new LinePipeline(
+          encoding === rules.encoding ? rules : { ...rules, encoding },
+          this.#budget,
+          this.#hashKey,
+        ),
     );
   }
 

@@ -47,6 +47,7 @@ export interface TailDeps {
   readonly chunks: ChunkPool;
   /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */
   readonly workers?: RuleWorkers | undefined;
+  readonly hashKey?: Uint8Array | undefined;
   /** Limits the number of concurrent scans. */
   readonly scans: ScanQueue;
   /** The compiled `allow` option. */
