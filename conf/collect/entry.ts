@@ -88,6 +88,11 @@ export function isDerivedPath(path: string): boolean {
 
 /** The agent accepts {@link replayTimeOptions}. */
 export const REPLAY_TIMES_FEATURE = "replay-times";
+/** The agent accepts {@link REDACTION_OPTIONS} and `parse.omitUnparsed`. */
+export const REDACTION_FEATURE = "redaction";
+
+/** The options of a `redact` rule that agents before 0.4.0 reject. */
+const REDACTION_OPTIONS = ["preset", "fields", "group", "keepFirst", "keepLast", "hash", "name"];
 
 /** What an agent's status says about the configs that it accepts. */
 export interface AgentSupport {
@@ -106,6 +111,8 @@ export function unsupportedValue(
   if (!isSection(written)) return undefined;
   const [timeOption] = features?.includes(REPLAY_TIMES_FEATURE) ? [] : replayTimeOptions(written);
   if (timeOption !== undefined) return `"${timeOption}" for records without a line time`;
+  const redaction = features?.includes(REDACTION_FEATURE) ? undefined : redactionOption(written);
+  if (redaction !== undefined) return redaction;
   const { schema, fields, compression } = written;
   if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))
     return `the compression "${compression}"`;
@@ -123,6 +130,19 @@ export function unsupportedValue(
     return `the schema "${schema}"`;
   const isNested = isSection(fields) && Object.values(fields).some((value) => typeof value === "object");
   return isNested ? 'a list or object in "fields"' : undefined;
+}
+
+/** Describes the first option that needs {@link REDACTION_FEATURE}. */
+function redactionOption({ redact, parse, kubernetes }: Record<string, unknown>): string | undefined {
+  const rules = [redact].flat().filter(isSection);
+  const option = REDACTION_OPTIONS.find((name) => rules.some((rule) => name in rule));
+  if (option !== undefined) return `"${option}" in a "redact" rule`;
+  const hasOmit = (parser: unknown) => isSection(parser) && "omitUnparsed" in parser;
+  if (hasOmit(parse)) return '"parse.omitUnparsed"';
+  const byName = isSection(kubernetes) && isSection(kubernetes.parsers) && kubernetes.parsers.byName;
+  return isSection(byName) && Object.values(byName).some(hasOmit)
+    ? '"omitUnparsed" in "kubernetes.parsers"'
+    : undefined;
 }
 
 /** The strings whose variables determine whether an agent accepts the entry. */

@@ -25,6 +25,8 @@ export interface ListRules {
   readonly positionsTopic?: string | undefined;
   /** The further sinks, by name. Their type is `kafka`. */
   readonly sinks?: Readonly<Record<string, Pick<ListRules, "positionsTopic">>> | undefined;
+  /** `redaction.keyFile` is set. */
+  readonly hasHashKey?: boolean | undefined;
 }
 
 /**
@@ -46,6 +48,7 @@ export function listChecks(
       excludedPatterns(filled),
       { refusal: conflicts.claim(filled, shownValue(filled.path)) },
       unique(filled),
+      missingHashKey(filled, rules),
       ...sinksOfEntry(filled).map((name) => ({ refusal: sinkRefusal(filled, name, rules) })),
     ];
     const { refusal: refused, isOutsideAllow } =
@@ -61,6 +64,18 @@ export function listChecks(
     };
   };
   return [check];
+}
+
+/** Without a key, the rule would use its replacement, and the records could not be joined. */
+export function missingHashKey(
+  { redact }: Entry,
+  { hasHashKey }: Pick<ListRules, "hasHashKey">,
+): EntryFinding {
+  const index = hasHashKey ? -1 : redact.findIndex(({ hash }) => hash);
+  if (index === -1) return {};
+  return {
+    refusal: `field "redact[${index}].hash" needs a key: set redaction.keyFile in the agent config, and restart the agent`,
+  };
 }
 
 function sinkRefusal(

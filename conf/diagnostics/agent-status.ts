@@ -107,6 +107,8 @@ const statusAcceptsSchema = z.object({
   positionsTopic: z.string().optional(),
   /** The further sinks, if there are any. */
   sinks: z.record(z.string(), z.object({ positionsTopic: z.string().optional() })).optional(),
+  /** Present if `redaction.keyFile` is set. */
+  hasHashKey: z.boolean().optional(),
 });
 
 /**

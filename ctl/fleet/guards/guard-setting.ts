@@ -36,8 +36,9 @@ export async function guardList(guarded: Guarded, put: Put): Promise<void> {
     await guardGroupList(guarded, { ...put, ...place, listWarnings });
     return;
   }
-  warn(guarded, checkConfig(put.value, status?.accepts));
+  // First, because an agent that is too old for an option also lacks the settings that the option needs.
   if (status !== undefined) checkKnownFields(put.value, status);
+  warn(guarded, checkConfig(put.value, status?.accepts));
   if (exists === undefined)
     warn(guarded, [
       printable(

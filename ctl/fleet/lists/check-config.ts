@@ -5,7 +5,7 @@ import {
   messageSourceOf,
   unsupportedValue,
 } from "../../../conf/collect/entry.ts";
-import { listChecks } from "../../../conf/collect/list-checks.ts";
+import { listChecks, missingHashKey } from "../../../conf/collect/list-checks.ts";
 import { type EntryCheck, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { variablesIn } from "../../../conf/collect/variables.ts";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
@@ -20,7 +20,7 @@ export function checkConfig(value: Uint8Array, accepts?: StatusAccepts): readonl
   return parseCollectConfig(value, { checks: accepts === undefined ? [] : checksOfAgent(accepts) }).warnings;
 }
 
-/** The agent's own checks. Skips entries that use a redacted variable, which only the agent can validate. */
+/** The agent's own checks. Skips most of them for an entry with a redacted variable, whose value only the agent knows. */
 function checksOfAgent({
   variables,
   comparesWildcards = false,
@@ -31,7 +31,7 @@ function checksOfAgent({
   const isShown = (text: string) => !variablesIn(text).some((name) => hidden.has(name.toLowerCase()));
   const known = new Map(all.map(([name, value]) => [name, value ?? ""]));
   return listChecks({ ...rules, comparesWildcards, variables: known }).map(
-    (check) => (entry) => (decidingTexts(entry).every(isShown) ? check(entry) : {}),
+    (check) => (entry) => (decidingTexts(entry).every(isShown) ? check(entry) : missingHashKey(entry, rules)),
   );
 }
 

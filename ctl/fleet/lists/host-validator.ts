@@ -193,6 +193,8 @@ export class HostValidator {
       accepts?.comparesWildcards,
       accepts?.sink,
       accepts?.positionsTopic,
+      accepts?.sinks,
+      accepts?.hasHashKey,
       all.map(([name]) => name),
     ]);
     const kind = getOrCompute(this.#kinds, inputs, () => this.#kinds.size);

@@ -12,6 +12,7 @@ import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
 type CheckConfig = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
   readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
   readonly sinks?: AgentConfig["sinks"];
+  readonly redaction?: AgentConfig["redaction"];
 };
 
 interface CheckOptions {
@@ -58,6 +59,7 @@ export function listRules(config: CheckConfig, { ip }: Pick<CheckOptions, "ip"> 
     sink: sink?.type,
     positionsTopic,
     ...(sinks.length > 0 && { sinks: Object.fromEntries(sinks) }),
+    ...(config.redaction?.keyFile !== undefined && { hasHashKey: true }),
   };
 }
 
