@@ -67,7 +67,10 @@ export interface PreviewContext {
   readonly showIncomplete: (ship: () => Promise<void>) => Promise<void>;
 }
 
-export type RuleCounts = Pick<TaskStatus, "linesCut" | "linesTruncated" | "linesDropped" | "parseFailures">;
+export type RuleCounts = Pick<
+  TaskStatus,
+  "linesCut" | "linesTruncated" | "linesDropped" | "parseFailures" | "redactions"
+>;
 
 export interface DoctorContext {
   readonly config: AgentConfig;

@@ -3,6 +3,7 @@ import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
+import { RedactionCounts } from "../inputs/shared/redaction-counts.ts";
 import { newTotals } from "../inputs/shared/totals.ts";
 import type { InputTask, StartTask, TailDeps, TaskStatus } from "./task.ts";
 
@@ -52,7 +53,7 @@ export function startLazyTask<Kind extends Entry, Deps extends Pick<TailDeps, "l
 }
 
 /** The status of a task that has done nothing yet. */
-export function initialStatus({ path, topic }: Entry): TaskStatus {
+export function initialStatus({ path, topic, redact }: Entry): TaskStatus {
   return {
     path,
     topic,
@@ -64,6 +65,7 @@ export function initialStatus({ path, topic }: Entry): TaskStatus {
     closedFiles: 0,
     waitingFiles: 0,
     ...newTotals(),
+    ...new RedactionCounts(redact).status,
     bytesBehind: 0,
     oldestUnackedAgeMs: 0,
     heldDeletedBytes: 0,

@@ -88,10 +88,12 @@ export interface TaskStatus {
   readonly bytesTruncated: number;
   /** Records dropped by the entry's rules. */
   readonly linesDropped: number;
-  /** Records that failed to parse, and were shipped whole. */
+  /** Records that failed to parse. They are shipped whole, or without their text if `parse.omitUnparsed` is set. */
   readonly parseFailures: number;
   /** Records that passed the rules, whether or not they are acknowledged yet. */
   readonly recordsEmitted: number;
+  /** The matches of each `redact` rule, in the entry's order. Names may repeat. Absent if the entry has no rule. */
+  readonly redactions?: readonly { readonly rule: string; readonly matches: number }[];
   readonly inputStats?: InputStats;
 }
 

@@ -2,7 +2,7 @@
 import type { Registry } from "prom-client";
 import { HOST_METRICS, hostMetricKind } from "../../logagent/control/status/host-metrics.ts";
 import { createRegistry } from "../../logagent/control/status/metrics-registry.ts";
-import { TASK_METRICS } from "../../logagent/control/status/task-metrics.ts";
+import { REDACTIONS_METRIC, TASK_METRICS } from "../../logagent/control/status/task-metrics.ts";
 import { inputStatsOf } from "../../logagent/inputs/journal/journal-task.ts";
 import { ProxyMetrics } from "../../store/proxy/grpc/proxy-metrics.ts";
 import { StoreMetrics } from "../../store/server/metrics/store-metrics.ts";
@@ -50,7 +50,11 @@ export async function metricReference(): Promise<string> {
   return page("the metric definitions", [
     INTRODUCTION,
     "## Agent",
-    ...["### Per task", TASK_NOTE, metricTable([...TASK_METRICS, ...ofJournal])],
+    ...[
+      "### Per task",
+      TASK_NOTE,
+      metricTable([...TASK_METRICS, { ...REDACTIONS_METRIC, labelNames: ["rule"] }, ...ofJournal]),
+    ],
     ...["### Host totals", HOST_NOTE, metricTable(ofHost(sums))],
     ...[
       "### Health, config and memory",

@@ -1,5 +1,6 @@
 import { hostname } from "node:os";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
+import { RedactionCounts } from "../../inputs/shared/redaction-counts.ts";
 import type { Delivery } from "../../outputs/output.ts";
 import { Explainer, recordIn, type StageResult, withoutRecordRules } from "../../pipeline/rules/explain.ts";
 import type { LogRecord } from "../../pipeline/rules/log-record.ts";
@@ -15,6 +16,7 @@ export class ExplainedPreview {
   readonly inputEntry: Entry;
   linesDropped = 0;
   parseFailures = 0;
+  readonly redactions: RedactionCounts;
   readonly #entry: Entry;
   readonly #explainer: Explainer;
 
@@ -22,6 +24,7 @@ export class ExplainedPreview {
     const bare = withoutRecordRules(entry);
     // A message's time and attributes reach the sink only in a JSON record.
     this.inputEntry = isFileEntry(entry) ? bare : { ...bare, format: "json", fields: {}, lineTime: false };
+    this.redactions = new RedactionCounts(entry.redact);
     this.#entry = entry;
     this.#explainer = new Explainer(entry, UNLIMITED, hashKey);
   }
@@ -42,7 +45,10 @@ export class ExplainedPreview {
     const record = recordIn(spans, index, { entry, origin });
     if (!isFileEntry(entry)) unwrapMessage(record);
     const results = this.#explainer.explain(record);
+    const matches = this.#explainer.takeRedactions();
+    // A task doesn't redact the records that it drops.
     if (results.some(({ outcome }) => outcome === "dropped")) this.linesDropped += 1;
+    else this.redactions.add(matches);
     if (results.some(({ outcome }) => outcome === "failed")) this.parseFailures += 1;
     return Buffer.from([`${file.path}:${record.offset}`, ...results.map(stageLine), ""].join("\n"));
   }

@@ -116,7 +116,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
       showIncomplete: (ship) => sink.showIncomplete(ship),
     });
     const { linesDropped, parseFailures } = explained ?? counts;
-    reportRules({ ...counts, linesDropped, parseFailures }, entry, sink);
+    reportRules({ ...counts, linesDropped, parseFailures, ...explained?.redactions.status }, entry, sink);
   } finally {
     await deps.checkpoints.close();
   }
@@ -134,7 +134,7 @@ function hashKeyFor({ redact }: Entry, config: AgentConfig | undefined): Uint8Ar
 }
 
 function reportRules(
-  { linesCut, linesTruncated, linesDropped, parseFailures }: RuleCounts,
+  { linesCut, linesTruncated, linesDropped, parseFailures, redactions = [] }: RuleCounts,
   entry: Entry,
   sink: PreviewSink,
 ): void {
@@ -144,6 +144,8 @@ function reportRules(
   if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by filters`);
   if (parseFailures > 0)
     printNote(`${counted(parseFailures, "record")} failed to parse (--explain shows why)`);
+  for (const { rule, matches } of redactions)
+    printNote(`redact rule ${rule}: ${counted(matches, "match", "matches")}`);
   printNote(`${counted(sink.lines, "record")} printed`);
 }
 

@@ -80,7 +80,7 @@ export const TASK_METRICS: readonly TaskMetric[] = [
   },
   {
     name: "logagent_parse_failures_total",
-    help: "Records that failed to parse, and were shipped whole.",
+    help: "Records that failed to parse. They are shipped whole, or without their text if parse.omitUnparsed is set.",
     kind: "counter",
     of: (task) => task.parseFailures,
   },
@@ -122,14 +122,19 @@ export const TASK_METRICS: readonly TaskMetric[] = [
   },
 ];
 
+/** One series for each rule name of a task. */
+export const REDACTIONS_METRIC: Metric = {
+  name: "logagent_redactions_total",
+  help: "Matches of a redact rule. The label is the rule's name, or else its preset or index. Rules with the same label are summed.",
+  kind: "counter",
+};
+
 /**
  * The per-task metrics in the Prometheus text format (0.0.4). Formatted by hand, because prom-client takes seconds per
  * scrape for the labels of thousands of tasks.
  */
 export function taskMetricsText(tasks: readonly TaskStatus[]): string {
-  const labels = tasks.map(
-    (task) => `{entry="${escapeLabel(task.path)}",topic="${escapeLabel(task.topic)}"}`,
-  );
+  const labels = tasks.map((task) => `{${taskLabels(task)}}`);
   const parts = TASK_METRICS.map((metric) => {
     const series = tasks.map((task, index) => `${metric.name}${labels[index]} ${metric.of(task)}\n`);
     return header(metric) + series.join("");
@@ -140,7 +145,20 @@ export function taskMetricsText(tasks: readonly TaskStatus[]): string {
       const { name, value } = metric;
       ofInputs.set(name, `${ofInputs.get(name) ?? header(metric)}${name}${labels[index]} ${value}\n`);
     }
-  return [...parts, ...ofInputs.values()].join("\n");
+  const redactions = header(REDACTIONS_METRIC) + tasks.flatMap(redactionSeries).join("");
+  return [...parts, redactions, ...ofInputs.values()].join("\n");
+}
+
+function redactionSeries(task: TaskStatus): readonly string[] {
+  if (task.redactions === undefined) return [];
+  return [...Map.groupBy(task.redactions, ({ rule }) => rule)].map(([rule, counts]) => {
+    const matches = counts.reduce((sum, one) => sum + one.matches, 0);
+    return `${REDACTIONS_METRIC.name}{${taskLabels(task)},rule="${escapeLabel(rule)}"} ${matches}\n`;
+  });
+}
+
+function taskLabels({ path, topic }: TaskStatus): string {
+  return `entry="${escapeLabel(path)}",topic="${escapeLabel(topic)}"`;
 }
 
 function header({ name, help, kind }: Metric): string {

@@ -69,6 +69,7 @@ export function tailStatus(
     linesDropped,
     parseFailures,
     recordsEmitted: totals.recordsEmitted,
+    ...shipping.report.redactions.status,
     ...backlog,
   };
 }

@@ -16,6 +16,7 @@ import { MessageBatch } from "./message-batch.ts";
 import { MessageLedger, type Progress } from "./message-ledger.ts";
 import { MessageRules, type ProcessedMessage } from "./message-rules.ts";
 import { Problems } from "./problems.ts";
+import { RedactionCounts } from "./redaction-counts.ts";
 import { RefusedLines } from "./refused-lines.ts";
 import { newTotals, type TailTotals } from "./totals.ts";
 import type { Message, MessageDeps, MessageParser } from "./types.ts";
@@ -58,6 +59,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   readonly #scheduler: RuleScheduler;
   readonly #rateLimit: RateLimit | undefined;
   readonly #ledger: MessageLedger<Mark>;
+  readonly #redactions: RedactionCounts;
   readonly #refused: RefusedLines;
   readonly #stopping = new AbortController();
   #stopped: Promise<void> | undefined;
@@ -79,6 +81,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     const origin = { ip, host: deps.machineName ?? hostname(), path, fields };
     this.#rules = new MessageRules(entry, origin, { parser, budget: this.#scheduler.budget, hashKey });
     this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
+    this.#redactions = new RedactionCounts(entry.redact);
     this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
     this.#ledger = new MessageLedger({
       sender: { ip, partitionBy, path, entry: path },
@@ -136,6 +139,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       ...(this.#rateLimit?.isThrottling(nowMs) && { isHeldByRate: true }),
       ...NO_FILES,
       ...this.totals,
+      ...this.#redactions.status,
       bytesBehind: source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked,
       oldestUnackedAgeMs: nowMs - (this.#ledger.oldestReadAtMs ?? nowMs),
     };
@@ -272,7 +276,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     this.problems.clear("shipping");
   }
 
-  #count({ records, truncatedBytes, hasParseError }: ProcessedMessage): void {
+  #count({ records, truncatedBytes, hasParseError, redactions }: ProcessedMessage): void {
     const { totals } = this;
     if (records.length === 0) totals.linesDropped += 1;
     else totals.linesCut += records.length - 1;
@@ -280,6 +284,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     if (hasParseError) totals.parseFailures += records.length;
     if (truncatedBytes > 0) totals.linesTruncated += 1;
     totals.bytesTruncated += truncatedBytes;
+    this.#redactions.add(redactions);
   }
 }
 

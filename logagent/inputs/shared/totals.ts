@@ -16,7 +16,7 @@ export interface TailTotals {
   bytesTruncated: number;
   /** Lines that the entry's rules leave out. */
   linesDropped: number;
-  /** Records that failed to parse, and were shipped whole. */
+  /** Records that failed to parse. */
   parseFailures: number;
   /** Records that passed the rules, whether or not they are acknowledged yet. */
   recordsEmitted: number;

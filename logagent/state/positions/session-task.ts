@@ -27,6 +27,8 @@ export class SessionTask implements InputTask {
   readonly #deps: SessionTaskDeps;
   /** Totals of the tail tasks that have ended. */
   readonly #totals = newTotals();
+  /** Their matches of each `redact` rule. */
+  #redactions: readonly number[] | undefined;
   #running: { readonly task: InputTask; readonly session: TaskSession } | undefined;
   #stopped: Promise<void> | undefined;
 
@@ -38,6 +40,11 @@ export class SessionTask implements InputTask {
   get status(): TaskStatus {
     const status = { ...(this.#running?.task.status ?? initialStatus(this.entry)) };
     for (const counter of COUNTERS) status[counter] += this.#totals[counter];
+    if (status.redactions !== undefined)
+      status.redactions = status.redactions.map(({ rule, matches }, index) => ({
+        rule,
+        matches: matches + (this.#redactions?.[index] ?? 0),
+      }));
     if (this.#stopped !== undefined) return { ...status, state: "stopped" };
     const why = this.#deps.whyWaiting();
     if (why === undefined) return status;
@@ -87,6 +94,7 @@ export class SessionTask implements InputTask {
     if (this.#running !== running) return;
     const { status } = task;
     for (const counter of COUNTERS) this.#totals[counter] += status[counter];
+    this.#redactions = this.status.redactions?.map(({ matches }) => matches);
     this.#running = undefined;
   }
 }

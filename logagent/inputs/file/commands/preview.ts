@@ -31,7 +31,7 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
     await showIncompleteEnds(source, entry, preview);
     for (const problem of [...context.problems.list(), ...(context.metadata?.problems ?? [])])
       note(problem.message);
-    if (source.openFiles > 0) return context.totals;
+    if (source.openFiles > 0) return { ...context.totals, ...source.shipping.report.redactions.status };
     throw new CodedError("ENOFILE", `Cannot preview ${entry.path}: no readable file matches`);
   } finally {
     source.close();

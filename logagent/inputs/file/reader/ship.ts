@@ -14,6 +14,7 @@ import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/type
 import { RuleScheduler } from "../../../runtime/rules/rule-scheduler.ts";
 import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
+import { RedactionCounts } from "../../shared/redaction-counts.ts";
 import { hashOf, TAIL_BYTES } from "../fs/hash.ts";
 import { findHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../fs/holes.ts";
 import { endBeforePossibleHole } from "../fs/zero-padding.ts";
@@ -395,12 +396,14 @@ export class Shipping {
 
 /** Counts the lines that an entry's rules changed or dropped. Warns once per file about results that may surprise a user. */
 export class LineReport {
+  readonly redactions: RedactionCounts;
   readonly #context: SourceContext;
   readonly #longLines = new WeakSet<Checkpoint>();
   readonly #foreignLines = new WeakSet<Checkpoint>();
 
   constructor(context: SourceContext) {
     this.#context = context;
+    this.redactions = new RedactionCounts(context.entry.redact);
   }
 
   /** Records the result of the rules for the lines from `offset` on. */
@@ -420,6 +423,7 @@ export class LineReport {
     totals.linesTruncated += truncatedLines;
     totals.bytesTruncated += truncatedBytes;
     totals.linesCut += cuts;
+    this.redactions.add(output.redactions);
     checkpoint.account.linesDropped += droppedRecords;
     checkpoint.account.bytesTruncated += truncatedBytes;
     if (cuts + truncatedLines > 0) this.#warnLongLine(checkpoint, offset, cuts > 0 ? "cut" : "truncated");
