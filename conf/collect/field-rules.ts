@@ -16,6 +16,7 @@ import {
   FIELD_NAME_EXPECTED,
   fieldNameField,
   isFieldName,
+  type Parse,
   parsedNames,
   parseField,
 } from "./parse/parse-field.ts";
@@ -55,6 +56,19 @@ const SOURCE_OBJECTS = [
   "docker.labels",
 ];
 
+/** The fields that each `schema` adds to a record, except for the line and the metadata. */
+const SCHEMA_FIELDS: Readonly<Record<string, string>> = {
+  logagent: "time ip path offset pos host lineTime stream attributes part parseError",
+  ecs: "@timestamp log.file.path log.offset event.id event.created ecs.version host.name agent.type agent.name stream logagent.part logagent.parse_error",
+  filebeat:
+    "@timestamp @metadata.beat @metadata.type @metadata.version log.file.path log.offset log.flags event.kind event.created input.type ecs.version host.name agent.id agent.name agent.type agent.version stream logagent.part logagent.parse_error",
+  "fluent-bit": "@timestamp time stream _p part parse_error",
+  otel: "log.file.path log.file.name log.file.record_offset log.record.uid log.iostream logagent.part logagent.parse_error",
+  vector: "timestamp file host source_type stream part parse_error",
+};
+/** The objects in which the schemas put the metadata of a container. */
+const METADATA_OBJECT = /^(?:kubernetes|docker|container|orchestrator|k8s)(?:\.|$)/;
+
 const conditionsField = z.array(conditionField).min(1).max(CONDITIONS_MAX).optional();
 const namesField = z.array(fieldNameField).min(1).max(NAMES_MAX).optional();
 
@@ -81,7 +95,7 @@ export const fieldRules = {
   parse: parseField
     .optional()
     .describe(
-      "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped whole. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
+      "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped whole, unless `omitUnparsed` is set. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
     ),
   includeWhen: conditionsField.describe(
     'Conditions on fields, such as `[{"level": ["warn", "error"]}]`. If set, only records that match at least one of them are shipped.',
@@ -125,6 +139,7 @@ type Checked = FieldRules &
     readonly path?: string | undefined;
     readonly container?: ContainerFormat | undefined;
     readonly timeField?: string | undefined;
+    readonly schema?: string | undefined;
     readonly jsonField?: string | undefined;
     readonly redact?: readonly unknown[] | undefined;
     readonly journal?: unknown;
@@ -246,7 +261,41 @@ export function fieldWarnings(entry: Checked): readonly string[] {
     if (meant === undefined || known.includes(name.replace(/^_/, ""))) return [];
     return `field "${path[0]}" has "${name}", which "parse" does not produce: did you mean "${meant}"?`;
   });
-  return [...tested, ...reshaped];
+  return [...tested, ...reshaped, ...unparsedWarnings(entry, parse)];
+}
+
+/** Field rules don't apply to the text of a line that fails to parse. */
+function unparsedWarnings(entry: Checked, parse: Parse): readonly string[] {
+  const { keepFields, dropFields = [] } = entry;
+  if (parse.omitUnparsed !== undefined) return [];
+  const dropped = dropFields.find((name) => mayBeParsed(name, entry, parse));
+  const keepsAll =
+    keepFields === undefined || (parse.target !== undefined && keepFields.includes(parse.target));
+  if (keepsAll && dropped === undefined) return [];
+  const rule = keepsAll ? `"dropFields" removes "${dropped}"` : '"keepFields" removes fields';
+  return [
+    `field ${rule}, but a line that fails to parse is shipped whole: set "parse.omitUnparsed" to true to omit its text, or to false to keep it`,
+  ];
+}
+
+/** Whether a name in the record covers a parsed field. If those depend on the line, it does unless the agent adds that field. */
+function mayBeParsed(name: string, entry: Checked, parse: Parse): boolean {
+  const covers = (field: string) => `${field}.`.startsWith(`${name}.`);
+  const { target } = parse;
+  const parsed = entry.kubernetes?.parsers === undefined ? parsedNames(parse) : undefined;
+  if (parsed !== undefined) {
+    const placed = parsed.map((one) => (target === undefined ? one : `${target}.${one}`));
+    // A field that loses a collision gets an underscore, and escapes the rule if it is renamed.
+    return placed.some(
+      (one) => covers(`_${one}`) || (covers(one) && entry.renameFields?.[`_${one}`] === undefined),
+    );
+  }
+  if (target !== undefined) return covers(target) || name.startsWith(`${target}.`);
+  if (metadataKinds(entry).length > 0 && METADATA_OBJECT.test(name)) return false;
+  return (
+    !SCHEMA_FIELDS[entry.schema ?? "logagent"]?.split(" ").some(covers) &&
+    !Object.keys(entry.fields).some(covers)
+  );
 }
 
 function reshapedFields({

@@ -240,8 +240,8 @@ function dropFields(options: Scope, { record }: Draft): void {
       const matching = pathsBelow([]).filter(
         (path) => !path[0]?.startsWith("@") && matchesPattern(pattern, path.join(".")),
       );
-      for (const path of matching) record.remove(path);
-    } else if (!PROTECTED.includes(name)) record.remove(pathOf(name));
+      for (const path of matching) record.discard(path);
+    } else if (!PROTECTED.includes(name)) record.discard(pathOf(name));
   }
 }
 

@@ -215,7 +215,7 @@ function selectedKeys(rule: Scope, record: RecordModel): string[] {
 function removeKey(rule: Scope, record: RecordModel, key: string): void {
   if (record.candidates([key]).some(({ kind }) => kind === "failedLine"))
     rule.mark("differs", `a line that fails to parse keeps its text in ${key}`);
-  record.remove([key]);
+  record.discard([key]);
 }
 
 function reportDottedKey(rule: Scope, record: RecordModel, key: string): void {
@@ -232,7 +232,7 @@ function modifyContent(filter: Scope, draft: Draft): void {
     throw new Unsupported("the importer converts only unconditional changes of the body");
   const [action, key] = [filter.required("action").toLowerCase(), filter.required("key")];
   if (action !== "insert") reportDottedKey(filter.at("key"), record, key);
-  if (action === "delete") record.remove([key]);
+  if (action === "delete") record.discard([key]);
   else if (action === "rename") {
     const [from, to] = [[key], [filter.required("value")]];
     const candidates = [...record.candidates(from), ...record.candidates(to)];
@@ -262,7 +262,7 @@ function throttle(filter: Scope, draft: Draft): void {
 }
 
 function removeWhere(rule: Scope, record: RecordModel, matches: (key: string) => boolean): void {
-  for (const key of keysWhere(rule, record, matches)) record.remove([key]);
+  for (const key of keysWhere(rule, record, matches)) record.discard([key]);
 }
 
 /** The top-level keys that match. A pattern that is meant for lifted metadata also converts beside merged JSON. */

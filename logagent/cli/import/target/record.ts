@@ -64,7 +64,11 @@ export interface RecordRules {
   readonly copyFields: readonly Move[];
   readonly renameFields: Record<string, string>;
   readonly overwriteFields: readonly string[];
-  readonly parse: { readonly target: string | undefined; readonly keepLine: true | undefined };
+  readonly parse: {
+    readonly target: string | undefined;
+    readonly keepLine: true | undefined;
+    readonly omitUnparsed: false | undefined;
+  };
 }
 
 /** Temporary objects for fields that can't be created under their final names. */
@@ -88,6 +92,8 @@ export class RecordModel {
   #keepsReplaceableLine = false;
   /** The fields that a line's own field of the same name replaces. */
   readonly #replaceable: Field[] = [];
+  /** Whether the config asks to remove a parsed field, which may then be a secret. */
+  #discardsParsed = false;
   /** The parsed fields that conditions test, by name. */
   readonly tested = new Map<string, Extract<Origin, { kind: "parsed" }>>();
   /** Tells the lines that fail to parse by their text. Undefined if no regular expression can. */
@@ -316,13 +322,23 @@ export class RecordModel {
     this.#keepCandidates((own) => !startsWith(own, path));
   }
 
+  /** Like {@link remove}, for a step whose purpose is to keep the field out of the records. */
+  discard(path: Path): void {
+    this.#split(path);
+    const before = this.#fields;
+    this.remove(path);
+    this.#noteDiscarded(before);
+  }
+
   /** Removes all fields but these. */
   keep(paths: readonly Path[]): void {
     if (this.#unknownNames !== undefined)
       throw new Unsupported("it depends on an earlier step that was not converted");
     const isReplaceable = (path: Path) => this.#replaceable.some((field) => isSame(field.path, path));
     for (const path of paths) if (!this.#hasExactly(path) || isReplaceable(path)) this.#split(path);
-    this.#fields = this.#fields.filter((field) => paths.some((path) => startsWith(field.path, path)));
+    const before = this.#fields;
+    this.#fields = before.filter((field) => paths.some((path) => startsWith(field.path, path)));
+    this.#noteDiscarded(before);
     this.#keepCandidates((own) => paths.some((path) => startsWith(own, path)));
   }
 
@@ -424,6 +440,11 @@ export class RecordModel {
       name === "" || live.some(({ from }) => from.startsWith(`${name}.`));
     const stays = ({ from, to }: Move) =>
       from === to && !moves.some((outer) => outer.from !== outer.to && from.startsWith(`${outer.from}.`));
+    const keepLine = hasLine || replaceableLines.length > 0 || undefined;
+    const removesParsed =
+      dead.some(hasLiveMember) || this.#provided.some((one) => one.kind === "parsed" && !this.#isLive(one));
+    // The old shipper ships a line that fails to parse too. `check` should warn only if that can expose a field.
+    const isHarmless = hasLine || !this.#discardsParsed;
     return {
       fields: statics.fields,
       keepFields: dead.some(hasLiveMember)
@@ -437,7 +458,11 @@ export class RecordModel {
         moves.filter((move) => !stays(move)).map(({ from, to }) => [from, to]),
       ),
       overwriteFields: [...replaceableLines, ...replaceable].map(({ path }) => path.join(".")),
-      parse: { target: target || undefined, keepLine: hasLine || replaceableLines.length > 0 || undefined },
+      parse: {
+        target: target || undefined,
+        keepLine,
+        omitUnparsed: removesParsed && isHarmless ? false : undefined,
+      },
     };
   }
 
@@ -451,6 +476,10 @@ export class RecordModel {
   #keepCandidates(isKept: (path: Path) => boolean): void {
     this.#choices = this.#choices.filter(({ path }) => isKept(path));
     this.#failedLines = this.#failedLines.filter(({ path }) => isKept(path));
+  }
+
+  #noteDiscarded(before: readonly Field[]): void {
+    this.#discardsParsed ||= before.some(({ origin }) => origin.kind === "parsed" && !this.#isLive(origin));
   }
 
   #hasExactly(path: Path): boolean {

@@ -432,7 +432,7 @@ function convertRecords(output: Scope, draft: Draft, { line, time }: SchemaPaths
     const codec = encoding.text("codec") ?? encoding.text();
     const [dropped, kept] = [encoding.at("except_fields"), encoding.at("only_fields")];
     for (const path of dropped.list().map(pathOf)) {
-      record.remove(path);
+      record.discard(path);
       if (path.length > 1) dropped.mark("differs", "an object that has no field left may be omitted");
     }
     if (kept.exists) record.keep(kept.list().map(pathOf));

@@ -61,7 +61,7 @@ function addFields(transform: Scope, draft: Draft): void {
 function removeFields(transform: Scope, { record }: Draft): void {
   for (const name of transform.list("fields")) {
     if (/[[\\]/.test(name)) throw new Unsupported("the importer converts only plain field names");
-    record.remove(pathOf(name));
+    record.discard(pathOf(name));
   }
 }
 
