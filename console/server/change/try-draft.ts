@@ -31,7 +31,7 @@ export function tryDraft({ path, lines, ...draft }: TryRequest, nowMs: number): 
     return {
       ...result,
       records: explainLines(parsed.value, lines, nowMs),
-      problem: untestable(parsed.value),
+      problem: untestable(parsed.value) ?? unhashed(parsed.value),
     };
   } catch (error) {
     if (!(error instanceof TooExpensive)) throw error;
@@ -50,6 +50,12 @@ function untestable(entry: Entry): string | null {
   return name === undefined
     ? null
     : `Samples have only the text, so conditions on "${name}" can give other results on a host. Use logagent preview there.`;
+}
+
+function unhashed({ redact }: Entry): string | null {
+  return redact.some(({ hash }) => hash)
+    ? "Only the hosts have the key, so hashes are shown as the rule's replacement."
+    : null;
 }
 
 function explainLines(written: Entry, lines: string, nowMs: number): TryResult["records"] {

@@ -56,3 +56,10 @@ test("lineOf() unwraps every schema, and takes no other field for the line", () 
   }
   assert.deepEqual(linesOf({ schema: "ecs", jsonField: "app" }, own, "text"), [own, "text"]);
 });
+
+test("tryDraft() shows the replacement for a hash, and says so", () => {
+  const text = "- {path: /a, topic: a, redact: [{preset: email, hash: true}]}";
+  const { records, problem } = tried(text, "to ann@example.com");
+  assert.deepEqual(records[0]?.at(-1), { stage: "output", outcome: "ok", text: "to ***" });
+  assert.match(problem ?? "", /hashes are shown as the rule's replacement/);
+});
