@@ -6,7 +6,7 @@ import { matchesPattern } from "../target/predicates.ts";
 import { isAbsent } from "./failures.ts";
 import { pathOf } from "./values.ts";
 
-/** Converts to `redact`, which changes the whole line before any parser or condition reads it. */
+/** Converts to `redact`, which masks the line and its fields. Routes see the result, but filters don't. */
 export function replace(options: Scope, draft: Draft): void {
   const { record, settings } = draft;
   for (const item of options.at("fields").children()) {

@@ -161,6 +161,8 @@ export class Draft {
   /** Drops the records that match. `scope` has the options that ask for it, and `exempt` describes what stays anyway. */
   drop(predicate: Predicate, scope: Scope, exempt = "a line that fails to parse"): void {
     this.#dropped.push(predicate);
+    if (!this.#isLineIntact && this.#readsText(predicate))
+      scope.mark("differs", "filters see the text as it was before `replace` changed it");
     for (const one of operandsOf("or", predicate)) {
       if (typeof one === "boolean") {
         if (one) this.#format = "nothing";
@@ -292,7 +294,16 @@ export class Draft {
     };
   }
 
-  /** `include` and `exclude` see the line before `redact` changes it. */
+  #readsText(predicate: Predicate): boolean {
+    if (typeof predicate === "boolean") return false;
+    if (predicate.kind === "line") return true;
+    if (predicate.kind === "field")
+      return predicate.name === LINE_FIELD || this.record.tested.has(predicate.name);
+    const operands = predicate.kind === "not" ? [predicate.operand] : predicate.operands;
+    return operands.some((one) => this.#readsText(one));
+  }
+
+  /** Filters see the line before `redact` changes it. */
   get #isLineIntact(): boolean {
     return this.settings.redact === undefined;
   }

@@ -7,12 +7,15 @@ const processed = (...steps: string[]) => filebeat(`${INPUT}${OUTPUT}processors:
 const replace = (replacement: string) =>
   `replace.fields: [{field: message, pattern: '[0-9]+', replacement: '${replacement}'}]`;
 
-test("importFilebeat() masks the line before later filters see it", () => {
-  const [entry] = whole(processed(replace("N"), "drop_event.when.contains.message: aN"));
+test("importFilebeat() masks the line, and reports that later filters see the original", () => {
+  const converted = processed(replace("N"), "drop_event.when.contains.message: a1");
   assert.deepEqual(
-    shippedTexts(entry, "a1", "b22").map((text) => JSON.parse(text).message),
+    shippedTexts(whole(converted)[0], "a1", "b22").map((text) => JSON.parse(text).message),
     ["bN"],
   );
+  const note = /filters see the text as it was before `replace`/;
+  assert.match(converted.everything, note);
+  assert.doesNotMatch(processed(replace("N"), "drop_event.when.contains.log.file.path: b").everything, note);
 });
 
 test("importFilebeat() refuses a replacement with a group, or after a parser", () => {
