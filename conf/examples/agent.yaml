@@ -261,6 +261,14 @@ kubernetes:
   # string [LOGAGENT_KUBERNETES_NODE_NAME]
   # nodeName:
 
+# Host settings for `redact` rules.
+redaction:
+  # File that contains the key for `redact` rules with `hash`, such as the output of `openssl rand -hex 32`. The key is
+  # the file's content without trailing whitespace, and has at least 16 bytes. It is read at startup. Hosts with the
+  # same key produce the same hashes. Keep the file outside `allow`.
+  # string [LOGAGENT_REDACTION_KEY_FILE]
+  # keyFile:
+
 # Streaming of lines to the web console.
 liveTail:
   # Allow the console's live tail, which streams a task's lines to the console while a user is watching.
