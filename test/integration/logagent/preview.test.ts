@@ -77,7 +77,7 @@ suite("logagent preview", () => {
     const rules = { redact: [{ pattern: "o" }], exclude: ["^$"] };
     const { stdout, stderr } = await preview(["a.log", "--entry", JSON.stringify(rules)]);
     assert.equal(stdout, "***ne\ntw***\n");
-    assert.match(stderr, /1 record dropped by filters\n2 records printed\n/);
+    assert.match(stderr, /1 record dropped by filters\nredact rule 0: 2 matches\n2 records printed\n/);
   });
 
   test("prints a container's record that is followed by a pending one on its other stream", async () => {
