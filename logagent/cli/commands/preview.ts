@@ -4,17 +4,21 @@ import { CodedError, errorCode } from "../../../base/errors.ts";
 import { invariant } from "../../../base/invariant.ts";
 import { createLogger } from "../../../base/log/logger.ts";
 import { counted } from "../../../base/text/format.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { type Entry, kindOf, schemaOf } from "../../../conf/collect/entry.ts";
+import { fieldWarnings } from "../../../conf/collect/field-rules.ts";
 import { MESSAGE_SOURCES } from "../../../conf/collect/inputs/kinds.ts";
 import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { grokWarnings } from "../../../conf/collect/parse/grok-warnings.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
+import { ruleWarnings } from "../../../conf/collect/warnings.ts";
 import { shownValue } from "../../../conf/schema/field-issues.ts";
 import { findJsonError } from "../../../conf/schema/json-syntax.ts";
 import { variablesOf } from "../../control/config/entry-checks.ts";
 import type { RuleCounts } from "../../inputs/input.ts";
 import { commandsOf } from "../../inputs/kinds.ts";
+import { loadHashKey } from "../../runtime/hash-key.ts";
 import { nullDisk } from "../../state/checkpoints/null-disk.ts";
 import { loadConfig } from "./config-option.ts";
 import { dryRunDeps } from "./dry-run.ts";
@@ -66,7 +70,7 @@ export function previewCommand(): Command {
     .option("--follow", "keep running and print new records as they are written")
     .option(
       "--config <file>",
-      "agent config whose allow list and variables apply (default: none, so every path is allowed)",
+      "agent config whose allow list, variables and redaction key apply (default: none, so every path is allowed)",
     )
     .action(preview);
 }
@@ -76,6 +80,8 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   const entry = await previewedEntry(path, flags, variablesOf(config ?? { ip: "auto", variables: {} }));
   const commands = await commandsOf(kindOf(entry));
   invariant(commands.preview !== undefined, "kinds without a preview are rejected");
+  for (const warning of [...ruleWarnings(entry), ...fieldWarnings(entry)]) printNote(`warning: ${warning}`);
+  const hashKey = hashKeyFor(entry, config);
   const allow = config?.allow ?? ["/**"];
   const logger = createLogger({ name: "preview", level: "error" });
   const ending = new AbortController();
@@ -85,7 +91,7 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
     if (errorCode(error) === "EPIPE") end();
     else throw error;
   });
-  const explained = flags.explain && new ExplainedPreview(entry);
+  const explained = flags.explain && new ExplainedPreview(entry, hashKey);
   const sink = new PreviewSink({
     output: process.stdout,
     isTerminal: process.stdout.isTTY === true,
@@ -107,21 +113,32 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
   });
   try {
     const counts = await commands.preview(explained?.inputEntry ?? entry, {
-      deps,
+      deps: { ...deps, hashKey },
       follow: flags.follow ?? false,
       signal: ending.signal,
       note: printNote,
       showIncomplete: (ship) => sink.showIncomplete(ship),
     });
     const { linesDropped, parseFailures } = explained ?? counts;
-    reportRules({ ...counts, linesDropped, parseFailures }, entry, sink);
+    reportRules({ ...counts, linesDropped, parseFailures, ...explained?.redactions.status }, entry, sink);
   } finally {
     await deps.checkpoints.close();
   }
 }
 
+/** Reads the key only if a rule needs it, because usually only the agent's user may. */
+function hashKeyFor({ redact }: Entry, config: AgentConfig | undefined): Uint8Array | undefined {
+  if (!redact.some(({ hash }) => hash)) return undefined;
+  const key = config && loadHashKey(config);
+  if (key === undefined)
+    printNote(
+      "hashes are shown as the rule's replacement: pass --config with an agent config that has redaction.keyFile",
+    );
+  return key;
+}
+
 function reportRules(
-  { linesCut, linesTruncated, linesDropped, parseFailures }: RuleCounts,
+  { linesCut, linesTruncated, linesDropped, parseFailures, redactions = [] }: RuleCounts,
   entry: Entry,
   sink: PreviewSink,
 ): void {
@@ -131,6 +148,8 @@ function reportRules(
   if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by filters`);
   if (parseFailures > 0)
     printNote(`${counted(parseFailures, "record")} failed to parse (--explain shows why)`);
+  for (const { rule, matches } of redactions)
+    printNote(`redact rule ${rule}: ${counted(matches, "match", "matches")}`);
   printNote(`${counted(sink.lines, "record")} printed`);
 }
 
