@@ -58,7 +58,7 @@ export const processHeap: Omit<HeapTunerDeps, "clock"> = {
   setBurstMode: (isBurst) => {
     for (const flag of isBurst ? BURST_HEAP_FLAGS : SMALL_HEAP_FLAGS) setFlagsFromString(flag);
   },
-  startCompilers: () => allowCompilers(true),
+  allowCompilers,
   // Only a last-resort GC compacts the heap and returns free pages to the kernel.
   shrink: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
 };
