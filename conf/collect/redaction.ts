@@ -29,7 +29,7 @@ export const redactionSchema = z
         z
           .string()
           .regex(
-            /^(?=.*[\p{L}\p{N}])[^\s"'=:\p{Cc}]{1,64}$/u,
+            /^(?=.*[^*])[^\s"'=:]{1,64}$/,
             'a field name of up to 64 characters, such as "password" or "*token"',
           ),
       )

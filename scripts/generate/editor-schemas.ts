@@ -73,6 +73,7 @@ const ENTRY_RULES: Rules = {
   keywords: {
     multiline: { oneOf: ["preset", "start", "continuation", "end"].map((name) => ({ required: [name] })) },
     parse: { oneOf: ["preset", "pattern", "grok", "columns"].map((name) => ({ required: [name] })) },
+    "redact[]": { oneOf: ["pattern", "preset", "fields"].map((name) => ({ required: [name] })) },
     rateLimit: { minProperties: 1 },
   },
 };

@@ -209,10 +209,10 @@ export class PodSource implements MetadataSource {
       );
       return rules;
     }
-    const { target, keepLine } = this.#entry.parse ?? {};
+    const { target, keepLine, omitUnparsed } = this.#entry.parse ?? {};
     return getOrCompute(this.#hinted, JSON.stringify({ name, multiline: rules.multiline }), () => ({
       ...rules,
-      parse: { ...parsers.byName[name], target, keepLine },
+      parse: { omitUnparsed, ...parsers.byName[name], target, keepLine },
     }));
   }
 
@@ -222,7 +222,7 @@ export class PodSource implements MetadataSource {
     where: PodPath,
   ): FileEntry {
     const { parse, jsonField } = this.#entry;
-    const placement = { target: parse?.target, keepLine: parse?.keepLine };
+    const placement = { target: parse?.target, keepLine: parse?.keepLine, omitUnparsed: parse?.omitUnparsed };
     const fields = Object.entries(presets).flatMap(([field, preset]) => {
       if (preset === undefined || (field === "parse" && jsonField !== undefined)) return [];
       const { data } = entrySchema.safeParse({
