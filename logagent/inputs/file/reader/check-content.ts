@@ -129,7 +129,7 @@ export function truncate(
 ): void {
   streams.dispatch(checkpoint, { kind: "truncated", reason, isComplete, size: successor?.seen ?? 0 });
   if (successor !== undefined && (!isComplete || checkpoint.followsTruncation === true))
-    streams.dispatch(successor, { kind: "predecessorTruncated", hasWarning: false });
+    streams.dispatch(successor, { kind: "predecessorTruncated" });
   if (!mayBeCopied) {
     streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: streams.sentTo(checkpoint) });
     return;

@@ -85,7 +85,6 @@ function applyCopy(
   }
 
   const { cutBy, seen } = checkpoint;
-  if (cutBy !== undefined) noteWarning(checkpoint, streams);
   const hasAll = (digest?.size ?? seen) >= seen;
   if (cutBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
     streams.dispatch(checkpoint, { kind: "streamsMissed", reason: cutBy ?? "gone while nobody held it" });
@@ -116,14 +115,6 @@ function applyCopy(
   const own = createUnseen(copy, { fingerprint, seen: size, furthest: { to: size, tail } }, context);
   streams.dispatch(own, { kind: "skipped", tail });
   addFileResult(copy, own, findings);
-}
-
-/** If the agent noticed this copy in time, it will notice the next one, and need not read the log eagerly until then. */
-function noteWarning({ path }: Checkpoint, streams: Streams): void {
-  const { pacing, deps } = streams.context;
-  const active = streams.filesAt(path).at(-1);
-  if (active?.checkpoint.followsTruncation === true && pacing.isWarned(active, deps.clock.monotonicMs()))
-    streams.dispatch(active.checkpoint, { kind: "predecessorTruncated", hasWarning: true });
 }
 
 /**

@@ -150,8 +150,8 @@ export type StreamEvent =
       readonly isComplete: boolean;
       readonly size: number;
     }
-  /** The stream before it in its file was truncated. `hasWarning`: the agent had noticed its copy. */
-  | { readonly kind: "predecessorTruncated"; readonly hasWarning: boolean }
+  /** The stream before it in its file was truncated. */
+  | { readonly kind: "predecessorTruncated" }
   | { readonly kind: "deleted" }
   /** Whether a program may still have its deleted file open. */
   | { readonly kind: "writerPresent" | "writerGone" }
@@ -249,7 +249,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "predecessorTruncated":
-      changes.followsTruncation = event.hasWarning ? undefined : true;
+      changes.followsTruncation = true;
       return;
 
     case "moved":

@@ -13,7 +13,7 @@ export const COPY_WARNING_MS = 30_000;
 const JUST_OPENED_MS = 1_000;
 /** A write after a silence may be the start of `job > app.log`. A single line also costs less this way than a busy directory. */
 const JOB = { afterSilenceMs: 5_000, eagerMs: 1_000 } as const;
-/** A file that was truncated without a warning is read eagerly until it has not grown for this long. */
+/** A file that was truncated is read eagerly until it has not grown for this long. */
 const TRUNCATED_EAGER_MS = 3_600_000;
 /** A deleted file that has not grown for this long is polled this often. It can hardly be truncated, and rarely grows again. */
 const ABANDONED_POLL_MS = 5_000;

@@ -79,6 +79,11 @@ async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Opt
   return agent;
 }
 
+function makeOldFolders({ fixture }: { readonly fixture: SourceFixture }): void {
+  mkdirSync(fixture.path("old/logs"), { recursive: true });
+  writeFileSync(fixture.path("old/logs/earlier"), "");
+}
+
 suite("a file task with a flush interval", () => {
   test("reads a steadily written file once in each interval", async (context) => {
     await using agent = await steady();
@@ -171,14 +176,8 @@ suite("a file task with a flush interval", () => {
     "in an entry with many files": { copy: "a.log.1", wideFilesMin: 1 },
   };
   for (const [where, { copy, ...options }] of Object.entries(copies)) {
-    test(`ships the lines between the truncation and a copy ${where}, and then reads lazily again`, async () => {
-      await using agent = await steady({
-        ...options,
-        before: ({ fixture }) => {
-          mkdirSync(fixture.path("old/logs"), { recursive: true });
-          writeFileSync(fixture.path("old/logs/earlier"), "");
-        },
-      });
+    test(`ships the lines between the truncation and a copy ${where}, and keeps reading at once`, async () => {
+      await using agent = await steady({ ...options, before: makeOldFolders });
       assert.equal(await agent.readsAtOnce(), false);
       await agent.untilNextSecond();
       copyFileSync(agent.log, agent.fixture.path(copy));
@@ -187,7 +186,33 @@ suite("a file task with a flush interval", () => {
       await agent.untilNextSecond(1_000);
       agent.fixture.clock.advance(COPY_WARNING_MS);
       await agent.untilNextSecond(3_000);
+      assert.equal(await agent.readsAtOnce(), true);
+    });
+
+    test(`reads lazily again if no truncation follows a copy ${where}`, async () => {
+      await using agent = await steady({ ...options, before: makeOldFolders });
+      copyFileSync(agent.log, agent.fixture.path(copy));
+      assert.equal(await agent.readsAtOnce(), true);
+      await agent.untilNextSecond(1_000);
+      agent.fixture.clock.advance(COPY_WARNING_MS);
+      await agent.untilNextSecond(3_000);
       assert.equal(await agent.readsAtOnce(), false);
     });
   }
+
+  test("ships the lines before a quick copytruncate, if the last one was also noticed too late", async () => {
+    await using agent = await steady();
+    copyFileSync(agent.log, `${agent.log}.1`);
+    truncateSync(agent.log);
+    await agent.untilNextSecond(1_000);
+    agent.fixture.clock.advance(COPY_WARNING_MS);
+    await agent.untilNextSecond(3_000);
+    await agent.run(50, () => appendFileSync(agent.log, "steady\n"));
+    copyFileSync(agent.log, `${agent.log}.2`);
+    appendFileSync(agent.log, "after the copy\n");
+    await agent.run(75);
+    truncateSync(agent.log);
+    await agent.untilNextSecond(1_000);
+    assert.ok(agent.has("after the copy"));
+  });
 });
