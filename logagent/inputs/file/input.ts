@@ -66,6 +66,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
   readonly #source: TailSource;
   readonly #scheduler: Scheduler;
   #lastTick: Promise<number> | undefined;
+  #refresh: Promise<void> | undefined;
   #isStarting = true;
   #stopped: Promise<void> | undefined;
 
@@ -105,29 +106,39 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     void this.#source.pollDuringScan();
   }
 
-  hint(hint: Hint): void {
-    if (this.#source.hint(hint)) this.#scheduler.requestTick(this);
+  hint(hint: Hint): boolean {
+    const isDue = this.#source.hint(hint);
+    if (isDue) this.#scheduler.requestTick(this);
+    return isDue;
   }
 
-  followsWritesIn(folder: string): boolean {
-    return this.#source.followsWritesIn(folder);
+  get followsWrites(): boolean {
+    return this.#context.pacing.readsAllAtOnce;
   }
 
   async #poll(): Promise<number> {
     try {
       await this.#source.poll();
-      await this.#source.refreshCopyFolders();
       this.#context.problems.clear("task");
     } catch (error) {
       this.#context.scanFailed("task", error);
     }
     this.#isStarting = false;
     if (this.#stopped === undefined) {
+      const { watched } = this.#source.streams;
       this.#scheduler.hints.watch(this, this.#source.folders);
-      this.#scheduler.hints.watchFiles(this, this.#source.silentPaths());
+      this.#scheduler.hints.watchFiles(this, watched.files());
+      if (watched.isRefreshDue(this.#context.deps.clock.monotonicMs()))
+        this.#refresh ??= this.#watchCopyFolders();
       this.#context.deps.scanned?.set(this.entry.path, this.#context);
     }
     return this.#source.dueMs;
+  }
+
+  async #watchCopyFolders(): Promise<void> {
+    await this.#source.refreshCopyFolders();
+    this.#refresh = undefined;
+    if (this.#stopped === undefined) this.#scheduler.hints.watch(this, this.#source.folders);
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
@@ -138,6 +149,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     if (options.drain) await this.#source.readWaitingLines(options);
     await this.#source.stop();
     await this.#lastTick;
+    await this.#refresh;
     await this.#context.metadata?.close?.();
     try {
       if (options.drain) await this.#source.settled(options);

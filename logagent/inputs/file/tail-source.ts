@@ -6,10 +6,9 @@ import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
-import { SEARCH_MS } from "./discovery/scan-schedule.ts";
 import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
-import { hasChangedSince } from "./fs/directory-cache.ts";
-import { FOLDER_SETTLED_MS } from "./fs/stat.ts";
+import { folderMtimeNs } from "./fs/directory-cache.ts";
+import { msOf } from "./fs/times.ts";
 import { closeFile } from "./reader/close.ts";
 import { Shipping } from "./reader/ship.ts";
 import { Tailer } from "./reader/tailer.ts";
@@ -18,7 +17,6 @@ import { nextPollMs } from "./registry/poll-schedule.ts";
 import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
-import { type CopyFolders, findCopyFolders } from "./task/copy-folders.ts";
 import { Streams } from "./task/streams.ts";
 
 /** A task that stops waits this long for its last reads. */
@@ -37,8 +35,6 @@ export class TailSource {
 
   #withoutFilesSinceMs: number | undefined;
   #pollDuringScan: Promise<void> | undefined;
-  #copyFolders: CopyFolders = new Map();
-  #copyFoldersDueMs = 0;
   readonly #stopping = new AbortController();
 
   constructor(context: SourceContext, watches?: Pick<DirectoryWatcher, "silentSinceMs">) {
@@ -67,8 +63,7 @@ export class TailSource {
 
   /** The folders that would show a new file as of the last scan, and then those that would show a copy. */
   get folders(): readonly string[] {
-    const { folders } = this.#scanner.planner;
-    return this.#copyFolders.size === 0 ? folders : [...new Set([...folders, ...this.#copyFolders.keys()])];
+    return this.streams.watched.folders(this.#scanner.planner.folders);
   }
 
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
@@ -85,55 +80,41 @@ export class TailSource {
     );
   }
 
-  /** Takes a hint about a folder. Returns true if it may concern this entry: a poll is then due. */
+  /** Takes a hint about a folder or a file. Returns true if a poll is now due. */
   hint(hint: Hint): boolean {
-    const { deps, pacing, timing } = this.#context;
+    const { deps, pacing } = this.#context;
     const nowMs = deps.clock.monotonicMs();
-    const folder = hint.kind === "names" ? hint.path : dirname(hint.path);
-    const files = hint.kind === "names" ? [] : this.streams.filesAt(hint.path);
-    for (const file of files)
-      if (file.failedReads === 0 && (hint.kind === "name" || pacing.written(file, nowMs))) file.pollAt(0);
-    // A write does not hurry a crowded task, because its next poll is near. Otherwise a tick also restarts the watch.
-    if (hint.kind === "content")
-      return files.length > 0 && nowMs >= this.#tailer.crowdedUntilMs && pacing.readsAtOnceIn(folder, nowMs);
-    this.#warnOfCopy(folder, nowMs);
-    const { pattern, folders } = this.#scanner.planner;
-    // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
-    const isOurs =
-      files.length > 0 ||
-      hint.kind === "names" ||
-      this.#withoutFilesSinceMs !== undefined ||
-      pattern.mayMatch(hint.path);
-    const needsScan = isOurs && (!this.#copyFolders.has(folder) || folders.includes(folder));
-    if (needsScan) timing.hurry();
-    return needsScan || this.streams.polls.firstMs === 0;
-  }
-
-  /** Updates the folders that logs may be copied to, as often as searches run. Does nothing once the task stops. */
-  async refreshCopyFolders(): Promise<void> {
-    const { pacing, deps } = this.#context;
-    const { signal } = this.#stopping;
-    const nowMs = deps.clock.monotonicMs();
-    if (pacing.everyMs === undefined || this.openFiles === 0 || nowMs < this.#copyFoldersDueMs) return;
-    this.#copyFoldersDueMs = nowMs + SEARCH_MS;
-    try {
-      this.#copyFolders = await findCopyFolders(this.streams, { signal });
-    } catch (error) {
-      if (!signal.aborted) throw error;
+    switch (hint.kind) {
+      case "content": {
+        const files = this.streams.filesAt(hint.path).filter((file) => pacing.written(file, nowMs));
+        // A write does not hurry a crowded task, because its next poll is near.
+        return pollNow(files) && nowMs >= this.#tailer.crowdedUntilMs;
+      }
+      case "name": {
+        const files = this.streams.filesAt(hint.path);
+        const isPolled = pollNow([...files, ...this.#warnOfCopy(dirname(hint.path), nowMs)]);
+        // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
+        const mayBeLog =
+          files.length > 0 ||
+          this.#withoutFilesSinceMs !== undefined ||
+          this.#scanner.planner.pattern.mayMatch(hint.path);
+        return (mayBeLog && this.#hurryScanOf(dirname(hint.path))) || isPolled;
+      }
+      case "names": {
+        const isPolled = pollNow(this.#warnOfCopy(hint.path, nowMs));
+        return this.#hurryScanOf(hint.path) || isPolled;
+      }
     }
   }
 
-  /** Whether writes in a folder are read at once. Otherwise a hint for them would only cost a wakeup. */
-  followsWritesIn(folder: string): boolean {
-    return this.#context.pacing.readsAtOnceIn(folder, this.#context.deps.clock.monotonicMs());
-  }
-
-  /** The paths of the files whose next write must be noticed, even in a folder whose writes are not followed. */
-  *silentPaths(): Iterable<string> {
-    const { pacing, deps } = this.#context;
-    const nowMs = deps.clock.monotonicMs();
-    if (this.streams.isWide) return;
-    for (const file of this.files) if (pacing.isSilent(file, nowMs)) yield file.stream.logPath;
+  /** Updates the folders that logs may be copied to, when the task has its turn. Polls go on meanwhile. Never rejects. */
+  async refreshCopyFolders(): Promise<void> {
+    const { signal } = this.#stopping;
+    try {
+      await this.#context.deps.scans.run(() => this.streams.watched.refresh({ signal }), { signal });
+    } catch (error) {
+      if (!signal.aborted) this.#context.scanFailed("task", error);
+    }
   }
 
   /** Runs the scan and the polls that are due, and starts to ship new lines. */
@@ -222,12 +203,21 @@ export class TailSource {
     this.streams.clear();
   }
 
-  #warnOfCopy(folder: string, nowMs: number): void {
+  /** Returns the files that may just have been copied to this folder. A new watch also sends a hint, so the mtime tells when. */
+  #warnOfCopy(changed: string, nowMs: number): readonly OpenFile[] {
     const { pacing, deps } = this.#context;
-    if (pacing.everyMs === undefined) return;
-    // A new watch also sends a hint.
-    if (!hasChangedSince(folder, deps.clock.wallMs() - FOLDER_SETTLED_MS)) return;
-    for (const one of [folder, ...(this.#copyFolders.get(folder) ?? [])]) pacing.warn(one, this.files, nowMs);
+    if (pacing.everyMs === undefined) return [];
+    const atMs = nowMs - Math.max(0, deps.clock.wallMs() - msOf(folderMtimeNs(changed) ?? 0n));
+    const folders = [changed, ...this.streams.watched.logFoldersOf(changed)];
+    return folders.flatMap((folder) => pacing.warn({ folder, atMs }, this.files, nowMs));
+  }
+
+  /** Returns false, and does nothing, if the folder is watched only for copies. */
+  #hurryScanOf(folder: string): boolean {
+    if (this.streams.watched.warnsOfCopies(folder) && !this.#scanner.planner.folders.includes(folder))
+      return false;
+    this.#context.timing.hurry();
+    return true;
   }
 
   async #pollFiles(): Promise<void> {
@@ -266,4 +256,11 @@ export class TailSource {
     const hasFiles = this.openFiles > 0 || this.streams.all.some(isWatchedByName);
     this.#withoutFilesSinceMs = hasFiles ? undefined : (this.#withoutFilesSinceMs ?? clock.monotonicMs());
   }
+}
+
+/** Makes the files due, except those that wait to retry a read. Returns whether any is due. */
+function pollNow(files: readonly OpenFile[]): boolean {
+  const readable = files.filter((file) => file.failedReads === 0);
+  for (const file of readable) file.pollAt(0);
+  return readable.length > 0;
 }

@@ -1,21 +1,24 @@
-import { type FSWatcher, statSync, watch } from "node:fs";
-import { dirname, join } from "node:path";
+import { type FSWatcher, watch } from "node:fs";
+import { join } from "node:path";
 import { type Clock, untilGridMs } from "../../../../base/async/clock.ts";
-import { errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
 import { KERNEL_TICK_MS } from "../fs/times.ts";
 
-/** One task watches at most this many directories. Changes in the others are noticed one tick later. */
+/** One task watches at most this many directories for new files. Those in the others are noticed at the next scan. */
 export const WATCHED_FOLDERS_MAX = 64;
 
-/** The names of a busy directory are checked this often. */
+/** The names of a directory without a watch are checked this often. */
 const NAMES_CHECK_MS = 100;
-/** The same, if there are at least this many busy directories. */
+/** The same, if there are at least this many such directories. */
 const MANY_BUSY = { folders: 16, checkMs: 250 };
 /** A busy directory is watched again after this long, because its writes may have ended. */
 const BUSY_MS = 10_000;
+/** A file that could not be watched is tried again after this long. */
+const RETRY_MS = 1_000;
 
 /** A change in a directory. */
 export type Hint =
@@ -28,9 +31,10 @@ export type Hint =
 
 /** Receives every hint for its directories, including hints about unrelated files. */
 export interface HintTarget {
-  hint(hint: Hint): void;
-  /** Whether it wants hints for writes in this directory now. By default it does. */
-  followsWritesIn?(folder: string): boolean;
+  /** Returns true if it has asked for a tick, so that `watchAgain` follows at once. */
+  hint(hint: Hint): boolean;
+  /** Whether it wants hints for all writes in its directories now. By default it does. */
+  readonly followsWrites?: boolean;
 }
 
 interface Folder {
@@ -42,25 +46,31 @@ interface Folder {
   watched?: { readonly key: string; readonly sinceMs: number };
 }
 
+interface WatchedFile {
+  readonly target: HintTarget;
+  readonly path: string;
+  watcher?: FSWatcher | undefined;
+}
+
 /**
- * Watches directories with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch ends at
- * its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The directory's
- * mtime reveals names that were added or removed between two watches.
+ * Watches directories and files with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch
+ * ends at its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The
+ * directory's mtime reveals names that were added or removed between two watches. It is polled unless a tick is about to follow.
  *
- * Node can't watch for new names without also waking for each write. So if no target wants to hear of writes, a written
- * directory is *busy*: it has no watch, and its mtime is polled. Its silent files get watches of their own.
+ * Node can't watch for new names without also waking for each write. So after a write that no target wants to hear of, a
+ * directory is *busy*: its watch is not restarted for a while. A file whose writes must not be missed needs a watch of its own.
  */
 export class DirectoryWatcher {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #folders = new Map<string, Folder>();
   readonly #wanted = new Map<HintTarget, readonly string[]>();
-  /** Directories whose watch has ended with an event. */
-  readonly #ended = new Set<string>();
-  /** Busy directories, each with the time when it is watched again. */
-  readonly #busy = new Map<string, number>();
-  readonly #fileWatches = new Map<HintTarget, Map<string, FSWatcher>>();
-  #isCheckingBusy = false;
+  /** Directories whose watch has ended, each with the time from which `watchAgain` restarts it. */
+  readonly #endedFolders = new Map<string, number>();
+  /** The same for files. */
+  readonly #endedFiles = new Map<WatchedFile, number>();
+  readonly #files = new Map<HintTarget, Map<string, WatchedFile>>();
+  #isCheckingNames = false;
   #isWarned = false;
   /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
   #lastEventAtMs = 0;
@@ -71,46 +81,52 @@ export class DirectoryWatcher {
   }
 
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
-  watch(target: HintTarget, folders: readonly string[]): void {
-    const wanted = folders.length > WATCHED_FOLDERS_MAX ? folders.slice(0, WATCHED_FOLDERS_MAX) : folders;
+  watch(target: HintTarget, wanted: readonly string[]): void {
     const before = this.#wanted.get(target) ?? [];
     this.#wanted.set(target, wanted);
-    for (const path of before) if (!wanted.includes(path)) this.#leave(target, path);
+    if (before !== wanted) for (const path of before) if (!wanted.includes(path)) this.#leave(target, path);
     for (const path of wanted) {
       const folder = this.#folders.get(path) ?? { targets: new Set() };
       this.#folders.set(path, folder);
       folder.targets.add(target);
-      if (folder.watcher === undefined && !this.#ended.has(path) && !this.#busy.has(path))
-        this.#open(path, folder);
+      if (folder.watcher === undefined && !this.#endedFolders.has(path)) this.#open(path, folder);
     }
   }
 
-  /** Sets the files whose next write `target` gets a hint for, even if their directories are busy. */
+  /** Sets the files whose writes `target` gets hints for, whatever else happens in their directories. */
   watchFiles(target: HintTarget, paths: Iterable<string>): void {
-    const watches = this.#fileWatches.get(target) ?? new Map<string, FSWatcher>();
-    if (this.#busy.size + watches.size === 0) return;
+    const files = getOrCompute(this.#files, target, () => new Map<string, WatchedFile>());
     const wanted = new Set(paths);
-    for (const [path, watcher] of watches) if (!wanted.has(path) && watches.delete(path)) watcher.close();
-    for (const path of wanted)
-      if (!watches.has(path) && this.#busy.has(dirname(path))) this.#watchFile(target, path, watches);
-    if (watches.size > 0) this.#fileWatches.set(target, watches);
-    else this.#fileWatches.delete(target);
+    for (const [path, file] of files) {
+      if (wanted.has(path)) continue;
+      file.watcher?.close();
+      files.delete(path);
+      this.#endedFiles.delete(file);
+    }
+    for (const path of wanted) {
+      if (files.has(path)) continue;
+      const file = { target, path };
+      files.set(path, file);
+      this.#openFile(file);
+    }
   }
 
   /** Stops all hints to `target`. */
   forget(target: HintTarget): void {
+    this.watch(target, []);
     this.watchFiles(target, []);
-    for (const path of this.#wanted.get(target) ?? []) this.#leave(target, path);
     this.#wanted.delete(target);
+    this.#files.delete(target);
   }
 
   /** Restarts the watches that have ended. Sends a hint if names were added or removed meanwhile. */
   watchAgain(): void {
-    for (const path of this.#ended) {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [file, fromMs] of this.#endedFiles) if (nowMs >= fromMs) this.#openFile(file);
+    for (const [path, fromMs] of this.#endedFolders) {
       const folder = this.#folders.get(path);
-      if (folder !== undefined) this.#open(path, folder);
+      if (folder !== undefined && nowMs >= fromMs) this.#open(path, folder);
     }
-    this.#ended.clear();
   }
 
   /**
@@ -136,93 +152,97 @@ export class DirectoryWatcher {
     if (folder.targets.size > 0) return;
     folder.watcher?.close();
     this.#folders.delete(path);
-    this.#ended.delete(path);
-    this.#busy.delete(path);
+    this.#endedFolders.delete(path);
   }
 
   #open(path: string, folder: Folder): void {
+    this.#endedFolders.delete(path);
+    folder.watcher = this.#watchOnce(path, (event) => {
+      folder.watcher = undefined;
+      this.#endedFolders.set(path, 0);
+      if (event !== undefined && this.#notify(folder, event)) return;
+      if (event?.kind === "content" && !isFollowed(folder))
+        this.#endedFolders.set(path, this.#clock.monotonicMs() + BUSY_MS);
+      if (!this.#isCheckingNames) void this.#checkNames();
+    });
+    if (folder.watcher !== undefined) this.#checkForNewNames(path, folder);
+  }
+
+  #openFile(file: WatchedFile): void {
+    const { target, path } = file;
+    file.watcher = this.#watchOnce(path, () => {
+      file.watcher = undefined;
+      this.#endedFiles.set(file, 0);
+      target.hint({ kind: "content", path });
+    });
+    if (file.watcher === undefined) this.#endedFiles.set(file, this.#clock.monotonicMs() + RETRY_MS);
+    else this.#endedFiles.delete(file);
+  }
+
+  /** Calls `ended` at the first event, or without one if the watch fails. Returns undefined if the path can't be watched. */
+  #watchOnce(path: string, ended: (event?: Hint) => void): FSWatcher | undefined {
     try {
       const watcher = watch(path, { persistent: false });
-      watcher.on("change", (event, name) => {
-        this.#end(path, folder, watcher);
-        const kind = event === "rename" ? "name" : "content";
-        this.#notify(folder, { kind, path: join(path, String(name)) });
-        if (kind === "content" && !isFollowed(path, folder) && this.#ended.delete(path)) this.#markBusy(path);
-      });
-      watcher.on("error", () => this.#end(path, folder, watcher));
-      folder.watcher = watcher;
-      this.#checkForNewNames(path, folder);
-    } catch (error) {
-      // The directory is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
-      if (this.#isWarned) return;
-      this.#isWarned = true;
-      this.#logger.debug(
-        { folder: path, reason: errorMessage(error) },
-        "cannot watch directory, falling back to polling",
+      const end = (event?: Hint) => {
+        watcher.close();
+        this.#lastEventAtMs = this.#clock.monotonicMs();
+        ended(event);
+      };
+      watcher.on("change", (event, name) =>
+        end({ kind: event === "rename" ? "name" : "content", path: join(path, String(name)) }),
       );
+      return watcher.on("error", () => end());
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+      // The path is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
+      if (!this.#isWarned)
+        this.#logger.debug(
+          { path, reason: errorMessage(error) },
+          "cannot watch path, falling back to polling",
+        );
+      this.#isWarned = true;
+      return undefined;
     }
   }
 
-  #end(path: string, folder: Folder, watcher: FSWatcher): void {
-    watcher.close();
-    this.#lastEventAtMs = this.#clock.monotonicMs();
-    if (folder.watcher !== watcher) return;
-    folder.watcher = undefined;
-    this.#ended.add(path);
-  }
-
-  #watchFile(target: HintTarget, path: string, watches: Map<string, FSWatcher>): void {
-    const watcher = unlessSystemError(() => watch(path, { persistent: false }));
-    if (watcher === undefined) return;
-    const end = () => {
-      watcher.close();
-      watches.delete(path);
-      target.hint({ kind: "content", path });
-    };
-    watches.set(path, watcher.on("change", end).on("error", end));
-  }
-
-  #markBusy(path: string): void {
-    this.#busy.set(path, this.#clock.monotonicMs() + BUSY_MS);
-    if (!this.#isCheckingBusy) void this.#checkBusyFolders();
-  }
-
-  async #checkBusyFolders(): Promise<void> {
-    this.#isCheckingBusy = true;
-    while (this.#busy.size > 0) {
-      const everyMs = this.#busy.size < MANY_BUSY.folders ? NAMES_CHECK_MS : MANY_BUSY.checkMs;
+  /** Polls the mtimes of the directories whose watch has ended. */
+  async #checkNames(): Promise<void> {
+    this.#isCheckingNames = true;
+    while (this.#endedFolders.size > 0) {
+      const everyMs = this.#endedFolders.size < MANY_BUSY.folders ? NAMES_CHECK_MS : MANY_BUSY.checkMs;
       await this.#clock.sleep(untilGridMs(this.#clock, everyMs));
-      const nowMs = this.#clock.monotonicMs();
-      for (const [path, untilMs] of this.#busy) {
+      for (const [path, fromMs] of this.#endedFolders) {
         const folder = this.#folders.get(path);
-        if (folder === undefined || (nowMs < untilMs && this.#staysBusy(path, folder))) continue;
-        this.#busy.delete(path);
-        this.#open(path, folder);
+        if (folder === undefined) continue;
+        const mtimeNs = statOf(path)?.mtimeNs;
+        // Any other change is reported by the new watch.
+        if (mtimeNs === undefined) this.#notify(folder, { kind: "names", path });
+        const isBusyNoMore = fromMs > 0 && isFollowed(folder);
+        if (mtimeNs === undefined || mtimeNs !== folder.changedAtNs || isBusyNoMore) this.#open(path, folder);
       }
     }
-    this.#isCheckingBusy = false;
-  }
-
-  #staysBusy(path: string, folder: Folder): boolean {
-    const mtimeNs = statOf(path)?.mtimeNs;
-    // Any other change is reported by the new watch.
-    if (mtimeNs === undefined) this.#notify(folder, { kind: "names", path });
-    return mtimeNs !== undefined && mtimeNs === folder.changedAtNs && !isFollowed(path, folder);
+    this.#isCheckingNames = false;
   }
 
   #checkForNewNames(path: string, folder: Folder): void {
-    const { mtimeNs, mtimeMs, dev, ino } = statSync(path, { bigint: true });
-    folder.watched = { key: keyOf({ dev, ino }), sinceMs: this.#clock.monotonicMs() };
+    const stats = statOf(path);
+    // The new watch reports the deletion.
+    if (stats === undefined) return;
+    const { mtimeNs, mtimeMs } = stats;
+    folder.watched = { key: keyOf(stats), sinceMs: this.#clock.monotonicMs() };
     if (mtimeNs !== folder.changedAtNs) this.#notify(folder, { kind: "names", path });
     const isSettled = this.#clock.wallMs() - Number(mtimeMs) >= KERNEL_TICK_MS;
     folder.changedAtNs = isSettled ? mtimeNs : undefined;
   }
 
-  #notify(folder: Folder, hint: Hint): void {
-    for (const target of folder.targets) target.hint(hint);
+  /** Returns whether a tick follows. */
+  #notify(folder: Folder, hint: Hint): boolean {
+    let isTickDue = false;
+    for (const target of folder.targets) if (target.hint(hint)) isTickDue = true;
+    return isTickDue;
   }
 }
 
-function isFollowed(path: string, { targets }: Folder): boolean {
-  return targets.values().some((target) => target.followsWritesIn?.(path) ?? true);
+function isFollowed({ targets }: Folder): boolean {
+  return targets.values().some((target) => target.followsWrites ?? true);
 }

@@ -25,7 +25,7 @@ export const LINGER_MS = 60_000;
 /** An unreadable file is retried after this delay, which doubles up to the maximum. */
 export const READ_RETRY_MS = 1_000;
 export const READ_RETRY_MAX_MS = 30_000;
-/** A task is crowded while one round of polls finds this many files with new bytes. */
+/** A task is crowded while one round of polls finds new bytes in this many files that are read at once. */
 export const CROWD_FILES_MIN = 16;
 /** The prefix of the subject of a read problem. */
 export const ABOUT_READ = "read of ";
@@ -75,6 +75,7 @@ export class Tailer {
   /** Polls the files that are due, and touches no others: a task may have thousands. */
   async pollDue(): Promise<void> {
     const { clock, registry } = this.#context.deps;
+    const { pacing } = this.#context;
     const { polls } = this.#streams;
     const slice = new TimeSlice(clock);
     let nowMs = clock.monotonicMs();
@@ -86,7 +87,8 @@ export class Tailer {
     for (const file of polls.due(nowMs)) {
       if (this.#signal.aborted) return;
       if (polls.isDue(file, nowMs) && evicted?.has(file) !== true) this.#follow(file, nowMs);
-      if (file.grownAtMs === nowMs) grown += 1;
+      if (file.grownAtMs === nowMs && (pacing.everyMs === undefined || pacing.mayBeTruncated(file, nowMs)))
+        grown += 1;
       // Let the shipment run first, so that its chunk is free for the next file.
       if (file.stream.shipment !== undefined) await afterMicrotasks();
       if (!slice.isOver) continue;
@@ -177,6 +179,8 @@ export class Tailer {
       if (wasDeleted && file.size > poll.sizeBefore)
         streams.dispatch(file.checkpoint, { kind: "writerPresent" });
       file.pollAt(this.#context.pacing.polled(file, nowMs));
+      streams.watched.polled(file, { atMs: nowMs, isWide: streams.isWide });
+      if (file.size > poll.sizeBefore) streams.watched.grown(file, nowMs);
       this.#polledDuringScan?.add(file);
       // A write can show that the previous file of the series has ended.
       if (file.size !== poll.sizeBefore) streams.quiet.wake(streams.series.before(file));
@@ -257,6 +261,7 @@ export class Tailer {
   #leaveToSweeps(file: OpenFile, nowMs: number): void {
     const { isWide, polls, series, quiet } = this.#streams;
     if (!isWide || !file.isQuiet || polls.isDue(file, nowMs) || series.isWaiting(file)) return;
+    if (this.#context.pacing.outpacesSweeps(file, nowMs)) return;
     quiet.add(file, nowMs);
     const fullMs = nextPollMs(file, nowMs) + IN_FULL_MS;
     file.pollAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));

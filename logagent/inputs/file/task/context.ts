@@ -81,7 +81,7 @@ export class SourceContext {
     this.entry = entry;
     this.deps = deps;
     this.flush = deps.flush ?? new FlushSchedule(deps.clock);
-    this.pacing = new Pacing(this.flush);
+    this.pacing = new Pacing(this.flush, entry.container);
     this.logger = deps.logger.child({ entry: entry.path, topic: entry.topic });
     this.problems = new Problems(this.logger);
     const { logger, problems } = this;

@@ -1,14 +1,18 @@
-import { basename, dirname, join } from "node:path";
+import { lstatSync } from "node:fs";
+import { dirname } from "node:path";
 import { nextMultiple } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
+import { type ContainerFormat, containerFormat } from "../../../../conf/collect/containers.ts";
 import type { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
-import { realPathOf } from "../fs/stat.ts";
 import type { OpenFile } from "../registry/open-file.ts";
-import { nextPollMs, POLL_IDLE_MS, POLL_MS } from "../registry/poll-schedule.ts";
+import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_IDLE_MS, POLL_MS } from "../registry/poll-schedule.ts";
 
 /** After a name has appeared near a file, a `copytruncate` may take this long to copy, sync and truncate it. */
 export const COPY_WARNING_MS = 30_000;
+/** Of the name changes in a directory within this time, only the first makes its files due. They stay eager much longer. */
+const WARN_AGAIN_MS = 1_000;
 /** A name change this soon after a file was opened may be the file's own creation. */
 const JUST_OPENED_MS = 1_000;
 /** A write after a silence may be the start of `job > app.log`. A single line also costs less this way than a busy directory. */
@@ -27,42 +31,54 @@ export class Pacing {
   /** The interval between reads. It divides the flush interval. Undefined if that is so short that all reads are eager. */
   readonly everyMs: number | undefined;
   readonly #flush: FlushSchedule;
-  /** The directories with a file that is read eagerly. The file's polls keep them here. */
-  readonly #eagerFolders = new RecentFolders(POLL_IDLE_MS + POLL_MS);
-  /** The directories whose files may just have been copied. */
-  readonly #warnedFolders = new RecentFolders(COPY_WARNING_MS);
+  readonly #container: ContainerFormat | undefined;
+  /** By directory: when its files may last have been copied, and the last such time that made them due. */
+  readonly #warnings = new Map<string, { atMs: number; readonly walkedAtMs: number }>();
+  /** When the last of those warnings expires. */
+  #warnedUntilMs = 0;
   readonly #jobStartedAtMs = new WeakMap<OpenFile, number>();
   readonly #isLinked = new WeakMap<OpenFile, boolean>();
 
-  constructor(flush: FlushSchedule) {
+  constructor(flush: FlushSchedule, container?: ContainerFormat) {
     const { intervalMs } = flush;
     this.#flush = flush;
+    this.#container = container;
     // A longer pause would widen the window for a truncation, and save little.
     this.everyMs = intervalMs < POLL_MS ? undefined : intervalMs / Math.ceil(intervalMs / POLL_IDLE_MS);
   }
 
+  /** Whether a write to any file is read at once. */
+  get readsAllAtOnce(): boolean {
+    return this.everyMs === undefined || this.#flush.isIdle;
+  }
+
   /** Whether a write to the file is read at once. */
   readsAtOnce(file: OpenFile, nowMs: number): boolean {
-    return this.everyMs === undefined || this.#flush.isIdle || this.#mayBeTruncated(file, nowMs);
+    return this.readsAllAtOnce || this.mayBeTruncated(file, nowMs);
   }
 
-  /** Whether a write to any file in the directory is read at once. */
-  readsAtOnceIn(folder: string, nowMs: number): boolean {
-    if (this.everyMs === undefined || this.#flush.isIdle) return true;
-    return this.#eagerFolders.addedAtMs(folder, nowMs) !== undefined;
+  /** Whether it is an active log that no container runtime writes. Runtimes rotate by renaming, and never start a log over. */
+  isPlainLog({ stream }: OpenFile): boolean {
+    return stream.isActive && containerFormat(this.#container, stream.logPath) === "none";
   }
 
-  /** Whether the file's next write would be read at once because it follows a silence. */
+  /** Whether the file has not grown for so long that its next write may be the start of a job. */
   isSilent(file: OpenFile, nowMs: number): boolean {
     return this.everyMs !== undefined && file.stream.isActive && nowMs - file.grownAtMs >= JOB.afterSilenceMs;
   }
 
-  /** Whether a name has recently appeared that may be a copy of the file. A link's target is copied elsewhere, unnoticed. */
-  isWarned(file: OpenFile, nowMs: number): boolean {
-    if (this.#warnedFolders.isEmpty) return false;
-    const atMs = this.#warnedFolders.addedAtMs(dirname(file.stream.logPath), nowMs);
-    if (atMs === undefined || atMs - file.openedAtMs < JUST_OPENED_MS) return false;
-    return !getOrCompute(this.#isLinked, file, isAwayFromItsPath);
+  /** Whether the file shows a sign of a coming truncation. Without an interval, no sign is needed. */
+  mayBeTruncated(file: OpenFile, nowMs: number): boolean {
+    if (this.everyMs === undefined || !file.stream.isActive) return false;
+    if (file.checkpoint.followsTruncation === true && nowMs - file.grownAtMs < TRUNCATED_EAGER_MS)
+      return true;
+    const jobStartedAtMs = this.#jobStartedAtMs.get(file) ?? Number.NEGATIVE_INFINITY;
+    return nowMs - jobStartedAtMs < JOB.eagerMs || this.#isWarned(file, nowMs);
+  }
+
+  /** Whether the file must be polled more often than a wide task sweeps. */
+  outpacesSweeps(file: OpenFile, nowMs: number): boolean {
+    return nowMs - file.grownAtMs <= POLL_IDLE_AFTER_MS && this.mayBeTruncated(file, nowMs);
   }
 
   /** The time of a new file's first poll. The first lines of small files wait too, and so share one write of their IDs. */
@@ -73,12 +89,8 @@ export class Pacing {
 
   /** Call this after each poll. Returns the time of the next one. */
   polled(file: OpenFile, nowMs: number): number {
-    const { isActive, state, logPath } = file.stream;
-    if (this.everyMs === undefined) return nextPollMs(file, nowMs);
-    if (this.#mayBeTruncated(file, nowMs)) {
-      this.#eagerFolders.add(dirname(logPath), nowMs);
-      return nextPollMs(file, nowMs);
-    }
+    const { isActive, state } = file.stream;
+    if (this.everyMs === undefined || this.mayBeTruncated(file, nowMs)) return nextPollMs(file, nowMs);
     // Other files wait for a timeout or for their turn.
     const waitsForLines =
       (isActive || state === "lingering") && (file.grownAtMs === nowMs || file.size === file.cursor.offset);
@@ -89,69 +101,44 @@ export class Pacing {
 
   /** Call this at an inotify event for a write. Returns whether to read the file at once. */
   written(file: OpenFile, nowMs: number): boolean {
-    if (this.isSilent(file, nowMs)) {
-      this.#jobStartedAtMs.set(file, nowMs);
-      this.#eagerFolders.add(dirname(file.stream.logPath), nowMs);
-    }
+    if (this.isSilent(file, nowMs) && this.isPlainLog(file)) this.#jobStartedAtMs.set(file, nowMs);
     return this.readsAtOnce(file, nowMs);
   }
 
-  /** A name has appeared that may be a copy of a log in this directory. Its truncation would follow. */
-  warn(folder: string, files: Iterable<OpenFile>, nowMs: number): void {
-    if (this.everyMs === undefined) return;
-    this.#warnedFolders.add(folder, nowMs);
-    for (const file of files) {
-      const { isActive, logPath } = file.stream;
-      const mayBeInFolder = isActive && logPath.lastIndexOf("/") <= folder.length;
-      if (!mayBeInFolder || this.isSilent(file, nowMs) || !this.isWarned(file, nowMs)) continue;
-      this.#eagerFolders.add(dirname(logPath), nowMs);
-      file.pollAt(0);
+  /**
+   * A name appeared at `atMs` that may be a copy of a log in this directory. Its truncation would follow. Returns the files to
+   * poll now.
+   */
+  warn(
+    { folder, atMs }: { readonly folder: string; readonly atMs: number },
+    files: Iterable<OpenFile>,
+    nowMs: number,
+  ): readonly OpenFile[] {
+    if (nowMs - atMs >= COPY_WARNING_MS) return [];
+    this.#warnedUntilMs = Math.max(this.#warnedUntilMs, atMs + COPY_WARNING_MS);
+    const last = this.#warnings.get(folder);
+    if (last !== undefined && atMs - last.walkedAtMs < WARN_AGAIN_MS) {
+      last.atMs = Math.max(last.atMs, atMs);
+      return [];
     }
+    for (const [other, warning] of this.#warnings)
+      if (nowMs - warning.atMs >= COPY_WARNING_MS) this.#warnings.delete(other);
+    this.#warnings.set(folder, { atMs, walkedAtMs: atMs });
+    const isInFolder = ({ stream }: OpenFile) => stream.isActive && dirname(stream.logPath) === folder;
+    return [...files].filter(
+      (file) => !this.isSilent(file, nowMs) && isInFolder(file) && this.#isWarned(file, nowMs),
+    );
   }
 
-  #mayBeTruncated(file: OpenFile, nowMs: number): boolean {
-    if (!file.stream.isActive) return false;
-    if (file.checkpoint.followsTruncation === true && nowMs - file.grownAtMs < TRUNCATED_EAGER_MS)
-      return true;
-    const jobStartedAtMs = this.#jobStartedAtMs.get(file) ?? Number.NEGATIVE_INFINITY;
-    return nowMs - jobStartedAtMs < JOB.eagerMs || this.isWarned(file, nowMs);
+  /** A silent file is left out until it grows, because a directory may hold thousands. A link's target is copied elsewhere, unnoticed. */
+  #isWarned(file: OpenFile, nowMs: number): boolean {
+    if (nowMs >= this.#warnedUntilMs || this.isSilent(file, nowMs)) return false;
+    const atMs = this.#warnings.get(dirname(file.stream.logPath))?.atMs ?? Number.NEGATIVE_INFINITY;
+    if (nowMs - atMs >= COPY_WARNING_MS || atMs - file.openedAtMs < JUST_OPENED_MS) return false;
+    return !getOrCompute(this.#isLinked, file, isLinked);
   }
 }
 
-/** Whether the path is a link to the file, or the file has just been renamed. */
-function isAwayFromItsPath({ path, stream: { logPath } }: OpenFile): boolean {
-  return path !== logPath && path !== join(realPathOf(dirname(logPath)) ?? "", basename(logPath));
-}
-
-/** A set of directories, each of which expires some time after it was last added. */
-class RecentFolders {
-  /** Oldest first. */
-  readonly #addedAtMs = new Map<string, number>();
-  readonly #keptMs: number;
-
-  constructor(keptMs: number) {
-    this.#keptMs = keptMs;
-  }
-
-  get isEmpty(): boolean {
-    return this.#addedAtMs.size === 0;
-  }
-
-  add(folder: string, nowMs: number): void {
-    this.#expire(nowMs);
-    this.#addedAtMs.delete(folder);
-    this.#addedAtMs.set(folder, nowMs);
-  }
-
-  addedAtMs(folder: string, nowMs: number): number | undefined {
-    this.#expire(nowMs);
-    return this.#addedAtMs.get(folder);
-  }
-
-  #expire(nowMs: number): void {
-    for (const [folder, atMs] of this.#addedAtMs) {
-      if (nowMs - atMs < this.#keptMs) return;
-      this.#addedAtMs.delete(folder);
-    }
-  }
+function isLinked({ stream }: OpenFile): boolean {
+  return unlessSystemError(() => lstatSync(stream.logPath).isSymbolicLink()) === true;
 }

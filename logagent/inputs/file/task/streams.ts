@@ -16,6 +16,7 @@ import type { SourceContext } from "./context.ts";
 import { HeldArchives } from "./held-archives.ts";
 import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { Series } from "./series.ts";
+import { WatchList } from "./watch-list.ts";
 
 /** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
 export const DECOMPRESSED_MAX = 64;
@@ -27,6 +28,7 @@ export class Streams {
   readonly context: SourceContext;
   readonly polls = new PollSchedule<OpenFile>();
   readonly quiet: QuietFiles;
+  readonly watched: WatchList;
   readonly series = new Series();
   readonly archives: HeldArchives;
   readonly #all = new Set<Stream>();
@@ -47,6 +49,7 @@ export class Streams {
     this.context = context;
     this.archives = new HeldArchives(context);
     this.quiet = new QuietFiles(deps.clock, silence, context.pacing.everyMs);
+    this.watched = new WatchList(context);
     this.#ackOptions = {
       ip: deps.ip,
       partitionBy: deps.partitionBy,
@@ -257,6 +260,7 @@ export class Streams {
     this.#countSlot(file, -1);
     this.#changes += 1;
     this.quiet.delete(file);
+    this.watched.closed(file);
     this.series.remove(file);
     this.polls.delete(file);
     file.schedule = undefined;

@@ -1,9 +1,22 @@
 // A real task on real files and inotify events. Its clock moves only when a test says so.
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
+import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/reader/tailer.ts";
+import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
+import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import { COPY_WARNING_MS } from "../../../../../logagent/inputs/file/task/pacing.ts";
 import { FlushSchedule } from "../../../../../logagent/outputs/flush-schedule.ts";
 import { eventually } from "../../../../support/process.ts";
@@ -15,25 +28,41 @@ const STEP_MS = 25;
 interface Options {
   readonly intervalMs?: number;
   readonly rotated?: string;
+  readonly glob?: string;
+  readonly name?: string;
+  /** Other files, which get a line at each step before the test writes. */
+  readonly neighbors?: readonly string[];
   readonly wideFilesMin?: number;
   readonly before?: (parts: { fixture: SourceFixture; log: string }) => void;
 }
 
 /** Runs a task on `*.log`. When this resolves, `a.log` has been written steadily, and a flush time has just passed. */
-async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Options = {}) {
+async function steady(options: Options = {}) {
+  const { intervalMs = 1_000, glob = "*.log", name = "a.log", neighbors = [] } = options;
+  const { rotated, wideFilesMin, before } = options;
   const fixture = await SourceFixture.open();
   const { clock, sink } = fixture;
   clock.wallOffsetMs = Date.now();
-  const log = fixture.path("a.log");
-  writeFileSync(log, "an older line\n".repeat(100));
+  const log = fixture.path(name);
+  for (const path of [log, ...neighbors.map((one) => fixture.path(one))]) {
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, path === log ? "an older line\n".repeat(100) : "");
+    backdate(dirname(path));
+  }
   before?.({ fixture, log });
   const flush = new FlushSchedule(clock, intervalMs);
   const start = () =>
-    startTailTask(fixture.entry({ path: fixture.path("*.log"), ...(rotated && { rotated }) }), {
-      ...fixture.deps,
-      flush,
-      ...(wideFilesMin && { wideFilesMin }),
-    });
+    startTailTask(
+      fixture.entry({
+        path: fixture.path(glob),
+        ...(rotated && { rotated }),
+      }),
+      {
+        ...fixture.deps,
+        flush,
+        ...(wideFilesMin && { wideFilesMin }),
+      },
+    );
   const agent = {
     fixture,
     log,
@@ -42,6 +71,7 @@ async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Opt
     /** Lets time pass. Each step ends with the checkpoints on disk and the events handled. */
     async run(ms: number, eachStep?: () => void) {
       for (let passed = 0; passed < ms; passed += STEP_MS) {
+        for (const one of neighbors) appendFileSync(fixture.path(one), `noise in ${one}\n`);
         eachStep?.();
         await pause(1);
         clock.advance(STEP_MS);
@@ -57,10 +87,10 @@ async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Opt
       ),
     has: (line: string) => sink.lines().includes(line),
     /** Whether a line that is written now is read long before the next flush time. */
-    async readsAtOnce() {
+    async readsAtOnce(withinMs = 400) {
       const line = `probe ${clock.monotonicMs()}`;
-      appendFileSync(log, `${line}\n`);
-      await agent.run(400);
+      await agent.run(STEP_MS, () => appendFileSync(log, `${line}\n`));
+      await agent.run(withinMs - STEP_MS);
       return agent.has(line);
     },
     async restart() {
@@ -74,7 +104,7 @@ async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Opt
       await fixture[Symbol.asyncDispose]();
     },
   };
-  await eventually(() => assert.equal(agent.task.status.openFiles, 1));
+  await eventually(() => assert.ok(agent.task.status.openFiles > 0));
   await agent.untilNextSecond(1_000);
   return agent;
 }
@@ -82,6 +112,37 @@ async function steady({ intervalMs = 1_000, rotated, wideFilesMin, before }: Opt
 function makeOldFolders({ fixture }: { readonly fixture: SourceFixture }): void {
   mkdirSync(fixture.path("old/logs"), { recursive: true });
   writeFileSync(fixture.path("old/logs/earlier"), "");
+  for (const folder of ["old", "old/logs"]) backdate(fixture.path(folder));
+}
+
+/** The test's clock runs ahead of the kernel's, so the agent would take a directory from the setup for a recent change. */
+function backdate(folder: string): void {
+  utimesSync(folder, 1_000_000_000, 1_000_000_000);
+}
+
+function numbered(count: number, name: (index: number) => string): readonly string[] {
+  return Array.from({ length: count }, (_, index) => name(index));
+}
+
+/** A source without inotify, whose `a.log` was opened two seconds ago. */
+async function unwatched(
+  fixture: SourceFixture,
+  fields: { readonly container?: "cri" } = {},
+  name = "a.log",
+) {
+  const { clock } = fixture;
+  const log = fixture.path(name);
+  mkdirSync(dirname(log), { recursive: true });
+  writeFileSync(log, "");
+  const entry = fixture.entry({ path: fixture.path(name.replace(/^\w+/, "*")), ...fields });
+  const context = new SourceContext(entry, { ...fixture.deps, flush: new FlushSchedule(clock, 1_000) });
+  fixture.owners.add(entry.path);
+  const running = { context, source: new TailSource(context) };
+  await fixture.step(running);
+  appendFileSync(log, "2026-01-01T00:00:00Z stdout F one\n");
+  await fixture.run(running, 2_000);
+  clock.wallOffsetMs = Date.now() - clock.monotonicMs();
+  return { ...running, log, [Symbol.asyncDispose]: () => fixture.stop(running) };
 }
 
 suite("a file task with a flush interval", () => {
@@ -214,5 +275,175 @@ suite("a file task with a flush interval", () => {
     truncateSync(agent.log);
     await agent.untilNextSecond(1_000);
     assert.ok(agent.has("after the copy"));
+  });
+});
+
+suite("a file that may be truncated, next to busy files", () => {
+  const cases: Record<string, Options> = {
+    "an unmatched file": { neighbors: ["other.txt"] },
+    "another log": { neighbors: ["b.log"] },
+    "another log of an entry with many files": { neighbors: ["b.log"], wideFilesMin: 1 },
+    "an unmatched file, with an interval of 0": { neighbors: ["other.txt"], intervalMs: 0 },
+  };
+  for (const [neighbor, options] of Object.entries(cases)) {
+    test(`is read at once after a truncation, next to ${neighbor}`, async () => {
+      await using agent = await steady(options);
+      truncateSync(agent.log);
+      await agent.untilNextSecond(1_000);
+      for (const pauseMs of [0, 150, 2_500]) {
+        await agent.run(pauseMs);
+        assert.equal(await agent.readsAtOnce(100), true, `after a pause of ${pauseMs} ms`);
+      }
+    });
+  }
+
+  const jobCases = {
+    "an unmatched file": ["other.txt"],
+    "a crowd of logs": numbered(CROWD_FILES_MIN, (index) => `b${index}.log`),
+  };
+  for (const [neighbor, neighbors] of Object.entries(jobCases)) {
+    test(`ships a short run of \`job > a.log\` next to ${neighbor}`, async () => {
+      await using agent = await steady({ neighbors });
+      await agent.run(7_000);
+      writeFileSync(agent.log, "first run\n");
+      await agent.run(200);
+      writeFileSync(agent.log, "the second run\n");
+      await agent.run(2_000);
+      assert.ok(agent.has("first run"));
+    });
+  }
+
+  test("is not a container log that is written after a silence", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await unwatched(fixture, { container: "cri" });
+    await fixture.run(running, 6_000);
+    running.context.flush.delivered(fixture.clock.monotonicMs());
+    assert.equal(running.source.hint({ kind: "content", path: running.log }), false);
+  });
+
+  test("is polled four times a second in an entry with many files, if no event comes", async () => {
+    await using fixture = await SourceFixture.open();
+    const log = fixture.path("a.log");
+    writeFileSync(log, "before the truncation\n");
+    const flush = new FlushSchedule(fixture.clock, 1_000);
+    const context = new SourceContext(fixture.entry({ path: log }), {
+      ...fixture.deps,
+      flush,
+      wideFilesMin: 1,
+    });
+    fixture.owners.add(log);
+    const running = { context, source: new TailSource(context) };
+    await fixture.run(running, 2_000);
+    writeFileSync(log, "after\n");
+    await fixture.run(running, 3_000);
+    appendFileSync(log, "next\n");
+    await fixture.run(running, 250);
+    await fixture.stop(running);
+    assert.equal(fixture.sink.lines().at(-1), "next");
+  });
+});
+
+suite("the warning of a copy", () => {
+  const makeManyFolders: Options["before"] = ({ fixture, log }) => {
+    for (const name of numbered(70, (index) => `d${index}`)) mkdirSync(fixture.path(name));
+    mkdirSync(`${dirname(log)}/old`);
+    for (const folder of [dirname(log), `${dirname(log)}/old`]) backdate(folder);
+  };
+  const cases = {
+    "after 70 other directories": { glob: "*/*.log", copy: "z/a.log.1" },
+    "in a subdirectory, after 70 other directories": { glob: "*/*.log", copy: "z/old/a.log.1" },
+    "if the glob ends in a literal name": { glob: "*/a.log", copy: "z/a.log.1" },
+  };
+  for (const [where, { glob, copy }] of Object.entries(cases)) {
+    test(`comes ${where}`, async () => {
+      await using agent = await steady({ glob, name: "z/a.log", before: makeManyFolders });
+      assert.equal(await agent.readsAtOnce(), false);
+      await agent.untilNextSecond();
+      copyFileSync(agent.log, agent.fixture.path(copy));
+      assert.equal(await agent.readsAtOnce(), true);
+    });
+  }
+
+  test("comes from a subdirectory soon after a silent log resumes", async () => {
+    await using agent = await steady({ before: makeOldFolders });
+    await agent.run(1_000);
+    agent.fixture.clock.advance(60_000);
+    await agent.run(1_000);
+    await agent.untilNextSecond(2_000);
+    assert.equal(await agent.readsAtOnce(), false);
+    await agent.untilNextSecond();
+    copyFileSync(agent.log, agent.fixture.path("old/a.log.1"));
+    assert.equal(await agent.readsAtOnce(), true);
+  });
+
+  test("causes no full listing of a directory outside the scan queue", async (context) => {
+    await using agent = await steady({ before: makeOldFolders });
+    // A search lists directories too, but it runs in the queue.
+    const { scans, clock } = agent.fixture;
+    const run = scans.run.bind(scans);
+    let scansRunning = 0;
+    context.mock.method(scans, "run", async (...args: Parameters<typeof run>) => {
+      scansRunning += 1;
+      await run(...args).finally(() => (scansRunning -= 1));
+    });
+    const list = scans.folders.list.bind(scans.folders);
+    const listedOutsideQueue: string[] = [];
+    context.mock.method(scans.folders, "list", (folder: string) => {
+      if (scansRunning === 0) listedOutsideQueue.push(folder);
+      return list(folder);
+    });
+    appendFileSync(agent.log, "steady\n");
+    clock.advance(10_000);
+    await agent.untilNextSecond(1_000);
+    assert.deepEqual(listedOutsideQueue, []);
+  });
+
+  test("costs no watch for the directory of a container log", async () => {
+    for (const [fields, folders] of [
+      [{}, 2],
+      [{ container: "cri" }, 1],
+    ] as const) {
+      await using fixture = await SourceFixture.open();
+      await using running = await unwatched(fixture, fields, "pod/0.log");
+      assert.equal(running.source.folders.length, folders);
+    }
+  });
+
+  test("makes the files due once for a burst of new names", async (context) => {
+    await using fixture = await SourceFixture.open();
+    await using running = await unwatched(fixture);
+    const [file] = running.source.files;
+    assert.ok(file);
+    const pollAt = context.mock.method(file, "pollAt");
+    for (const path of numbered(10, (index) => fixture.path(`${index}.tmp`))) {
+      writeFileSync(path, "");
+      running.source.hint({ kind: "name", path });
+    }
+    assert.equal(pollAt.mock.callCount(), 1);
+  });
+
+  test("still comes for a log that was once renamed and renamed back", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await unwatched(fixture);
+    const { log, source } = running;
+    renameSync(log, `${log}.tmp`);
+    source.hint({ kind: "name", path: `${log}.tmp` });
+    renameSync(`${log}.tmp`, log);
+    await fixture.run(running, 2_000);
+    fixture.clock.wallOffsetMs = Date.now() - fixture.clock.monotonicMs();
+    copyFileSync(log, `${log}.1`);
+    source.hint({ kind: "name", path: `${log}.1` });
+    appendFileSync(log, "after the copy\n");
+    await fixture.step(running, 250);
+    assert.equal(fixture.sink.lines().at(-1), "after the copy");
+  });
+
+  test("does not list the watched directories again at each tick", async () => {
+    await using fixture = await SourceFixture.open();
+    makeOldFolders({ fixture });
+    await using running = await unwatched(fixture);
+    await running.source.refreshCopyFolders();
+    assert.ok(running.source.folders.includes(fixture.path("old")));
+    assert.equal(running.source.folders, running.source.folders);
   });
 });

@@ -4,6 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
 import { DirectoryWatcher, type Hint } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
@@ -21,7 +23,7 @@ async function watched(
   utimesSync(folder, 1_000_000_000, 1_000_000_000);
   const hints = new DirectoryWatcher({ clock, logger });
   const told: Hint[] = [];
-  const target = { hint: (hint: Hint) => void told.push(hint) };
+  const target = { hint: (hint: Hint) => told.push(hint) > 0 };
   hints.watch(target, [folder]);
   told.length = 0;
   try {
@@ -42,7 +44,7 @@ suite("DirectoryWatcher", () => {
   test("an event in another directory ends the silence, because the kernel's queue may have overflowed", async () => {
     await watched(async ({ folder, hints, told }) => {
       await watched(async ({ folder: calm }) => {
-        const target = { hint: () => undefined };
+        const target = { hint: () => true };
         hints.watch(target, [calm]);
         const sinceMs = hints.silentSinceMs([calm]) ?? Number.NaN;
         appendFileSync(join(folder, "app.log"), "1\n");
@@ -85,6 +87,48 @@ suite("DirectoryWatcher", () => {
         hints.watchAgain();
         assert.deepEqual(told.splice(0), [{ kind: "content", path: join(folder, "app.log") }]);
       }
+    });
+  });
+
+  test("does not take a bug in a target for a directory that can't be watched", async () => {
+    await watched(async ({ folder }) => {
+      const hints = new DirectoryWatcher({ clock, logger });
+      const target = { hint: () => assert.fail("a bug") };
+      assert.throws(() => hints.watch(target, [folder]), /a bug/);
+      hints.forget(target);
+    });
+  });
+
+  test("keeps no reference to a forgotten target whose last file watch had ended", async () => {
+    await watched(async ({ folder }) => {
+      const hints = new DirectoryWatcher({ clock, logger });
+      const log = join(folder, "app.log");
+      const watchAndForget = async () => {
+        const told: Hint[] = [];
+        const target = { followsWrites: false, hint: (hint: Hint) => told.push(hint) < 0 };
+        const write = () => {
+          told.length = 0;
+          appendFileSync(log, "1\n");
+          return untilTold(told);
+        };
+        hints.watch(target, [folder]);
+        await write();
+        hints.watchFiles(target, [log]);
+        await write();
+        hints.watch(target, []);
+        hints.forget(target);
+        return new WeakRef(target);
+      };
+      const forgotten = await watchAndForget();
+      setFlagsFromString("--expose-gc");
+      const collectGarbage = runInNewContext("gc") as () => void;
+      for (let tries = 0; tries < 20 && forgotten.deref() !== undefined; tries += 1) {
+        await pause(20);
+        collectGarbage();
+      }
+      assert.equal(forgotten.deref(), undefined);
+      // The watcher itself is still in use.
+      hints.watchAgain();
     });
   });
 });

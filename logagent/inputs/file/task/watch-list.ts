@@ -1,0 +1,167 @@
+import { dirname, join } from "node:path";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { errorCode } from "../../../../base/errors.ts";
+import { readFolder } from "../../../../base/fs/read-folder.ts";
+import { rotatedMatcher } from "../discovery/glob-walk.ts";
+import { SEARCH_MS } from "../discovery/scan-schedule.ts";
+import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
+import { hasChangedSince } from "../fs/directory-cache.ts";
+import type { MountTable } from "../fs/mounts.ts";
+import { FOLDER_SETTLED_MS, statOf } from "../fs/stat.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import type { SourceContext } from "./context.ts";
+
+/** A task watches at most this many directories: the first of its pattern, those of written logs, and their copy folders. */
+const ALL_FOLDERS_MAX = 2 * WATCHED_FOLDERS_MAX;
+/** A task watches at most this many files. The others rely on their directory's watch, and on polls. */
+const WATCHED_FILES_MAX = 256;
+/** A directory counts as written for this long after a log in it has grown. */
+const WRITTEN_MS = 30_000;
+
+/** A directory in which a log has recently grown. */
+interface WrittenFolder {
+  readonly logPath: string;
+  writtenAtMs: number;
+  /** Where a `copytruncate` with `olddir` would copy its logs: its subdirectories, and where `rotated` has matches. */
+  copyFolders: ReadonlySet<string>;
+  refreshAtMs: number;
+  /** `atWallMs` is in milliseconds since the Unix epoch. */
+  listed?: { readonly subfolders: readonly string[]; readonly atWallMs: number };
+}
+
+/**
+ * The files and directories that a task watches to notice a truncation coming. Polls keep the list current, so it never walks
+ * all files. Container logs add nothing to it until they show a sign, or their entry has `rotated`.
+ * Times are monotonic milliseconds.
+ */
+export class WatchList {
+  readonly #context: SourceContext;
+  /** The growing files that may be truncated. */
+  readonly #eager = new Set<OpenFile>();
+  /** The other files whose next write is read at once. */
+  readonly #standby = new Set<OpenFile>();
+  readonly #written = new Map<string, WrittenFolder>();
+  /** The last result of `folders`, and its argument. */
+  #merged: { readonly ofPattern: readonly string[]; readonly all: readonly string[] } | undefined;
+
+  constructor(context: SourceContext) {
+    this.#context = context;
+  }
+
+  /** The paths of the files that need a watch of their own, because a neighbor's write ends the directory's watch. */
+  *files(): Iterable<string> {
+    for (const { stream } of this.#eager.values().take(WATCHED_FILES_MAX)) yield stream.logPath;
+    const room = Math.max(0, WATCHED_FILES_MAX - this.#eager.size);
+    for (const { stream } of this.#standby.values().take(room)) yield stream.logPath;
+  }
+
+  /** The directories to watch, given those that would show a new file. */
+  folders(ofPattern: readonly string[]): readonly string[] {
+    if (this.#merged?.ofPattern === ofPattern) return this.#merged.all;
+    const copyFolders = this.#written.values().flatMap((written) => written.copyFolders);
+    const all = new Set([
+      ...ofPattern.slice(0, WATCHED_FOLDERS_MAX),
+      ...this.#written.keys(),
+      ...copyFolders,
+    ]);
+    this.#merged = { ofPattern, all: [...all].slice(0, ALL_FOLDERS_MAX) };
+    return this.#merged.all;
+  }
+
+  /** The other directories whose logs may be copied to this one. */
+  logFoldersOf(folder: string): readonly string[] {
+    return [...this.#written.keys().filter((one) => this.#written.get(one)?.copyFolders.has(folder))];
+  }
+
+  /** Whether a directory is on the list for the sake of written logs. It may be one of the pattern's too. */
+  warnsOfCopies(folder: string): boolean {
+    return this.#written.has(folder) || this.logFoldersOf(folder).length > 0;
+  }
+
+  /** Call this after each poll. A wide task has too many silent files to watch them all. */
+  polled(file: OpenFile, poll: { readonly atMs: number; readonly isWide: boolean }): void {
+    const { pacing } = this.#context;
+    const isSilent = pacing.isSilent(file, poll.atMs);
+    const mayBeTruncated = pacing.mayBeTruncated(file, poll.atMs);
+    const mayStartJob = (isSilent || pacing.everyMs === undefined) && !poll.isWide && pacing.isPlainLog(file);
+    setMember(this.#eager, file, mayBeTruncated && !isSilent);
+    setMember(this.#standby, file, !this.#eager.has(file) && (mayBeTruncated || mayStartJob));
+  }
+
+  /** Call this when a poll finds that a file has grown. */
+  grown(file: OpenFile, nowMs: number): void {
+    const { pacing, entry } = this.#context;
+    if (pacing.everyMs === undefined || (entry.rotated === undefined && !pacing.isPlainLog(file))) return;
+    const { logPath } = file.stream;
+    const folder = dirname(logPath);
+    const known = this.#written.get(folder);
+    if (known !== undefined) known.writtenAtMs = nowMs;
+    else if (this.#written.size < ALL_FOLDERS_MAX) {
+      this.#written.set(folder, { logPath, writtenAtMs: nowMs, copyFolders: new Set(), refreshAtMs: nowMs });
+      this.#merged = undefined;
+    }
+  }
+
+  closed(file: OpenFile): void {
+    this.#eager.delete(file);
+    this.#standby.delete(file);
+  }
+
+  isRefreshDue(nowMs: number): boolean {
+    return this.#written.values().some(({ refreshAtMs }) => nowMs >= refreshAtMs);
+  }
+
+  /** Finds the copy folders of written directories, and drops those that fell silent. Rejects with the signal's reason. */
+  async refresh({ signal }: Abortable): Promise<void> {
+    const { entry, deps } = this.#context;
+    const { mounts } = deps.scans;
+    const declared = rotatedMatcher({ signal, mounts });
+    const nowMs = deps.clock.monotonicMs();
+    for (const [folder, written] of this.#written) {
+      if (nowMs < written.refreshAtMs) continue;
+      written.refreshAtMs = nowMs + SEARCH_MS;
+      if (nowMs - written.writtenAtMs >= WRITTEN_MS) this.#written.delete(folder);
+      else {
+        const atWallMs = deps.clock.wallMs();
+        if (
+          written.listed === undefined ||
+          hasChangedSince(folder, written.listed.atWallMs - FOLDER_SETTLED_MS)
+        )
+          written.listed = { subfolders: await listSubfolders(folder, { signal, mounts }), atWallMs };
+        const rotated = await declared(entry.rotated, written.logPath);
+        const found = [...rotated.folders, ...written.listed.subfolders].slice(0, ALL_FOLDERS_MAX);
+        written.copyFolders = new Set(
+          found.filter((one) => one !== folder && mounts.refusalBehind(one) === undefined),
+        );
+      }
+      this.#merged = undefined;
+    }
+  }
+}
+
+function setMember(files: Set<OpenFile>, file: OpenFile, isMember: boolean): void {
+  if (isMember) files.add(file);
+  else files.delete(file);
+}
+
+/** Stats only symlinks. An unreadable directory has no subdirectories. */
+async function listSubfolders(
+  folder: string,
+  { signal, mounts }: Abortable & { readonly mounts: MountTable },
+): Promise<readonly string[]> {
+  const leadsToFolder = (link: string) =>
+    mounts.refusalBehind(link) === undefined && statOf(link)?.isDirectory();
+  const found: string[] = [];
+  try {
+    for await (const entries of readFolder(folder)) {
+      signal.throwIfAborted();
+      for (const entry of entries)
+        if (entry.isDirectory() || (entry.isSymbolicLink() && leadsToFolder(join(folder, entry.name))))
+          found.push(join(folder, entry.name));
+      if (found.length >= ALL_FOLDERS_MAX) break;
+    }
+  } catch (error) {
+    if (signal.aborted || errorCode(error) === undefined) throw error;
+  }
+  return found.slice(0, ALL_FOLDERS_MAX);
+}
