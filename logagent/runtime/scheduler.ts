@@ -1,8 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/async/clock.ts";
 import { TimeSlice } from "../../base/async/slice.ts";
-import type { Logger } from "../../base/log/logger.ts";
-import { DirectoryWatcher } from "../inputs/file/discovery/watcher.ts";
+import { DirectoryWatcher, type WatcherOptions } from "../inputs/file/discovery/watcher.ts";
 
 /** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const TICK_MIN_MS = 20;
@@ -32,7 +31,7 @@ interface TickState {
  * an idle agent thousands of times a second. With no tasks, no timer is active.
  */
 export class Scheduler {
-  /** The inotify watches on the folders of all tasks. */
+  /** The inotify watches on the folders and files of all tasks. */
   readonly hints: DirectoryWatcher;
   readonly #clock: Clock;
   readonly #tasks = new Map<ScheduledTask, TickState>();
@@ -44,7 +43,7 @@ export class Scheduler {
   #pauseEndsMs = 0;
   #runningTicks = 0;
 
-  constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(options: WatcherOptions) {
     this.hints = new DirectoryWatcher(options);
     this.#clock = options.clock;
   }

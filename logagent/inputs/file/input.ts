@@ -74,7 +74,10 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     this.entry = entry;
     deps.owners.add(entry);
     this.#context = new SourceContext(entry, deps);
-    this.#source = new TailSource(this.#context, scheduler.hints);
+    this.#source = new TailSource(this.#context, scheduler.hints, {
+      watches: scheduler.hints.files,
+      onWrite: (path) => this.hint({ kind: "content", path }),
+    });
     this.#scheduler = scheduler;
     scheduler.add(this);
   }
@@ -127,7 +130,6 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     if (this.#stopped === undefined) {
       const { watched } = this.#source.streams;
       this.#scheduler.hints.watch(this, this.#source.folders);
-      this.#scheduler.hints.watchFiles(this, watched.files());
       if (watched.isRefreshDue(this.#context.deps.clock.monotonicMs()))
         this.#refresh ??= this.#watchCopyFolders();
       this.#context.deps.scanned?.set(this.entry.path, this.#context);

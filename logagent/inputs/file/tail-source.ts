@@ -18,6 +18,7 @@ import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
+import type { WriteEvents } from "./task/watch-list.ts";
 
 /** A task that stops waits this long for its last reads. */
 const LAST_READ_MS = 500;
@@ -37,12 +38,17 @@ export class TailSource {
   #pollDuringScan: Promise<void> | undefined;
   readonly #stopping = new AbortController();
 
-  constructor(context: SourceContext, watches?: Pick<DirectoryWatcher, "silentSinceMs">) {
+  constructor(
+    context: SourceContext,
+    watches?: Pick<DirectoryWatcher, "silentSinceMs">,
+    writes?: WriteEvents,
+  ) {
     this.#context = context;
-    this.streams = new Streams(context, () => {
+    const silence = () => {
       const { trustsFolders, folders } = this.#scanner.planner;
       return trustsFolders ? watches?.silentSinceMs(folders) : undefined;
-    });
+    };
+    this.streams = new Streams(context, silence, writes);
     this.shipping = new Shipping(this.streams);
     this.#scanner = new Scanner(this.streams);
     this.#tailer = new Tailer(this.shipping, this.#stopping.signal);

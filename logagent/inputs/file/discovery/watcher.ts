@@ -1,15 +1,17 @@
-import { type FSWatcher, watch } from "node:fs";
+import { watch } from "node:fs";
 import { join } from "node:path";
 import { type Clock, untilGridMs } from "../../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import { getOrCompute } from "../../../../base/memoize.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
 import { KERNEL_TICK_MS } from "../fs/times.ts";
+import { FileWatches, type Started } from "./file-watches.ts";
 
 /** One task watches at most this many directories for new files. Those in the others are noticed at the next scan. */
 export const WATCHED_FOLDERS_MAX = 64;
+/** The same, with the directories of written logs and their copy folders. */
+export const ALL_FOLDERS_MAX = 2 * WATCHED_FOLDERS_MAX;
 
 /** The names of a directory without a watch are checked this often. */
 const NAMES_CHECK_MS = 100;
@@ -17,8 +19,8 @@ const NAMES_CHECK_MS = 100;
 const MANY_BUSY = { folders: 16, checkMs: 250 };
 /** A busy directory is watched again after this long, because its writes may have ended. */
 const BUSY_MS = 10_000;
-/** A file that could not be watched is tried again after this long. */
-const RETRY_MS = 1_000;
+/** Directory watches that stand in for file watches report at most this many writes a second, all together. */
+export const STAND_IN_WRITES_MAX = 100;
 
 /** A change in a directory. */
 export type Hint =
@@ -39,17 +41,18 @@ export interface HintTarget {
 
 interface Folder {
   readonly targets: Set<HintTarget>;
-  watcher?: FSWatcher | undefined;
+  watcher?: { close(): void } | undefined;
   /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
   changedAtNs?: bigint | undefined;
   /** The identity of the watched directory, and when the watch started in monotonic milliseconds. */
   watched?: { readonly key: string; readonly sinceMs: number };
 }
 
-interface WatchedFile {
-  readonly target: HintTarget;
-  readonly path: string;
-  watcher?: FSWatcher | undefined;
+export interface WatcherOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Replaces WATCHED_FILES_MAX in tests. */
+  readonly watchedFilesMax?: number;
 }
 
 /**
@@ -59,25 +62,31 @@ interface WatchedFile {
  *
  * Node can't watch for new names without also waking for each write. So after a write that no target wants to hear of, a
  * directory is *busy*: its watch is not restarted for a while. A file whose writes must not be missed needs a watch of its own.
+ * If none is left, its directory's watch *stands in*: it stays open after a write, unless there are too many.
  */
 export class DirectoryWatcher {
+  readonly files: FileWatches;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #folders = new Map<string, Folder>();
   readonly #wanted = new Map<HintTarget, readonly string[]>();
   /** Directories whose watch has ended, each with the time from which `watchAgain` restarts it. */
   readonly #endedFolders = new Map<string, number>();
-  /** The same for files. */
-  readonly #endedFiles = new Map<WatchedFile, number>();
-  readonly #files = new Map<HintTarget, Map<string, WatchedFile>>();
+  /** The writes that stand-ins have reported in one second of the monotonic clock. */
+  #standIn = { second: 0, writes: 0 };
   #isCheckingNames = false;
   #isWarned = false;
   /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
   #lastEventAtMs = 0;
 
-  constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(options: WatcherOptions) {
     this.#clock = options.clock;
     this.#logger = options.logger;
+    this.files = new FileWatches({
+      clock: options.clock,
+      filesMax: options.watchedFilesMax,
+      watchOnce: (path, ended) => this.#watchOnce(path, ended),
+    });
   }
 
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
@@ -93,36 +102,16 @@ export class DirectoryWatcher {
     }
   }
 
-  /** Sets the files whose writes `target` gets hints for, whatever else happens in their directories. */
-  watchFiles(target: HintTarget, paths: Iterable<string>): void {
-    const files = getOrCompute(this.#files, target, () => new Map<string, WatchedFile>());
-    const wanted = new Set(paths);
-    for (const [path, file] of files) {
-      if (wanted.has(path)) continue;
-      file.watcher?.close();
-      files.delete(path);
-      this.#endedFiles.delete(file);
-    }
-    for (const path of wanted) {
-      if (files.has(path)) continue;
-      const file = { target, path };
-      files.set(path, file);
-      this.#openFile(file);
-    }
-  }
-
-  /** Stops all hints to `target`. */
+  /** Stops the hints about directories to `target`. */
   forget(target: HintTarget): void {
     this.watch(target, []);
-    this.watchFiles(target, []);
     this.#wanted.delete(target);
-    this.#files.delete(target);
   }
 
   /** Restarts the watches that have ended. Sends a hint if names were added or removed meanwhile. */
   watchAgain(): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [file, fromMs] of this.#endedFiles) if (nowMs >= fromMs) this.#openFile(file);
+    this.files.watchAgain();
     for (const [path, fromMs] of this.#endedFolders) {
       const folder = this.#folders.get(path);
       if (folder !== undefined && nowMs >= fromMs) this.#open(path, folder);
@@ -157,35 +146,39 @@ export class DirectoryWatcher {
 
   #open(path: string, folder: Folder): void {
     this.#endedFolders.delete(path);
-    folder.watcher = this.#watchOnce(path, (event) => {
+    const ended = (event?: Hint) => {
       folder.watcher = undefined;
       this.#endedFolders.set(path, 0);
       if (event !== undefined && this.#notify(folder, event)) return;
       if (event?.kind === "content" && !isFollowed(folder))
         this.#endedFolders.set(path, this.#clock.monotonicMs() + BUSY_MS);
       if (!this.#isCheckingNames) void this.#checkNames();
-    });
-    if (folder.watcher !== undefined) this.#checkForNewNames(path, folder);
+    };
+    const started = this.#watchOnce(path, ended, (event) => this.#standsIn(path, folder, event));
+    if (typeof started === "string") return;
+    folder.watcher = started;
+    this.#checkForNewNames(path, folder);
   }
 
-  #openFile(file: WatchedFile): void {
-    const { target, path } = file;
-    file.watcher = this.#watchOnce(path, () => {
-      file.watcher = undefined;
-      this.#endedFiles.set(file, 0);
-      target.hint({ kind: "content", path });
-    });
-    if (file.watcher === undefined) this.#endedFiles.set(file, this.#clock.monotonicMs() + RETRY_MS);
-    else this.#endedFiles.delete(file);
+  /** Reports a write and returns true, if the directory's watch must stay open for files that have none. */
+  #standsIn(path: string, folder: Folder, event: Hint): boolean {
+    if (event.kind !== "content" || !this.files.hasWaitingIn(path)) return false;
+    const second = Math.floor(this.#clock.monotonicMs() / 1_000);
+    if (second !== this.#standIn.second) this.#standIn = { second, writes: 0 };
+    this.#standIn.writes += 1;
+    if (this.#standIn.writes > STAND_IN_WRITES_MAX) return false;
+    this.#notify(folder, event);
+    return true;
   }
 
-  /** Calls `ended` at the first event, or without one if the watch fails. Returns undefined if the path can't be watched. */
-  #watchOnce(path: string, ended: (event?: Hint) => void): FSWatcher | undefined {
+  /** Calls `ended` at the first event that `consumes` does not take, or without one if the watch fails. */
+  #watchOnce(path: string, ended: (event?: Hint) => void, consumes?: (event: Hint) => boolean): Started {
     try {
       const watcher = watch(path, { persistent: false });
       const end = (event?: Hint) => {
-        watcher.close();
         this.#lastEventAtMs = this.#clock.monotonicMs();
+        if (event !== undefined && consumes?.(event) === true) return;
+        watcher.close();
         ended(event);
       };
       watcher.on("change", (event, name) =>
@@ -201,7 +194,7 @@ export class DirectoryWatcher {
           "cannot watch path, falling back to polling",
         );
       this.#isWarned = true;
-      return undefined;
+      return errorCode(error) === "ENOSPC" || errorCode(error) === "EMFILE" ? "exhausted" : "failed";
     }
   }
 

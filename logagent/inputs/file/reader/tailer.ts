@@ -172,14 +172,18 @@ export class Tailer {
   /** Returns false if the file is unreadable. */
   #poll(file: OpenFile, nowMs: number): boolean {
     const streams = this.#streams;
+    const { pacing } = this.#context;
     streams.quiet.delete(file);
     try {
       const wasDeleted = file.stream.location === "unlinked";
+      const wasSilent = pacing.isSilent(file, nowMs);
       const poll = file.poll(nowMs);
       if (wasDeleted && file.size > poll.sizeBefore)
         streams.dispatch(file.checkpoint, { kind: "writerPresent" });
-      file.pollAt(this.#context.pacing.polled(file, nowMs));
+      if (wasSilent && file.size !== poll.sizeBefore && this.#pollsReplaceWatch(file))
+        pacing.resumed(file, nowMs);
       streams.watched.polled(file, { atMs: nowMs, isWide: streams.isWide });
+      file.pollAt(this.#pollsReplaceWatch(file) ? nextPollMs(file, nowMs) : pacing.polled(file, nowMs));
       if (file.size > poll.sizeBefore) streams.watched.grown(file, nowMs);
       this.#polledDuringScan?.add(file);
       // A write can show that the previous file of the series has ended.
@@ -197,6 +201,11 @@ export class Tailer {
     if (!isShipping && file.failedReads > 0 && !file.hasUnread) this.#recovered(file);
     if (isShipping || mustYield(file)) this.#observeEnd(file);
     return true;
+  }
+
+  /** Whether the file got no watch, and is polled as with an interval of 0. A wide task may have thousands of those. */
+  #pollsReplaceWatch(file: OpenFile): boolean {
+    return !this.#streams.isWide && this.#streams.watched.lacksWatch(file);
   }
 
   /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
@@ -259,11 +268,11 @@ export class Tailer {
 
   /** A wide task polls a quiet file only rarely, and otherwise leaves it to the cheaper sweeps. */
   #leaveToSweeps(file: OpenFile, nowMs: number): void {
-    const { isWide, polls, series, quiet } = this.#streams;
+    const { isWide, polls, series, quiet, watched } = this.#streams;
     if (!isWide || !file.isQuiet || polls.isDue(file, nowMs) || series.isWaiting(file)) return;
     if (this.#context.pacing.outpacesSweeps(file, nowMs)) return;
     quiet.add(file, nowMs);
-    const fullMs = nextPollMs(file, nowMs) + IN_FULL_MS;
+    const fullMs = Math.min(nextPollMs(file, nowMs) + IN_FULL_MS, watched.watchDueMs(file, nowMs));
     file.pollAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));
   }
 

@@ -64,7 +64,12 @@ export class Pacing {
 
   /** Whether the file has not grown for so long that its next write may be the start of a job. */
   isSilent(file: OpenFile, nowMs: number): boolean {
-    return this.everyMs !== undefined && file.stream.isActive && nowMs - file.grownAtMs >= JOB.afterSilenceMs;
+    return file.stream.isActive && nowMs - file.grownAtMs >= JOB.afterSilenceMs;
+  }
+
+  /** The first time on the grid of polls at which the file is silent, unless it grows. */
+  silentAtMs(file: OpenFile): number {
+    return nextMultiple(file.grownAtMs + JOB.afterSilenceMs, POLL_IDLE_MS);
   }
 
   /** Whether the file shows a sign of a coming truncation. Without an interval, no sign is needed. */
@@ -99,9 +104,14 @@ export class Pacing {
     return nextMultiple(nowMs, isAbandoned ? ABANDONED_POLL_MS : this.everyMs);
   }
 
+  /** Call this when a silent file is written. */
+  resumed(file: OpenFile, nowMs: number): void {
+    if (this.isPlainLog(file)) this.#jobStartedAtMs.set(file, nowMs);
+  }
+
   /** Call this at an inotify event for a write. Returns whether to read the file at once. */
   written(file: OpenFile, nowMs: number): boolean {
-    if (this.isSilent(file, nowMs) && this.isPlainLog(file)) this.#jobStartedAtMs.set(file, nowMs);
+    if (this.isSilent(file, nowMs)) this.resumed(file, nowMs);
     return this.readsAtOnce(file, nowMs);
   }
 

@@ -16,7 +16,7 @@ import type { SourceContext } from "./context.ts";
 import { HeldArchives } from "./held-archives.ts";
 import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { Series } from "./series.ts";
-import { WatchList } from "./watch-list.ts";
+import { WatchList, type WriteEvents } from "./watch-list.ts";
 
 /** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
 export const DECOMPRESSED_MAX = 64;
@@ -44,12 +44,12 @@ export class Streams {
   readonly #slots = { decompressed: 0, buffered: 0 };
   #changes = 0;
 
-  constructor(context: SourceContext, silence?: Silence) {
+  constructor(context: SourceContext, silence?: Silence, writes?: WriteEvents) {
     const { deps, totals, refusedLines } = context;
     this.context = context;
     this.archives = new HeldArchives(context);
     this.quiet = new QuietFiles(deps.clock, silence, context.pacing.everyMs);
-    this.watched = new WatchList(context);
+    this.watched = new WatchList(context, writes);
     this.#ackOptions = {
       ip: deps.ip,
       partitionBy: deps.partitionBy,
@@ -260,7 +260,7 @@ export class Streams {
     this.#countSlot(file, -1);
     this.#changes += 1;
     this.quiet.delete(file);
-    this.watched.closed(file);
+    this.watched.unwatch(file);
     this.series.remove(file);
     this.polls.delete(file);
     file.schedule = undefined;

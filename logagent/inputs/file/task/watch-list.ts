@@ -2,21 +2,26 @@ import { dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
 import { readFolder } from "../../../../base/fs/read-folder.ts";
+import type { FileWatch, FileWatches } from "../discovery/file-watches.ts";
 import { rotatedMatcher } from "../discovery/glob-walk.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
+import { ALL_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
 import { hasChangedSince } from "../fs/directory-cache.ts";
 import type { MountTable } from "../fs/mounts.ts";
 import { FOLDER_SETTLED_MS, statOf } from "../fs/stat.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { SourceContext } from "./context.ts";
 
-/** A task watches at most this many directories: the first of its pattern, those of written logs, and their copy folders. */
-const ALL_FOLDERS_MAX = 2 * WATCHED_FOLDERS_MAX;
-/** A task watches at most this many files. The others rely on their directory's watch, and on polls. */
-const WATCHED_FILES_MAX = 256;
+/** The priority of the watch of a growing file that may be truncated. That of any other file is its mtime. */
+const EAGER_PRIORITY = Number.MAX_SAFE_INTEGER;
 /** A directory counts as written for this long after a log in it has grown. */
 const WRITTEN_MS = 30_000;
+
+/** The agent's file watches, and where their events go. */
+export interface WriteEvents {
+  readonly watches: FileWatches;
+  readonly onWrite: (path: string) => void;
+}
 
 /** A directory in which a log has recently grown. */
 interface WrittenFolder {
@@ -36,23 +41,16 @@ interface WrittenFolder {
  */
 export class WatchList {
   readonly #context: SourceContext;
-  /** The growing files that may be truncated. */
-  readonly #eager = new Set<OpenFile>();
-  /** The other files whose next write is read at once. */
-  readonly #standby = new Set<OpenFile>();
+  readonly #events: WriteEvents | undefined;
+  /** The files that need a watch of their own, because a neighbor's write ends the directory's watch. */
+  readonly #files = new Map<OpenFile, FileWatch>();
   readonly #written = new Map<string, WrittenFolder>();
   /** The last result of `folders`, and its argument. */
   #merged: { readonly ofPattern: readonly string[]; readonly all: readonly string[] } | undefined;
 
-  constructor(context: SourceContext) {
+  constructor(context: SourceContext, events?: WriteEvents) {
     this.#context = context;
-  }
-
-  /** The paths of the files that need a watch of their own, because a neighbor's write ends the directory's watch. */
-  *files(): Iterable<string> {
-    for (const { stream } of this.#eager.values().take(WATCHED_FILES_MAX)) yield stream.logPath;
-    const room = Math.max(0, WATCHED_FILES_MAX - this.#eager.size);
-    for (const { stream } of this.#standby.values().take(room)) yield stream.logPath;
+    this.#events = events;
   }
 
   /** The directories to watch, given those that would show a new file. */
@@ -78,14 +76,36 @@ export class WatchList {
     return this.#written.has(folder) || this.logFoldersOf(folder).length > 0;
   }
 
-  /** Call this after each poll. A wide task has too many silent files to watch them all. */
+  /** Call this after each poll. */
   polled(file: OpenFile, poll: { readonly atMs: number; readonly isWide: boolean }): void {
+    if (this.#events === undefined) return;
+    const { watches, onWrite } = this.#events;
+    const priority = this.#priorityOf(file, poll);
+    const known = this.#files.get(file);
+    if (priority === undefined) this.unwatch(file);
+    else if (known?.path === file.stream.logPath) watches.setPriority(known, priority);
+    else {
+      this.unwatch(file);
+      const path = file.stream.logPath;
+      this.#files.set(
+        file,
+        watches.add(path, priority, () => onWrite(path)),
+      );
+    }
+  }
+
+  /** Whether the file needs a watch of its own, and none is left. */
+  lacksWatch(file: OpenFile): boolean {
+    const known = this.#files.get(file);
+    return known !== undefined && this.#events?.watches.isGranted(known) === false;
+  }
+
+  /** When the file must be polled to get its watch, if it does not grow until then. */
+  watchDueMs(file: OpenFile, nowMs: number): number {
     const { pacing } = this.#context;
-    const isSilent = pacing.isSilent(file, poll.atMs);
-    const mayBeTruncated = pacing.mayBeTruncated(file, poll.atMs);
-    const mayStartJob = (isSilent || pacing.everyMs === undefined) && !poll.isWide && pacing.isPlainLog(file);
-    setMember(this.#eager, file, mayBeTruncated && !isSilent);
-    setMember(this.#standby, file, !this.#eager.has(file) && (mayBeTruncated || mayStartJob));
+    const willNeedWatch =
+      this.#events !== undefined && !pacing.isSilent(file, nowMs) && pacing.isPlainLog(file);
+    return willNeedWatch ? pacing.silentAtMs(file) : Number.POSITIVE_INFINITY;
   }
 
   /** Call this when a poll finds that a file has grown. */
@@ -102,9 +122,11 @@ export class WatchList {
     }
   }
 
-  closed(file: OpenFile): void {
-    this.#eager.delete(file);
-    this.#standby.delete(file);
+  unwatch(file: OpenFile): void {
+    const known = this.#files.get(file);
+    if (known === undefined) return;
+    this.#files.delete(file);
+    this.#events?.watches.delete(known);
   }
 
   isRefreshDue(nowMs: number): boolean {
@@ -137,11 +159,15 @@ export class WatchList {
       this.#merged = undefined;
     }
   }
-}
 
-function setMember(files: Set<OpenFile>, file: OpenFile, isMember: boolean): void {
-  if (isMember) files.add(file);
-  else files.delete(file);
+  /** Undefined if the file needs no watch. Without an interval, a wide task would restart too many watches of growing files. */
+  #priorityOf(file: OpenFile, poll: { readonly atMs: number; readonly isWide: boolean }): number | undefined {
+    const { pacing } = this.#context;
+    const isSilent = pacing.isSilent(file, poll.atMs);
+    if (pacing.mayBeTruncated(file, poll.atMs)) return isSilent ? file.mtimeMs : EAGER_PRIORITY;
+    const isReadAtOnce = isSilent || (pacing.everyMs === undefined && !poll.isWide);
+    return isReadAtOnce && pacing.isPlainLog(file) ? file.mtimeMs : undefined;
+  }
 }
 
 /** Stats only symlinks. An unreadable directory has no subdirectories. */

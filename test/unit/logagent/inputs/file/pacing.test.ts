@@ -13,12 +13,14 @@ import {
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
+import { WATCHED_FILES_MAX } from "../../../../../logagent/inputs/file/discovery/file-watches.ts";
 import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
 import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/reader/tailer.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import { COPY_WARNING_MS } from "../../../../../logagent/inputs/file/task/pacing.ts";
 import { FlushSchedule } from "../../../../../logagent/outputs/flush-schedule.ts";
+import { Scheduler } from "../../../../../logagent/runtime/scheduler.ts";
 import { eventually } from "../../../../support/process.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -33,13 +35,14 @@ interface Options {
   /** Other files, which get a line at each step before the test writes. */
   readonly neighbors?: readonly string[];
   readonly wideFilesMin?: number;
+  readonly watchedFilesMax?: number;
   readonly before?: (parts: { fixture: SourceFixture; log: string }) => void;
 }
 
 /** Runs a task on `*.log`. When this resolves, `a.log` has been written steadily, and a flush time has just passed. */
 async function steady(options: Options = {}) {
   const { intervalMs = 1_000, glob = "*.log", name = "a.log", neighbors = [] } = options;
-  const { rotated, wideFilesMin, before } = options;
+  const { rotated, wideFilesMin, watchedFilesMax = WATCHED_FILES_MAX, before } = options;
   const fixture = await SourceFixture.open();
   const { clock, sink } = fixture;
   clock.wallOffsetMs = Date.now();
@@ -62,6 +65,7 @@ async function steady(options: Options = {}) {
         flush,
         ...(wideFilesMin && { wideFilesMin }),
       },
+      new Scheduler({ ...fixture.deps, watchedFilesMax }),
     );
   const agent = {
     fixture,
@@ -312,6 +316,43 @@ suite("a file that may be truncated, next to busy files", () => {
       assert.ok(agent.has("first run"));
     });
   }
+
+  const makeOldLogs: Options["before"] = ({ fixture }) => {
+    for (const path of numbered(300, (index) => fixture.path(`0-${index}.log`))) {
+      writeFileSync(path, "idle\n");
+      backdate(path);
+    }
+  };
+  const limitCases: Record<string, Options> = {
+    "among 300 silent logs": { before: makeOldLogs },
+    "among more silent logs than watches": { before: makeOldLogs, watchedFilesMax: 8 },
+    "in an entry with many files, if no file gets a watch": { wideFilesMin: 1, watchedFilesMax: 0 },
+  };
+  for (const [where, options] of Object.entries(limitCases)) {
+    test(`ships a short run of \`job > a.log\` ${where}`, async () => {
+      await using agent = await steady({ ...options, neighbors: ["b.log"] });
+      // A directory's watch stands in only after its busy time.
+      await agent.run(options.watchedFilesMax === 0 ? 11_000 : 7_000);
+      writeFileSync(agent.log, "first run\n");
+      await agent.run(200);
+      writeFileSync(agent.log, "the second run\n");
+      await agent.run(2_000);
+      assert.ok(agent.has("first run"));
+    });
+  }
+
+  test("is polled four times a second while it is silent, if no file gets a watch", async () => {
+    await using agent = await steady({
+      neighbors: numbered(4, (index) => `b${index}.log`),
+      watchedFilesMax: 0,
+    });
+    await agent.run(7_000);
+    for (const line of ["first run", "the second run"]) {
+      writeFileSync(agent.log, `${line}\n`);
+      await agent.run(300);
+      assert.ok(agent.has(line), line);
+    }
+  });
 
   test("is not a container log that is written after a silence", async () => {
     await using fixture = await SourceFixture.open();

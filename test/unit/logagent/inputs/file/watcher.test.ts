@@ -8,7 +8,11 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
-import { DirectoryWatcher, type Hint } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
+import {
+  DirectoryWatcher,
+  type Hint,
+  STAND_IN_WRITES_MAX,
+} from "../../../../../logagent/inputs/file/discovery/watcher.ts";
 
 const WAIT_MS = 10_000;
 const logger = pino({ level: "silent" });
@@ -90,6 +94,29 @@ suite("DirectoryWatcher", () => {
     });
   });
 
+  test("keeps a directory's watch open for a file without one, until there are too many writes", async () => {
+    await watched(async ({ folder }) => {
+      const stopped = Object.create(clock, { monotonicMs: { value: () => 0 } }) as typeof clock;
+      const hints = new DirectoryWatcher({ clock: stopped, logger, watchedFilesMax: 0 });
+      const log = join(folder, "app.log");
+      const told: Hint[] = [];
+      const target = { followsWrites: false, hint: (hint: Hint) => told.push(hint) < 0 };
+      hints.watch(target, [folder]);
+      hints.files.add(log, 0, () => assert.fail("the file has no watch"));
+      try {
+        for (let writes = 0; writes <= STAND_IN_WRITES_MAX; writes += 1) {
+          assert.notEqual(hints.silentSinceMs([folder]), undefined);
+          told.length = 0;
+          appendFileSync(log, "1\n");
+          await untilTold(told);
+        }
+        assert.equal(hints.silentSinceMs([folder]), undefined);
+      } finally {
+        hints.forget(target);
+      }
+    });
+  });
+
   test("does not take a bug in a target for a directory that can't be watched", async () => {
     await watched(async ({ folder }) => {
       const hints = new DirectoryWatcher({ clock, logger });
@@ -113,8 +140,9 @@ suite("DirectoryWatcher", () => {
         };
         hints.watch(target, [folder]);
         await write();
-        hints.watchFiles(target, [log]);
+        const fileWatch = hints.files.add(log, 0, () => target.hint({ kind: "content", path: log }));
         await write();
+        hints.files.delete(fileWatch);
         hints.watch(target, []);
         hints.forget(target);
         return new WeakRef(target);

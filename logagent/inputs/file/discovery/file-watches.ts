@@ -1,0 +1,154 @@
+import { dirname } from "node:path";
+import type { Clock } from "../../../../base/async/clock.ts";
+
+/**
+ * An agent watches at most this many files. A watch takes about 1 KB of kernel memory, and all programs of a user share
+ * `fs.inotify.max_user_watches`, which is 8,192 by default before Linux 5.11.
+ */
+export const WATCHED_FILES_MAX = 2_048;
+/** A ranking leaves this share of the watches free, so that a file that was just written gets one at once. */
+const SPARE_SHARE = 1 / 8;
+/** Files are ranked at most this often, because that sorts all of them. */
+const RANK_MS = 5_000;
+/** A file that could not be watched is tried again after this long. */
+const RETRY_MS = 1_000;
+/** After the system has run out of watches, the agent makes do with half of its own for this long. */
+const SHORTAGE_MS = 300_000;
+
+/** An inotify watch that ends at its first event, or why there is none. */
+export type Started = { close(): void } | "failed" | "exhausted";
+
+export interface FileWatchesOptions {
+  readonly clock: Clock;
+  readonly watchOnce: (path: string, ended: () => void) => Started;
+  readonly filesMax?: number | undefined;
+}
+
+/** A request for events about the writes to one file. Only `FileWatches` changes it. */
+export interface FileWatch {
+  readonly path: string;
+  readonly onWrite: () => void;
+  priority: number;
+  watcher?: { close(): void } | undefined;
+}
+
+/** Shares an agent's file watches among its tasks. The files with the highest priority get them. Times are monotonic. */
+export class FileWatches {
+  readonly #options: FileWatchesOptions;
+  readonly #granted = new Set<FileWatch>();
+  /** The granted requests whose watch has ended, each with the time from which `watchAgain` restarts it. */
+  readonly #ended = new Map<FileWatch, number>();
+  /** The other requests, by directory. No set is empty. */
+  readonly #waiting = new Map<string, Set<FileWatch>>();
+  /** The highest priority that got no watch in the last ranking. */
+  #cutoff = Number.NEGATIVE_INFINITY;
+  #rankedAtMs = Number.NEGATIVE_INFINITY;
+  #isRankingStale = false;
+  #shortage: { readonly limit: number; readonly untilMs: number } | undefined;
+
+  constructor(options: FileWatchesOptions) {
+    this.#options = options;
+  }
+
+  /** Calls `onWrite` at the first write after each `watchAgain`, if the file gets a watch. */
+  add(path: string, priority: number, onWrite: () => void): FileWatch {
+    const request = { path, priority, onWrite };
+    this.#admit(request);
+    return request;
+  }
+
+  setPriority(request: FileWatch, priority: number): void {
+    if (request.priority === priority) return;
+    request.priority = priority;
+    if (!this.#granted.has(request)) this.#admit(request);
+  }
+
+  delete(request: FileWatch): void {
+    this.#isRankingStale ||= this.#granted.has(request);
+    this.#release(request);
+  }
+
+  /** False while the file waits for a watch. */
+  isGranted(request: FileWatch): boolean {
+    return this.#granted.has(request);
+  }
+
+  /** Whether a file in this directory waits for a watch. */
+  hasWaitingIn(folder: string): boolean {
+    return this.#waiting.has(folder);
+  }
+
+  /** Restarts the watches that have ended, and moves watches to the files with the highest priority. */
+  watchAgain(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#shortage !== undefined && nowMs >= this.#shortage.untilMs) {
+      this.#shortage = undefined;
+      this.#isRankingStale = true;
+    }
+    for (const [request, fromMs] of this.#ended) if (nowMs >= fromMs) this.#start(request);
+    if (this.#waiting.size === 0) this.#cutoff = Number.NEGATIVE_INFINITY;
+    else if (this.#isRankingStale && nowMs - this.#rankedAtMs >= RANK_MS) this.#rank(nowMs);
+  }
+
+  get #limit(): number {
+    return this.#shortage?.limit ?? this.#options.filesMax ?? WATCHED_FILES_MAX;
+  }
+
+  #admit(request: FileWatch): void {
+    const outranks = request.priority > this.#cutoff;
+    if (outranks && this.#granted.size < this.#limit) this.#grant(request);
+    else this.#wait(request);
+    this.#isRankingStale ||= outranks;
+  }
+
+  #rank(nowMs: number): void {
+    this.#rankedAtMs = nowMs;
+    this.#isRankingStale = false;
+    const all = [...this.#granted, ...this.#waiting.values().flatMap((requests) => requests.values())];
+    all.sort((a, b) => b.priority - a.priority);
+    const count = all.length <= this.#limit ? all.length : Math.ceil(this.#limit * (1 - SPARE_SHARE));
+    this.#cutoff = all[count]?.priority ?? Number.NEGATIVE_INFINITY;
+    for (const request of all.slice(count)) if (this.#granted.has(request)) this.#wait(request);
+    for (const request of all.slice(0, count))
+      if (!this.#granted.has(request) && this.#granted.size < this.#limit) this.#grant(request);
+  }
+
+  #grant(request: FileWatch): void {
+    this.#release(request);
+    this.#granted.add(request);
+    this.#start(request);
+  }
+
+  #wait(request: FileWatch): void {
+    this.#release(request);
+    const folder = dirname(request.path);
+    this.#waiting.set(folder, (this.#waiting.get(folder) ?? new Set<FileWatch>()).add(request));
+  }
+
+  #release(request: FileWatch): void {
+    request.watcher?.close();
+    request.watcher = undefined;
+    this.#ended.delete(request);
+    if (this.#granted.delete(request)) return;
+    const folder = dirname(request.path);
+    const waiting = this.#waiting.get(folder);
+    if (waiting?.delete(request) === true && waiting.size === 0) this.#waiting.delete(folder);
+  }
+
+  #start(request: FileWatch): void {
+    const { clock, watchOnce } = this.#options;
+    this.#ended.delete(request);
+    const started = watchOnce(request.path, () => {
+      request.watcher = undefined;
+      this.#ended.set(request, 0);
+      request.onWrite();
+    });
+    if (started === "failed") this.#ended.set(request, clock.monotonicMs() + RETRY_MS);
+    else if (started === "exhausted") {
+      // The next ranking frees watches for directories, and for other programs.
+      this.#wait(request);
+      this.#shortage = { limit: this.#granted.size >> 1, untilMs: clock.monotonicMs() + SHORTAGE_MS };
+      this.#isRankingStale = true;
+    } else request.watcher = started;
+  }
+}
