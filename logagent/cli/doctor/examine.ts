@@ -8,6 +8,7 @@ import { configOfSink, sinkNames } from "../../../conf/agent/sinks.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { DEFAULT_SINK, shipsTo } from "../../../conf/collect/sink-names.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "../../diagnostics/checks/finding.ts";
+import { WATCHED_FILES_MAX } from "../../inputs/file/discovery/file-watches.ts";
 import type { AllCommands } from "../../inputs/kinds.ts";
 import { transactionOptionsOf } from "../../outputs/transactions/names.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
@@ -177,7 +178,7 @@ function examineLimits(
     "inotify",
     inotify === undefined
       ? [skipped("cannot read the kernel's inotify limits")]
-      : checkInotify(inotify, folders, target),
+      : checkInotify(inotify, folders + Math.min(files, heldMax, WATCHED_FILES_MAX), target),
   );
 }
 

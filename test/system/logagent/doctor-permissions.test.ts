@@ -42,8 +42,9 @@ inNamespace(import.meta.filename, () => {
       "warning",
       /matches 60 files, but the agent keeps at most 50 open.* limit of 100 open files/,
     );
-    const [raise] = report.has("inotify", "warning", /1 of 1 watches left, but the agent needs 3/).commands;
-    assert.equal(raise, "sysctl -w user.max_inotify_watches=6");
+    // Three directories, and the 50 open files.
+    const [raise] = report.has("inotify", "warning", /1 of 1 watches left, but the agent needs 53/).commands;
+    assert.equal(raise, "sysctl -w user.max_inotify_watches=106");
     await fixture.sh([`${raise}`]);
     (await fixture.doctor()).all("ok", "inotify");
   });

@@ -53,11 +53,11 @@ export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
   return warning(text, editConfig(target, `Set openFilesMax: ${2 * files}.`));
 }
 
-/** Without inotify the agent polls, which adds latency but loses nothing. */
-export function checkInotify(facts: InotifyFacts, folders: number, { user }: Target): readonly Finding[] {
+/** Without inotify the agent polls, which adds latency and widens the window for a truncation. */
+export function checkInotify(facts: InotifyFacts, watches: number, { user }: Target): readonly Finding[] {
   const needs = [
-    { ...facts.instances, what: "instances", needed: Math.min(1, folders) },
-    { ...facts.watches, what: "watches", needed: folders },
+    { ...facts.instances, what: "instances", needed: Math.min(1, watches) },
+    { ...facts.watches, what: "watches", needed: watches },
   ];
   const problems = needs.flatMap(({ name, max, used, what, needed }) => {
     if (needed === 0 || used + needed <= max) return [];
@@ -75,6 +75,6 @@ export function checkInotify(facts: InotifyFacts, folders: number, { user }: Tar
   const { max, used } = facts.watches;
   return orOk(
     problems,
-    `the collect config needs ${counted(folders, "watch", "watches")}; user ${user} has ${max - used} left`,
+    `the collect config needs up to ${counted(watches, "watch", "watches")}; user ${user} has ${max - used} left`,
   );
 }

@@ -36,7 +36,7 @@ export interface FileFacts {
   readonly denials: readonly Denial[];
   /** Problems other than the denials. */
   readonly problems: readonly Problem[];
-  /** The directories that the agent would watch. */
+  /** The directories that the agent may watch, except those that only hold copies. */
   readonly folders: readonly string[];
   readonly topics: readonly string[];
 }

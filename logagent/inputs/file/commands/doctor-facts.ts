@@ -14,7 +14,7 @@ import { textsOfFile } from "../../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { DoctorContext } from "../../input.ts";
 import { fileAt, findFiles, literalNameProblem } from "../discovery/glob-walk.ts";
-import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
+import { ALL_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
 import { isCompressed } from "../fs/decompress.ts";
 import { openLogFile } from "../fs/open.ts";
 import { fileKeyOf } from "../fs/times.ts";
@@ -72,6 +72,11 @@ export async function collectFileFacts(
     if (refused.problem.code === "file-permission-denied") rotated[refused.kind].push(refused.path);
     else problems.push(refused.problem);
   }
+  // Any log may grow, and then gets a watch for its directory.
+  const watchedFolders = new Set([
+    ...found.folders.slice(0, WATCHED_FOLDERS_MAX),
+    ...found.paths.map(dirname),
+  ]);
   const name = basename(entry.path);
   return {
     pattern: entry.path,
@@ -86,7 +91,7 @@ export async function collectFileFacts(
       ...(await denialsOf(rotated.unknown, "unknown", probe)),
     ],
     problems,
-    folders: found.folders.slice(0, WATCHED_FOLDERS_MAX),
+    folders: [...watchedFolders].slice(0, ALL_FOLDERS_MAX),
     topics: [...topics],
   };
 }
