@@ -173,7 +173,7 @@ export const agentConfigSchema = z
       .max(10_000)
       .default(1_000)
       .describe(
-        "How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a steady load.",
+        "How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a steady load. The interval also widens the window in which a log's [first unannounced truncation](../concepts/rotation.md#unread-lines-at-a-truncation) loses lines.",
       ),
     dataDir: ownPath
       .default("/var/lib/logagent")

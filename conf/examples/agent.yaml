@@ -203,7 +203,8 @@ sinks: {}
 
 # How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line
 # after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the
-# requests under a steady load.
+# requests under a steady load. The interval also widens the window in which a log's [first unannounced
+# truncation](../concepts/rotation.md#unread-lines-at-a-truncation) loses lines.
 # integer, 0 to 10000 [LOGAGENT_FLUSH_INTERVAL_MS]
 flushIntervalMs: 1000
 

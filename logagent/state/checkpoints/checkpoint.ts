@@ -97,7 +97,7 @@ export interface Checkpoint extends FileIdentity {
   readonly statSize?: number;
   /** The mtime of the last write without growth that was reported as a possible loss. */
   readonly rewrittenAtMs?: number;
-  /** The file was truncated or rewritten while in use, and no copy gave a warning. That may happen again. */
+  /** The file was truncated or rewritten while in use. That may happen again. */
   readonly followsTruncation?: boolean;
   /** The writer cycles through a set of names, and will truncate this file when it returns. That is not a loss. */
   readonly mayComeRound?: boolean;
