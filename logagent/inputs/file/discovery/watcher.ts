@@ -1,21 +1,26 @@
-import { type FSWatcher, statSync, watch } from "node:fs";
-import { dirname, join } from "node:path";
+import { watch } from "node:fs";
+import { join } from "node:path";
 import { type Clock, untilGridMs } from "../../../../base/async/clock.ts";
-import { errorMessage, unlessSystemError } from "../../../../base/errors.ts";
+import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { statOf } from "../fs/stat.ts";
 import { KERNEL_TICK_MS } from "../fs/times.ts";
+import { FileWatches, type Started } from "./file-watches.ts";
 
-/** One task watches at most this many directories. Changes in the others are noticed one tick later. */
+/** One task watches at most this many directories for new files. Those in the others are noticed at the next scan. */
 export const WATCHED_FOLDERS_MAX = 64;
+/** The same, with the directories of written logs and their copy folders. */
+export const ALL_FOLDERS_MAX = 2 * WATCHED_FOLDERS_MAX;
 
-/** The names of a busy directory are checked this often. */
+/** The names of a directory without a watch are checked this often. */
 const NAMES_CHECK_MS = 100;
-/** The same, if there are at least this many busy directories. */
+/** The same, if there are at least this many such directories. */
 const MANY_BUSY = { folders: 16, checkMs: 250 };
 /** A busy directory is watched again after this long, because its writes may have ended. */
 const BUSY_MS = 10_000;
+/** Directory watches that stand in for file watches report at most this many writes a second, all together. */
+export const STAND_IN_WRITES_MAX = 100;
 
 /** A change in a directory. */
 export type Hint =
@@ -28,89 +33,89 @@ export type Hint =
 
 /** Receives every hint for its directories, including hints about unrelated files. */
 export interface HintTarget {
-  hint(hint: Hint): void;
-  /** Whether it wants hints for writes in this directory now. By default it does. */
-  followsWritesIn?(folder: string): boolean;
+  /** Returns true if it has asked for a tick, so that `watchAgain` follows at once. */
+  hint(hint: Hint): boolean;
+  /** Whether it wants hints for all writes in its directories now. By default it does. */
+  readonly followsWrites?: boolean;
 }
 
 interface Folder {
   readonly targets: Set<HintTarget>;
-  watcher?: FSWatcher | undefined;
+  watcher?: { close(): void } | undefined;
   /** The kernel's time of the last added or removed name. Undefined: the time is not reliable. */
   changedAtNs?: bigint | undefined;
   /** The identity of the watched directory, and when the watch started in monotonic milliseconds. */
   watched?: { readonly key: string; readonly sinceMs: number };
 }
 
+export interface WatcherOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Replaces WATCHED_FILES_MAX in tests. */
+  readonly watchedFilesMax?: number;
+}
+
 /**
- * Watches directories with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch ends at
- * its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The directory's
- * mtime reveals names that were added or removed between two watches.
+ * Watches directories and files with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch
+ * ends at its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The
+ * directory's mtime reveals names that were added or removed between two watches. It is polled unless a tick is about to follow.
  *
- * Node can't watch for new names without also waking for each write. So if no target wants to hear of writes, a written
- * directory is *busy*: it has no watch, and its mtime is polled. Its silent files get watches of their own.
+ * Node can't watch for new names without also waking for each write. So after a write that no target wants to hear of, a
+ * directory is *busy*: its watch is not restarted for a while. A file whose writes must not be missed needs a watch of its own.
+ * If none is left, its directory's watch *stands in*: it stays open after a write, unless there are too many.
  */
 export class DirectoryWatcher {
+  readonly files: FileWatches;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #folders = new Map<string, Folder>();
   readonly #wanted = new Map<HintTarget, readonly string[]>();
-  /** Directories whose watch has ended with an event. */
-  readonly #ended = new Set<string>();
-  /** Busy directories, each with the time when it is watched again. */
-  readonly #busy = new Map<string, number>();
-  readonly #fileWatches = new Map<HintTarget, Map<string, FSWatcher>>();
-  #isCheckingBusy = false;
+  /** Directories whose watch has ended, each with the time from which `watchAgain` restarts it. */
+  readonly #endedFolders = new Map<string, number>();
+  /** The writes that stand-ins have reported in one second of the monotonic clock. */
+  #standIn = { second: 0, writes: 0 };
+  #isCheckingNames = false;
   #isWarned = false;
   /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
   #lastEventAtMs = 0;
 
-  constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
+  constructor(options: WatcherOptions) {
     this.#clock = options.clock;
     this.#logger = options.logger;
+    this.files = new FileWatches({
+      clock: options.clock,
+      filesMax: options.watchedFilesMax,
+      watchOnce: (path, ended) => this.#watchOnce(path, ended),
+    });
   }
 
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
-  watch(target: HintTarget, folders: readonly string[]): void {
-    const wanted = folders.length > WATCHED_FOLDERS_MAX ? folders.slice(0, WATCHED_FOLDERS_MAX) : folders;
+  watch(target: HintTarget, wanted: readonly string[]): void {
     const before = this.#wanted.get(target) ?? [];
     this.#wanted.set(target, wanted);
-    for (const path of before) if (!wanted.includes(path)) this.#leave(target, path);
+    if (before !== wanted) for (const path of before) if (!wanted.includes(path)) this.#leave(target, path);
     for (const path of wanted) {
       const folder = this.#folders.get(path) ?? { targets: new Set() };
       this.#folders.set(path, folder);
       folder.targets.add(target);
-      if (folder.watcher === undefined && !this.#ended.has(path) && !this.#busy.has(path))
-        this.#open(path, folder);
+      if (folder.watcher === undefined && !this.#endedFolders.has(path)) this.#open(path, folder);
     }
   }
 
-  /** Sets the files whose next write `target` gets a hint for, even if their directories are busy. */
-  watchFiles(target: HintTarget, paths: Iterable<string>): void {
-    const watches = this.#fileWatches.get(target) ?? new Map<string, FSWatcher>();
-    if (this.#busy.size + watches.size === 0) return;
-    const wanted = new Set(paths);
-    for (const [path, watcher] of watches) if (!wanted.has(path) && watches.delete(path)) watcher.close();
-    for (const path of wanted)
-      if (!watches.has(path) && this.#busy.has(dirname(path))) this.#watchFile(target, path, watches);
-    if (watches.size > 0) this.#fileWatches.set(target, watches);
-    else this.#fileWatches.delete(target);
-  }
-
-  /** Stops all hints to `target`. */
+  /** Stops the hints about directories to `target`. */
   forget(target: HintTarget): void {
-    this.watchFiles(target, []);
-    for (const path of this.#wanted.get(target) ?? []) this.#leave(target, path);
+    this.watch(target, []);
     this.#wanted.delete(target);
   }
 
   /** Restarts the watches that have ended. Sends a hint if names were added or removed meanwhile. */
   watchAgain(): void {
-    for (const path of this.#ended) {
+    const nowMs = this.#clock.monotonicMs();
+    this.files.watchAgain();
+    for (const [path, fromMs] of this.#endedFolders) {
       const folder = this.#folders.get(path);
-      if (folder !== undefined) this.#open(path, folder);
+      if (folder !== undefined && nowMs >= fromMs) this.#open(path, folder);
     }
-    this.#ended.clear();
   }
 
   /**
@@ -136,93 +141,101 @@ export class DirectoryWatcher {
     if (folder.targets.size > 0) return;
     folder.watcher?.close();
     this.#folders.delete(path);
-    this.#ended.delete(path);
-    this.#busy.delete(path);
+    this.#endedFolders.delete(path);
   }
 
   #open(path: string, folder: Folder): void {
+    this.#endedFolders.delete(path);
+    const ended = (event?: Hint) => {
+      folder.watcher = undefined;
+      this.#endedFolders.set(path, 0);
+      if (event !== undefined && this.#notify(folder, event)) return;
+      if (event?.kind === "content" && !isFollowed(folder))
+        this.#endedFolders.set(path, this.#clock.monotonicMs() + BUSY_MS);
+      if (!this.#isCheckingNames) void this.#checkNames();
+    };
+    const started = this.#watchOnce(path, ended, (event) => this.#standsIn(path, folder, event));
+    if (typeof started === "string") return;
+    folder.watcher = started;
+    this.#checkForNewNames(path, folder);
+  }
+
+  /** Reports a write and returns true, if the directory's watch must stay open for files that have none. */
+  #standsIn(path: string, folder: Folder, event: Hint): boolean {
+    if (event.kind !== "content" || !this.files.hasWaitingIn(path)) return false;
+    const second = Math.floor(this.#clock.monotonicMs() / 1_000);
+    if (second !== this.#standIn.second) this.#standIn = { second, writes: 0 };
+    this.#standIn.writes += 1;
+    if (this.#standIn.writes > STAND_IN_WRITES_MAX) return false;
+    this.#notify(folder, event);
+    return true;
+  }
+
+  /** Calls `ended` at the first event that `consumes` does not take, or without one if the watch fails. */
+  #watchOnce(path: string, ended: (event?: Hint) => void, consumes?: (event: Hint) => boolean): Started {
     try {
       const watcher = watch(path, { persistent: false });
-      watcher.on("change", (event, name) => {
-        this.#end(path, folder, watcher);
-        const kind = event === "rename" ? "name" : "content";
-        this.#notify(folder, { kind, path: join(path, String(name)) });
-        if (kind === "content" && !isFollowed(path, folder) && this.#ended.delete(path)) this.#markBusy(path);
-      });
-      watcher.on("error", () => this.#end(path, folder, watcher));
-      folder.watcher = watcher;
-      this.#checkForNewNames(path, folder);
-    } catch (error) {
-      // The directory is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
-      if (this.#isWarned) return;
-      this.#isWarned = true;
-      this.#logger.debug(
-        { folder: path, reason: errorMessage(error) },
-        "cannot watch directory, falling back to polling",
+      const end = (event?: Hint) => {
+        this.#lastEventAtMs = this.#clock.monotonicMs();
+        if (event !== undefined && consumes?.(event) === true) return;
+        watcher.close();
+        ended(event);
+      };
+      watcher.on("change", (event, name) =>
+        end({ kind: event === "rename" ? "name" : "content", path: join(path, String(name)) }),
       );
+      return watcher.on("error", () => end());
+    } catch (error) {
+      if (errorCode(error) === undefined) throw error;
+      // The path is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.
+      if (!this.#isWarned)
+        this.#logger.debug(
+          { path, reason: errorMessage(error) },
+          "cannot watch path, falling back to polling",
+        );
+      this.#isWarned = true;
+      return errorCode(error) === "ENOSPC" || errorCode(error) === "EMFILE" ? "exhausted" : "failed";
     }
   }
 
-  #end(path: string, folder: Folder, watcher: FSWatcher): void {
-    watcher.close();
-    this.#lastEventAtMs = this.#clock.monotonicMs();
-    if (folder.watcher !== watcher) return;
-    folder.watcher = undefined;
-    this.#ended.add(path);
-  }
-
-  #watchFile(target: HintTarget, path: string, watches: Map<string, FSWatcher>): void {
-    const watcher = unlessSystemError(() => watch(path, { persistent: false }));
-    if (watcher === undefined) return;
-    const end = () => {
-      watcher.close();
-      watches.delete(path);
-      target.hint({ kind: "content", path });
-    };
-    watches.set(path, watcher.on("change", end).on("error", end));
-  }
-
-  #markBusy(path: string): void {
-    this.#busy.set(path, this.#clock.monotonicMs() + BUSY_MS);
-    if (!this.#isCheckingBusy) void this.#checkBusyFolders();
-  }
-
-  async #checkBusyFolders(): Promise<void> {
-    this.#isCheckingBusy = true;
-    while (this.#busy.size > 0) {
-      const everyMs = this.#busy.size < MANY_BUSY.folders ? NAMES_CHECK_MS : MANY_BUSY.checkMs;
+  /** Polls the mtimes of the directories whose watch has ended. */
+  async #checkNames(): Promise<void> {
+    this.#isCheckingNames = true;
+    while (this.#endedFolders.size > 0) {
+      const everyMs = this.#endedFolders.size < MANY_BUSY.folders ? NAMES_CHECK_MS : MANY_BUSY.checkMs;
       await this.#clock.sleep(untilGridMs(this.#clock, everyMs));
-      const nowMs = this.#clock.monotonicMs();
-      for (const [path, untilMs] of this.#busy) {
+      for (const [path, fromMs] of this.#endedFolders) {
         const folder = this.#folders.get(path);
-        if (folder === undefined || (nowMs < untilMs && this.#staysBusy(path, folder))) continue;
-        this.#busy.delete(path);
-        this.#open(path, folder);
+        if (folder === undefined) continue;
+        const mtimeNs = statOf(path)?.mtimeNs;
+        // Any other change is reported by the new watch.
+        if (mtimeNs === undefined) this.#notify(folder, { kind: "names", path });
+        const isBusyNoMore = fromMs > 0 && isFollowed(folder);
+        if (mtimeNs === undefined || mtimeNs !== folder.changedAtNs || isBusyNoMore) this.#open(path, folder);
       }
     }
-    this.#isCheckingBusy = false;
-  }
-
-  #staysBusy(path: string, folder: Folder): boolean {
-    const mtimeNs = statOf(path)?.mtimeNs;
-    // Any other change is reported by the new watch.
-    if (mtimeNs === undefined) this.#notify(folder, { kind: "names", path });
-    return mtimeNs !== undefined && mtimeNs === folder.changedAtNs && !isFollowed(path, folder);
+    this.#isCheckingNames = false;
   }
 
   #checkForNewNames(path: string, folder: Folder): void {
-    const { mtimeNs, mtimeMs, dev, ino } = statSync(path, { bigint: true });
-    folder.watched = { key: keyOf({ dev, ino }), sinceMs: this.#clock.monotonicMs() };
+    const stats = statOf(path);
+    // The new watch reports the deletion.
+    if (stats === undefined) return;
+    const { mtimeNs, mtimeMs } = stats;
+    folder.watched = { key: keyOf(stats), sinceMs: this.#clock.monotonicMs() };
     if (mtimeNs !== folder.changedAtNs) this.#notify(folder, { kind: "names", path });
     const isSettled = this.#clock.wallMs() - Number(mtimeMs) >= KERNEL_TICK_MS;
     folder.changedAtNs = isSettled ? mtimeNs : undefined;
   }
 
-  #notify(folder: Folder, hint: Hint): void {
-    for (const target of folder.targets) target.hint(hint);
+  /** Returns whether a tick follows. */
+  #notify(folder: Folder, hint: Hint): boolean {
+    let isTickDue = false;
+    for (const target of folder.targets) if (target.hint(hint)) isTickDue = true;
+    return isTickDue;
   }
 }
 
-function isFollowed(path: string, { targets }: Folder): boolean {
-  return targets.values().some((target) => target.followsWritesIn?.(path) ?? true);
+function isFollowed({ targets }: Folder): boolean {
+  return targets.values().some((target) => target.followsWrites ?? true);
 }
