@@ -21,7 +21,7 @@ type Dialect = "agent" | "fleet" | "json";
 interface Rules {
   /** For strings, or the items of a list. Keyed by dotted path. */
   readonly patterns: Readonly<Record<string, Pick<Option, "pattern" | "expected">>>;
-  /** Further keywords, by dotted path. */
+  /** Further keywords, by dotted path. With `[]` at its end, they are for the items of a list. */
   readonly keywords: Readonly<Record<string, Schema>>;
 }
 
@@ -215,7 +215,12 @@ function constraints(option: Option, place: Place): Schema {
       const { minItems, maxItems, items = { type: "string" } } = option;
       // The agent also reads a list from a comma-separated string.
       const type = dialect === "agent" ? ["array", "string"] : "array";
-      return { type, minItems, maxItems, items: constraints(items, place) };
+      return {
+        type,
+        minItems,
+        maxItems,
+        items: { ...constraints(items, place), ...place.keywords[`${path.join(".")}[]`] },
+      };
     }
     case "object":
       return objectConstraints(option, place);

@@ -208,8 +208,12 @@ export class MessageRules<Input extends Message> {
   /** Masks the record and its attributes. Returns the whole message if it changes. */
   #redact(redactor: Redactor, message: Input, record: LogRecord, headerBytes: number): Buffer | undefined {
     const { bytes: text, message: original } = record;
-    const isTruncated = (message.skippedBytes ?? 0) > 0;
-    const masked = redactor.redactMessage(record, new Span(text), { headerBytes, isTruncated });
+    const { before, skippedBytes = 0 } = message;
+    const isOpen = skippedBytes > 0 || message.isOpen === true;
+    const masked =
+      before === undefined
+        ? redactor.redactMessage(record, new Span(text), { headerBytes, isOpen })
+        : this.#redactLaterPiece(redactor, record, before, isOpen);
     if (original === undefined || !this.usesAttributes) return masked?.message;
     let { time, attributes } = original;
     if (masked?.header !== undefined) {
@@ -221,6 +225,22 @@ export class MessageRules<Input extends Message> {
     }
     record.message = { time, attributes: redactAttributes(redactor, attributes, original.attributes) };
     return masked?.message;
+  }
+
+  /** Such a piece has no header. */
+  #redactLaterPiece(
+    redactor: Redactor,
+    record: LogRecord,
+    earlier: Buffer | "lost",
+    isOpen: boolean,
+  ): { readonly message: Buffer; readonly header: undefined } {
+    const before = earlier === "lost" ? undefined : asBuffer(this.#parser?.decoded(earlier) ?? earlier);
+    redactor.redact(record, {
+      before,
+      after: record.bytes.subarray(record.end),
+      rest: isOpen ? "unknown" : "none",
+    });
+    return { message: record.toBuffer(), header: undefined };
   }
 
   /** The text to split into records. `text` is the whole message in UTF-8. */

@@ -32,6 +32,9 @@ export interface Message<Mark = unknown> {
   readonly bytes: Uint8Array;
   /** Trailing bytes that the input had to drop. If any, the message counts as truncated. */
   readonly skippedBytes?: number | undefined;
+  /** For redaction, if the input had to cut a message: the end of the earlier pieces, and whether another may follow. */
+  readonly before?: Buffer | "lost" | undefined;
+  readonly isOpen?: boolean | undefined;
   /** The message's own timestamp, if it has one. */
   readonly time?: Instant | undefined;
   /** Used only for JSON records and `"key": "field:<name>"`. */

@@ -5,8 +5,10 @@ import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Sender, TaskStatus } from "../../runtime/task.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
+import type { Message } from "../shared/types.ts";
 import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";
 import type { StoredMessage } from "./buffer/frame.ts";
+import { OpenMessages } from "./open-messages.ts";
 import { type SyslogMessage, SyslogParser } from "./syslog-parser.ts";
 import type { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
@@ -19,6 +21,7 @@ const NO_ATTRIBUTES = {};
 /** Ships a port's buffer with one entry's rules, starting at the first unacknowledged message. */
 export class BufferShipper {
   readonly #deps: SyslogDeps;
+  readonly #open = new OpenMessages();
   readonly #shipper: MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>;
   #port: SyslogPort | undefined;
   #stopCounting: (() => void) | undefined;
@@ -110,7 +113,9 @@ export class BufferShipper {
     this.#shipper.signal.throwIfAborted();
     if (result.kind === "messages") {
       const wanted = result.messages.filter((message) => message.to > acked);
-      await this.#shipper.ship(wanted.map((message) => messageOf(message, result.id)));
+      await this.#shipper.ship(
+        wanted.map((message) => messageOf(message, result.id, this.#open.textBefore(message))),
+      );
       // Only acknowledgments free the buffer, and a full one drops datagrams.
       if (this.#emptied !== undefined || buffer.freeBytes < port.entry.syslog.bufferBytes * FREE_SHARE_MIN)
         this.#deps.flush?.hurry();
@@ -126,12 +131,18 @@ export class BufferShipper {
   }
 }
 
-function messageOf(stored: StoredMessage, source: string): SyslogMessage<BufferProgress> {
+function messageOf(
+  stored: StoredMessage,
+  source: string,
+  before: Message["before"],
+): SyslogMessage<BufferProgress> {
   const { bytes, from, to, frame } = stored;
   return {
     source,
     offset: from,
     bytes,
+    before,
+    isOpen: stored.isOpen,
     arrival: stored,
     attributes: NO_ATTRIBUTES,
     mark: { acked: to, frame },

@@ -110,13 +110,13 @@ export class Redactor {
   redactMessage(
     record: Redactable,
     message: Span,
-    { headerBytes, isTruncated }: { readonly headerBytes: number; readonly isTruncated: boolean },
+    { headerBytes, isOpen }: { readonly headerBytes: number; readonly isOpen: boolean },
   ): { readonly message: Buffer; readonly header: Buffer | undefined } | undefined {
     const search = new Search(this.#rules);
     const before = message.slice(message.start, record.start);
     const kept = message.slice(message.start, record.end);
     const isWhole = record.start === message.start && record.end === message.end;
-    if (isTruncated) search.atOpenEnd(message);
+    if (isOpen) search.atOpenEnd(message);
     const masks = this.#redact(record, search, isWhole ? undefined : message, kept);
     if (masks === undefined) return undefined;
     const header = masks.apply(message.slice(message.start, message.start + headerBytes));

@@ -6,6 +6,8 @@ const CHECKED_FROM = 8;
 const HEADER_BYTES = 29;
 const LENGTH_BYTES = 4;
 const CONTINUATION_BIT = 0x8000_0000;
+/** An empty continuation marks the message before it as open. No other message is empty. */
+const OPEN_MARK = CONTINUATION_BIT;
 /** A frame is closed at this size, which bounds the loss from corruption. */
 const FRAME_BYTES_FULL = 64 * 1024;
 const INITIAL_BUFFER_BYTES = 16 * 1024;
@@ -23,6 +25,8 @@ export interface Arrival {
   readonly atMs: number;
   /** The message continues the peer's previous one. */
   readonly isContinuation: boolean;
+  /** The peer's next message may continue this one. */
+  readonly isOpen?: boolean;
 }
 
 export interface StoredMessage extends Arrival {
@@ -55,14 +59,15 @@ export class FrameBatch {
   }
 
   /** Copies `bytes`. */
-  add(bytes: Buffer, { peer, atMs, isContinuation }: Arrival): void {
-    this.#reserve(HEADER_BYTES + peer.address.length + LENGTH_BYTES + bytes.length);
+  add(bytes: Buffer, { peer, atMs, isContinuation, isOpen }: Arrival): void {
+    this.#reserve(HEADER_BYTES + peer.address.length + 2 * LENGTH_BYTES + bytes.length);
     const last = this.#last;
     if (last?.peer !== peer || last.atMs !== atMs || this.#length - last.start >= FRAME_BYTES_FULL)
       this.#begin(peer, atMs);
     this.#buffer.writeUInt32LE(bytes.length + (isContinuation ? CONTINUATION_BIT : 0), this.#length);
     this.#buffer.set(bytes, this.#length + LENGTH_BYTES);
     this.#length += LENGTH_BYTES + bytes.length;
+    if (isOpen) this.#length = this.#buffer.writeUInt32LE(OPEN_MARK, this.#length);
     this.messageBytes += bytes.length;
   }
 
@@ -147,10 +152,13 @@ export function messagesOf(
   const messages: StoredMessage[] = [];
   while (at < end) {
     const word = bytes.readUInt32LE(at);
-    const next = at + LENGTH_BYTES + (word % CONTINUATION_BIT);
+    const textEnd = at + LENGTH_BYTES + (word % CONTINUATION_BIT);
+    const isOpen = textEnd < end && bytes.readUInt32LE(textEnd) === OPEN_MARK;
+    const next = isOpen ? textEnd + LENGTH_BYTES : textEnd;
     messages.push({
-      bytes: bytes.subarray(at + LENGTH_BYTES, next),
+      bytes: bytes.subarray(at + LENGTH_BYTES, textEnd),
       isContinuation: word >= CONTINUATION_BIT,
+      isOpen,
       peer,
       atMs,
       from: base + offset + (messages.length === 0 ? start : at),

@@ -45,8 +45,13 @@ export class Connections {
   add(socket: Socket): void {
     const peer = peerOf(socket.remoteAddress, socket.remotePort);
     const framer = new StreamFramer({
-      onMessage: (bytes, isContinuation) =>
-        this.#intake.add(bytes, { peer, atMs: this.#readAtMs, isContinuation }),
+      onMessage: (bytes, isContinuation, isOpen) =>
+        this.#intake.add(bytes, {
+          peer,
+          atMs: this.#readAtMs,
+          isContinuation,
+          isOpen: isOpen && !socket.readableEnded,
+        }),
       onWrongCount: () => this.#reportWrongCount(peer.address),
     });
     const connection: Connection = { socket, framer, idleMs: 0, isHalfClosed: false, hasReceived: false };

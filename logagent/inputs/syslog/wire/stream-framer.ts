@@ -26,8 +26,11 @@ const MAY_BECOME_COUNT = /^[1-9]\d{0,8}(?: (?:<\d{0,3})?)?$/;
 const MAY_BECOME_PRI = /^<\d{0,3}$/;
 
 export interface FramerEvents {
-  /** `bytes` is valid only during the call. `isContinuation` means that it continues the previous piece. */
-  onMessage(bytes: Buffer, isContinuation: boolean): void;
+  /**
+   * `bytes` is valid only during the call. `isContinuation` means that it continues the previous piece, and `isOpen`
+   * that the next piece may continue it.
+   */
+  onMessage(bytes: Buffer, isContinuation: boolean, isOpen: boolean): void;
   /** A message did not end where its octet count said. */
   onWrongCount(): void;
 }
@@ -250,7 +253,7 @@ export class StreamFramer {
   }
 
   #emit(bytes: Buffer, { continues }: { readonly continues: boolean }): void {
-    if (bytes.length > 0) this.#events.onMessage(bytes, this.#isContinuation);
+    if (bytes.length > 0) this.#events.onMessage(bytes, this.#isContinuation, continues);
     this.#isContinuation = continues;
   }
 

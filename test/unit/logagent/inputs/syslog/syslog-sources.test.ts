@@ -44,6 +44,23 @@ test("messages wait for the flush interval only while their buffer has room", as
   assert.equal(await isSentAtOnce(Array.from({ length: 500 }, () => "x".repeat(1_000))), true);
 });
 
+test("a secret is masked in both pieces of a message that exceeds the size limit", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(
+    fixture.entry("tcp", { maxLineBytes: 2 ** 21, redact: [{ pattern: "\\b\\d{16}\\b" }] }),
+  );
+  const head = `<13>${"x".repeat(2 ** 20 - 13)} `;
+  (await fixture.connect()).end(`${head}4111111111111111 ok\n<13>at 12`);
+  const lines = await eventually(
+    () => (fixture.sink.lines().length === 3 ? fixture.sink.lines() : assert.fail()),
+    SLOW,
+  );
+  assert.deepEqual(
+    lines.map((line) => line.slice(-9)),
+    ["xxxxx ***", "*** ok", "<13>at 12"],
+  );
+});
+
 test("a JSON record has the parsed fields, while filters and redaction see the whole message", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(

@@ -192,6 +192,21 @@ suite("pod metadata", () => {
     assert.deepEqual(node.problems(), ["invalid-pod-hint"]);
   });
 
+  test("a pod's parser omits the text of an unparsed line if the entry's does", async () => {
+    const parsers = { annotation: "p", byName: { words: { pattern: "^(?P<first>.)$" } } };
+    await using node = await startNode({
+      parse: { preset: "json", omitUnparsed: true },
+      kubernetes: { parsers },
+    });
+    node.add("a", { annotations: { p: "words" } });
+    node.write(podLog("a"), criLines("hidden"));
+    await node.run();
+    assert.deepEqual(
+      node.records().map(({ line, parseError }) => [line, parseError]),
+      [[undefined, "the line does not match the pattern"]],
+    );
+  });
+
   test("a recreated pod and a static pod get their own metadata", async () => {
     await using node = await startNode({ kubernetes: {} });
     node.add("db-0", { uid: "old", labels: { v: "1" } });
