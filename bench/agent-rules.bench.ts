@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import type { Entry } from "../conf/collect/entry.ts";
+import { REDACTION_PRESETS } from "../conf/collect/redaction.ts";
 import type { Benchmark, Row } from "./runner/benchmark.ts";
 import { brokerLog } from "./shipping/broker-log.ts";
 import { startContest } from "./shipping/contest.ts";
@@ -95,6 +96,11 @@ const WORKS: readonly Work[] = [
     name: "two `redact` patterns",
     records: same,
     ours: { redact: [IPV4, EMAIL].map((pattern) => ({ pattern, replacement: "***" })) },
+  },
+  {
+    name: "all `redact` presets",
+    records: same,
+    ours: { redact: REDACTION_PRESETS.map((preset) => ({ preset, replacement: "***" })) },
   },
 ];
 

@@ -86,6 +86,7 @@ export class Dfa {
   /** Negative while the DFA builds too many transitions for the bytes that it scans. */
   #creditBytes = 0;
   #isPaused = false;
+  #hasOverflowed = false;
   #trail = sharedTrail;
   #match = { step: 0, end: 0, trailLength: 0 };
 
@@ -96,6 +97,11 @@ export class Dfa {
     for (let byte = 0; byte < 0x80; byte++) this.#classOfByte[byte] = this.#classOf(byte);
     this.#classOfRune.clear();
     this.#clear();
+  }
+
+  /** Whether the cache has ever been full. */
+  get hasOverflowed(): boolean {
+    return this.#hasOverflowed;
   }
 
   /** The last transition of the match that the last search found. */
@@ -252,6 +258,7 @@ export class Dfa {
   /** The cache is full. If it filled too fast, the DFA also pauses until enough bytes have passed to pay for it. */
   #overflow(): Outcome {
     this.#isPaused = this.#cacheBytes > CACHE_BYTES_MAX;
+    this.#hasOverflowed ||= this.#isPaused;
     this.#creditBytes = Math.min(0, this.#creditBytes);
     this.#clear();
     return "unknown";

@@ -71,6 +71,11 @@ export class LinearPattern {
     this.#extensions = extensions;
   }
 
+  /** Whether {@link test} has met a text for which its DFA was too large. */
+  get hasTooManyStates(): boolean {
+    return this.#testing?.hasOverflowed ?? false;
+  }
+
   /** Whether there is a match anywhere in the text. */
   test(text: ByteRange, meter = UNMETERED): boolean {
     this.#testing ??= new Dfa(this.#program, { captures: false });

@@ -3,7 +3,7 @@ import { getOrCompute } from "../../../base/memoize.ts";
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { LINE_FIELD } from "../../../conf/collect/conditions.ts";
 import type { DecodeRule } from "../../../conf/collect/parse/parse-field.ts";
-import { Text } from "../encode/byte-writer.ts";
+import { ByteWriter, Text } from "../encode/byte-writer.ts";
 import { convertTypes } from "./convert.ts";
 import {
   copied,
@@ -13,6 +13,7 @@ import {
   leavesOf,
   objectIn,
   type Reading,
+  writeDecoded,
 } from "./decoded-value.ts";
 import { Fields, type Parser } from "./fields.ts";
 import { JSON_DEPTH_MAX } from "./json-scanner.ts";
@@ -48,6 +49,7 @@ export function withDecoding(
   { rules, expandKeys }: { readonly rules: readonly Rule[]; readonly expandKeys: boolean },
   droppedNames: readonly string[],
 ): Parser {
+  const out = new ByteWriter();
   const rewritten = new Text();
   const readsFailures = rules.some(({ field, fallback }) => fallback || field === LINE_FIELD);
   const parseLine: Parser = lineParser
@@ -72,7 +74,9 @@ export function withDecoding(
     if (!applyRules(root, rules, { line: text, isParsed, meter, reading }) && !(expandKeys && isParsed))
       return error;
     for (const name of droppedNames) dropCollided(root, name);
-    rewritten.moveTo(Buffer.from(JSON.stringify(root)));
+    out.clear();
+    writeDecoded(out, root);
+    rewritten.moveTo(out.bytes, 0, out.length);
     const isPartial = isParsed && fields.isPartial;
     const tooLarge = json(rewritten, fields, meter);
     // If the result is too deep or too wide, a failure would exempt the line's own fields from filters and `dropFields`.

@@ -1,8 +1,9 @@
 // The values that `parse.decode` rearranges. Each knows its place in the line, so that it can be masked afterwards.
+import { type ByteWriter, Text } from "../encode/byte-writer.ts";
 import { type Fields, JSON_STRING, type Rewriter, STRING } from "./fields.ts";
 import { type JsonNode, jsonTree, numberEnd } from "./json-scanner.ts";
 import { membersOf, valueSpan } from "./json-tree.ts";
-import type { Span } from "./span.ts";
+import { Span } from "./span.ts";
 
 /** It has no prototype, so that `__proto__` is an ordinary key. */
 export type DecodedObject = Record<string, unknown>;
@@ -13,8 +14,11 @@ export interface Reading {
   readonly isRuleKey: (key: string) => boolean;
 }
 
-/** TypeScript's libraries lack JSON source text access (ES2026). */
-const { rawJSON } = JSON as unknown as { rawJSON(text: string): unknown };
+const QUOTE = 0x22;
+const COMMA = 0x2c;
+const COLON = 0x3a;
+const [OPENING_BRACKET, CLOSING_BRACKET, OPENING_BRACE, CLOSING_BRACE] = [0x5b, 0x5d, 0x7b, 0x7d];
+const source = new Text();
 
 /** A string, number or literal. */
 export class Leaf {
@@ -36,13 +40,41 @@ export class Leaf {
   }
 
   /** Numbers keep their digits. */
-  toJSON(): unknown {
+  write(out: ByteWriter): void {
     const rewritten = this.#rewriter?.value(this.span);
-    if (this.#json === undefined) return (rewritten ?? this.span).toString();
-    if (rewritten === undefined) return rawJSON(this.#json);
-    if (numberEnd(rewritten, 0, rewritten.length) === rewritten.length) return rawJSON(rewritten.toString());
-    return this.#isTyped ? null : rewritten.toString();
+    if (this.#json === undefined) writeString(out, rewritten === undefined ? this.span : new Span(rewritten));
+    else if (rewritten === undefined) out.text(this.#json);
+    else if (numberEnd(rewritten, 0, rewritten.length) === rewritten.length) out.write(rewritten);
+    else if (this.#isTyped) out.text("null");
+    else writeString(out, new Span(rewritten));
   }
+}
+
+/** Writes a leaf, an array or an object as JSON. */
+export function writeDecoded(out: ByteWriter, value: unknown): void {
+  if (value instanceof Leaf) {
+    value.write(out);
+    return;
+  }
+  const isArray = Array.isArray(value);
+  out.byte(isArray ? OPENING_BRACKET : OPENING_BRACE);
+  const start = out.length;
+  for (const [key, inner] of Object.entries(value as object)) {
+    if (out.length > start) out.byte(COMMA);
+    if (!isArray) {
+      out.text(JSON.stringify(key));
+      out.byte(COLON);
+    }
+    writeDecoded(out, inner);
+  }
+  out.byte(isArray ? CLOSING_BRACKET : CLOSING_BRACE);
+}
+
+function writeString(out: ByteWriter, { bytes, start, end }: Span): void {
+  source.moveTo(bytes);
+  out.byte(QUOTE);
+  out.escape(source, start, end);
+  out.byte(QUOTE);
 }
 
 export function isObject(value: unknown): value is DecodedObject {

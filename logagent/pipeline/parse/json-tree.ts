@@ -32,10 +32,11 @@ export function nodeAt(bytes: Buffer, node: JsonNode, name: string): JsonNode | 
 }
 
 export function hasDuplicateKeys(bytes: Buffer, { kind, children }: JsonNode): boolean {
-  if (kind === "object" && children.length > 2) {
-    const keys = new Set<string>();
-    for (let i = 0; i < children.length; i += 2) keys.add(nodeText(bytes, children[i]!));
-    if (2 * keys.size < children.length) return true;
+  if (kind === "object") {
+    const keys = children.filter((_, index) => index % 2 === 0);
+    const hashes = new Set(keys.map((key) => asciiHash(bytes, key)));
+    const mayRepeat = hashes.size < keys.length || hashes.has(-1);
+    if (mayRepeat && new Set(keys.map((key) => nodeText(bytes, key))).size < keys.length) return true;
   }
   return children.some((child) => hasDuplicateKeys(bytes, child));
 }
@@ -56,4 +57,15 @@ function isKey(bytes: Buffer, key: JsonNode, name: string): boolean {
     if (byte !== name.charCodeAt(i)) return false;
   }
   return length === name.length;
+}
+
+/** A hash of a string, which is much cheaper than decoding it. -1 if it has an escape or is not ASCII. */
+function asciiHash(bytes: Buffer, { start, end }: JsonNode): number {
+  let hash = 0;
+  for (let at = start; at < end; at++) {
+    const byte = bytes[at]!;
+    if (byte === BACKSLASH || byte >= 0x80) return -1;
+    hash = (Math.imul(hash, 31) + byte) & 0x3fff_ffff;
+  }
+  return hash;
 }

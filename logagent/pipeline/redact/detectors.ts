@@ -3,16 +3,16 @@ import {
   compilePattern,
   type LinearPattern,
   type Meter,
-  type PatternLimits,
   rangeOf,
 } from "../../../base/patterns/linear-pattern.ts";
+import { GENERATED, PatternSet } from "../../../base/patterns/pattern-set.ts";
 import { utf8Length } from "../../../base/text/utf8.ts";
 import type { Redaction } from "../../../conf/collect/redaction.ts";
 import { keyedHash } from "../encode/keyed-hash.ts";
 import type { Span } from "../parse/span.ts";
 import { fieldNamePattern, labelPattern, namesPattern, valueAfter } from "./field-names.ts";
 import type { Mask } from "./masks.ts";
-import { NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./presets.ts";
+import { KEY_LINE_HINT, NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./presets.ts";
 
 /**
  * Limit on the matches of a user's pattern in one text. Each search can scan the whole rest of the text, so unlimited
@@ -25,10 +25,6 @@ const HIDDEN_CHARACTERS_MIN = 4;
 const STEPS_PER_MATCH = 256;
 /** 128 bits. */
 const HASH_DIGITS = 32;
-/** For patterns that are made of validated rules. */
-const GENERATED: PatternLimits = { characters: 2 ** 20, steps: 2 ** 20 };
-
-const NOTHING = String.raw`[^\x00-\x{10FFFF}]`;
 
 /** Quoted text, a Unicode class, another escape, a character class, the start of a named group, or an anchor. */
 const PATTERN_TOKEN =
@@ -88,11 +84,12 @@ export function compileDetectors(
   });
 }
 
-/** One pattern that matches any text in which a detector could find something, or in a part of which it could. */
-export function compileHints(detectors: readonly Detector[], ...more: readonly string[]): LinearPattern {
-  return compilePattern(
-    [...detectors.map(({ hint }) => `(${hint})`), ...more].join("|") || NOTHING,
-    GENERATED,
+/** Matches any text in which a detector could find something, or in a part of which it could. */
+export function compileHints(detectors: readonly Detector[], ...more: readonly string[]): PatternSet {
+  const hints = [...new Set(detectors.map(({ hint }) => hint))];
+  return new PatternSet(
+    [...hints.filter((hint) => hint !== KEY_LINE_HINT), ...more],
+    hints.filter((hint) => hint === KEY_LINE_HINT),
   );
 }
 
@@ -134,7 +131,10 @@ export function detect(
   return edits;
 }
 
-function presetDetector(rule: Rule, { pattern, isSecret, mayOverlap = false }: PresetPattern): Detector {
+function presetDetector(
+  rule: Rule,
+  { pattern, hint, isSecret, mayOverlap = false }: PresetPattern,
+): Detector {
   const compiled = compilePattern(pattern, GENERATED);
   const hasLabel = compiled.names.includes(SECRET_GROUP);
   const locateCandidate = groupLocator(compiled, hasLabel ? SECRET_GROUP : undefined);
@@ -142,7 +142,7 @@ function presetDetector(rule: Rule, { pattern, isSecret, mayOverlap = false }: P
     rule,
     kind: hasLabel ? "pattern" : "value",
     pattern: compiled,
-    hint: withoutAssertions(pattern),
+    hint,
     matchesMax: Number.POSITIVE_INFINITY,
     mayOverlap,
     locate(span, bounds) {

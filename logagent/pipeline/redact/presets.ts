@@ -16,11 +16,17 @@ interface Candidate {
 
 export interface PresetPattern {
   readonly pattern: string;
+  /** Matches a part of every match of `pattern`. All hints are searched together, so each should need few DFA states. */
+  readonly hint: string;
   readonly isSecret?: (candidate: Candidate) => boolean;
   /** Whether a secret can start inside a rejected candidate. Only for a pattern of bounded length. */
   readonly mayOverlap?: boolean;
 }
 
+/** It counts along every word, which would multiply the states of the other hints. */
+export const KEY_LINE_HINT = "[A-Za-z0-9+/]{64}";
+
+const CARD_HINT = String.raw`\d{13}|\d[ -]\d{4}[ -]\d{4}[ -]\d|\d[ -]\d{6}[ -]\d{4}`;
 /** The prefixes and lengths of the card networks (ISO/IEC 7812). */
 const CARD = new RegExp(
   `^(?:${[
@@ -45,24 +51,32 @@ const ASSIGNMENT = String.raw`["']?[ \t]{0,8}(?:=>|[:=])[ \t]{0,8}\[?["']?`;
 
 export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>> = {
   "card-number": [
-    { pattern: String.raw`[2-6]\d{12,18}`, isSecret: isCard },
+    { hint: CARD_HINT, pattern: String.raw`[2-6]\d{12,18}`, isSecret: isCard },
     // 4-4-4-4 and 4-6-5, and then 4-4-4-4-3 on its own, because a number may follow a card.
     ...[" ", "-"].map((gap) => ({
+      hint: CARD_HINT,
       pattern: String.raw`[2-6]\d{3}${gap}(?:\d{4}${gap}\d{4}${gap}\d{4}|\d{6}${gap}\d{4,5})`,
       isSecret: isCard,
       mayOverlap: true,
     })),
-    { pattern: String.raw`[46]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`, isSecret: isCard, mayOverlap: true },
+    {
+      hint: CARD_HINT,
+      pattern: String.raw`[46]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`,
+      isSecret: isCard,
+      mayOverlap: true,
+    },
   ],
   email: [
     {
+      hint: String.raw`(?:@|%40)[^\s.]+\.`,
       pattern: String.raw`(?:[oOdD]')?${MAILBOX}(?:@|%40)(?:[${LETTERS}\d-]{1,63}\.)+[${LETTERS}]{2,}`,
       isSecret: ({ text }) => !NOT_A_DOMAIN.test(text),
     },
   ],
   "ip-address": [
-    { pattern: IPV4, isSecret: isIpv4, mayOverlap: true },
+    { hint: String.raw`\d\.\d+\.\d+\.\d`, pattern: IPV4, isSecret: isIpv4, mayOverlap: true },
     {
+      hint: "::|(?::[0-9a-fA-F]+){7}",
       pattern: `(?:${HEXTET}:){7}${HEXTET}|(?:${HEXTETS})?::(?:(?:${HEXTET}:)?${IPV4}|${HEXTETS})?`,
       isSecret: isIpv6,
       mayOverlap: true,
@@ -70,46 +84,57 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
   ],
   "bearer-token": [
     {
+      hint: "(?i:bearer)",
       pattern: String.raw`(?i:bearer)(?: {1,8}|%20)(?P<secret>[\w.~+/|%-]{6,}=*)`,
       // A word, as in "bearer authentication failed".
       isSecret: ({ text }) => !/^[A-Za-z][a-z]{1,15}\.?$/.test(text),
     },
     {
+      hint: "(?i:authorization)",
       pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>[\w.~+/|-]+=*)`,
     },
   ],
   // A signed token has three parts, and an encrypted one five. Base64 of `{"` starts with `eyJ`.
-  jwt: [{ pattern: String.raw`eyJ[\w-]{6,}=*\.[\w-]*=*\.[\w-]*=*(?:\.[\w-]+\.[\w-]+)?` }],
+  jwt: [{ hint: "eyJ", pattern: String.raw`eyJ[\w-]{6,}=*\.[\w-]*=*\.[\w-]*=*(?:\.[\w-]+\.[\w-]+)?` }],
   "cloud-key": [
     {
+      hint: "AKIA|ASIA|ABIA|ACCA",
       pattern: String.raw`(?:AKIA|ASIA|ABIA|ACCA)[A-Z0-9]{16}`,
       isSecret: ({ before, after }) =>
         !/[A-Z0-9]$/.test(before.replace(/%..$/, "")) && !/^[A-Z0-9]/.test(after),
     },
-    { pattern: String.raw`AIza[\w-]{35}|(?:ya29\.|GOCSPX-)[\w.-]{20,}` },
     {
+      hint: String.raw`AIza|ya29\.|GOCSPX-`,
+      pattern: String.raw`AIza[\w-]{35}|(?:ya29\.|GOCSPX-)[\w.-]{20,}`,
+    },
+    {
+      hint: "(?i:(?:access|secret|account)[_.-]?key|(?:session|security)[_.-]?token|-signature|[?&]sig)",
       pattern: String.raw`(?i:secret[_.-]?access[_.-]?key|aws[_.-]?secret[_.-]?key|session[_.-]?token|x-amz-security-token|x-(?:amz|goog)-signature|accountkey|sharedaccesskey|[?&]sig)${ASSIGNMENT}(?P<secret>[\w+/=%]{20,})`,
     },
   ],
   "private-key": [
     // Without an END line, the key extends to the end of the text.
     {
+      hint: "PRIVATE KEY",
       pattern: String.raw`-----BEGIN [A-Z0-9 ]{0,16}PRIVATE KEY(?: BLOCK)?-----(?:-{0,4}[^-])*(?:-----END [A-Z0-9 ]{1,40}-----)?`,
     },
     // Without `multiline`, each line of a key is a record. PEM wraps at 64 characters, and OpenSSH at 70.
     {
-      pattern: String.raw`^[ \t]*(?P<secret>[A-Za-z0-9+/]{64}(?:[A-Za-z0-9+/]{6})?)$`,
+      hint: KEY_LINE_HINT,
+      pattern: String.raw`(?:^|\s)(?P<secret>[A-Za-z0-9+/]{64}(?:[A-Za-z0-9+/]{6})?)$`,
       isSecret: ({ text }) => /[a-z]/.test(text) && /[A-Z]/.test(text),
     },
   ],
   "url-credentials": [
     {
+      hint: String.raw`://[^\s/]*@`,
       pattern: String.raw`://[^\s/:"]*:(?P<secret>[^\s/"]+)@`,
       // A port, and a query with an @ in it.
       isSecret: ({ text }) => !/^\d{1,5}[?#;]/.test(text),
     },
-    { pattern: String.raw`https?://(?P<secret>[\w-]{20,})@` },
+    { hint: String.raw`://[^\s/]*@`, pattern: String.raw`https?://(?P<secret>[\w-]{20,})@` },
     {
+      hint: "(?i:password|passwd|pwd|token|api_?key|secret)=",
       pattern: String.raw`[?&;](?i:password|passwd|pwd|(?:access_|refresh_|id_)?token|api_?key|(?:client_)?secret)=(?P<secret>[^\s&;"]+)`,
     },
   ],

@@ -1,4 +1,5 @@
-import type { LinearPattern, Meter } from "../../../base/patterns/linear-pattern.ts";
+import type { Meter } from "../../../base/patterns/linear-pattern.ts";
+import type { PatternSet } from "../../../base/patterns/pattern-set.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { Text } from "../encode/byte-writer.ts";
@@ -57,7 +58,7 @@ export class Redactor {
   readonly #options: RedactorOptions;
   readonly #rules: CompiledRules;
   /** Also matches an escape, so that most lines are scanned only once. */
-  readonly #hintsOrEscape: LinearPattern;
+  readonly #hintsOrEscape: PatternSet;
   /** Whether a field can hold a secret although no hint matches the line. */
   readonly #searchesAlways: boolean;
   readonly #restructuring: Restructuring;

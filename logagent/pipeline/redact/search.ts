@@ -1,4 +1,5 @@
-import { type LinearPattern, type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
+import { type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
+import type { PatternSet } from "../../../base/patterns/pattern-set.ts";
 import { type Fields, NUMBER } from "../parse/fields.ts";
 import { type JsonNode, jsonTree } from "../parse/json-scanner.ts";
 import { nodeText, valueSpan } from "../parse/json-tree.ts";
@@ -20,7 +21,7 @@ export interface CompiledRules {
   /** The detectors whose matches can extend over several tokens of a JSON text. */
   readonly acrossTokens: readonly Detector[];
   /** See `compileHints`. */
-  readonly hints: LinearPattern;
+  readonly hints: PatternSet;
   /** The rules that name fields. */
   readonly fieldRules: readonly Rule[];
   readonly forms: Forms;

@@ -8,7 +8,7 @@ export function anyValue(value: unknown): string {
   if (typeof value === "number") return numberValue(String(value));
   if (typeof value !== "object" || value === null) return "{}";
   if (Array.isArray(value)) return arrayValue(value.map(anyValue));
-  return listValue(Object.entries(value).map(([key, inner]) => [key, anyValue(inner)]));
+  return listValue(Object.entries(value).map(([key, inner]) => [JSON.stringify(key), anyValue(inner)]));
 }
 
 /** For the text of a JSON literal, array or object. */
@@ -19,26 +19,37 @@ export function anyValueOfJson(json: string): string {
 }
 
 /** Numbers keep their digits. OTLP forbids duplicate keys, so the last one wins. */
-export function anyValueOfNode(bytes: Buffer, node: JsonNode): string {
-  switch (node.kind) {
-    case "string":
-    case "opaque":
-      return anyValue(nodeText(bytes, node));
-    case "number":
-      return numberValue(nodeText(bytes, node));
-    case "literal":
-      return literalValue(nodeText(bytes, node));
-    case "array":
-      return arrayValue(node.children.map((item) => anyValueOfNode(bytes, item)));
-    case "object":
-      return listValue([
-        ...new Map(
-          membersOf(node).map(([key, value]) => [nodeText(bytes, key), anyValueOfNode(bytes, value)]),
-        ),
-      ]);
-    default:
-      return node.kind satisfies never;
-  }
+export function anyValueOfNode(bytes: Buffer, root: JsonNode): string {
+  // Decoding each token by itself takes twice as long.
+  const whole = bytes.toString("utf8", root.start, root.end);
+  const isAscii = whole.length === root.end - root.start;
+  const textOf = ({ start, end }: JsonNode) =>
+    isAscii ? whole.slice(start - root.start, end - root.start) : bytes.toString("utf8", start, end);
+  const stringOf = (node: JsonNode) => {
+    const text = textOf(node);
+    return text.includes("\\") ? JSON.stringify(nodeText(bytes, node)) : text;
+  };
+  const encoded = (node: JsonNode): string => {
+    switch (node.kind) {
+      case "string":
+        return `{"stringValue":${stringOf(node)}}`;
+      case "opaque":
+        return anyValue(textOf(node));
+      case "number":
+        return numberValue(textOf(node));
+      case "literal":
+        return literalValue(textOf(node));
+      case "array":
+        return arrayValue(node.children.map(encoded));
+      case "object":
+        return listValue([
+          ...new Map(membersOf(node).map(([key, value]) => [stringOf(key), encoded(value)])),
+        ]);
+      default:
+        return node.kind satisfies never;
+    }
+  };
+  return encoded(root);
 }
 
 function literalValue(literal: string): string {
@@ -49,8 +60,9 @@ function arrayValue(values: readonly string[]): string {
   return `{"arrayValue":{"values":[${values.join()}]}}`;
 }
 
+/** The keys are JSON strings. */
 function listValue(members: readonly (readonly [key: string, value: string])[]): string {
-  const values = members.map(([key, value]) => `{"key":${JSON.stringify(key)},"value":${value}}`);
+  const values = members.map(([key, value]) => `{"key":${key},"value":${value}}`);
   return `{"kvlistValue":{"values":[${values.join()}]}}`;
 }
 
