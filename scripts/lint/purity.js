@@ -24,7 +24,8 @@ export const OPTIONS = {
 const NODE_BUILTINS = "^(?!buffer$|assert)[a-z0-9_/]+$";
 const IO_LIBRARIES = "(^|/)node_modules/(pino|lmdb|@grpc|kafkajs|@platformatic/kafka|p-queue|tail)/";
 /** These use Node only for a hash, a deep comparison or to load RE2. The graph has no edges from them. */
-const TRUSTED = "^(store/membership/member-id|conf/fleet/(staging|merge-lists)|base/patterns/re2)\\.ts$";
+const TRUSTED =
+  "^(store/membership/member-id|conf/fleet/(staging|merge-lists)|base/patterns/re2|logagent/pipeline/encode/keyed-hash)\\.ts$";
 
 /** @type {import("dependency-cruiser").IConfiguration} */
 export default {
