@@ -1,4 +1,5 @@
 import type { Clock } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { LargeReads, readInPool, readNow } from "../../../pipeline/encode/read-bytes.ts";
 import type { Flush } from "../../../pipeline/framing/types.ts";
@@ -91,12 +92,12 @@ export async function readChunk(
   return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs, hasHole };
 }
 
-/** Reads up to `count` bytes before the next chunk. Throws what `read` throws. */
-export async function readPreceding({ file, cursor }: Shipment, count: number): Promise<Buffer | "lost"> {
+/** Reads up to `count` bytes before the next chunk. They are shipped already, so a read error must not block the file. */
+export function readPreceding({ file, cursor }: Shipment, count: number): Buffer | "lost" {
   const base = cursor.offset - cursor.tail.length;
   const bytes = Buffer.allocUnsafe(Math.min(count, base));
-  // After a short read the file has been truncated, which the chunk's read will notice.
-  if (base > 0 && (await readOnce(file, bytes, base - bytes.length)) < bytes.length) return "lost";
+  if (base > 0 && unlessSystemError(() => readNow(file.fd, bytes, base - bytes.length)) !== bytes.length)
+    return "lost";
   // The disk buffer has a hole in the place of what was shipped.
   return file.isBuffered && findHole(bytes, 0) !== undefined ? "lost" : bytes;
 }

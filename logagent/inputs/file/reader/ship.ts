@@ -121,7 +121,7 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
     const needsHead = cursor.encoding === undefined && cursor.offset > cursor.tail.length;
     if (needsHead) head = await encodings.readHead(shipment);
     const precedingBytes = encodings.pipelineOf(shipment).precedingBytes(cursor.position);
-    if (precedingBytes > 0) preceding = await readPreceding(shipment, precedingBytes);
+    if (precedingBytes > 0) preceding = readPreceding(shipment, precedingBytes);
     read = file.stream === stream ? await readChunk(shipment, chunk.bytes, shipping.streams) : "replaced";
   } finally {
     file.release();
