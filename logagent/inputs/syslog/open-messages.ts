@@ -20,7 +20,7 @@ export class OpenMessages {
     const peer = peerKey(message);
     const known = this.#ends.get(peer);
     this.#ends.delete(peer);
-    const adjacent = previous?.frame === message.frame && previous.to === from ? previous : undefined;
+    const adjacent = previous?.to === from && peerKey(previous) === peer ? previous : undefined;
     const earlier =
       adjacent?.isOpen === false
         ? adjacent.bytes

@@ -84,7 +84,9 @@ export function isObject(value: unknown): value is DecodedObject {
 /** Undefined unless the text is a portable JSON object. */
 export function objectIn(text: Span, reading: Reading): DecodedObject | undefined {
   const tree = jsonTree(text);
-  return tree?.root.kind === "object" && tree.isPortable ? objectAt(text, tree.root, reading) : undefined;
+  return tree?.root.kind === "object" && tree.isPortable
+    ? decodedObject(text, tree.root, reading)
+    : undefined;
 }
 
 /** The path and value of each field that a parser for a format other than JSON has taken from `line`. */
@@ -113,28 +115,28 @@ export function copied(value: unknown): unknown {
   return copy;
 }
 
-function objectAt(json: Span, node: JsonNode, reading: Reading): DecodedObject {
+function decodedObject(json: Span, node: JsonNode, reading: Reading): DecodedObject {
   const { rewriter, isRuleKey } = reading;
   const object: DecodedObject = Object.create(null);
   for (const [keyNode, value] of membersOf(node)) {
     const keySpan = valueSpan(json, keyNode);
     const original = keySpan.toString();
     if (rewriter === undefined || isRuleKey(original)) {
-      object[original] = valueAt(json, value, reading);
+      object[original] = decodedValue(json, value, reading);
       continue;
     }
     const key = rewriter.key(keySpan);
     if (key === undefined || rewriter.isHidden(json.slice(keyNode.start - 1, value.end - 1))) continue;
     const text = json.slice(value.start, value.end);
     const isHidden = value.children.length > 0 && rewriter.isHidden(text);
-    object[key] = isHidden ? new Leaf(text, reading, "null") : valueAt(json, value, reading);
+    object[key] = isHidden ? new Leaf(text, reading, "null") : decodedValue(json, value, reading);
   }
   return object;
 }
 
-function valueAt(json: Span, node: JsonNode, reading: Reading): unknown {
-  if (node.kind === "object") return objectAt(json, node, reading);
-  if (node.kind === "array") return node.children.map((item) => valueAt(json, item, reading));
+function decodedValue(json: Span, node: JsonNode, reading: Reading): unknown {
+  if (node.kind === "object") return decodedObject(json, node, reading);
+  if (node.kind === "array") return node.children.map((item) => decodedValue(json, item, reading));
   if (node.kind === "string") return new Leaf(valueSpan(json, node), reading);
   const text = json.slice(node.start, node.end);
   return new Leaf(text, reading, text.toString());

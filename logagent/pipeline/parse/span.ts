@@ -4,8 +4,11 @@ import { type Escaping, escapeLength, NO_ESCAPE, writeEscaped, writeUnescaped } 
 interface Origin {
   readonly escaped: Span;
   readonly escaping: Escaping;
-  /** By index, ascending. They are computed on first use, because most texts have no secret. */
-  offsets: readonly number[] | undefined;
+  /**
+   * Four numbers for each escape: its start and end in the unescaped text, and then in the escaped one. They are computed on
+   * first use, because most texts have no secret.
+   */
+  escapes: Uint32Array | undefined;
 }
 
 /**
@@ -39,14 +42,25 @@ export class Span {
     if (first === end) return this;
     const text = Buffer.allocUnsafe(end - start);
     const length = writeUnescaped(text, 0, bytes, start, end, escaping);
-    return new Span(text, 0, length, { escaped: this, escaping, offsets: undefined });
+    return new Span(text, 0, length, { escaped: this, escaping, escapes: undefined });
   }
 
   offsetAt(index: number): number {
     const origin = this.#origin;
     if (origin === undefined) return index;
-    origin.offsets ??= offsetsOf(origin);
-    return origin.offsets[index]!;
+    origin.escapes ??= escapesOf(origin);
+    const { escaped, escapes } = origin;
+    let after = 0;
+    for (let high = escapes.length / 4; after < high; ) {
+      const middle = (after + high) >>> 1;
+      if (escapes[4 * middle]! <= index) after = middle + 1;
+      else high = middle;
+    }
+    if (after === 0) return escaped.offsetAt(escaped.start + index);
+    const last = 4 * (after - 1);
+    const pastEscape = index - escapes[last + 1]!;
+    // All bytes of an escaped character have the offset of its escape.
+    return escaped.offsetAt(pastEscape < 0 ? escapes[last + 2]! : escapes[last + 3]! + pastEscape);
   }
 
   /** The index of the character that was written at this offset, within [start, end]. */
@@ -73,16 +87,15 @@ export class Span {
 
 const character = Buffer.alloc(4);
 
-/** All bytes of an escaped character have the offset of its escape. */
-function offsetsOf({ escaped, escaping: { mark, read } }: Origin): readonly number[] {
-  const { bytes, start, end } = escaped;
-  const offsets: number[] = [];
-  for (let at = start; at < end; ) {
+function escapesOf({ escaped: { bytes, start, end }, escaping: { mark, read } }: Origin): Uint32Array {
+  const escapes: number[] = [];
+  for (let at = start, index = 0; at < end; ) {
     const one = bytes[at] === mark ? read(bytes, at, end) : NO_ESCAPE;
-    const length = one === NO_ESCAPE ? 1 : writeEscaped(character, 0, one);
-    for (let i = 0; i < length; i++) offsets.push(escaped.offsetAt(at));
-    at += one === NO_ESCAPE ? 1 : escapeLength(one);
+    const nextIndex = index + (one === NO_ESCAPE ? 1 : writeEscaped(character, 0, one));
+    const next = at + (one === NO_ESCAPE ? 1 : escapeLength(one));
+    if (one !== NO_ESCAPE) escapes.push(index, nextIndex, at, next);
+    at = next;
+    index = nextIndex;
   }
-  offsets.push(escaped.offsetAt(end));
-  return offsets;
+  return Uint32Array.from(escapes);
 }

@@ -10,7 +10,7 @@ import { utf8Length } from "../../../base/text/utf8.ts";
 import type { Redaction } from "../../../conf/collect/redaction.ts";
 import { keyedHash } from "../encode/keyed-hash.ts";
 import type { Span } from "../parse/span.ts";
-import { fieldNamePattern, labelPattern, namesPattern, valueAfter } from "./field-names.ts";
+import { fieldNamePattern, labelPattern, lastParts, namesPattern, valueAfter } from "./field-names.ts";
 import type { Mask } from "./masks.ts";
 import { KEY_LINE_HINT, NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./presets.ts";
 
@@ -50,8 +50,8 @@ export interface Detector {
   readonly pattern: LinearPattern;
   /** Matches wherever `pattern` does, even in a part of the text. */
   readonly hint: string;
-  /** Infinite if a search never reads far past its match. */
-  readonly matchesMax: number;
+  /** A search for a user's pattern may read far past its match. The agent's own patterns never do. */
+  readonly isUserPattern: boolean;
   /** Whether to search again inside a match that has no secret. */
   readonly mayOverlap?: boolean;
   /** The range of the secret for a match of `pattern`, or undefined if it is none. */
@@ -77,7 +77,7 @@ export function compileDetectors(
         kind: isLiteral ? "literal" : "pattern",
         pattern: compiled,
         hint: withoutAssertions(pattern),
-        matchesMax: MATCHES_MAX,
+        isUserPattern: true,
         locate: groupLocator(compiled, group),
       },
     ];
@@ -97,36 +97,34 @@ export function compileHints(detectors: readonly Detector[], ...more: readonly s
  * Whether a user's pattern can be in progress at the end of a line only after some text that opens it, such as `BEGIN`.
  * `(?s).*secret` is in progress at the end of every line.
  */
-export function needsOpening({ pattern, matchesMax }: Detector): boolean {
+export function needsOpening({ pattern, isUserPattern }: Detector): boolean {
   const isOpenAfter = (character: string) => pattern.unfinishedStart(rangeOf(`${character}\n`)) !== undefined;
-  return Number.isFinite(matchesMax) && ![..."aA1 ."].some(isOpenAfter);
+  return isUserPattern && ![..."aA1 ."].some(isOpenAfter);
 }
 
 /** The secrets in a text as edits by index, ascending. Empty matches are ignored. */
-export function detect(
-  { rule, pattern, locate, mayOverlap, ...detector }: Detector,
-  span: Span,
-  meter: Meter,
-  matchesMax = detector.matchesMax,
-): Mask[] {
+export function detect(detector: Detector, span: Span, meter: Meter, matchesMax = MATCHES_MAX): Mask[] {
+  const { rule, kind, pattern, locate, isUserPattern, mayOverlap } = detector;
   const { bytes, end } = span;
   const edits: Mask[] = [];
   // Testing for a match is faster than locating it.
   if (!pattern.test(span, meter)) return edits;
   for (let at = span.start, matches = 1; at <= end; matches++) {
-    // A search charges for the whole rest of the text, which only a user's pattern may read each time.
-    const isCharged = matches === 1 || Number.isFinite(matchesMax);
     meter.spend(STEPS_PER_MATCH);
-    const bounds = pattern.find(span, at, isCharged ? meter : undefined);
+    // A search charges for the whole rest of the text.
+    const bounds = pattern.find(span, at, isUserPattern || matches === 1 ? meter : undefined);
     if (bounds === undefined) break;
     const from = bounds[0]!;
     const to = bounds[1]!;
-    const [start, stop] = (matches > matchesMax ? [from, end] : locate(span, bounds)) ?? [to, to];
+    const isPastLimit = isUserPattern && matches > matchesMax;
+    const [start, stop] = (isPastLimit ? [from, end] : locate(span, bounds)) ?? [to, to];
     if (start < stop) edits.push({ start, end: stop, replacement: rule.replace(span, start, stop) });
-    if (matches > matchesMax) break;
-    if (mayOverlap && start === stop) at = from + 1;
+    if (isPastLimit) break;
+    if (start === stop && mayOverlap) at = from + 1;
+    // The label's last byte may be the boundary that the next label starts with.
+    else if (start === stop && kind === "label") at = to - 1;
     else if (from < to) at = Math.max(to, stop);
-    else at = to + (to < end && bytes[to]! >= 0x80 ? Math.max(1, utf8Length(bytes, to, end)) : 1);
+    else at = to + characterBytes(bytes, to, end);
   }
   return edits;
 }
@@ -143,7 +141,7 @@ function presetDetector(
     kind: hasLabel ? "pattern" : "value",
     pattern: compiled,
     hint,
-    matchesMax: Number.POSITIVE_INFINITY,
+    isUserPattern: false,
     mayOverlap,
     locate(span, bounds) {
       const range = locateCandidate(span, bounds);
@@ -164,8 +162,8 @@ function labelDetector(rule: Rule, names: readonly string[]): Detector {
     rule,
     kind: "label",
     pattern: compilePattern(labelPattern(names), GENERATED),
-    hint: namesPattern(names),
-    matchesMax: Number.POSITIVE_INFINITY,
+    hint: namesPattern(lastParts(names)),
+    isUserPattern: false,
     locate: (span, bounds) => valueAfter(span, bounds[0]!, bounds[1]!),
   };
 }
@@ -185,12 +183,18 @@ function replacer(
   return ({ bytes }, start, end) => {
     const secret = bytes.subarray(start, end);
     const hidden = key === undefined ? replacement : `hmac:${keyedHash(key, secret).slice(0, HASH_DIGITS)}`;
-    const characters = keepFirst + keepLast === 0 ? [] : [...secret.toString()];
-    if (characters.length < keepFirst + keepLast + HIDDEN_CHARACTERS_MIN) return Buffer.from(hidden);
-    return Buffer.from(
-      characters.toSpliced(keepFirst, characters.length - keepFirst - keepLast, hidden).join(""),
-    );
+    const starts: number[] = [];
+    if (keepFirst + keepLast > 0)
+      for (let at = 0; at < secret.length; at += characterBytes(secret, at, secret.length)) starts.push(at);
+    if (starts.length < keepFirst + keepLast + HIDDEN_CHARACTERS_MIN) return Buffer.from(hidden);
+    const [head, tail] = [starts[keepFirst], starts[starts.length - keepLast] ?? secret.length];
+    return Buffer.concat([secret.subarray(0, head), Buffer.from(hidden), secret.subarray(tail)]);
   };
+}
+
+/** An invalid byte counts as one character. */
+function characterBytes(bytes: Buffer, at: number, end: number): number {
+  return at < end && bytes[at]! >= 0x80 ? Math.max(1, utf8Length(bytes, at, end)) : 1;
 }
 
 /** Also removes the names of groups, which must be unique when patterns are combined. */

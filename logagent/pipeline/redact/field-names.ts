@@ -11,7 +11,10 @@ const OPENING_BRACKET = 0x5b;
 const OPENING_BRACE = 0x7b;
 /** The schemes of an Authorization header, which a space separates from the credentials. */
 const SCHEME = /^(?:bearer|basic|token|negotiate|ntlm) /i;
-const SCHEME_BYTES_MAX = 10;
+/** This much of a value decides how it ends. */
+const HEAD_BYTES = 64;
+const ENDS_JSON_VALUE = [...Buffer.from(",}]")];
+const ENDS_PARAMETER = [...Buffer.from('&"')];
 
 /** A pattern that matches any of the names. */
 export function namesPattern(names: readonly string[]): string {
@@ -29,9 +32,16 @@ export function fieldNamePattern(names: readonly string[]): string {
   return String.raw`(?:^|\W)${namesPattern(names)}(?:$|\.)`;
 }
 
-/** Matches the text before a value. */
+/** Text without a known structure has no parents, so there `user.email` stands for any `email`. */
+export function lastParts(names: readonly string[]): readonly string[] {
+  return names.map((name) => name.split(".").findLast((part) => /[^*]/.test(part)) ?? name);
+}
+
+/** Matches the text before a value: an XML tag, a JSON key, or a name and a separator. */
 export function labelPattern(names: readonly string[]): string {
-  return String.raw`(?:^|\W)${namesPattern(names)}(?:["']?\]?[ \t]{0,32}(?:=>|[:=])[ \t]*|>)`;
+  const name = namesPattern(lastParts(names));
+  const separator = String.raw`["'][ \t]*:\s*|["']?\]?[ \t]{0,32}(?:=>|[:=])[ \t]*`;
+  return String.raw`<(?:[\w.-]+:)?${name}(?:\s[^<>]*)?>|(?:^|\W)${name}(?:${separator})`;
 }
 
 /** The value after the label at [labelStart, start). One that is not closed extends to the end of the text. */
@@ -42,42 +52,39 @@ export function valueAfter(
 ): readonly [number, number] {
   const first = start < end ? bytes[start] : undefined;
   const label = bytes.toString("latin1", labelStart, start);
+  const head = bytes.toString("latin1", start, Math.min(end, start + HEAD_BYTES));
   const orEnd = (index: number) => (index === -1 ? end : index);
-  const upTo = (isStop: (byte: number) => boolean, from = start): [number, number] => {
+  const upTo = (isStop: (byte: number) => boolean, from: number): [number, number] => {
     let at = from;
     while (at < end && !isStop(bytes[at]!)) at += 1;
     return [start, at];
   };
-  // In logfmt, `password= user=ann` has no password.
-  if (
-    /[^\s]=\s+$/.test(label) &&
-    /^[\w.-]+=/.test(bytes.toString("latin1", start, Math.min(end, start + 64)))
-  )
-    return [start, start];
-  if (first === QUOTE || first === APOSTROPHE)
-    return [start + 1, orEnd(closingQuote(bytes, start + 1, end, first))];
-  // XML
-  if (/[^=]>$/.test(label)) return label.startsWith("<") ? upTo(isOneOf("<")) : [start, start];
-  // An unquoted value may start with a bracket by chance.
+  const [, tag] = /^<([^\s>]+)(?:\s[^<>]*)?>$/.exec(label) ?? [];
+  if (tag !== undefined)
+    return [
+      start,
+      label.endsWith("/>") ? start : orEnd(bytes.subarray(0, end).indexOf(`</${tag}`, start, "latin1")),
+    ];
+  // In logfmt, `password= user=ann` has no password. Base64 may end in `=`.
+  if (/\S=\s+$/.test(label) && /^[\w.-]+=[^=\s]/.test(head)) return [start, start];
+  if (first === QUOTE || first === APOSTROPHE) {
+    let close = closingQuote(bytes, start + 1, end, first);
+    // SQL and YAML write a quote twice.
+    while (close !== -1 && close + 1 < end && bytes[close + 1] === first)
+      close = closingQuote(bytes, close + 2, end, first);
+    return [start + 1, orEnd(close)];
+  }
+  // An unquoted value may start with a bracket by chance, so it can go on after the closing one.
   const from =
     first === OPENING_BRACE || first === OPENING_BRACKET ? orEnd(bracketsEnd(bytes, start, end)) : start;
   // JSON
-  if (/["']\s*:\s*$/.test(label)) return upTo((byte) => byte <= SPACE || ENDS_JSON_VALUE(byte), from);
+  if (/["']\s*:\s*$/.test(label))
+    return upTo((byte) => byte <= SPACE || ENDS_JSON_VALUE.includes(byte), from);
   // An HTTP header or YAML
-  if (/:\s+$/.test(label)) return upTo((byte) => byte === LF, from);
+  if (/:\s+$/.test(label) || /^digest /i.test(head)) return upTo((byte) => byte === LF, from);
   // A URL's query
-  if (/^[?&]/.test(label)) return upTo((byte) => byte <= SPACE || ENDS_PARAMETER(byte), from);
-  const scheme =
-    SCHEME.exec(bytes.toString("latin1", start, Math.min(end, start + SCHEME_BYTES_MAX)))?.[0] ?? "";
-  const [, wordEnd] = upTo((byte) => byte <= SPACE, from + scheme.length);
+  if (/^[?&]/.test(label)) return upTo((byte) => byte <= SPACE || ENDS_PARAMETER.includes(byte), from);
+  const [, wordEnd] = upTo((byte) => byte <= SPACE, from + (SCHEME.exec(head)?.[0].length ?? 0));
   // The quote closes a string that the pair is in.
   return [start, wordEnd > start && bytes[wordEnd - 1] === QUOTE ? wordEnd - 1 : wordEnd];
-}
-
-const ENDS_JSON_VALUE = isOneOf(",}]");
-const ENDS_PARAMETER = isOneOf('&"');
-
-function isOneOf(characters: string): (byte: number) => boolean {
-  const bytes = new Set(Buffer.from(characters));
-  return (byte) => bytes.has(byte);
 }

@@ -26,18 +26,18 @@ export class Forms {
     this.#meter = meter;
   }
 
-  /** The text itself, and the text after each round of unescaping. The plainest form comes last. */
-  of(span: Span): readonly Span[] {
+  /** The text itself, and the text after each of up to `rounds` rounds of unescaping. The plainest form comes last. */
+  of(span: Span, rounds = LEVELS_MAX): readonly Span[] {
     if (!this.#hint.test(span, this.#meter)) return [span];
-    const forms = withoutBackslashes(span);
+    const forms = withoutBackslashes(span, rounds);
     if (!this.#doubledQuote.test(span, this.#meter)) return forms;
-    return [...forms, ...withoutBackslashes(span.unescaped(this.#quotes))];
+    return [...forms, ...withoutBackslashes(span.unescaped(this.#quotes), rounds)];
   }
 }
 
-function withoutBackslashes(span: Span): Span[] {
+function withoutBackslashes(span: Span, rounds: number): Span[] {
   const forms = [span];
-  for (let text = span; forms.length < LEVELS_MAX; ) {
+  for (let text = span; forms.length <= rounds; ) {
     const plain = text.unescaped(GO_ESCAPES);
     if (plain === text) break;
     forms.push(plain);

@@ -5,6 +5,8 @@ import type { Span } from "../parse/span.ts";
 import { LEVELS_MAX } from "./forms.ts";
 import { isInside, type Mask, type Masks } from "./masks.ts";
 
+const NO_TEXT = Buffer.alloc(0);
+
 /** What a mask may do if it extends over several tokens of a JSON text, as one for `"token":"[^"]*",` does. */
 export type Restructuring =
   /** Nothing in the agent reads the JSON. Like `valid`, but a match that starts outside a value may break the JSON. */
@@ -79,7 +81,7 @@ export class MaskedText {
 
   /** Keeps the whitespace. Omits the members that lie in a mask which began before them. */
   #writeChildren(writing: Writing, node: JsonNode): void {
-    const { json, loose, pieces } = writing;
+    const { json, pieces } = writing;
     const { children } = node;
     const copy = (start: number, end: number) => pieces.push(json.bytes.subarray(start, end));
     const members = node.kind === "object" ? membersOf(node) : children.map((item) => [item, item] as const);
@@ -92,18 +94,30 @@ export class MaskedText {
       previousEnd = value.end;
       if (this.masks.cover(json.slice(first.start - 1, value.end - (value.kind === "string" ? 1 : 0))))
         continue;
-      const key = first === value ? undefined : valueSpan(json, first);
-      const touching = key === undefined ? [] : this.masks.touching(key);
-      const name = key === undefined || touching.length === 0 ? null : keyOf(key);
-      if (name === undefined) continue;
+      const key = first === value ? NO_TEXT : this.#keyText(writing, first, keyOf);
+      if (key === undefined) continue;
       if (hasMember) copy(separatorStart, first.start);
       hasMember = true;
-      for (const mask of touching) if (key !== undefined && isInside(mask, key)) loose.delete(mask);
-      if (name !== null) pieces.push(quoted(name));
-      copy(name === null ? first.start : first.end, value.start);
+      pieces.push(key);
+      if (first !== value) copy(first.end, value.start);
       this.#write(writing, value);
     }
     copy(previousEnd, node.end);
+  }
+
+  /** The key with its quotes, or undefined if the member is omitted. */
+  #keyText(
+    { json, loose }: Writing,
+    node: JsonNode,
+    keyOf: (key: Span) => string | undefined,
+  ): Buffer | undefined {
+    const key = valueSpan(json, node);
+    const touching = this.masks.touching(key);
+    if (touching.length === 0) return json.bytes.subarray(node.start, node.end);
+    const name = keyOf(key);
+    if (name === undefined) return undefined;
+    for (const mask of touching) if (isInside(mask, key)) loose.delete(mask);
+    return quoted(name);
   }
 
   /** Like {@link keyOf}, but it numbers equal results, because some consumers reject duplicate keys. */

@@ -42,8 +42,8 @@ export interface RedactorOptions {
   readonly hashKey: Uint8Array | undefined;
   /** The entry's parser, without the conversion to types. */
   readonly splitter: Parser | undefined;
-  /** The fields whose values are masked in the line of a partial match, by the parser's names. */
-  readonly droppedNames: readonly string[];
+  /** The result of `droppedFields`. */
+  readonly isDropped: ((name: string) => boolean) | undefined;
 }
 
 /**
@@ -128,11 +128,11 @@ export class Redactor {
   }
 
   /** Redacts a value that is not in the record's text. `name` is that of its field. */
-  redactValue(value: string, name: string): string {
+  redactValue(value: string, name: string, { isCounted = true } = {}): string {
     const span = new Span(Buffer.from(value));
     const search = new Search(this.#rules);
     search.inText(span, name);
-    const masks = search.finish(span, this.#counts);
+    const masks = search.finish(span, isCounted ? this.#counts : []);
     return new MaskedText(new Masks(masks), { kind: "valid" }).of(span)?.toString() ?? value;
   }
 
@@ -142,10 +142,6 @@ export class Redactor {
     const counts = Array.from(this.#counts, (count) => count ?? 0);
     this.#counts = [];
     return counts;
-  }
-
-  get #isJson(): boolean {
-    return this.#entry.parse?.preset === "json";
   }
 
   /** Whether a field can have text that no form of the line has. */
@@ -163,21 +159,21 @@ export class Redactor {
 
   /** `whole` is a text around the record, in the same buffer. Matches are counted if they start in `counted`. */
   #redact(record: Redactable, search: Search, whole?: Span, counted?: Span): Masks | undefined {
-    const { fields } = record;
+    const parsed = this.#parsedAs(record);
     const line = new Span(record.bytes, record.start, record.end);
-    const searchesFields = search.inText(line) || this.#mayHaveOtherText(record);
-    if (searchesFields && fields?.isRewritten)
-      this.#parseAgain(
-        record,
-        fields,
-        observer((found, text) => search.inFields(found, text)),
-      );
-    else if (searchesFields && fields !== undefined && !this.#isJson) search.inFields(fields, line);
+    if (search.inText(line) || this.#mayHaveOtherText(record)) {
+      // The search in the line has covered the values of a JSON line.
+      if (parsed?.kind === "flat") search.inFields(parsed.fields, line);
+      if (parsed?.kind === "decoded")
+        this.#parseAgain(record, parsed.fields, observer(search.inFields.bind(search)));
+    }
     if (whole !== undefined) search.around(whole);
     const found = search.finish(counted ?? line, this.#counts);
-    const { splitter, droppedNames: names, meter } = this.#options;
+    const { splitter, isDropped, meter } = this.#options;
     const dropped =
-      fields?.isPartial && splitter ? droppedValues(record, fields, { names, splitter, meter }) : [];
+      parsed?.fields.isPartial && splitter && isDropped
+        ? droppedValues(record, parsed.fields, { isDropped, splitter, meter })
+        : [];
     if (found.length + dropped.length === 0) return undefined;
     const ofFields = new MaskedText(new Masks(found), this.#restructuring);
     const ofLine =
@@ -186,12 +182,20 @@ export class Redactor {
         : new MaskedText(new Masks([...found, ...dropped]), this.#restructuring);
     const masked = ofLine.of(line);
     if (masked === undefined) return ofLine.masks;
-    if (fields?.isRewritten) this.#parseAgain(record, fields, masking(ofFields));
-    else if (fields !== undefined && !this.#isJson) maskFields(fields, line, ofFields);
-    const isParsedAsIs = fields !== undefined && !fields.isRewritten && this.#isJson;
+    if (parsed?.kind === "flat") maskFields(parsed.fields, line, ofFields);
+    if (parsed?.kind === "decoded") this.#parseAgain(record, parsed.fields, masking(ofFields));
     record.moveTo(masked);
-    if (isParsedAsIs) this.#parseAgain(record, fields, undefined);
+    if (parsed?.kind === "json") this.#parseAgain(record, parsed.fields, undefined);
     return ofLine.masks;
+  }
+
+  /** The fields are ranges of a JSON line, of a line in another format, or of the JSON that `parse.decode` has made. */
+  #parsedAs({
+    fields,
+  }: Redactable): { readonly kind: "json" | "flat" | "decoded"; readonly fields: Fields } | undefined {
+    if (fields === undefined) return undefined;
+    if (fields.isRewritten) return { kind: "decoded", fields };
+    return { kind: this.#entry.parse?.preset === "json" ? "json" : "flat", fields };
   }
 
   #parseAgain(record: Redactable, fields: Fields, rewriter: Rewriter | undefined): void {

@@ -1,20 +1,22 @@
 import { type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import type { PatternSet } from "../../../base/patterns/pattern-set.ts";
 import { type Fields, NUMBER } from "../parse/fields.ts";
-import { type JsonNode, jsonTree } from "../parse/json-scanner.ts";
+import { type JsonNode, type JsonTree, jsonTree } from "../parse/json-scanner.ts";
 import { nodeText, valueSpan } from "../parse/json-tree.ts";
 import { Span } from "../parse/span.ts";
 import { chained } from "./chain.ts";
-import { type Detector, detect, type Rule } from "./detectors.ts";
+import { type Detector, detect, MATCHES_MAX, type Rule } from "./detectors.ts";
 import { type Forms, LEVELS_MAX } from "./forms.ts";
 import { type Mask, maskOf, PLAIN_MASK } from "./masks.ts";
 
 /** The text around a cut has the matches of many short parts. */
-const MATCHES_FACTOR_AROUND_CUT = 16;
+const MATCHES_AROUND_CUT_MAX = 16 * MATCHES_MAX;
 /** An escape or a character whose rest may be missing, in Latin-1. Half a character is U+FFFD once it is decoded. */
 const UNFINISHED_ESCAPE =
   /(?:\xef\xbf\xbd)?(?:\\(?:[uxU][\da-fA-F]{0,7})?)*(?:\xef\xbf\xbd|[\xc2-\xf4]|[\xe0-\xf4][\x80-\xbf]|[\xf0-\xf4][\x80-\xbf]{2})?$/;
 const ESCAPE_BYTES_MAX = 24;
+/** Only the end of a dotted name is matched, so that a long key costs nothing for each field below it. */
+const PATH_CHARACTERS_MAX = 256;
 
 export interface CompiledRules {
   readonly detectors: readonly Detector[];
@@ -46,19 +48,11 @@ export class Search {
   }
 
   /** Searches a record or a value, which may be JSON. `name` is that of its field. Returns false if no part of it can match. */
-  inText(span: Span, name?: string, level = 0): boolean {
-    if (name !== undefined) this.#ifNamed(name, span);
-    const forms = level < LEVELS_MAX ? this.#formsWithHint(span) : [];
-    if (forms.length === 0) return false;
-    const tree = jsonTree(span);
-    if (tree === undefined) {
-      for (const form of forms) this.#inForm(form, this.#rules.detectors);
-      return true;
-    }
-    // Unescaping all of a JSON text garbles its structure, and a secret after `\n` would seem to start with `n`.
-    for (const form of forms) this.#inForm(form, this.#rules.acrossTokens);
-    this.#inNode(span, tree.root, level);
-    return true;
+  inText(span: Span, name = "", level = 0): boolean {
+    if (level === 0 && name !== "") this.#ifNamed(name, span);
+    const tree = level < LEVELS_MAX ? this.#inTextOrAcrossTokens(span, level) : "no hint";
+    if (typeof tree === "object") this.#inNode(span, tree.root, name, level);
+    return tree !== "no hint";
   }
 
   /** Searches the values that a parser for a format other than JSON has taken from `line`. */
@@ -80,7 +74,7 @@ export class Search {
   /** Searches a record together with the text around it, for the secrets that are only partly in it. */
   around(span: Span): void {
     for (const form of this.#formsWithHint(span))
-      this.#inForm(form, this.#rules.detectors, MATCHES_FACTOR_AROUND_CUT);
+      this.#inForm(form, this.#rules.detectors, MATCHES_AROUND_CUT_MAX);
   }
 
   /** Masks the end of a text whose rest is unknown, from where a secret could start. Returns that offset. */
@@ -94,17 +88,19 @@ export class Search {
       for (const text of escapeBytes === 0
         ? [form]
         : [form, form.slice(form.start, form.end - escapeBytes)]) {
-        for (const { kind, pattern } of detectors) {
+        for (const { rule, kind, pattern } of detectors) {
           // A label is no secret, and a value that is not closed is masked anyway.
           const start = kind === "label" ? undefined : pattern.unfinishedStart(text, meter);
-          if (start !== undefined) first = Math.min(first, text.offsetAt(start));
+          if (start === undefined) continue;
+          first = Math.min(first, text.offsetAt(start));
+          this.#hitsOf(rule).push({ start: text.offsetAt(start), end, replacement: PLAIN_MASK });
         }
       }
     }
-    if (first < end) this.suspect(first, end);
     return first;
   }
 
+  /** Masks a range that could hold the end of any secret. */
   suspect(start: number, end: number): void {
     this.#suspects.push({ start, end, replacement: PLAIN_MASK });
   }
@@ -123,18 +119,37 @@ export class Search {
     return masks;
   }
 
-  #inNode(json: Span, node: JsonNode, level: number): void {
+  /** Returns the tree of a JSON text, whose tokens remain to be searched. The forms are freed before that. */
+  #inTextOrAcrossTokens(span: Span, level: number): JsonTree | "searched" | "no hint" {
+    const { forms, hints, detectors, acrossTokens, meter } = this.#rules;
+    const all = forms.of(span, LEVELS_MAX - level);
+    const hinted = all.filter((form) => hints.test(form, meter));
+    if (hinted.length === 0) return "no hint";
+    const tree = jsonTree(span);
+    // Unescaping all of a JSON text garbles its structure, and a secret after `\n` would seem to start with `n`. Its
+    // strings are unescaped one by one instead.
+    for (const form of hinted)
+      if (tree === undefined) this.#inForm(form, detectors);
+      else if (all.indexOf(form) <= 1) this.#inForm(form, acrossTokens);
+    return tree ?? "searched";
+  }
+
+  /** `path` is the dotted name of the node. */
+  #inNode(json: Span, node: JsonNode, path: string, level: number): void {
     const { kind, children } = node;
-    if (kind === "string") this.inText(valueSpan(json, node), undefined, level + 1);
+    if (kind === "string") this.inText(valueSpan(json, node), path, level + 1);
     else if (kind !== "array" && kind !== "object")
       for (const form of this.#formsWithHint(valueSpan(json, node)))
         this.#inForm(form, this.#rules.detectors);
     for (let i = 0; i < children.length; i++) {
       const child = children[i]!;
-      this.#inNode(json, child, level);
-      if (kind !== "object" || i % 2 === 0 || this.#rules.fieldRules.length === 0) continue;
+      const isNamed = kind === "object" && i % 2 === 1 && this.#rules.fieldRules.length > 0;
+      const name = isNamed
+        ? `${path}.${nodeText(json.bytes, children[i - 1]!)}`.slice(-PATH_CHARACTERS_MAX)
+        : path;
+      this.#inNode(json, child, name, level);
       const isNull = child.kind === "literal" && nodeText(json.bytes, child) === "null";
-      if (!isNull) this.#ifNamed(nodeText(json.bytes, children[i - 1]!), valueSpan(json, child));
+      if (isNamed && !isNull) this.#ifNamed(name, valueSpan(json, child));
     }
   }
 
@@ -150,12 +165,11 @@ export class Search {
     return forms.of(span).filter((form) => hints.test(form, meter));
   }
 
-  #inForm(span: Span, detectors: readonly Detector[], matchesFactor = 1): void {
+  #inForm(span: Span, detectors: readonly Detector[], matchesMax = MATCHES_MAX): void {
     let literals: readonly Mask[] = [];
     let isChained = false;
     for (const detector of detectors) {
-      const find = (text: Span) =>
-        detect(detector, text, this.#rules.meter, matchesFactor * detector.matchesMax);
+      const find = (text: Span) => detect(detector, text, this.#rules.meter, matchesMax);
       const edits = find(span);
       for (const edit of edits) this.#add(detector.rule, span, edit);
       if (detector.kind !== "literal") continue;
@@ -170,9 +184,13 @@ export class Search {
     if (start < end) this.#add(rule, span, { start, end, replacement: rule.replace(span, start, end) });
   }
 
-  #add({ index }: Rule, span: Span, edit: Mask): void {
+  #add(rule: Rule, span: Span, edit: Mask): void {
+    pushMask(this.#hitsOf(rule), span, edit);
+  }
+
+  #hitsOf({ index }: Rule): Mask[] {
     this.#hits[index] ??= [];
-    pushMask(this.#hits[index], span, edit);
+    return this.#hits[index];
   }
 }
 

@@ -8,6 +8,7 @@ import type { ByteWriter, Text } from "../encode/byte-writer.ts";
 import { convertTypes } from "../parse/convert.ts";
 import { Fields, type Parser } from "../parse/fields.ts";
 import { compileSplitter } from "../parse/parser.ts";
+import { droppedFields } from "../redact/dropped-values.ts";
 import { Redactor } from "../redact/redactor.ts";
 import { compileCondition, isFragment, type Predicate } from "./conditions.ts";
 import { isMetadataName } from "./container-metadata.ts";
@@ -92,10 +93,9 @@ export class RecordPipeline {
         [...tested, ...ofKey, ...(this.#encoder?.usedNames() ?? [])],
         droppedNames(entry),
       );
-    const mayMatchPartly = (parse?.grok ?? parse?.pattern) !== undefined && parse?.keepLine !== true;
-    const dropped = mayMatchPartly ? droppedNames(entry) : [];
-    const options = { meter: budget, hashKey, splitter: this.#parser, droppedNames: dropped };
-    this.redactor = redact.length + dropped.length > 0 ? new Redactor(entry, options) : undefined;
+    const isDropped = droppedFields(entry);
+    const options = { meter: budget, hashKey, splitter: this.#parser, isDropped };
+    this.redactor = redact.length > 0 || isDropped !== undefined ? new Redactor(entry, options) : undefined;
     this.#omitsUnparsed = parse?.omitUnparsed ?? false;
 
     this.isJson = this.#encoder !== undefined;

@@ -5,7 +5,7 @@ import type { Attributes } from "./schemas/attributes.ts";
 
 /**
  * Redacts each string, at any depth. If the attributes come from a masked header, `original` has those of the header
- * as it arrived. A value that differs from it is not redacted twice.
+ * as it arrived. The rules then see the original of each value.
  */
 export function redactAttributes(
   redactor: Redactor,
@@ -13,8 +13,12 @@ export function redactAttributes(
   original = attributes,
 ): Attributes {
   const redacted = (value: unknown, before: unknown, name: string): unknown => {
-    if (typeof value === "string")
-      return (before ?? value) === value ? redactor.redactValue(value, name) : value;
+    if (typeof value === "string") {
+      if (typeof before !== "string" || before === value) return redactor.redactValue(value, name);
+      const own = redactor.redactValue(before, name, { isCounted: false });
+      // The header and the value have different masks, which can't be combined.
+      return own === before || own === value ? value : DEFAULT_REPLACEMENT;
+    }
     if (Array.isArray(value)) return value.map((item, index) => redacted(item, childOf(before, index), name));
     if (!isSection(value)) return value;
     return Object.fromEntries(

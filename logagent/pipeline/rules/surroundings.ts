@@ -45,6 +45,8 @@ interface Source {
   before(index: number): Buffer;
   /** Whether some of these bytes can no longer be read. */
   isLostBefore(index: number): boolean;
+  /** Whether `end` is the end of what has been written. */
+  readonly hasAllLines: boolean;
   /** What follows `end`, for a line or for a group. */
   rest(isGroup: boolean): Surroundings["rest"];
 }
@@ -59,6 +61,7 @@ export function inFile(input: PipelineInput, found: FoundLines, framing: Framing
     timeouts: new Set(flush.group && !flush.final ? [found.to] : []),
     before: (index) => precedingBytes(input, index, SECRET_BYTES_MAX),
     isLostBefore: (index) => input.preceding === "lost" && index < SECRET_BYTES_MAX,
+    hasAllLines: flush.group,
     rest(isGroup) {
       if (flush.final) return "none";
       return flush.partialLine || (isGroup && flush.group) ? "unknown" : "awaited";
@@ -95,6 +98,7 @@ export function inContainerLog(
         return Buffer.concat([earlier, bytes.subarray(from, index)]).subarray(-SECRET_BYTES_MAX);
       },
       isLostBefore: (index) => input.preceding === "lost" && index - from < SECRET_BYTES_MAX,
+      hasAllLines: rows.isExhausted,
       // A record never waits here, because the other stream's records would wait too.
       rest: () => "unknown",
     };
@@ -141,11 +145,10 @@ function surroundingsIn(
   const limit = Math.min(source.end, end + SECRET_BYTES_MAX);
   const newline = isGroup ? -1 : coding.newline(source.bytes, end, limit);
   const after = source.bytes.subarray(end, newline === -1 ? limit : newline);
-  return {
-    before,
-    after,
-    rest: newline !== -1 || after.length === SECRET_BYTES_MAX ? "none" : source.rest(isGroup),
-  };
+  if (newline !== -1 || after.length === SECRET_BYTES_MAX) return { before, after, rest: "none" };
+  const rest = source.rest(isGroup);
+  const endsLine = after.length > 0 && lastLine(after, coding).length === 0;
+  return { before, after, rest: rest === "unknown" && endsLine && source.hasAllLines ? "unlikely" : rest };
 }
 
 /** Reading can start in the middle of a line. A timeout, or a line that is split or truncated, can cut a group. */

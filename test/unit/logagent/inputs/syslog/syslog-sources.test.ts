@@ -44,6 +44,19 @@ test("messages wait for the flush interval only while their buffer has room", as
   assert.equal(await isSentAtOnce(Array.from({ length: 500 }, () => "x".repeat(1_000))), true);
 });
 
+test("a rule that masks a part of an attribute does not keep another from masking all of it", async () => {
+  await using fixture = await SyslogFixture.open();
+  await fixture.apply(
+    fixture.entry("tcp", {
+      format: "json",
+      redact: [{ fields: ["host"] }, { pattern: "-12 ", replacement: "-x " }],
+    }),
+  );
+  (await fixture.connect()).end("<11>1 2026-01-02T03:04:05Z web-12 pg 7 - - text");
+  const line = await eventually(() => fixture.sink.lines()[0] ?? assert.fail(), SLOW);
+  assert.equal(JSON.parse(line).attributes.host, "***");
+});
+
 test("a secret is masked in both pieces of a message that exceeds the size limit", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(

@@ -190,9 +190,24 @@ suite("a rule by field name", () => {
     ["{User:ann Password:x Age:3}", "{User:ann Password:*** Age:3}"],
     ["{authorization=Bearer abc def", "{authorization=*** def"],
     ["<user><password>a b</password></user>", "<user><password>***</password></user>"],
+    ["id_token= access_token=x password= dGVzdA== n=1", "id_token= access_token=*** password= *** n=1"],
+    ["password='it''s x' authorization=Digest a=1, b=2", "password='***' authorization=***"],
+    [
+      '<w:Password a="b"><![CDATA[x]]><v>y</v></w:Password><password a="b"/>z',
+      '<w:Password a="b">***</w:Password><password a="b"/>z',
+    ],
     ["user[password]=x my_password=y", "user[password]=*** my_password=y"],
   ] as const)
     test(line, () => assert.equal(masked(rule, line), expected));
+
+  test("with dots masks a nested field", () => {
+    const dotted = { fields: ["user.email", "headers.*"] };
+    assert.equal(
+      masked(dotted, '{"user":{"email":"x","id":1},"email":"y","headers":{"a":"z"}}'),
+      '{"user":{"email":"***","id":1},"email":"y","headers":{"a":"***"}}',
+    );
+    assert.equal(masked(dotted, '{"user":{"email":"x"'), '{"user":{"email":"***"');
+  });
 
   test("masks a field that a pattern names", () => {
     const parse = { grok: "^%{WORD:user}/%{WORD:login.password}$", keepLine: true };
@@ -212,6 +227,11 @@ suite("what replaces a match", () => {
 
   test("another rule still masks what one keeps", () => {
     assert.equal(masked([{ ...DIGITS, keepLast: 4 }, DIGITS], CARD), "***");
+    const redact = [{ pattern: raw`PIN\d+` }, { fields: ["tok"], keepFirst: 10 }];
+    assert.doesNotMatch(
+      shippedTexts({ redact }, Buffer.from("tok=\xffPIN1234-abcdefghijkl", "latin1")).join(),
+      /1234/,
+    );
   });
 
   test("a hash is that of the decoded value, however it is written", () => {
@@ -261,6 +281,16 @@ suite("text that the entry removes", () => {
     assert.equal(JSON.parse(record).line, "login user=ann pass=*** ok");
     const parse = { grok, decode: [{ field: "user", copy: true, target: "name" }] };
     assert.doesNotMatch(shippedTexts({ parse, dropFields: ["pass"] }, line).join(), /hunter2/);
+  });
+
+  test("is not in that line either if it was decoded, or if its whole target is dropped", () => {
+    const [pair, line] = ["^%{WORD:a} %{NOTSPACE:p}", 'x {"pw":"hunter2"} rest'];
+    for (const entry of [
+      { parse: { grok: pair, decode: [{ field: "p" }] }, dropFields: ["p.pw"] },
+      { parse: { grok: pair, decode: [{ field: "p", target: "", remove: ["field"] }] }, dropFields: ["pw"] },
+      { parse: { grok: pair, target: "t" }, dropFields: ["t"] },
+    ])
+      assert.match(shippedTexts(entry, line).join(), /^(?!.*hunter2).*rest/);
   });
 
   test("is not in a line that fails to parse, with omitUnparsed", () => {
@@ -329,6 +359,12 @@ suite("a secret across a cut", () => {
     assert.deepEqual(values(ship(rules("(?s).*secret"), file.subarray(0, 15), { flush })), [
       raw`{"m":"INFO BEGIN\none"}`,
     ]);
+  });
+
+  test("does not make a pattern without an opening erase the parts of a finished group", () => {
+    const rules = entryOf({ redact: [{ pattern: "[^=]+=secret" }], multiline: { start: "^a", maxLines: 2 } });
+    const shipped = ship(rules, Buffer.from("a\n b\n c\n d\n e\n"), { flush: { ...NO_FLUSH, group: true } });
+    assert.deepEqual(values(shipped), ["a\n b", " c\n d", " e"]);
   });
 
   test("is masked if the other stream of a container has written a lot since the first part", () => {
