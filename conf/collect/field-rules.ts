@@ -66,6 +66,8 @@ const SCHEMA_FIELDS: Readonly<Record<string, string>> = {
   otel: "log.file.path log.file.name log.file.record_offset log.record.uid log.iostream logagent.part logagent.parse_error",
   vector: "timestamp file host source_type stream part parse_error",
 };
+/** What the schemas call the line. */
+const LINE_NAMES = ["line", "message", "log"];
 /** The objects in which the schemas put the metadata of a container. */
 const METADATA_OBJECT = /^(?:kubernetes|docker|container|orchestrator|k8s)(?:\.|$)/;
 
@@ -267,8 +269,13 @@ export function fieldWarnings(entry: Checked): readonly string[] {
 /** Field rules don't apply to the text of a line that fails to parse. */
 function unparsedWarnings(entry: Checked, parse: Parse): readonly string[] {
   const { keepFields, dropFields = [] } = entry;
-  if (parse.omitUnparsed !== undefined) return [];
   const dropped = dropFields.find((name) => mayBeParsed(name, entry, parse));
+  const hasLine = keepFields === undefined && !dropFields.some((name) => LINE_NAMES.includes(name));
+  if (parse.keepLine && parse.omitUnparsed && dropped !== undefined && hasLine)
+    return [
+      `field "dropFields" removes "${dropped}", but "parse.keepLine" ships the line that has it: use "redact" instead`,
+    ];
+  if (parse.omitUnparsed !== undefined) return [];
   const keepsAll =
     keepFields === undefined || (parse.target !== undefined && keepFields.includes(parse.target));
   if (keepsAll && dropped === undefined) return [];

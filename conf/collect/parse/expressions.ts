@@ -82,7 +82,11 @@ export function grokExpression(grok: string, definitions: Readonly<Record<string
     const fieldOf = (group: string) => fields[Number(group.slice(1))]?.name ?? group;
     const { pattern, differences } = translateRuby(expand(grok, []), fieldOf);
     const problem = patternProblem(pattern, EXPRESSION_LIMITS);
-    if (problem === undefined) return { pattern, fields, differences };
+    const hidden = fields.filter(({ name }) => name.startsWith("@metadata.")).slice(0, 1);
+    const shipped = hidden.map(
+      ({ name }) => `fills "${name}", which is shipped, unlike in Logstash: add "@metadata" to "dropFields"`,
+    );
+    if (problem === undefined) return { pattern, fields, differences: [...differences, ...shipped] };
     // Positions in the expansion mean nothing to the user, so prefer an error in the text as written.
     const written = grok
       .replace(GROK_TOKEN, (token) => "x".repeat(token.length).replace(/^x/, token[0] === "(" ? "(" : "x"))

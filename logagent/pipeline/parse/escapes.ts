@@ -8,7 +8,11 @@ const LETTER_X = 0x78;
 const REPLACEMENT = 0xfffd;
 /** Codes from here on stand for a single byte, which need not be a character. */
 const RAW_BYTES = 0x11_0000;
-const LENGTH_BITS = 4;
+/** The code of an escape that stands for no text. */
+const NOTHING = RAW_BYTES + 0x100;
+const LENGTH_BITS = 6;
+const ESC = 0x1b;
+const HASH = 0x23;
 
 /** The character for each two-character JSON escape (RFC 8259 §7), or 0 if the letter is not one. */
 const SHORT_ESCAPES = new Uint8Array(256);
@@ -42,6 +46,25 @@ export const GO_ESCAPES: Escaping = {
     const code = hexNumber(bytes, at + 2, digits, end);
     if (code === -1 || code >= RAW_BYTES) return NO_ESCAPE;
     return packed(letter === LETTER_X ? RAW_BYTES + code : code, 2 + digits);
+  },
+};
+
+/** A terminal's colours and other control sequences (ECMA-48 §5.4), which a reader never sees. */
+export const TERMINAL_CODES: Escaping = {
+  mark: ESC,
+  read(bytes, at, end) {
+    const [code] =
+      /^\[[0-?]*[@-~]/.exec(bytes.toString("latin1", at + 1, Math.min(end, at + 2 ** LENGTH_BITS - 1))) ?? [];
+    return code === undefined ? NO_ESCAPE : packed(NOTHING, 1 + code.length);
+  },
+};
+
+/** rsyslog writes a control character in octal, as in `#012`. */
+export const RSYSLOG_ESCAPES: Escaping = {
+  mark: HASH,
+  read(bytes, at, end) {
+    const digits = bytes.toString("latin1", at + 1, Math.min(end, at + 4));
+    return /^0[0-3][0-7]$/.test(digits) ? packed(Number.parseInt(digits, 8), 4) : NO_ESCAPE;
   },
 };
 
@@ -110,6 +133,7 @@ export function unescapeJson(bytes: Buffer, start = 0, end = bytes.length): stri
 /** Writes an escape's character in UTF-8, and returns its end. An unpaired surrogate becomes U+FFFD. */
 export function writeEscaped(target: Buffer, at: number, escaped: Escape): number {
   const code = isUnpairedSurrogate(escaped) ? REPLACEMENT : escaped >> LENGTH_BITS;
+  if (code === NOTHING) return at;
   let next = at;
   if (code < 0x80 || code >= RAW_BYTES) {
     target[next++] = code & 0xff;

@@ -26,6 +26,8 @@ const STEPS_PER_MATCH = 256;
 /** 128 bits. */
 const HASH_DIGITS = 32;
 
+const ORDINARY_TEXTS = ["some ordinary words that a program could log in any of its fields", "GET", "200"];
+
 /** Quoted text, a Unicode class, another escape, a character class, the start of a named group, or an anchor. */
 const PATTERN_TOKEN =
   /\\Q.*?(?:\\E|$)|\\[pP]\{[^}]*\}|\\.|\[\^?\]?(?:\\.|\[:\^?\w+:\]|[^\]\\])*\]|\(\?P?<\w+>|[$^]/gs;
@@ -34,6 +36,8 @@ export interface Rule {
   /** Its position in the entry's list. */
   readonly index: number;
   readonly replace: (span: Span, start: number, end: number) => Buffer;
+  /** The same, without `keepFirst` and `keepLast`. */
+  readonly replaceAll: Rule["replace"];
   /** Matches the names of the fields whose values are secret. */
   readonly fieldNames: LinearPattern | undefined;
 }
@@ -52,6 +56,12 @@ export interface Detector {
   readonly hint: string;
   /** A search for a user's pattern may read far past its match. The agent's own patterns never do. */
   readonly isUserPattern: boolean;
+  /**
+   * - `position`: it is anchored at one end and matches ordinary text, as `^\S+` does. It means a place in the line, so it
+   *   is not tried on each value.
+   * - `whole`: it is anchored at both ends, so it is also tried on the quoted strings of a text that doesn't parse.
+   */
+  readonly anchoring?: "position" | "whole" | undefined;
   /** Whether to search again inside a match that has no secret. */
   readonly mayOverlap?: boolean;
   /** The range of the secret for a match of `pattern`, or undefined if it is none. */
@@ -66,17 +76,24 @@ export function compileDetectors(
   return rules.flatMap((redaction, index): readonly Detector[] => {
     const { pattern, group, preset, fields, keepFirst, keepLast, hash = false } = redaction;
     const fieldNames = fields && compilePattern(fieldNamePattern(fields), GENERATED);
-    const rule = { index, replace: replacer(redaction, hashKey), fieldNames };
+    const rule = {
+      index,
+      replace: replacer(redaction, hashKey),
+      replaceAll: replacer({ replacement: redaction.replacement, hash }, hashKey),
+      fieldNames,
+    };
     if (preset !== undefined) return PRESETS[preset].map((one) => presetDetector(rule, one));
     if (pattern === undefined) return [labelDetector(rule, fields ?? [])];
     const compiled = compilePattern(pattern);
+    const anchoring = anchoringOf(pattern, compiled);
     const isLiteral = !hash && (group ?? keepFirst ?? keepLast) === undefined;
     return [
       {
         rule,
         kind: isLiteral ? "literal" : "pattern",
         pattern: compiled,
-        hint: withoutAssertions(pattern),
+        hint: hintOf(pattern, { keepsAssertions: anchoring === "position" }),
+        anchoring,
         isUserPattern: true,
         locate: groupLocator(compiled, group),
       },
@@ -197,10 +214,19 @@ function characterBytes(bytes: Buffer, at: number, end: number): number {
   return at < end && bytes[at]! >= 0x80 ? Math.max(1, utf8Length(bytes, at, end)) : 1;
 }
 
-/** Also removes the names of groups, which must be unique when patterns are combined. */
-function withoutAssertions(pattern: string): string {
+function anchoringOf(source: string, pattern: LinearPattern): Detector["anchoring"] {
+  const tokens = new Set(source.match(PATTERN_TOKEN));
+  const [hasStart, hasEnd] = [tokens.has("^") || tokens.has("\\A"), tokens.has("$") || tokens.has("\\z")];
+  if (hasStart && hasEnd) return "whole";
+  return (hasStart || hasEnd) && ORDINARY_TEXTS.some((text) => pattern.test(rangeOf(text)))
+    ? "position"
+    : undefined;
+}
+
+/** Removes assertions, and the names of groups, which must be unique when patterns are combined. */
+function hintOf(pattern: string, { keepsAssertions }: { readonly keepsAssertions: boolean }): string {
   return pattern.replace(PATTERN_TOKEN, (token) => {
-    if (/^(?:[$^]|\\[AzbB])$/.test(token)) return "(?:)";
+    if (!keepsAssertions && /^(?:[$^]|\\[AzbB])$/.test(token)) return "(?:)";
     if (token.startsWith("\\Q") && !token.slice(2).endsWith("\\E")) return `${token}\\E`;
     return token.startsWith("(") ? "(" : token;
   });

@@ -3,18 +3,17 @@ import { closingQuote } from "../parse/escapes.ts";
 import { bracketsEnd } from "../parse/json-scanner.ts";
 import type { Span } from "../parse/span.ts";
 
-const LF = 0x0a;
-const SPACE = 0x20;
 const QUOTE = 0x22;
-const APOSTROPHE = 0x27;
-const OPENING_BRACKET = 0x5b;
-const OPENING_BRACE = 0x7b;
+const BACKSLASH = 0x5c;
+const WHITESPACE = " \t\r\n";
+const AFTER_STRING = `${WHITESPACE},;}])`;
 /** The schemes of an Authorization header, which a space separates from the credentials. */
 const SCHEME = /^(?:bearer|basic|token|negotiate|ntlm) /i;
 /** This much of a value decides how it ends. */
 const HEAD_BYTES = 64;
-const ENDS_JSON_VALUE = [...Buffer.from(",}]")];
-const ENDS_PARAMETER = [...Buffer.from('&"')];
+/** Limits on the search for the end of a value that may have none. */
+const ELEMENT_BYTES_MAX = 16 * 1024;
+const BRACKETS_BYTES_MAX = 1024;
 
 /** A pattern that matches any of the names. */
 export function namesPattern(names: readonly string[]): string {
@@ -37,54 +36,69 @@ export function lastParts(names: readonly string[]): readonly string[] {
   return names.map((name) => name.split(".").findLast((part) => /[^*]/.test(part)) ?? name);
 }
 
-/** Matches the text before a value: an XML tag, a JSON key, or a name and a separator. */
+/** Matches the text before a value: an XML tag, a command's option, a JSON key, or a name and a separator. */
 export function labelPattern(names: readonly string[]): string {
   const name = namesPattern(lastParts(names));
-  const separator = String.raw`["'][ \t]*:\s*|["']?\]?[ \t]{0,32}(?:=>|[:=])[ \t]*`;
-  return String.raw`<(?:[\w.-]+:)?${name}(?:\s[^<>]*)?>|(?:^|\W)${name}(?:${separator})`;
+  const separator = String.raw`["'][ \t]*:\s*|["']?\]?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`;
+  return String.raw`<(?:[\w.-]+:)?${name}(?:\s[^<>]*)?>|(?:^|\W)${name}(?:${separator})|--${name} +`;
 }
 
 /** The value after the label at [labelStart, start). One that is not closed extends to the end of the text. */
-export function valueAfter(
-  { bytes, end }: Span,
-  labelStart: number,
-  start: number,
-): readonly [number, number] {
-  const first = start < end ? bytes[start] : undefined;
+export function valueAfter(span: Span, labelStart: number, start: number): readonly [number, number] {
+  const { bytes, end } = span;
   const label = bytes.toString("latin1", labelStart, start);
   const head = bytes.toString("latin1", start, Math.min(end, start + HEAD_BYTES));
   const orEnd = (index: number) => (index === -1 ? end : index);
-  const upTo = (isStop: (byte: number) => boolean, from: number): [number, number] => {
-    let at = from;
-    while (at < end && !isStop(bytes[at]!)) at += 1;
-    return [start, at];
-  };
+  const upTo = (stops: string, from = start) => [start, unquotedEnd(span, from, stops)] as const;
+
   const [, tag] = /^<([^\s>]+)(?:\s[^<>]*)?>$/.exec(label) ?? [];
-  if (tag !== undefined)
-    return [
-      start,
-      label.endsWith("/>") ? start : orEnd(bytes.subarray(0, end).indexOf(`</${tag}`, start, "latin1")),
-    ];
+  if (tag !== undefined) {
+    if (label.endsWith("/>")) return [start, start];
+    const close = bytes
+      .subarray(0, Math.min(end, start + ELEMENT_BYTES_MAX))
+      .indexOf(`</${tag}`, start, "latin1");
+    // Without a closing tag it may be a placeholder, as in `usage: login <password>`.
+    return close === -1 ? upTo(WHITESPACE) : [start, close];
+  }
+  // A URL's query
+  if (/^[?&]/.test(label) && label.endsWith("=") && !head.startsWith('"')) return upTo(`${WHITESPACE}&`);
   // In logfmt, `password= user=ann` has no password. Base64 may end in `=`.
   if (/\S=\s+$/.test(label) && /^[\w.-]+=[^=\s]/.test(head)) return [start, start];
-  if (first === QUOTE || first === APOSTROPHE) {
-    let close = closingQuote(bytes, start + 1, end, first);
+  // Python may write `b'…'`.
+  const [opening] = /^[bu]?["']/.exec(head) ?? [];
+  if (opening !== undefined) {
+    const [from, quote] = [start + opening.length, opening.charCodeAt(opening.length - 1)];
+    let close = closingQuote(bytes, from, end, quote);
     // SQL and YAML write a quote twice.
-    while (close !== -1 && close + 1 < end && bytes[close + 1] === first)
-      close = closingQuote(bytes, close + 2, end, first);
-    return [start + 1, orEnd(close)];
+    while (close !== -1 && close + 1 < end && bytes[close + 1] === quote)
+      close = closingQuote(bytes, close + 2, end, quote);
+    return [from, close === -1 && quote !== QUOTE ? unquotedEnd(span, from, "") : orEnd(close)];
   }
-  // An unquoted value may start with a bracket by chance, so it can go on after the closing one.
-  const from =
-    first === OPENING_BRACE || first === OPENING_BRACKET ? orEnd(bracketsEnd(bytes, start, end)) : start;
+  const hasBracket = /^[[{]/.test(head);
   // JSON
   if (/["']\s*:\s*$/.test(label))
-    return upTo((byte) => byte <= SPACE || ENDS_JSON_VALUE.includes(byte), from);
-  // An HTTP header or YAML
-  if (/:\s+$/.test(label) || /^digest /i.test(head)) return upTo((byte) => byte === LF, from);
-  // A URL's query
-  if (/^[?&]/.test(label)) return upTo((byte) => byte <= SPACE || ENDS_PARAMETER.includes(byte), from);
-  const [, wordEnd] = upTo((byte) => byte <= SPACE, from + (SCHEME.exec(head)?.[0].length ?? 0));
-  // The quote closes a string that the pair is in.
-  return [start, wordEnd > start && bytes[wordEnd - 1] === QUOTE ? wordEnd - 1 : wordEnd];
+    return hasBracket ? [start, orEnd(bracketsEnd(bytes, start, end))] : upTo(`${WHITESPACE},}]`);
+  // A block scalar of YAML
+  if (/^[|>][+-]?\r?\n/.test(head)) return [start, end];
+  // An HTTP header or YAML, which may be quoted as a whole
+  if (/:\s+$/.test(label) || /^digest /i.test(head)) return upTo(label.startsWith("'") ? "\n'" : "\n");
+  // A connection string
+  if (label.startsWith(";")) return upTo("\n;");
+  // An unquoted value may start with a bracket by chance, so it goes on after the closing one.
+  const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + BRACKETS_BYTES_MAX)) : -1;
+  return upTo(WHITESPACE, Math.max(from, start + (SCHEME.exec(head)?.[0].length ?? 0)));
+}
+
+/** The index of the first of the `stops`, or of a quote that closes a string around the label. */
+function unquotedEnd({ bytes, end }: Span, from: number, stops: string): number {
+  let isInQuotes = false;
+  for (let at = from; at < end; at++) {
+    const character = String.fromCharCode(bytes[at]!);
+    if (stops.includes(character)) return at;
+    if (character !== '"' || bytes[at - 1] === BACKSLASH) continue;
+    if (!isInQuotes && (at + 1 === end || AFTER_STRING.includes(String.fromCharCode(bytes[at + 1]!))))
+      return at;
+    isInQuotes = !isInQuotes;
+  }
+  return end;
 }

@@ -9,7 +9,7 @@ const NO_TEXT = Buffer.alloc(0);
 
 /** What a mask may do if it extends over several tokens of a JSON text, as one for `"token":"[^"]*",` does. */
 export type Restructuring =
-  /** Nothing in the agent reads the JSON. Like `valid`, but a match that starts outside a value may break the JSON. */
+  /** Nothing in the agent reads the JSON. Like `valid`, but a match that starts outside a token may break the JSON. */
   | { readonly kind: "any" }
   /** It is inserted as it is if the result is valid. Otherwise each token is masked by itself. */
   | { readonly kind: "valid" }
@@ -60,7 +60,7 @@ export class MaskedText {
   }
 
   #write(writing: Writing, node: JsonNode): void {
-    const { json, level, loose, pieces } = writing;
+    const { json, level, pieces } = writing;
     const { kind, start, end } = node;
     const touching = this.masks.touching(json.slice(start, end));
     const value = touching.length === 0 ? undefined : valueSpan(json, node);
@@ -68,12 +68,7 @@ export class MaskedText {
       this.#writeChildren(writing, node);
       return;
     }
-    for (const mask of touching) {
-      if (value === undefined || isInside(mask, value)) loose.delete(mask);
-      else
-        writing.hasOverrun ||=
-          mask.start >= value.offsetAt(value.start) && mask.start < value.offsetAt(value.end);
-    }
+    if (value !== undefined) noteTouching(writing, value, touching);
     const masked = value && (kind === "string" ? this.of(value, level + 1) : this.masks.apply(value));
     if (masked === undefined) pieces.push(json.bytes.subarray(start, end));
     else pieces.push(kind === "number" && isJsonNumber(masked) ? masked : quoted(masked.toString()));
@@ -106,17 +101,14 @@ export class MaskedText {
   }
 
   /** The key with its quotes, or undefined if the member is omitted. */
-  #keyText(
-    { json, loose }: Writing,
-    node: JsonNode,
-    keyOf: (key: Span) => string | undefined,
-  ): Buffer | undefined {
+  #keyText(writing: Writing, node: JsonNode, keyOf: (key: Span) => string | undefined): Buffer | undefined {
+    const { json } = writing;
     const key = valueSpan(json, node);
     const touching = this.masks.touching(key);
     if (touching.length === 0) return json.bytes.subarray(node.start, node.end);
     const name = keyOf(key);
     if (name === undefined) return undefined;
-    for (const mask of touching) if (isInside(mask, key)) loose.delete(mask);
+    noteTouching(writing, key, touching);
     return quoted(name);
   }
 
@@ -140,8 +132,17 @@ interface Writing {
   /** The masks that have not been found inside one token. */
   readonly loose: Set<Mask>;
   readonly pieces: Buffer[];
-  /** A mask starts in a value and runs past its end, as one for `password=\S+` does. */
+  /** A mask starts in a token and runs past its end, as one for `password=\S+` does. */
   hasOverrun: boolean;
+}
+
+function noteTouching(writing: Writing, token: Span, masks: readonly Mask[]): void {
+  for (const mask of masks) {
+    if (isInside(mask, token)) writing.loose.delete(mask);
+    else
+      writing.hasOverrun ||=
+        mask.start >= token.offsetAt(token.start) && mask.start < token.offsetAt(token.end);
+  }
 }
 
 function isJsonNumber(text: Buffer): boolean {

@@ -43,9 +43,13 @@ const MAILBOX = String.raw`[${LETTERS}\w.+%-]+`;
 /** systemd units and images for high-density screens. */
 const NOT_A_DOMAIN =
   /\.(?:service|socket|slice|scope|timer|target|mount|device|png|jpe?g|gif|svg|webp|js|css)$/i;
+/** Base64 rarely has this many slashes. */
+const PATH = /^(?:\/[^/]*){6}/;
 const IPV4 = String.raw`\d{1,3}(?:\.\d{1,3}){3}`;
 const HEXTET = "[0-9a-fA-F]{1,4}";
 const HEXTETS = `${HEXTET}(?::${HEXTET}){0,6}`;
+/** Real tokens have more kinds of characters than RFC 6750 allows. */
+const TOKEN_CHARACTER = String.raw`[^\s"'\\,;&<>()[\]{}]`;
 /** Between a name and its value in JSON, YAML, INI or a URL. */
 const ASSIGNMENT = String.raw`["']?[ \t]{0,8}(?:=>|[:=])[ \t]{0,8}\[?["']?`;
 
@@ -85,13 +89,13 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
   "bearer-token": [
     {
       hint: "(?i:bearer)",
-      pattern: String.raw`(?i:bearer)(?: {1,8}|%20)(?P<secret>[\w.~+/|%-]{6,}=*)`,
-      // A word, as in "bearer authentication failed".
-      isSecret: ({ text }) => !/^[A-Za-z][a-z]{1,15}\.?$/.test(text),
+      pattern: String.raw`(?i:bearer)(?: {1,8}|%20)(?P<secret>${TOKEN_CHARACTER}{6,})`,
+      // A word, as in "bearer authentication failed" or `Bearer realm="x"`.
+      isSecret: ({ text }) => !/^[A-Za-z][a-z]{1,13}[.:!?=]?$/.test(text),
     },
     {
       hint: "(?i:authorization)",
-      pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>[\w.~+/|-]+=*)`,
+      pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>${TOKEN_CHARACTER}+)`,
     },
   ],
   // A signed token has three parts, and an encrypted one five. Base64 of `{"` starts with `eyJ`.
@@ -122,17 +126,20 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     {
       hint: KEY_LINE_HINT,
       pattern: String.raw`(?:^|\s)(?P<secret>[A-Za-z0-9+/]{64}(?:[A-Za-z0-9+/]{6})?)$`,
-      isSecret: ({ text }) => /[a-z]/.test(text) && /[A-Z]/.test(text),
+      isSecret: ({ text }) => /[a-z]/.test(text) && /[A-Z]/.test(text) && !PATH.test(text),
     },
   ],
   "url-credentials": [
     {
-      hint: String.raw`://[^\s/]*@`,
-      pattern: String.raw`://[^\s/:"]*:(?P<secret>[^\s/"]+)@`,
-      // A port, and a query with an @ in it.
-      isSecret: ({ text }) => !/^\d{1,5}[?#;]/.test(text),
+      hint: String.raw`://\S*@`,
+      // A password may have an @ or a slash, and so may the path after it.
+      pattern: String.raw`://[^\s/:"]*:(?P<secret>[^\s/"]+|[^\s@"]+)@`,
+      // A port, and a path or query with an @ in it.
+      isSecret: ({ text }) => !/^\d{1,5}[/?#;]|^[\da-f:]*\]/i.test(text),
     },
-    { hint: String.raw`://[^\s/]*@`, pattern: String.raw`https?://(?P<secret>[\w-]{20,})@` },
+    // Go's driver for MySQL
+    { hint: String.raw`@(?:tcp|unix)\(`, pattern: String.raw`\w:(?P<secret>[^\s:"]+)@(?:tcp|unix)\(` },
+    { hint: String.raw`://\S*@`, pattern: String.raw`https?://(?P<secret>[\w-]{20,})@` },
     {
       hint: "(?i:password|passwd|pwd|token|api_?key|secret)=",
       pattern: String.raw`[?&;](?i:password|passwd|pwd|(?:access_|refresh_|id_)?token|api_?key|(?:client_)?secret)=(?P<secret>[^\s&;"]+)`,
@@ -142,9 +149,10 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
 
 function isCard({ before, text, after }: Candidate): boolean {
   const digits = text.replace(/\D/g, "");
-  // A part of a longer identifier, the digits after a decimal point, or a negative number.
+  // A part of a longer identifier, the digits after a decimal point, or a negative number. `%B` starts a magnetic track.
   const isEmbedded =
-    /(?:[A-Za-z\d]|\d\.|[\s_=:]-)$/.test(before.replace(/%[\dA-F]{2}$/, " ")) || /^[A-Za-z\d]/.test(after);
+    /(?:[A-Za-z\d]|\d\.|[\s_=:]-)$/.test(before.replace(/%(?:[\dA-F]{2}|B)$/, " ")) ||
+    /^[A-Za-z\d]/.test(after);
   return !isEmbedded && CARD.test(digits) && passesLuhn(digits);
 }
 

@@ -11,7 +11,7 @@ import { droppedValues } from "./dropped-values.ts";
 import { Forms } from "./forms.ts";
 import { MaskedText, type Restructuring } from "./masked-text.ts";
 import { Masks } from "./masks.ts";
-import { type CompiledRules, Search } from "./search.ts";
+import { type CompiledRules, compileRules, Search } from "./search.ts";
 
 /** A secret of up to this many bytes is found even if the agent cuts the record in the middle of it. */
 export const SECRET_BYTES_MAX = 16 * 1024;
@@ -68,17 +68,15 @@ export class Redactor {
   constructor(entry: Entry, options: RedactorOptions) {
     const { parse, redact } = entry;
     const detectors = compileDetectors(redact, options.hashKey);
-    const fieldRules = detectors.filter(({ kind }) => kind === "label").map(({ rule }) => rule);
     this.#entry = entry;
     this.#options = options;
     const { meter } = options;
     const forms = new Forms(parse?.quote || '"', meter);
-    const acrossTokens = detectors.filter(({ kind }) => kind === "literal" || kind === "pattern");
-    this.#rules = { detectors, acrossTokens, hints: compileHints(detectors), fieldRules, forms, meter };
+    this.#rules = compileRules(detectors, forms, meter);
     this.#hintsOrEscape = compileHints(detectors, forms.hint);
     const isFlat = parse !== undefined && parse.preset !== "json";
     this.#searchesAlways = isFlat
-      ? parse.decode !== undefined || (fieldRules.length > 0 && parse.preset !== "logfmt")
+      ? parse.decode !== undefined || (this.#rules.fieldRules.length > 0 && parse.preset !== "logfmt")
       : (parse?.decode?.some(({ parser }) => parser !== undefined) ?? false);
     this.#restructuring = restructuringOf(entry);
     this.#withOpening = entry.multiline === undefined ? [] : detectors.filter(needsOpening);

@@ -1,11 +1,12 @@
 import { type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
 import type { PatternSet } from "../../../base/patterns/pattern-set.ts";
+import { closingQuote } from "../parse/escapes.ts";
 import { type Fields, NUMBER } from "../parse/fields.ts";
 import { type JsonNode, type JsonTree, jsonTree } from "../parse/json-scanner.ts";
 import { nodeText, valueSpan } from "../parse/json-tree.ts";
 import { Span } from "../parse/span.ts";
 import { chained } from "./chain.ts";
-import { type Detector, detect, MATCHES_MAX, type Rule } from "./detectors.ts";
+import { compileHints, type Detector, detect, MATCHES_MAX, type Rule } from "./detectors.ts";
 import { type Forms, LEVELS_MAX } from "./forms.ts";
 import { type Mask, maskOf, PLAIN_MASK } from "./masks.ts";
 
@@ -18,16 +19,40 @@ const ESCAPE_BYTES_MAX = 24;
 /** Only the end of a dotted name is matched, so that a long key costs nothing for each field below it. */
 const PATH_CHARACTERS_MAX = 256;
 
-export interface CompiledRules {
-  readonly detectors: readonly Detector[];
-  /** The detectors whose matches can extend over several tokens of a JSON text. */
+interface Detectors {
+  readonly all: readonly Detector[];
+  /** Those whose matches can extend over several tokens of a JSON text. */
   readonly acrossTokens: readonly Detector[];
+}
+
+export interface CompiledRules {
+  readonly ofRecords: Detectors;
+  readonly ofValues: Detectors;
+  /** The detectors that are anchored at both ends. */
+  readonly ofStrings: readonly Detector[];
   /** See `compileHints`. */
   readonly hints: PatternSet;
   /** The rules that name fields. */
   readonly fieldRules: readonly Rule[];
   readonly forms: Forms;
   readonly meter: Meter;
+}
+
+/** Throws PatternError. */
+export function compileRules(detectors: readonly Detector[], forms: Forms, meter: Meter): CompiledRules {
+  const grouped = (all: readonly Detector[]): Detectors => ({
+    all,
+    acrossTokens: all.filter(({ kind }) => kind === "literal" || kind === "pattern"),
+  });
+  return {
+    ofRecords: grouped(detectors),
+    ofValues: grouped(detectors.filter(({ anchoring }) => anchoring !== "position")),
+    ofStrings: detectors.filter(({ anchoring }) => anchoring === "whole"),
+    hints: compileHints(detectors),
+    fieldRules: detectors.filter(({ kind }) => kind === "label").map(({ rule }) => rule),
+    forms,
+    meter,
+  };
 }
 
 /**
@@ -40,6 +65,8 @@ export class Search {
   readonly #hits: Mask[][] = [];
   /** The results of rules that match an earlier rule's replacement. */
   readonly #chained: Mask[] = [];
+  /** By rule: its matches in the result of earlier rules, if it has none in the original. */
+  readonly #chainedCounts: number[] = [];
   /** Text that may be a part of a secret. */
   readonly #suspects: Mask[] = [];
 
@@ -47,7 +74,7 @@ export class Search {
     this.#rules = rules;
   }
 
-  /** Searches a record or a value, which may be JSON. `name` is that of its field. Returns false if no part of it can match. */
+  /** Searches a record or a value, which may be JSON. `name` is that of its field, and `level` is 0 unless it was taken from a larger text. Returns false if no part of it can match. */
   inText(span: Span, name = "", level = 0): boolean {
     if (level === 0 && name !== "") this.#ifNamed(name, span);
     const tree = level < LEVELS_MAX ? this.#inTextOrAcrossTokens(span, level) : "no hint";
@@ -60,25 +87,28 @@ export class Search {
     for (const { index, name } of fields.shape.fields) {
       const key = fields.keySpanOf(index, line);
       const value = fields.spanOf(index, line);
-      if (key !== undefined) this.inText(key);
-      this.inText(value, name);
+      if (key !== undefined) this.inText(key, "", 1);
+      this.#ifNamed(name, value);
+      this.inText(value, name, 1);
       // A type can respell a number, as it does 007.
       const number = fields.kinds[index] === NUMBER ? fields.textOf(index) : undefined;
       if (number === undefined || number === value.toString()) continue;
       const respelled = new Span(Buffer.from(number));
-      for (const detector of this.#rules.detectors)
+      for (const detector of this.#rules.ofValues.all)
         if (detect(detector, respelled, this.#rules.meter).length > 0) this.#addWhole(detector.rule, value);
     }
   }
 
   /** Searches a record together with the text around it, for the secrets that are only partly in it. */
   around(span: Span): void {
-    for (const form of this.#formsWithHint(span))
-      this.#inForm(form, this.#rules.detectors, MATCHES_AROUND_CUT_MAX);
+    for (const form of this.#formsWithHint(span)) {
+      this.#inForm(form, this.#rules.ofRecords.all, MATCHES_AROUND_CUT_MAX);
+      this.#inQuotedStrings(form);
+    }
   }
 
   /** Masks the end of a text whose rest is unknown, from where a secret could start. Returns that offset. */
-  atOpenEnd(span: Span, detectors = this.#rules.detectors): number {
+  atOpenEnd(span: Span, detectors = this.#rules.ofRecords.all): number {
     const { forms, meter } = this.#rules;
     const end = span.offsetAt(span.end);
     let first = end;
@@ -115,13 +145,17 @@ export class Search {
         if (mask.start >= start && mask.start < end) counts[rule] = (counts[rule] ?? 0) + 1;
       }
     });
+    this.#chainedCounts.forEach((count, rule) => {
+      if (this.#hits[rule] === undefined) counts[rule] = (counts[rule] ?? 0) + count;
+    });
     masks.push(...this.#suspects);
     return masks;
   }
 
   /** Returns the tree of a JSON text, whose tokens remain to be searched. The forms are freed before that. */
   #inTextOrAcrossTokens(span: Span, level: number): JsonTree | "searched" | "no hint" {
-    const { forms, hints, detectors, acrossTokens, meter } = this.#rules;
+    const { forms, hints, ofRecords, ofValues, meter } = this.#rules;
+    const { all: detectors, acrossTokens } = level === 0 ? ofRecords : ofValues;
     const all = forms.of(span, LEVELS_MAX - level);
     const hinted = all.filter((form) => hints.test(form, meter));
     if (hinted.length === 0) return "no hint";
@@ -131,7 +165,20 @@ export class Search {
     for (const form of hinted)
       if (tree === undefined) this.#inForm(form, detectors);
       else if (all.indexOf(form) <= 1) this.#inForm(form, acrossTokens);
+    if (tree === undefined) for (const form of hinted) this.#inQuotedStrings(form);
     return tree ?? "searched";
+  }
+
+  /** A broken text may start inside a string, so every stretch between two quotes counts as one. */
+  #inQuotedStrings(span: Span): void {
+    const { ofStrings } = this.#rules;
+    const { bytes, start, end } = span;
+    if (ofStrings.length === 0) return;
+    for (let open = closingQuote(bytes, start, end); open !== -1; ) {
+      const close = closingQuote(bytes, open + 1, end);
+      if (close !== -1) this.#inForm(span.slice(open + 1, close), ofStrings);
+      open = close;
+    }
   }
 
   /** `path` is the dotted name of the node. */
@@ -140,7 +187,7 @@ export class Search {
     if (kind === "string") this.inText(valueSpan(json, node), path, level + 1);
     else if (kind !== "array" && kind !== "object")
       for (const form of this.#formsWithHint(valueSpan(json, node)))
-        this.#inForm(form, this.#rules.detectors);
+        this.#inForm(form, this.#rules.ofValues.all);
     for (let i = 0; i < children.length; i++) {
       const child = children[i]!;
       const isNamed = kind === "object" && i % 2 === 1 && this.#rules.fieldRules.length > 0;
@@ -166,22 +213,35 @@ export class Search {
   }
 
   #inForm(span: Span, detectors: readonly Detector[], matchesMax = MATCHES_MAX): void {
-    let literals: readonly Mask[] = [];
+    /** The edits of each earlier literal rule that has matched, and the result of running them in order. */
+    const earlier: (readonly Mask[])[] = [];
+    let inOrder: readonly Mask[] = [];
     let isChained = false;
+    const ofPairs: Mask[] = [];
     for (const detector of detectors) {
-      const find = (text: Span) => detect(detector, text, this.#rules.meter, matchesMax);
-      const edits = find(span);
-      for (const edit of edits) this.#add(detector.rule, span, edit);
-      if (detector.kind !== "literal") continue;
-      isChained ||= literals.length > 0;
-      literals = literals.length > 0 ? chained(span, literals, find) : edits;
+      const { rule, kind } = detector;
+      const edits = detect(detector, span, this.#rules.meter, matchesMax);
+      for (const edit of edits) this.#add(rule, span, edit);
+      if (kind !== "literal") continue;
+      const findAgain = (text: Span) => {
+        const found = detect(detector, text, this.#rules.meter, matchesMax);
+        if (edits.length === 0 && found.length > 0) this.#chainedCounts[rule.index] = found.length;
+        return found;
+      };
+      // A third rule must not keep this one from seeing another's replacement.
+      if (earlier.length > 1) for (const one of earlier) ofPairs.push(...chained(span, one, findAgain));
+      isChained ||= inOrder.length > 0;
+      inOrder = inOrder.length > 0 ? chained(span, inOrder, findAgain) : edits;
+      if (edits.length > 0) earlier.push(edits);
     }
-    if (isChained) for (const edit of literals) pushMask(this.#chained, span, edit);
+    if (isChained) for (const edit of [...inOrder, ...ofPairs]) pushMask(this.#chained, span, edit);
   }
 
+  /** Characters that are kept of an object or a list would be syntax. */
   #addWhole(rule: Rule, span: Span): void {
     const { start, end } = span;
-    if (start < end) this.#add(rule, span, { start, end, replacement: rule.replace(span, start, end) });
+    const replace = jsonTree(span) === undefined ? rule.replace : rule.replaceAll;
+    if (start < end) this.#add(rule, span, { start, end, replacement: replace(span, start, end) });
   }
 
   #add(rule: Rule, span: Span, edit: Mask): void {

@@ -3,6 +3,7 @@ import { type Entry, isOfKind } from "../../../conf/collect/entry.ts";
 import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { ByteWriter } from "../encode/byte-writer.ts";
 import type { Shape } from "../parse/shapes.ts";
+import { omitsUnparsed } from "../redact/unparsed-text.ts";
 import { JsonLine } from "./json-line.ts";
 import type { LogRecord, RecordOrigin } from "./log-record.ts";
 import type { Attributes } from "./schemas/attributes.ts";
@@ -70,6 +71,7 @@ export class JsonEncoder {
   readonly #entry: Entry;
   readonly #schema: Schema;
   readonly #meter: Meter;
+  readonly #omitsUnparsed: boolean;
   readonly #times: RecordTimes | undefined;
   readonly #messageInput: "journal" | "syslog";
   readonly #metadataNames: MetadataNames;
@@ -84,6 +86,7 @@ export class JsonEncoder {
     this.#entry = entry;
     this.#schema = SCHEMAS[entry.schema ?? "logagent"];
     this.#meter = meter;
+    this.#omitsUnparsed = omitsUnparsed(entry);
     this.#metadataNames = new MetadataNames(entry.schema ?? "logagent");
     this.#times = entry.lineTime === false ? undefined : new RecordTimes(entry);
     this.#messageInput = isOfKind(entry, "syslog") ? "syslog" : "journal";
@@ -161,7 +164,7 @@ export class JsonEncoder {
 
   #hasLine(fields: LogRecord["fields"]): boolean {
     const { parse, keepFields } = this.#entry;
-    if (fields === undefined) return parse?.omitUnparsed !== true;
+    if (fields === undefined) return !this.#omitsUnparsed;
     // A schema that serializes the line by itself has no member for it, which `keepFields` could remove.
     const mayKeepRest = keepFields === undefined || this.#schema.serialize === undefined;
     return parse?.keepLine === true || (fields.isPartial && mayKeepRest);

@@ -10,6 +10,7 @@ import { Fields, type Parser } from "../parse/fields.ts";
 import { compileSplitter } from "../parse/parser.ts";
 import { droppedFields } from "../redact/dropped-values.ts";
 import { Redactor } from "../redact/redactor.ts";
+import { omitsUnparsed } from "../redact/unparsed-text.ts";
 import { compileCondition, isFragment, type Predicate } from "./conditions.ts";
 import { isMetadataName } from "./container-metadata.ts";
 import { JsonEncoder } from "./json-encoder.ts";
@@ -96,7 +97,7 @@ export class RecordPipeline {
     const isDropped = droppedFields(entry);
     const options = { meter: budget, hashKey, splitter: this.#parser, isDropped };
     this.redactor = redact.length > 0 || isDropped !== undefined ? new Redactor(entry, options) : undefined;
-    this.#omitsUnparsed = parse?.omitUnparsed ?? false;
+    this.#omitsUnparsed = omitsUnparsed(entry);
 
     this.isJson = this.#encoder !== undefined;
     this.hasRoutes = routes.length > 0;

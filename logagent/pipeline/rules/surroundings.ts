@@ -147,7 +147,8 @@ function surroundingsIn(
   const after = source.bytes.subarray(end, newline === -1 ? limit : newline);
   if (newline !== -1 || after.length === SECRET_BYTES_MAX) return { before, after, rest: "none" };
   const rest = source.rest(isGroup);
-  const endsLine = after.length > 0 && lastLine(after, coding).length === 0;
+  const endsLine =
+    after.length > 0 && after.length % coding.unitBytes === 0 && lastLine(after, coding).length === 0;
   return { before, after, rest: rest === "unknown" && endsLine && source.hasAllLines ? "unlikely" : rest };
 }
 

@@ -12,6 +12,7 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
   "card-number": [
     "paid ⟦4111111111111111⟧, ⟦5555 5555 5555 4444⟧ and ⟦3782-822463-10005⟧.",
     "2026 ⟦4111 1111 1111 1111⟧ 123 card_⟦6011111111111117⟧ n%3D⟦2223003122003222⟧",
+    "%B⟦4111111111111111⟧^DOE",
     "4111 ⟦4111 1111 1111 1111⟧ 1111",
     "4111111111111112 1764583445123456 0.4111111111111111 ab4111111111111111 41111111111111110000",
     "blk_-4111111111111111 41111111-1111-1111-8111-111111111111",
@@ -29,6 +30,7 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
   "bearer-token": [
     "Authorization: Bearer ⟦abcdefgh⟧ and bearer ⟦aB3.x-y_z/w==⟧",
     'x {"authorization":["Basic ⟦YW5uOng=⟧"]}',
+    "Bearer ⟦00Dxx!AQ4:x⟧, Bearer ⟦abcdefghijklmnop⟧",
     'Bearer authentication failed: Bearer realm="x"',
   ],
   jwt: [
@@ -45,11 +47,14 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
     String.raw`{"k":"⟦${pem("BEGIN", "RSA PRIVATE KEY")}\nProc-Type: 4\n${BODY}\n${pem("END", "RSA PRIVATE KEY")}⟧\n","n":1}`,
     `key ⟦${pem("BEGIN")} ${BODY}⟧`,
     `⟦${BODY}⟧`,
-    `${pem("BEGIN", "PUBLIC KEY")} ${BODY}`,
+    `${pem("BEGIN", "PUBLIC KEY")} ${BODY} ${pem("END", "PUBLIC KEY")}`,
+    `INFO ⟦${BODY}⟧`,
+    "GET /api/v1/Users/12345/Orders/67890/Items/abcdef/Details/Shipping01",
     "a1".repeat(32),
   ],
   "url-credentials": [
     "postgres://ann:⟦p@ss:w⟧@db:5432/x redis://:⟦pw⟧@cache https://⟦ghx_abcdefghij0123456789⟧@git.example.com/a",
+    "postgres://u:⟦ab/cd⟧@db/x u:⟦pw⟧@tcp(db:3306)/x pg://u:⟦p⟧@db/x?m=a@b http://[::1]:80/a@b",
     "jdbc:mysql://db/x?user=ann&password=⟦pw⟧&ssl=1",
     "http://host:8080/a@b http://host:8080?u=a@b ssh://git@host/x",
   ],

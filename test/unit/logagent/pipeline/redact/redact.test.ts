@@ -61,6 +61,22 @@ suite("a rule sees a value as a consumer decodes it", () => {
     });
   });
 
+  test("with both anchors, also in a line that does not parse", () => {
+    assert.equal(
+      masked({ pattern: raw`^\d{4}$` }, 'x {"pin":"1234","m":"at 5678"'),
+      'x {"pin":"***","m":"at 5678"',
+    );
+  });
+
+  test("unless the pattern means a place in the line", () => {
+    const rules = { redact: [{ pattern: raw`^\S+` }, { pattern: "^pin.*" }] };
+    assert.deepEqual(parsed({ grok: "%{NOTSPACE:a} %{WORD:b} %{WORD:c}" }, "10.0.0.1 GET pin1", rules), {
+      a: "***",
+      b: "GET",
+      c: "***",
+    });
+  });
+
   test("after its type has respelled a number", () => {
     assert.deepEqual(parsed({ grok: "%{INT:n:int}" }, `0${CARD}`, { redact }), { n: null });
   });
@@ -81,6 +97,7 @@ suite("a mask does not change how a line is parsed", () => {
   test("a match that runs past its value removes the members that it covers", () => {
     const rule = { pattern: raw`password=\S+` };
     assert.equal(masked(rule, '{"m":"password=x","n":1, "o":2}'), '{"m":"***", "o":2}');
+    assert.equal(masked(rule, '{"m":"a","url?password=x": 1}'), '{"m":"a","url?***": 1}');
     assert.equal(masked(rule, '{"m":{"a":"password=x"},"n":[1]}'), '{"m":{"a":"***"}}');
   });
 
@@ -125,6 +142,11 @@ suite("a mask does not change how a line is parsed", () => {
 
   test("an earlier mask does not hide a secret from a later rule", () => {
     assert.equal(masked([{ pattern: "key" }, { pattern: raw`key=\w+` }], "a key=hunter2 b"), "a *** b");
+    const chain = [{ pattern: raw`\w+@example\.com`, replacement: "<email>" }, { pattern: raw`<email>:\S+` }];
+    assert.equal(
+      masked([{ pattern: "example", replacement: "-" }, ...chain], "to ann@example.com:hunter2"),
+      "to ***",
+    );
   });
 });
 
@@ -190,6 +212,21 @@ suite("a rule by field name", () => {
     ["{User:ann Password:x Age:3}", "{User:ann Password:*** Age:3}"],
     ["{authorization=Bearer abc def", "{authorization=*** def"],
     ["<user><password>a b</password></user>", "<user><password>***</password></user>"],
+    ['m="bad id_token: expired" user=bob', 'm="bad id_token: ***" user=bob'],
+    ['INFO {"m":"bad password: x","user":"bob"}', 'INFO {"m":"bad password: ***","user":"bob"}'],
+    [
+      `"GET /?id_token=[ HTTP/1.1" "/?password=' b" "/<password> c" 200`,
+      `"GET /?id_token=*** HTTP/1.1" "/?password=*** b" "/<password> c" 200`,
+    ],
+    [
+      "run --password x -v password := b'a b' Db=x;Password=a b;N=1",
+      "run --password *** -v password := b'***' Db=x;Password=***;N=1",
+    ],
+    ["p: 'Authorization: token (.*)'", "p: 'Authorization: ***'"],
+    [
+      "\x1b[36mpassword\x1b[0m=x \x1b[1mok x#012password=y",
+      "\x1b[36mpassword\x1b[0m=*** \x1b[1mok x#012password=***",
+    ],
     ["id_token= access_token=x password= dGVzdA== n=1", "id_token= access_token=*** password= *** n=1"],
     ["password='it''s x' authorization=Digest a=1, b=2", "password='***' authorization=***"],
     [
@@ -199,6 +236,22 @@ suite("a rule by field name", () => {
     ["user[password]=x my_password=y", "user[password]=*** my_password=y"],
   ] as const)
     test(line, () => assert.equal(masked(rule, line), expected));
+
+  test("omits the text of a line that fails to parse, if only the parser knows the field", () => {
+    const parse = { columns: ["user", "password", "n"], types: { n: "integer" } };
+    assert.deepEqual(parsed(parse, "bob,x,y", { redact: [rule] }), {
+      parseError: 'the field "n" is not an integer',
+    });
+    assert.equal(parsed({ ...parse, omitUnparsed: false }, "bob,x,y", { redact: [rule] }).line, "bob,x,y");
+    assert.equal(parsed({ columns: ["a"] }, "b,password=x", { redact: [rule] }).line, "b,password=***");
+  });
+
+  test("keeps no characters of an object", () => {
+    assert.equal(
+      masked({ ...rule, keepLast: 4 }, '{"password":{"id":"abcdefgh"},"b":2}'),
+      '{"password":"***","b":2}',
+    );
+  });
 
   test("with dots masks a nested field", () => {
     const dotted = { fields: ["user.email", "headers.*"] };
