@@ -7,10 +7,18 @@ import {
 } from "../../../base/patterns/linear-pattern.ts";
 import { GENERATED, PatternSet } from "../../../base/patterns/pattern-set.ts";
 import { utf8Length } from "../../../base/text/utf8.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import type { Redaction } from "../../../conf/collect/redaction.ts";
 import { keyedHash } from "../encode/keyed-hash.ts";
 import type { Span } from "../parse/span.ts";
-import { fieldNamePattern, labelPattern, lastParts, namesPattern, valueAfter } from "./field-names.ts";
+import {
+  fieldNamePattern,
+  labelPattern,
+  lastParts,
+  namesPattern,
+  valueAfter,
+  withoutTarget,
+} from "./field-names.ts";
 import type { Mask } from "./masks.ts";
 import { KEY_LINE_HINT, NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./presets.ts";
 
@@ -57,8 +65,8 @@ export interface Detector {
   /** A search for a user's pattern may read far past its match. The agent's own patterns never do. */
   readonly isUserPattern: boolean;
   /**
-   * - `position`: it is anchored at one end and matches ordinary text, as `^\S+` does. It means a place in the line, so it
-   *   is not tried on each value.
+   * - `position`: it is anchored at one end and matches ordinary text, as `^\S+` does. If it matches the line, it
+   *   means a place in the line, and is not tried on each value.
    * - `whole`: it is anchored at both ends, so it is also tried on the quoted strings of a text that doesn't parse.
    */
   readonly anchoring?: "position" | "whole" | undefined;
@@ -70,11 +78,12 @@ export interface Detector {
 
 /** Without a `hashKey`, a rule with `hash` uses its replacement. Throws PatternError. */
 export function compileDetectors(
-  rules: readonly Redaction[],
+  { redact, parse }: Pick<Entry, "redact" | "parse">,
   hashKey: Uint8Array | undefined,
 ): readonly Detector[] {
-  return rules.flatMap((redaction, index): readonly Detector[] => {
-    const { pattern, group, preset, fields, keepFirst, keepLast, hash = false } = redaction;
+  return redact.flatMap((redaction, index): readonly Detector[] => {
+    const { pattern, group, preset, keepFirst, keepLast, hash = false } = redaction;
+    const fields = redaction.fields && withoutTarget(redaction.fields, parse?.target);
     const fieldNames = fields && compilePattern(fieldNamePattern(fields), GENERATED);
     const rule = {
       index,
@@ -92,7 +101,7 @@ export function compileDetectors(
         rule,
         kind: isLiteral ? "literal" : "pattern",
         pattern: compiled,
-        hint: hintOf(pattern, { keepsAssertions: anchoring === "position" }),
+        hint: withoutAssertions(pattern),
         anchoring,
         isUserPattern: true,
         locate: groupLocator(compiled, group),
@@ -218,15 +227,15 @@ function anchoringOf(source: string, pattern: LinearPattern): Detector["anchorin
   const tokens = new Set(source.match(PATTERN_TOKEN));
   const [hasStart, hasEnd] = [tokens.has("^") || tokens.has("\\A"), tokens.has("$") || tokens.has("\\z")];
   if (hasStart && hasEnd) return "whole";
-  return (hasStart || hasEnd) && ORDINARY_TEXTS.some((text) => pattern.test(rangeOf(text)))
-    ? "position"
-    : undefined;
+  // `(?:^|\s)` stands for a word boundary.
+  const isAnchored = /^(?:\(\?\w+\))?(?:\^|\\A)/.test(source) || (hasEnd && /(?:\$|\\z)$/.test(source));
+  return isAnchored && ORDINARY_TEXTS.some((text) => pattern.test(rangeOf(text))) ? "position" : undefined;
 }
 
-/** Removes assertions, and the names of groups, which must be unique when patterns are combined. */
-function hintOf(pattern: string, { keepsAssertions }: { readonly keepsAssertions: boolean }): string {
+/** Also removes the names of groups, which must be unique when patterns are combined. */
+function withoutAssertions(pattern: string): string {
   return pattern.replace(PATTERN_TOKEN, (token) => {
-    if (!keepsAssertions && /^(?:[$^]|\\[AzbB])$/.test(token)) return "(?:)";
+    if (/^(?:[$^]|\\[AzbB])$/.test(token)) return "(?:)";
     if (token.startsWith("\\Q") && !token.slice(2).endsWith("\\E")) return `${token}\\E`;
     return token.startsWith("(") ? "(" : token;
   });

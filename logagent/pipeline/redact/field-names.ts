@@ -4,16 +4,18 @@ import { bracketsEnd } from "../parse/json-scanner.ts";
 import type { Span } from "../parse/span.ts";
 
 const QUOTE = 0x22;
+const APOSTROPHE = 0x27;
 const BACKSLASH = 0x5c;
 const WHITESPACE = " \t\r\n";
-const AFTER_STRING = `${WHITESPACE},;}])`;
+const BEFORE_STRING = `${WHITESPACE},:={[(`;
+const AFTER_STRING = `${WHITESPACE},;&}])`;
 /** The schemes of an Authorization header, which a space separates from the credentials. */
 const SCHEME = /^(?:bearer|basic|token|negotiate|ntlm) /i;
 /** This much of a value decides how it ends. */
 const HEAD_BYTES = 64;
-/** Limits on the search for the end of a value that may have none. */
+/** Limits on the search for a tag, bracket or quote that may not exist. */
 const ELEMENT_BYTES_MAX = 16 * 1024;
-const BRACKETS_BYTES_MAX = 1024;
+const NEARBY_BYTES = 1024;
 
 /** A pattern that matches any of the names. */
 export function namesPattern(names: readonly string[]): string {
@@ -31,16 +33,32 @@ export function fieldNamePattern(names: readonly string[]): string {
   return String.raw`(?:^|\W)${namesPattern(names)}(?:$|\.)`;
 }
 
-/** Text without a known structure has no parents, so there `user.email` stands for any `email`. */
+/** The names of the rule, and those that the parser has for fields which the record nests in `target`. */
+export function withoutTarget(names: readonly string[], target: string | undefined): readonly string[] {
+  const prefix = `${target}.`;
+  return [
+    ...names,
+    ...names.flatMap((name) =>
+      target !== undefined && name.startsWith(prefix) ? name.slice(prefix.length) : [],
+    ),
+  ];
+}
+
+/** The parents of a key or tag in broken text are unknown, so there `user.email` stands for any `email`. */
 export function lastParts(names: readonly string[]): readonly string[] {
   return names.map((name) => name.split(".").findLast((part) => /[^*]/.test(part)) ?? name);
 }
 
 /** Matches the text before a value: an XML tag, a command's option, a JSON key, or a name and a separator. */
 export function labelPattern(names: readonly string[]): string {
-  const name = namesPattern(lastParts(names));
-  const separator = String.raw`["'][ \t]*:\s*|["']?\]?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`;
-  return String.raw`<(?:[\w.-]+:)?${name}(?:\s[^<>]*)?>|(?:^|\W)${name}(?:${separator})|--${name} +`;
+  const name = namesPattern(names);
+  const nested = namesPattern([...names, ...lastParts(names)]);
+  return [
+    String.raw`<(?:[\w.-]+:)?${nested}(?:\s[^<>]*)?>`,
+    `--${name} +`,
+    String.raw`(?:^|\W)${nested}["'][ \t]*:\s*`,
+    String.raw`(?:^|\W)${name}["']?\]?[ \t]{0,32}(?:=>|:=|[:=])[ \t]*`,
+  ].join("|");
 }
 
 /** The value after the label at [labelStart, start). One that is not closed extends to the end of the text. */
@@ -49,7 +67,8 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   const label = bytes.toString("latin1", labelStart, start);
   const head = bytes.toString("latin1", start, Math.min(end, start + HEAD_BYTES));
   const orEnd = (index: number) => (index === -1 ? end : index);
-  const upTo = (stops: string, from = start) => [start, unquotedEnd(span, from, stops)] as const;
+  const upTo = (stops: string, from = start) =>
+    [start, unquotedEnd(span, from, stops, isInString(span, labelStart))] as const;
 
   const [, tag] = /^<([^\s>]+)(?:\s[^<>]*)?>$/.exec(label) ?? [];
   if (tag !== undefined) {
@@ -57,11 +76,10 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
     const close = bytes
       .subarray(0, Math.min(end, start + ELEMENT_BYTES_MAX))
       .indexOf(`</${tag}`, start, "latin1");
-    // Without a closing tag it may be a placeholder, as in `usage: login <password>`.
-    return close === -1 ? upTo(WHITESPACE) : [start, close];
+    return close === -1 ? upTo(head.trimStart().startsWith("<") ? "" : "<") : [start, close];
   }
   // A URL's query
-  if (/^[?&]/.test(label) && label.endsWith("=") && !head.startsWith('"')) return upTo(`${WHITESPACE}&`);
+  if (/^[?&]/.test(label) && label.endsWith("=") && !/^"|^'[^"&]*'/.test(head)) return upTo(`${WHITESPACE}&`);
   // In logfmt, `password= user=ann` has no password. Base64 may end in `=`.
   if (/\S=\s+$/.test(label) && /^[\w.-]+=[^=\s]/.test(head)) return [start, start];
   // Python may write `b'…'`.
@@ -72,7 +90,10 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
     // SQL and YAML write a quote twice.
     while (close !== -1 && close + 1 < end && bytes[close + 1] === quote)
       close = closingQuote(bytes, close + 2, end, quote);
-    return [from, close === -1 && quote !== QUOTE ? unquotedEnd(span, from, "") : orEnd(close)];
+    if (close === -1) return [from, quote === QUOTE ? end : upTo("", from)[1]];
+    // A word that goes on after its quotes is not quoted.
+    if (endsString(span, close) || (quote === QUOTE && opening.length === 1)) return [from, close];
+    return upTo(WHITESPACE, close + 1);
   }
   const hasBracket = /^[[{]/.test(head);
   // JSON
@@ -81,24 +102,41 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   // A block scalar of YAML
   if (/^[|>][+-]?\r?\n/.test(head)) return [start, end];
   // An HTTP header or YAML, which may be quoted as a whole
-  if (/:\s+$/.test(label) || /^digest /i.test(head)) return upTo(label.startsWith("'") ? "\n'" : "\n");
+  if (/:\s+$/.test(label) || /^digest /i.test(head)) {
+    const [, lineEnd] = upTo("\n");
+    return [
+      start,
+      lineEnd > start && label.startsWith("'") && bytes[lineEnd - 1] === APOSTROPHE ? lineEnd - 1 : lineEnd,
+    ];
+  }
   // A connection string
-  if (label.startsWith(";")) return upTo("\n;");
+  if (label.startsWith(";") && /^[^=;\n]*(?:;|$)/.test(head)) return upTo("\n;");
   // An unquoted value may start with a bracket by chance, so it goes on after the closing one.
-  const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + BRACKETS_BYTES_MAX)) : -1;
+  const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + NEARBY_BYTES)) : -1;
   return upTo(WHITESPACE, Math.max(from, start + (SCHEME.exec(head)?.[0].length ?? 0)));
 }
 
-/** The index of the first of the `stops`, or of a quote that closes a string around the label. */
-function unquotedEnd({ bytes, end }: Span, from: number, stops: string): number {
+/** The index of the first of the `stops`, or if the label is in a string, of the quote that closes it. */
+function unquotedEnd(span: Span, from: number, stops: string, isQuoted: boolean): number {
+  const { bytes, end } = span;
   let isInQuotes = false;
   for (let at = from; at < end; at++) {
-    const character = String.fromCharCode(bytes[at]!);
-    if (stops.includes(character)) return at;
-    if (character !== '"' || bytes[at - 1] === BACKSLASH) continue;
-    if (!isInQuotes && (at + 1 === end || AFTER_STRING.includes(String.fromCharCode(bytes[at + 1]!))))
-      return at;
+    if (stops.includes(String.fromCharCode(bytes[at]!))) return at;
+    if (!isQuoted || bytes[at] !== QUOTE || bytes[at - 1] === BACKSLASH) continue;
+    if (!isInQuotes && endsString(span, at)) return at;
     isInQuotes = !isInQuotes;
   }
   return end;
+}
+
+/** Whether the nearest quote up to this index looks like an opening one. */
+function isInString({ bytes, start }: Span, index: number): boolean {
+  for (let at = index; at >= Math.max(start, index - NEARBY_BYTES); at--)
+    if (bytes[at] === QUOTE && bytes[at - 1] !== BACKSLASH)
+      return at === start || BEFORE_STRING.includes(String.fromCharCode(bytes[at - 1]!));
+  return false;
+}
+
+function endsString({ bytes, end }: Span, quote: number): boolean {
+  return quote + 1 === end || AFTER_STRING.includes(String.fromCharCode(bytes[quote + 1]!));
 }

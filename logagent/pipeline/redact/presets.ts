@@ -133,9 +133,9 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     {
       hint: String.raw`://\S*@`,
       // A password may have an @ or a slash, and so may the path after it.
-      pattern: String.raw`://[^\s/:"]*:(?P<secret>[^\s/"]+|[^\s@"]+)@`,
+      pattern: String.raw`://[^\s/:"[]*:(?P<secret>[^\s/"]+|[^\s@":/][^\s@":]*)@`,
       // A port, and a path or query with an @ in it.
-      isSecret: ({ text }) => !/^\d{1,5}[/?#;]|^[\da-f:]*\]/i.test(text),
+      isSecret: ({ text }) => !/^\d{1,5}[/?#;]/.test(text),
     },
     // Go's driver for MySQL
     { hint: String.raw`@(?:tcp|unix)\(`, pattern: String.raw`\w:(?P<secret>[^\s:"]+)@(?:tcp|unix)\(` },

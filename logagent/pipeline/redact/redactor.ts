@@ -66,8 +66,8 @@ export class Redactor {
 
   /** Throws PatternError. */
   constructor(entry: Entry, options: RedactorOptions) {
-    const { parse, redact } = entry;
-    const detectors = compileDetectors(redact, options.hashKey);
+    const { parse } = entry;
+    const detectors = compileDetectors(entry, options.hashKey);
     this.#entry = entry;
     this.#options = options;
     const { meter } = options;

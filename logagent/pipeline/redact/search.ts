@@ -16,18 +16,13 @@ const MATCHES_AROUND_CUT_MAX = 16 * MATCHES_MAX;
 const UNFINISHED_ESCAPE =
   /(?:\xef\xbf\xbd)?(?:\\(?:[uxU][\da-fA-F]{0,7})?)*(?:\xef\xbf\xbd|[\xc2-\xf4]|[\xe0-\xf4][\x80-\xbf]|[\xf0-\xf4][\x80-\xbf]{2})?$/;
 const ESCAPE_BYTES_MAX = 24;
-/** Only the end of a dotted name is matched, so that a long key costs nothing for each field below it. */
+/** Only the end of a parent's name is matched, so that a long key costs nothing for each field below it. */
 const PATH_CHARACTERS_MAX = 256;
 
-interface Detectors {
-  readonly all: readonly Detector[];
-  /** Those whose matches can extend over several tokens of a JSON text. */
-  readonly acrossTokens: readonly Detector[];
-}
-
 export interface CompiledRules {
-  readonly ofRecords: Detectors;
-  readonly ofValues: Detectors;
+  readonly detectors: readonly Detector[];
+  /** The detectors whose matches can extend over several tokens of a JSON text. */
+  readonly acrossTokens: readonly Detector[];
   /** The detectors that are anchored at both ends. */
   readonly ofStrings: readonly Detector[];
   /** See `compileHints`. */
@@ -40,13 +35,9 @@ export interface CompiledRules {
 
 /** Throws PatternError. */
 export function compileRules(detectors: readonly Detector[], forms: Forms, meter: Meter): CompiledRules {
-  const grouped = (all: readonly Detector[]): Detectors => ({
-    all,
-    acrossTokens: all.filter(({ kind }) => kind === "literal" || kind === "pattern"),
-  });
   return {
-    ofRecords: grouped(detectors),
-    ofValues: grouped(detectors.filter(({ anchoring }) => anchoring !== "position")),
+    detectors,
+    acrossTokens: detectors.filter(({ kind }) => kind === "literal" || kind === "pattern"),
     ofStrings: detectors.filter(({ anchoring }) => anchoring === "whole"),
     hints: compileHints(detectors),
     fieldRules: detectors.filter(({ kind }) => kind === "label").map(({ rule }) => rule),
@@ -67,6 +58,8 @@ export class Search {
   readonly #chained: Mask[] = [];
   /** By rule: its matches in the result of earlier rules, if it has none in the original. */
   readonly #chainedCounts: number[] = [];
+  /** The detectors for a place in the line that have matched there. */
+  #placed: readonly Detector[] = [];
   /** Text that may be a part of a secret. */
   readonly #suspects: Mask[] = [];
 
@@ -94,7 +87,7 @@ export class Search {
       const number = fields.kinds[index] === NUMBER ? fields.textOf(index) : undefined;
       if (number === undefined || number === value.toString()) continue;
       const respelled = new Span(Buffer.from(number));
-      for (const detector of this.#rules.ofValues.all)
+      for (const detector of this.#forValues(this.#rules.detectors))
         if (detect(detector, respelled, this.#rules.meter).length > 0) this.#addWhole(detector.rule, value);
     }
   }
@@ -102,13 +95,13 @@ export class Search {
   /** Searches a record together with the text around it, for the secrets that are only partly in it. */
   around(span: Span): void {
     for (const form of this.#formsWithHint(span)) {
-      this.#inForm(form, this.#rules.ofRecords.all, MATCHES_AROUND_CUT_MAX);
+      this.#inForm(form, this.#rules.detectors, MATCHES_AROUND_CUT_MAX);
       this.#inQuotedStrings(form);
     }
   }
 
   /** Masks the end of a text whose rest is unknown, from where a secret could start. Returns that offset. */
-  atOpenEnd(span: Span, detectors = this.#rules.ofRecords.all): number {
+  atOpenEnd(span: Span, detectors = this.#rules.detectors): number {
     const { forms, meter } = this.#rules;
     const end = span.offsetAt(span.end);
     let first = end;
@@ -154,19 +147,27 @@ export class Search {
 
   /** Returns the tree of a JSON text, whose tokens remain to be searched. The forms are freed before that. */
   #inTextOrAcrossTokens(span: Span, level: number): JsonTree | "searched" | "no hint" {
-    const { forms, hints, ofRecords, ofValues, meter } = this.#rules;
-    const { all: detectors, acrossTokens } = level === 0 ? ofRecords : ofValues;
+    const { forms, hints, detectors, acrossTokens, meter } = this.#rules;
     const all = forms.of(span, LEVELS_MAX - level);
     const hinted = all.filter((form) => hints.test(form, meter));
     if (hinted.length === 0) return "no hint";
     const tree = jsonTree(span);
     // Unescaping all of a JSON text garbles its structure, and a secret after `\n` would seem to start with `n`. Its
     // strings are unescaped one by one instead.
+    const chosen = tree === undefined ? detectors : acrossTokens;
     for (const form of hinted)
-      if (tree === undefined) this.#inForm(form, detectors);
-      else if (all.indexOf(form) <= 1) this.#inForm(form, acrossTokens);
+      if (tree === undefined || all.indexOf(form) <= 1)
+        this.#inForm(form, level === 0 ? chosen : this.#forValues(chosen));
+    if (level === 0)
+      this.#placed = chosen.filter(
+        ({ anchoring, rule }) => anchoring === "position" && this.#hits[rule.index] !== undefined,
+      );
     if (tree === undefined) for (const form of hinted) this.#inQuotedStrings(form);
     return tree ?? "searched";
+  }
+
+  #forValues(detectors: readonly Detector[]): readonly Detector[] {
+    return this.#placed.length === 0 ? detectors : detectors.filter((one) => !this.#placed.includes(one));
   }
 
   /** A broken text may start inside a string, so every stretch between two quotes counts as one. */
@@ -187,13 +188,12 @@ export class Search {
     if (kind === "string") this.inText(valueSpan(json, node), path, level + 1);
     else if (kind !== "array" && kind !== "object")
       for (const form of this.#formsWithHint(valueSpan(json, node)))
-        this.#inForm(form, this.#rules.ofValues.all);
+        this.#inForm(form, this.#forValues(this.#rules.detectors));
     for (let i = 0; i < children.length; i++) {
       const child = children[i]!;
       const isNamed = kind === "object" && i % 2 === 1 && this.#rules.fieldRules.length > 0;
-      const name = isNamed
-        ? `${path}.${nodeText(json.bytes, children[i - 1]!)}`.slice(-PATH_CHARACTERS_MAX)
-        : path;
+      const key = isNamed ? this.#rules.forms.of(valueSpan(json, children[i - 1]!)).at(-1) : undefined;
+      const name = isNamed ? `${path.slice(-PATH_CHARACTERS_MAX)}.${key}` : path;
       this.#inNode(json, child, name, level);
       const isNull = child.kind === "literal" && nodeText(json.bytes, child) === "null";
       if (isNamed && !isNull) this.#ifNamed(name, valueSpan(json, child));

@@ -55,6 +55,7 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
   "url-credentials": [
     "postgres://ann:⟦p@ss:w⟧@db:5432/x redis://:⟦pw⟧@cache https://⟦ghx_abcdefghij0123456789⟧@git.example.com/a",
     "postgres://u:⟦ab/cd⟧@db/x u:⟦pw⟧@tcp(db:3306)/x pg://u:⟦p⟧@db/x?m=a@b http://[::1]:80/a@b",
+    "http://proxy:8080/?url=https://bob:⟦a]b⟧@example.com/ mongodb://h1:27017,h2:27017/db?u=a@b file://C:/x/@types/a.js",
     "jdbc:mysql://db/x?user=ann&password=⟦pw⟧&ssl=1",
     "http://host:8080/a@b http://host:8080?u=a@b ssh://git@host/x",
   ],

@@ -69,6 +69,11 @@ suite("a rule sees a value as a consumer decodes it", () => {
   });
 
   test("unless the pattern means a place in the line", () => {
+    assert.equal(masked({ pattern: raw`\d{3}$` }, '{"cvv":"123"}'), '{"cvv":"***"}');
+    assert.equal(
+      masked({ pattern: raw`(?:^|\s)\d{3,}` }, '{"a":"x 123","b":"456"}'),
+      '{"a":"x***","b":"***"}',
+    );
     const rules = { redact: [{ pattern: raw`^\S+` }, { pattern: "^pin.*" }] };
     assert.deepEqual(parsed({ grok: "%{NOTSPACE:a} %{WORD:b} %{WORD:c}" }, "10.0.0.1 GET pin1", rules), {
       a: "***",
@@ -216,7 +221,7 @@ suite("a rule by field name", () => {
     ['INFO {"m":"bad password: x","user":"bob"}', 'INFO {"m":"bad password: ***","user":"bob"}'],
     [
       `"GET /?id_token=[ HTTP/1.1" "/?password=' b" "/<password> c" 200`,
-      `"GET /?id_token=*** HTTP/1.1" "/?password=*** b" "/<password> c" 200`,
+      `"GET /?id_token=*** HTTP/1.1" "/?password=*** b" "/<password>***" 200`,
     ],
     [
       "run --password x -v password := b'a b' Db=x;Password=a b;N=1",
@@ -227,6 +232,13 @@ suite("a rule by field name", () => {
       "\x1b[36mpassword\x1b[0m=x \x1b[1mok x#012password=y",
       "\x1b[36mpassword\x1b[0m=*** \x1b[1mok x#012password=***",
     ],
+    ["<Password> a b </password>", "<Password>***</password>"],
+    [
+      `x&password='a b' password=ab",c password=b"x"c a;password=x n=1 m=2`,
+      `x&password='***' password=*** password=*** a;password=*** n=1 m=2`,
+    ],
+    [`'Password: it's 5" long`, "'Password: ***"],
+    [raw`{"\u001b[1mpassword\u001b[0m":"x"}`, raw`{"\u001b[1mpassword\u001b[0m":"***"}`],
     ["id_token= access_token=x password= dGVzdA== n=1", "id_token= access_token=*** password= *** n=1"],
     ["password='it''s x' authorization=Digest a=1, b=2", "password='***' authorization=***"],
     [
@@ -259,6 +271,10 @@ suite("a rule by field name", () => {
       masked(dotted, '{"user":{"email":"x","id":1},"email":"y","headers":{"a":"z"}}'),
       '{"user":{"email":"***","id":1},"email":"y","headers":{"a":"***"}}',
     );
+    assert.equal(masked(dotted, "email=x user.email=y headers.a=z"), "email=x user.email=*** headers.a=***");
+    assert.deepEqual(parsed({ ...JSON_LINES, target: "user" }, '{"email":"x"}', { redact: [dotted] }), {
+      user: { email: "***" },
+    });
     assert.equal(masked(dotted, '{"user":{"email":"x"'), '{"user":{"email":"***"');
   });
 
