@@ -60,7 +60,8 @@ export class FileWatches {
   setPriority(request: FileWatch, priority: number): void {
     if (request.priority === priority) return;
     request.priority = priority;
-    if (!this.#granted.has(request)) this.#admit(request);
+    if (this.#granted.has(request)) this.#isRankingStale ||= priority < this.#cutoff;
+    else this.#admit(request);
   }
 
   delete(request: FileWatch): void {
@@ -78,6 +79,11 @@ export class FileWatches {
     return this.#waiting.has(folder);
   }
 
+  /** Call it if the system has no watch left for a directory. */
+  makeRoom(): void {
+    if (this.#shortage === undefined) this.#beginShortage();
+  }
+
   /** Restarts the watches that have ended, and moves watches to the files with the highest priority. */
   watchAgain(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -86,8 +92,18 @@ export class FileWatches {
       this.#isRankingStale = true;
     }
     for (const [request, fromMs] of this.#ended) if (nowMs >= fromMs) this.#start(request);
-    if (this.#waiting.size === 0) this.#cutoff = Number.NEGATIVE_INFINITY;
+    if (this.#waiting.size === 0 && this.#granted.size <= this.#limit)
+      this.#cutoff = Number.NEGATIVE_INFINITY;
     else if (this.#isRankingStale && nowMs - this.#rankedAtMs >= RANK_MS) this.#rank(nowMs);
+  }
+
+  /** The next ranking frees watches for directories, and for other programs. */
+  #beginShortage(): void {
+    this.#shortage = {
+      limit: this.#granted.size >> 1,
+      untilMs: this.#options.clock.monotonicMs() + SHORTAGE_MS,
+    };
+    this.#isRankingStale = true;
   }
 
   get #limit(): number {
@@ -145,10 +161,8 @@ export class FileWatches {
     });
     if (started === "failed") this.#ended.set(request, clock.monotonicMs() + RETRY_MS);
     else if (started === "exhausted") {
-      // The next ranking frees watches for directories, and for other programs.
       this.#wait(request);
-      this.#shortage = { limit: this.#granted.size >> 1, untilMs: clock.monotonicMs() + SHORTAGE_MS };
-      this.#isRankingStale = true;
+      this.#beginShortage();
     } else request.watcher = started;
   }
 }

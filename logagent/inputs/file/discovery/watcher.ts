@@ -155,6 +155,7 @@ export class DirectoryWatcher {
       if (!this.#isCheckingNames) void this.#checkNames();
     };
     const started = this.#watchOnce(path, ended, (event) => this.#standsIn(path, folder, event));
+    if (started === "exhausted") this.files.makeRoom();
     if (typeof started === "string") return;
     folder.watcher = started;
     this.#checkForNewNames(path, folder);

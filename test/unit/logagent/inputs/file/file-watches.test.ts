@@ -56,6 +56,23 @@ suite("FileWatches", () => {
     assert.equal(watches.hasWaitingIn("/logs"), false);
   });
 
+  test("makes room for a directory's watch once, however often that is retried", () => {
+    const { watches, watchedAfter } = requested({ files: 4, filesMax: 8, systemMax: 4 });
+    for (let retry = 0; retry < 3; retry++) {
+      watches.makeRoom();
+      assert.deepEqual(watchedAfter(5_000), [3, 4]);
+    }
+  });
+
+  test("ranks again when watched files lose their priority", () => {
+    const { watches, add, requests, watchedAfter } = requested({ files: 20, filesMax: 8 });
+    watchedAfter(0);
+    for (const request of requests) watches.setPriority(request, 1);
+    const request = add(2);
+    watchedAfter(5_000);
+    assert.equal(watches.isGranted(request), true);
+  });
+
   test("gives back half of its watches when the system has none left, and tries again later", () => {
     const { state, watchedAfter } = requested({ files: 6, filesMax: 8, systemMax: 4 });
     assert.deepEqual(watchedAfter(0), [5, 6]);
