@@ -46,6 +46,8 @@ export interface Rule {
   readonly replace: (span: Span, start: number, end: number) => Buffer;
   /** The same, without `keepFirst` and `keepLast`. */
   readonly replaceAll: Rule["replace"];
+  /** For a preset with several patterns: one pass that rules out all of them. */
+  readonly hints: PatternSet | undefined;
   /** Matches the names of the fields whose values are secret. */
   readonly fieldNames: LinearPattern | undefined;
 }
@@ -85,13 +87,15 @@ export function compileDetectors(
     const { pattern, group, preset, keepFirst, keepLast, hash = false } = redaction;
     const fields = redaction.fields && withoutTarget(redaction.fields, parse?.target);
     const fieldNames = fields && compilePattern(fieldNamePattern(fields), GENERATED);
+    const patterns = preset === undefined ? [] : PRESETS[preset];
     const rule = {
+      hints: patterns.length > 2 ? new PatternSet([...new Set(patterns.map(({ hint }) => hint))]) : undefined,
       index,
       replace: replacer(redaction, hashKey),
       replaceAll: replacer({ replacement: redaction.replacement, hash }, hashKey),
       fieldNames,
     };
-    if (preset !== undefined) return PRESETS[preset].map((one) => presetDetector(rule, one));
+    if (preset !== undefined) return patterns.map((one) => presetDetector(rule, one));
     if (pattern === undefined) return [labelDetector(rule, fields ?? [])];
     const compiled = compilePattern(pattern);
     const anchoring = anchoringOf(pattern, compiled);

@@ -218,8 +218,12 @@ export class Search {
     let inOrder: readonly Mask[] = [];
     let isChained = false;
     const ofPairs: Mask[] = [];
+    let hinted: { readonly rule: Rule; readonly mayMatch: boolean } | undefined;
     for (const detector of detectors) {
       const { rule, kind } = detector;
+      if (rule !== hinted?.rule)
+        hinted = { rule, mayMatch: rule.hints?.test(span, this.#rules.meter) ?? true };
+      if (!hinted.mayMatch) continue;
       const edits = detect(detector, span, this.#rules.meter, matchesMax);
       for (const edit of edits) this.#add(rule, span, edit);
       if (kind !== "literal") continue;
@@ -230,11 +234,13 @@ export class Search {
       };
       // A third rule must not keep this one from seeing another's replacement.
       if (earlier.length > 1) for (const one of earlier) ofPairs.push(...chained(span, one, findAgain));
-      isChained ||= inOrder.length > 0;
-      inOrder = inOrder.length > 0 ? chained(span, inOrder, findAgain) : edits;
+      const next = inOrder.length > 0 ? chained(span, inOrder, findAgain) : edits;
+      isChained ||= inOrder.length > 0 && next !== inOrder;
+      inOrder = next;
       if (edits.length > 0) earlier.push(edits);
     }
-    if (isChained) for (const edit of [...inOrder, ...ofPairs]) pushMask(this.#chained, span, edit);
+    if (isChained || ofPairs.length > 0)
+      for (const edit of [...inOrder, ...ofPairs]) pushMask(this.#chained, span, edit);
   }
 
   /** Characters that are kept of an object or a list would be syntax. */
