@@ -3,7 +3,7 @@ import { CodedError } from "../errors.ts";
 import { Dfa, type Meter } from "./dfa.ts";
 import { type ByteRange, NO_RUNE, runeAfter, widthAfter } from "./instructions.ts";
 import { compileExtensions, type Extensions, type MarkedPattern, markExtensions } from "./lookaround.ts";
-import { Nfa, type Peek } from "./nfa.ts";
+import { Nfa, type Peek, UNCACHED_STEP_COST } from "./nfa.ts";
 import { re2 } from "./re2.ts";
 import { describeSyntaxError, failureOf } from "./syntax-error.ts";
 import { UnfinishedMatches } from "./unfinished-match.ts";
@@ -13,8 +13,6 @@ export type { ByteRange, Meter };
 export const PATTERN_CHARACTERS_MAX = 1024;
 /** Limits the size of the compiled program, and so the cost per input byte. */
 export const PATTERN_STEPS_MAX = 500;
-/** Stepping the NFA allocates, so it costs this many steps for each instruction. */
-const UNCACHED_STEP_COST = 4;
 /** The size of the cache of compiled patterns and compile errors. Config entries often share patterns. */
 const CACHE_SIZE_MAX = 256;
 

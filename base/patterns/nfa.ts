@@ -32,6 +32,8 @@ const SPACE = 0x20;
 const LETTER = 0x61;
 /** The `thread` of a transition that starts a new match. */
 export const NEW_THREAD = -1;
+/** Stepping the NFA allocates, so it costs this many steps for each instruction. */
+export const UNCACHED_STEP_COST = 4;
 
 /** How a thread continues an earlier one. */
 export interface Transition {

@@ -1,11 +1,9 @@
 import { getOrCompute } from "../memoize.ts";
 import type { Meter } from "./dfa.ts";
 import { type ByteRange, NO_RUNE, runeAfter, widthAfter } from "./instructions.ts";
-import { NEW_THREAD, type Nfa, type NfaState, type NfaStep } from "./nfa.ts";
+import { NEW_THREAD, type Nfa, type NfaState, type NfaStep, UNCACHED_STEP_COST } from "./nfa.ts";
 
 const CACHED_STEPS_MAX = 2048;
-/** Stepping the NFA allocates, so it costs this many steps for each instruction. */
-const UNCACHED_STEP_COST = 4;
 
 /** A state of the NFA, with the steps from it that are known. */
 interface Node {

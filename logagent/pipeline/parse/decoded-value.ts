@@ -1,7 +1,7 @@
 // The values that `parse.decode` rearranges. Each knows its place in the line, so that it can be masked afterwards.
 import { type ByteWriter, Text } from "../encode/byte-writer.ts";
 import { type Fields, JSON_STRING, type Rewriter, STRING } from "./fields.ts";
-import { type JsonNode, jsonTree, numberEnd } from "./json-scanner.ts";
+import { isNumberText, type JsonNode, jsonTree } from "./json-scanner.ts";
 import { membersOf, valueSpan } from "./json-tree.ts";
 import { Span } from "./span.ts";
 
@@ -44,7 +44,7 @@ export class Leaf {
     const rewritten = this.#rewriter?.value(this.span);
     if (this.#json === undefined) writeString(out, rewritten === undefined ? this.span : new Span(rewritten));
     else if (rewritten === undefined) out.text(this.#json);
-    else if (numberEnd(rewritten, 0, rewritten.length) === rewritten.length) out.write(rewritten);
+    else if (isNumberText(rewritten)) out.write(rewritten);
     else if (this.#isTyped) out.text("null");
     else writeString(out, new Span(rewritten));
   }

@@ -90,6 +90,11 @@ export function bracketsEnd(bytes: Buffer, start: number, end: number): number {
   return FAILED;
 }
 
+/** Whether all of the text is a JSON number that fits a double. */
+export function isNumberText(text: Buffer): boolean {
+  return numberEnd(text, 0, text.length) === text.length;
+}
+
 function anyNumberEnd(bytes: Buffer, start: number, end: number): number {
   const first = start < end && bytes[start] === MINUS ? start + 1 : start;
   let at = first < end && bytes[first] === DIGIT_0 ? first + 1 : digitsEnd(bytes, first, end);

@@ -1,4 +1,6 @@
 // Compiles `redact` rules into detectors, which find secrets in one text.
+
+import { widthAfter } from "../../../base/patterns/instructions.ts";
 import {
   compilePattern,
   type LinearPattern,
@@ -6,7 +8,6 @@ import {
   rangeOf,
 } from "../../../base/patterns/linear-pattern.ts";
 import { GENERATED, PatternSet } from "../../../base/patterns/pattern-set.ts";
-import { utf8Length } from "../../../base/text/utf8.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import type { Redaction } from "../../../conf/collect/redaction.ts";
 import { keyedHash } from "../encode/keyed-hash.ts";
@@ -135,7 +136,7 @@ export function needsOpening({ pattern, isUserPattern }: Detector): boolean {
 /** The secrets in a text as edits by index, ascending. Empty matches are ignored. */
 export function detect(detector: Detector, span: Span, meter: Meter, matchesMax = MATCHES_MAX): Mask[] {
   const { rule, kind, pattern, locate, isUserPattern, mayOverlap } = detector;
-  const { bytes, end } = span;
+  const { end } = span;
   const edits: Mask[] = [];
   // Testing for a match is faster than locating it.
   if (!pattern.test(span, meter)) return edits;
@@ -154,7 +155,7 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
     // The label's last byte may be the boundary that the next label starts with.
     else if (start === stop && kind === "label") at = to - 1;
     else if (from < to) at = Math.max(to, stop);
-    else at = to + characterBytes(bytes, to, end);
+    else at = to + (widthAfter(span, to) || 1);
   }
   return edits;
 }
@@ -215,16 +216,11 @@ function replacer(
     const hidden = key === undefined ? replacement : `hmac:${keyedHash(key, secret).slice(0, HASH_DIGITS)}`;
     const starts: number[] = [];
     if (keepFirst + keepLast > 0)
-      for (let at = 0; at < secret.length; at += characterBytes(secret, at, secret.length)) starts.push(at);
+      for (let at = 0; at < secret.length; at += widthAfter(rangeOf(secret), at)) starts.push(at);
     if (starts.length < keepFirst + keepLast + HIDDEN_CHARACTERS_MIN) return Buffer.from(hidden);
     const [head, tail] = [starts[keepFirst], starts[starts.length - keepLast] ?? secret.length];
     return Buffer.concat([secret.subarray(0, head), Buffer.from(hidden), secret.subarray(tail)]);
   };
-}
-
-/** An invalid byte counts as one character. */
-function characterBytes(bytes: Buffer, at: number, end: number): number {
-  return at < end && bytes[at]! >= 0x80 ? Math.max(1, utf8Length(bytes, at, end)) : 1;
 }
 
 function anchoringOf(source: string, pattern: LinearPattern): Detector["anchoring"] {

@@ -1,5 +1,5 @@
 // Applies masks to a text. JSON stays valid, also where it is embedded in a string.
-import { type JsonNode, jsonTree, numberEnd } from "../parse/json-scanner.ts";
+import { isNumberText, type JsonNode, jsonTree } from "../parse/json-scanner.ts";
 import { membersOf, valueSpan } from "../parse/json-tree.ts";
 import type { Span } from "../parse/span.ts";
 import { LEVELS_MAX } from "./forms.ts";
@@ -71,7 +71,7 @@ export class MaskedText {
     if (value !== undefined) noteTouching(writing, value, touching);
     const masked = value && (kind === "string" ? this.of(value, level + 1) : this.masks.apply(value));
     if (masked === undefined) pieces.push(json.bytes.subarray(start, end));
-    else pieces.push(kind === "number" && isJsonNumber(masked) ? masked : quoted(masked.toString()));
+    else pieces.push(kind === "number" && isNumberText(masked) ? masked : quoted(masked.toString()));
   }
 
   /** Keeps the whitespace. Omits the members that lie in a mask which began before them. */
@@ -143,10 +143,6 @@ function noteTouching(writing: Writing, token: Span, masks: readonly Mask[]): vo
       writing.hasOverrun ||=
         mask.start >= token.offsetAt(token.start) && mask.start < token.offsetAt(token.end);
   }
-}
-
-function isJsonNumber(text: Buffer): boolean {
-  return numberEnd(text, 0, text.length) === text.length;
 }
 
 function quoted(text: string): Buffer {
