@@ -189,6 +189,8 @@ export const agentStatusSchema = z.object({
 export const HISTORY_FEATURE = "history";
 /** The agent responds to the `topic` query, and can repair one route of an entry. */
 export const HISTORY_TOPICS_FEATURE = "history-topics";
+/** The agent reports its volume, estimates that of a draft, and can sample, skip and replay withheld lines. */
+export const VOLUME_FEATURE = "volume";
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
 export type ConfigFailure = z.output<typeof configFailureSchema>;

@@ -16,6 +16,7 @@ import {
   type StatusAccepts,
   type StatusLoss,
   type StatusTask,
+  VOLUME_FEATURE,
 } from "../../../conf/diagnostics/agent-status.ts";
 import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnostics/problems.ts";
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
@@ -70,6 +71,7 @@ export function buildStatus(view: AgentView): AgentStatus {
       REPLAY_TIMES_FEATURE,
       REDACTION_FEATURE,
       POD_VOLUMES_FEATURE,
+      VOLUME_FEATURE,
     ],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],

@@ -96,6 +96,8 @@ export class ContainerPipeline {
       truncatedLines: truncated.length,
       truncatedBytes: truncated.reduce((sum, [, left]) => sum + left, records.skippedBytes),
       droppedRecords: taken - spans.count,
+      // The bytes of the rows are not known for each record, so the dropped records get their share by count.
+      droppedBytes: taken === 0 ? 0 : Math.round(((to - from) * (taken - spans.count)) / taken),
       parseFailures: result?.parseFailures ?? 0,
       redactions: result?.redactions,
       foreignLines: rows.foreign,

@@ -177,6 +177,7 @@ export class LinePipeline {
         .filter(({ record }) => record < result.taken)
         .reduce((sum, skip) => sum + skip.bytes, 0),
       droppedRecords: result.taken - result.values.count,
+      droppedBytes: result.droppedBytes,
       parseFailures: result.parseFailures,
       redactions: result.redactions,
     };

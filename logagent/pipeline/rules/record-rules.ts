@@ -33,6 +33,8 @@ export interface RuleResult {
   readonly taken: number;
   /** The output index of each processed record, or DROPPED. Undefined if the entry has no filters. */
   readonly outputIndexes: Int32Array | undefined;
+  /** The bytes of the dropped records, each with one for its newline. */
+  readonly droppedBytes: number;
   readonly parseFailures: number;
   readonly redactions: readonly number[] | undefined;
 }
@@ -84,6 +86,7 @@ export class RecordRules {
     let kept = 0;
     let parseFailures = 0;
     let taken = 0;
+    let droppedBytes = 0;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
     const surroundingsOf = this.#redacts ? surroundings() : undefined;
@@ -95,7 +98,10 @@ export class RecordRules {
       const end = ends[taken]!;
       budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
-      if (!pipeline.prepare(record)) continue;
+      if (!pipeline.prepare(record)) {
+        droppedBytes += end - start + 1;
+        continue;
+      }
 
       const position = (positions ?? starts)[taken]!;
       record.offset = base + position;
@@ -103,7 +109,10 @@ export class RecordRules {
       record.part = part;
       record.isTruncated = truncated.size > 0 && truncated.has(taken);
       if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
-      if (!pipeline.select(record)) continue;
+      if (!pipeline.select(record)) {
+        droppedBytes += end - start + 1;
+        continue;
+      }
       if (pipeline.redactor !== undefined) {
         const { isTruncated } = record;
         const cut = surroundingsOf?.({ index: taken, start, end, part, isTruncated });
@@ -133,7 +142,8 @@ export class RecordRules {
       ...(routes && { routes }),
       ...(keys === undefined ? keyOfAll(pipeline.keys, origin) : { keys }),
     };
-    return { values, taken, outputIndexes, parseFailures, redactions: pipeline.redactor?.takeCounts() };
+    const redactions = pipeline.redactor?.takeCounts();
+    return { values, taken, outputIndexes, droppedBytes, parseFailures, redactions };
   }
 
   #decoded({ before, after, rest }: Surroundings): Surroundings {

@@ -36,6 +36,8 @@ export interface PipelineOutput {
   readonly truncatedBytes: number;
   /** Records that a filter dropped. */
   readonly droppedRecords: number;
+  /** Their share of the file's bytes. Absent if the entry has no record rules. */
+  readonly droppedBytes?: number;
   /** Records that were shipped unparsed. Absent if the entry has no record rules. */
   readonly parseFailures?: number;
   /** The matches of each `redact` rule, by index. Undefined if there are none. */

@@ -3,7 +3,6 @@ import { untilAborted } from "../../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { hashOf, TAIL_BYTES } from "../../../files/hash.ts";
 import { findAlignedHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../../../files/holes.ts";
@@ -15,14 +14,14 @@ import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../pipeline/scheduling/rule-scheduler.ts";
-import { type BytesHash, type Checkpoint, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
-import { RedactionCounts } from "../../shared/redaction-counts.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { ReadyFileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
+import { LineReport } from "./line-report.ts";
 import { type ChunkRead, isStillInFile, readChunk, readPreceding, type Shipment } from "./read-chunk.ts";
 
 /** Why shipping ended. */
@@ -396,73 +395,5 @@ export class Shipping {
     this.topicTurns = new TopicBackpressure(context, this.chunkQuota);
     this.rateLimit = entry.rateLimit === undefined ? undefined : new RateLimit(entry.rateLimit);
     this.report = new LineReport(context);
-  }
-}
-
-/** Counts the lines that an entry's rules changed or dropped. Warns once per file about results that may surprise a user. */
-export class LineReport {
-  readonly redactions: RedactionCounts;
-  readonly #context: SourceContext;
-  readonly #longLines = new WeakSet<Checkpoint>();
-  readonly #foreignLines = new WeakSet<Checkpoint>();
-
-  constructor(context: SourceContext) {
-    this.#context = context;
-    this.redactions = new RedactionCounts(context.entry.redact);
-  }
-
-  /** Records the result of the rules for the lines from `offset` on. */
-  ruled({ checkpoint }: Shipment, offset: number, output: PipelineOutput): void {
-    const {
-      cuts,
-      truncatedLines,
-      truncatedBytes,
-      droppedRecords,
-      parseFailures = 0,
-      foreignLines = 0,
-    } = output;
-    const { totals } = this.#context;
-    totals.linesDropped += droppedRecords;
-    totals.parseFailures += parseFailures;
-    totals.recordsEmitted += output.spans.count;
-    totals.linesTruncated += truncatedLines;
-    totals.bytesTruncated += truncatedBytes;
-    totals.linesCut += cuts;
-    this.redactions.add(output.redactions);
-    checkpoint.account.linesDropped += droppedRecords;
-    checkpoint.account.bytesTruncated += truncatedBytes;
-    if (cuts + truncatedLines > 0) this.#warnLongLine(checkpoint, offset, cuts > 0 ? "cut" : "truncated");
-    if (foreignLines > 0) this.#warnForeignLine(checkpoint, offset);
-  }
-
-  #warnForeignLine(checkpoint: Checkpoint, offset: number): void {
-    if (this.#foreignLines.has(checkpoint)) return;
-    this.#foreignLines.add(checkpoint);
-    const { entry, logger } = this.#context;
-    const where = {
-      path: checkpoint.path,
-      offset,
-      container: containerFormat(entry.container, checkpoint.path),
-    };
-    logger.warn(
-      where,
-      "line is not in a container log format and is shipped unchanged (logged once per file)",
-    );
-  }
-
-  #warnLongLine(checkpoint: Checkpoint, offset: number, done: "cut" | "truncated"): void {
-    if (this.#longLines.has(checkpoint)) return;
-    this.#longLines.add(checkpoint);
-    const { entry, logger } = this.#context;
-    const { maxLineBytes, multiline } = entry;
-    const limits = { maxLineBytes, maxBytes: multiline?.maxBytes, maxLines: multiline?.maxLines };
-    const where = { path: checkpoint.path, offset, ...limits };
-    if (done === "truncated") {
-      logger.warn(where, "line is longer than maxLineBytes and is truncated (logged once per file)");
-    } else if (multiline === undefined) {
-      logger.warn(where, "line is longer than maxLineBytes and is split (logged once per file)");
-    } else {
-      logger.warn(where, "multiline record exceeds its limits and is split (logged once per file)");
-    }
   }
 }
