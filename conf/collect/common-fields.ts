@@ -11,6 +11,7 @@ import { ENVELOPE_FIELDS, type StaticFields, staticFields } from "./static-field
 import { templateField } from "./text-template.ts";
 import { topicField } from "./topic.ts";
 import { variablesIn } from "./variables.ts";
+import { FILE_LIMIT_OPTIONS, type RateLimitOptions, rateLimitField } from "./volume-fields.ts";
 
 /** The maximum number of patterns or redactions in one entry. */
 const RULES_MAX = 32;
@@ -84,29 +85,7 @@ export const commonFields = {
     .describe(
       "Record key, which selects the partition. `none`: no key; records are partitioned by agent ID and path. `path`: the file's path. `field:<name>`: the value of a static field, a parsed field, or a field in a JSON line. A string with variables, such as `${ip}`, gives all records of a file the same key.",
     ),
-  rateLimit: z
-    .strictObject({
-      bytesPerSecond: z
-        .int()
-        .min(1024)
-        .max(1024 ** 4)
-        .optional()
-        .describe("Maximum bytes per second, across all files of the entry."),
-      linesPerSecond: z
-        .int()
-        .min(1)
-        .max(1_000_000_000)
-        .optional()
-        .describe("Maximum lines per second, across all files of the entry."),
-    })
-    .refine(
-      ({ bytesPerSecond, linesPerSecond }) => bytesPerSecond !== undefined || linesPerSecond !== undefined,
-      '"bytesPerSecond", "linesPerSecond" or both to be set',
-    )
-    .optional()
-    .describe(
-      "Limits how fast the entry is read. Nothing is dropped, so a backlog builds up while logs are written faster. Set one or both fields.",
-    ),
+  rateLimit: rateLimitField,
 };
 
 /** A constant key would be the same for the whole fleet, so text without variables is probably a typo. */
@@ -256,6 +235,7 @@ type Shape = z.output<z.ZodObject<typeof recordFields>> &
     readonly format?: "raw" | "json" | undefined;
     readonly fields: StaticFields;
     readonly key: string;
+    readonly rateLimit?: RateLimitOptions | undefined;
   };
 
 /** `schema`, `jsonField` and `template` imply `"format": "json"`. So do `parse` and metadata, but raw lines can use those just to be routed. */
@@ -285,6 +265,13 @@ export function checkMessageFields(entry: Shape, context: z.RefinementCtx): void
     ? 'it to be omitted when "lineTime" is false'
     : '"format": "json" to be set with it';
   for (const name of replayTimeOptions(entry)) context.addIssue({ code: "custom", path: [name], message });
+  for (const name of FILE_LIMIT_OPTIONS)
+    if (entry.rateLimit?.[name] !== undefined)
+      context.addIssue({
+        code: "custom",
+        path: ["rateLimit", name],
+        message: "it to be omitted, because only files have it",
+      });
 }
 
 /** Rejects fields that would have no effect, and names that would collide in a record. */
@@ -309,6 +296,7 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
         "overwriteFields",
         "containerTimeField",
         "offsetField",
+        "sampleRateField",
       ] as const
     ).filter((name) => entry[name] !== undefined),
     ...(["target", "keepLine"] as const).flatMap((name) => (entry.parse?.[name] ? [`parse.${name}`] : [])),

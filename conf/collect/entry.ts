@@ -1,12 +1,14 @@
 // The entries of a collect config, derived from the table of input kinds. `parseEntry` picks the right schema.
 
 import { z } from "zod";
+import { VOLUME_FEATURE } from "../diagnostics/agent-status.ts";
 import { isSection } from "../schema/coerce.ts";
 import { replayTimeOptions } from "./common-fields.ts";
 import type { EntryFields } from "./inputs/file.ts";
 import type { ConflictCheck, InputSchema, MessageSchema } from "./inputs/input-schema.ts";
 import { INPUT_SCHEMAS, KINDS, type Kind, MESSAGE_SOURCES, type MessageSource } from "./inputs/kinds.ts";
 import { ALL_ANNOTATIONS } from "./metadata-fields.ts";
+import { FILE_LIMIT_OPTIONS } from "./volume-fields.ts";
 
 export { entrySchema } from "./inputs/file.ts";
 
@@ -113,7 +115,9 @@ export function unsupportedValue(
   if (timeOption !== undefined) return `"${timeOption}" for records without a line time`;
   const redaction = features?.includes(REDACTION_FEATURE) ? undefined : redactionOption(written);
   if (redaction !== undefined) return redaction;
-  const { schema, fields, compression, kubernetes } = written;
+  const { schema, fields, compression, kubernetes, rateLimit } = written;
+  const limitOption = FILE_LIMIT_OPTIONS.find((name) => isSection(rateLimit) && name in rateLimit);
+  if (limitOption !== undefined && !features?.includes(VOLUME_FEATURE)) return `"rateLimit.${limitOption}"`;
   if (isSection(kubernetes) && "volumes" in kubernetes && !features?.includes(POD_VOLUMES_FEATURE))
     return '"kubernetes.volumes"';
   if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))

@@ -22,6 +22,7 @@ import {
 } from "./parse/parse-field.ts";
 import type { StaticFields } from "./static-fields.ts";
 import { topicField } from "./topic.ts";
+import { sampleField } from "./volume-fields.ts";
 
 const CONDITIONS_MAX = 32;
 const NAMES_MAX = 256;
@@ -131,6 +132,12 @@ export const fieldRules = {
     .describe(
       "Chooses the topic by a record's fields. The first matching route is used, and other records go to `topic`.",
     ),
+  sample: sampleField,
+  sampleRateField: fieldNameField
+    .optional()
+    .describe(
+      "Add the rule's `oneIn` to each sampled record under this field name, so that consumers can estimate totals. Requires `sample` and the `json` format.",
+    ),
 };
 
 export type FieldRules = z.output<z.ZodObject<typeof fieldRules>>;
@@ -148,13 +155,18 @@ type Checked = FieldRules &
     readonly syslog?: unknown;
   };
 
-/** Each field that a condition tests, with its place in the entry. */
-export function testedFields({ includeWhen = [], excludeWhen = [], routes = [] }: FieldRules) {
-  return [
+/** Each field that a condition tests or that sampling reads, with its place in the entry. */
+export function testedFields({ includeWhen = [], excludeWhen = [], routes = [], sample = [] }: FieldRules) {
+  const ofConditions = [
     ...includeWhen.map((when, index) => ({ when, path: ["includeWhen", index] })),
     ...excludeWhen.map((when, index) => ({ when, path: ["excludeWhen", index] })),
     ...routes.map(({ when }, index) => ({ when, path: ["routes", index, "when"] })),
+    ...sample.map(({ when = {} }, index) => ({ when, path: ["sample", index, "when"] })),
   ].flatMap(({ when, path }) => Object.keys(when).map((name) => ({ name, path: [...path, name] })));
+  const hashed = sample.flatMap(({ by }, index) =>
+    by === undefined ? [] : { name: by, path: ["sample", index, "by"] },
+  );
+  return [...ofConditions, ...hashed];
 }
 
 /** The fields that an entry's input provides for conditions. */
@@ -179,6 +191,11 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
     refuse(["jsonField"], 'it to be omitted with "parse": use "parse.target" instead');
   if (parse === undefined && entry.overwriteFields !== undefined)
     refuse(["overwriteFields"], '"parse" to be set with it');
+  if (entry.sample === undefined && entry.sampleRateField !== undefined)
+    refuse(["sampleRateField"], '"sample" to be set with it');
+  const catchAll = entry.sample?.slice(0, -1).findIndex(({ when }) => when === undefined) ?? -1;
+  if (catchAll !== -1)
+    refuse(["sample", catchAll], 'a "when", or this rule to be the last: the first matching rule applies');
   const parsers = [parse, ...Object.values(entry.kubernetes?.parsers?.byName ?? {})];
   if (entry.redact?.length && parsers.some((one) => one?.decode?.some((rule) => rule.unescape)))
     refuse(

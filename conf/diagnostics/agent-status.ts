@@ -61,6 +61,8 @@ const statusTaskSchema = z.object({
   oldestUnackedAgeMs: z.number().min(0).optional(),
   /** Reading is throttled by the entry's `rateLimit`. */
   isHeldByRate: z.boolean().optional(),
+  /** The limit in words, and the log that it holds back furthest, with its unread bytes. Absent for older agents. */
+  heldBy: z.object({ limit: z.string(), path: z.string(), bytes: count }).optional(),
   ...problemFields,
 });
 
@@ -158,6 +160,9 @@ export const agentStatusSchema = z.object({
     bytesLost: count,
     /** Losses of unknown size. Absent for older agents. */
     lossesUnknown: count.optional(),
+    /** Records that `sample` left out, and that `rateLimit` skipped. They are no losses. Absent if there are none. */
+    linesSampled: count.optional(),
+    linesSkipped: count.optional(),
     /** Failed delivery attempts. Absent for older agents. */
     sinkErrors: count.optional(),
     /** The age of the oldest unacknowledged byte that was read, or 0. */

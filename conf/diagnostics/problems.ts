@@ -620,6 +620,14 @@ const FILES = {
       `${path} is not read until ${older ?? "its rotated files"} ${older === undefined ? "are" : "is"} finished`,
     advice: "wait for the backlog to be shipped, or raise the entry's rateLimit",
   },
+  "skip-not-stored": {
+    severity: "warning",
+    summary:
+      "The agent cannot store the range that `rateLimit.maxBacklogBytes` would skip, so the lines wait.",
+    message: ({ reason }: { reason: string }) =>
+      `Cannot store a skipped range, so the backlog grows: ${reason}`,
+    advice: "free disk space in the agent's data directory, or fix its permissions",
+  },
   "possibly-rotated-file": {
     severity: "warning",
     summary: "A file may be a rotated log that the agent has never seen. It is not shipped.",
@@ -1043,6 +1051,21 @@ const FLEET = {
       `the rateLimit${p.limit === undefined ? "" : ` of ${p.limit}`} ${p.isCertain ? "is" : "may be"} delaying ${p.backlog} of ${p.path}`,
     advice: "raise or remove the entry's rateLimit",
     isFixedInConfig: true,
+  },
+  "held-by-limit": {
+    severity: "note",
+    summary: "A log is behind because of its entry's `rateLimit`.",
+    message: (p: AtPath & { limit: string; backlog: string }) =>
+      `the rateLimit of ${p.limit} is delaying ${p.backlog} of ${p.path}`,
+    advice: "find out why it logs so much, or raise the entry's rateLimit",
+  },
+  "lines-withheld": {
+    severity: "note",
+    summary:
+      "Since the agent's tasks started, `sample` or `rateLimit.maxBacklogBytes` has withheld lines. They are not lost while their files are on disk.",
+    message: ({ sampled, skipped }: { sampled: number; skipped: number }) =>
+      `lines withheld: ${sampled} by sampling, and ${skipped} by a rate limit`,
+    advice: "to send them, run logctl replay --withheld",
   },
   "read-backlog": {
     severity: "warning",

@@ -8,6 +8,7 @@ import { compileGlob, matchesAny } from "../../base/patterns/glob.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { containerPathOf } from "../collect/pod-volumes.ts";
 import { expectedOfTopic } from "../collect/topic.ts";
+import { isSection } from "../schema/coerce.ts";
 
 /** The header that names the replay of a record. */
 export const REPLAY_HEADER = "replay";
@@ -26,6 +27,8 @@ export const selectionSchema = z.object({
   /** Milliseconds since the Unix epoch. `untilMs` is exclusive. */
   sinceMs: z.number(),
   untilMs: z.number(),
+  /** Only the lines that filters, sampling or a rate limit have kept back. */
+  isWithheld: z.boolean().optional(),
 });
 
 /** One of an entry's topics. Its records alternate with those of the others. */
@@ -100,7 +103,13 @@ export function pathMatcher(glob: string | undefined): (path: string) => boolean
     [path, containerPathOf(path) ?? []].flat().some((one) => one === glob || matchesAny(globs, one));
 }
 
+/** An agent before 0.4.0 would ignore `isWithheld` and send every line, so such a request gets a form that it rejects. */
+export function storedReplayRequest(request: Selection): object {
+  return request.isWithheld ? { withheld: request } : request;
+}
+
 /** Undefined if the value is invalid. */
 export function readReplayRequest(value: Uint8Array): ReplayRequest | undefined {
-  return value.length > REQUEST_BYTES_MAX ? undefined : requestSchema.safeParse(tryParseJson(value)).data;
+  const stored = value.length > REQUEST_BYTES_MAX ? undefined : tryParseJson(value);
+  return requestSchema.safeParse(isSection(stored) ? (stored.withheld ?? stored) : stored).data;
 }

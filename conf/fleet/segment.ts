@@ -17,8 +17,11 @@ export const segmentSchema = z.object({
   checksum: count,
   /** With several topics: the `records` and `checksum` of each. Absent if 0.3.0 logged a part of the segment. */
   byTopic: z.array(z.tuple([count, count])).optional(),
-  /** Records that the entry's rules dropped. */
+  /** Records that the entry's filters dropped. */
   filtered: count,
+  /** Records that `sample` left out, and that `rateLimit` skipped. Absent if there are none, and for older agents. */
+  sampled: count.optional(),
+  skipped: count.optional(),
   /** The number of `records` that the sink rejected permanently. */
   rejected: count,
   /** The segment is not in the delivery log, and was counted from the file, with rules that may have changed since. */
@@ -71,6 +74,11 @@ export function countsOfKeys(
   return { records: keys.length, checksum: checksumOfKeys(keys), ...(topics.length > 1 && { byTopic }) };
 }
 
+/** The records of its bytes that were not shipped, and that a replay may have added. */
+export function withheldOf({ filtered, sampled = 0, skipped = 0 }: Segment): number {
+  return filtered + sampled + skipped;
+}
+
 export function canMerge(first: Segment, second: Segment): boolean {
   return (
     first.to === second.from &&
@@ -96,6 +104,8 @@ export function merged<First extends Segment>(first: First, second: Segment): Fi
       }),
     }),
     filtered: first.filtered + second.filtered,
+    ...((first.sampled ?? second.sampled) && { sampled: (first.sampled ?? 0) + (second.sampled ?? 0) }),
+    ...((first.skipped ?? second.skipped) && { skipped: (first.skipped ?? 0) + (second.skipped ?? 0) }),
     rejected: first.rejected + second.rejected,
   };
 }

@@ -3,6 +3,7 @@ import { addFlagRules, inheritFlags } from "../../base/flag-rules.ts";
 import { counted, someOf } from "../../base/text/format.ts";
 import { printable } from "../../base/text/printable.ts";
 import { expectedOfTopic } from "../../conf/collect/topic.ts";
+import { HISTORY_FEATURE, VOLUME_FEATURE } from "../../conf/diagnostics/agent-status.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
 import { isDenied } from "../../store/client/client-error.ts";
 import { durationOption } from "../cli/flags.ts";
@@ -48,6 +49,7 @@ interface Flags extends TargetFlags {
   readonly topic?: string | undefined;
   readonly rate?: number;
   readonly deadline?: number;
+  readonly withheld: boolean;
   readonly dryRun: boolean;
   readonly wait: boolean;
   readonly id?: string | undefined;
@@ -59,6 +61,11 @@ export function addReplay(program: Command, session: Session): void {
     .command("replay")
     .description("Send the lines of a time range again, from the files on the hosts");
   addTargetOptions(replay)
+    .option(
+      "--withheld",
+      "send only the lines that sampling, a rate limit or, with replayFiltered, a filter has kept back",
+      false,
+    )
     .option("--topic <name>", "send to this topic instead of the entries' topics", topicOption)
     .option(
       "--rate <bytes>",
@@ -105,11 +112,11 @@ export function addReplay(program: Command, session: Session): void {
 async function start(run: Run, flags: Flags): Promise<void> {
   const { context, io } = run;
   const nowMs = context.clock.wallMs();
-  const selection = selectionOf(flags, nowMs);
+  const selection = { ...selectionOf(flags, nowMs), ...(flags.withheld && { isWithheld: true }) };
   const { topic, rate: bytesPerSecond, deadline = DEADLINE_MS.default } = flags;
   if (deadline <= 0 || deadline > DEADLINE_MS.max)
     throw new UsageError("--deadline must be between 1s and 720h");
-  const { targets } = await readTargets(context, flags);
+  const { targets } = await readTargets(context, flags, flags.withheld ? VOLUME_FEATURE : HISTORY_FEATURE);
   if (flags.dryRun) return await dryRun(run, targets, { ...selection, topic, bytesPerSecond, deadline });
   const agents = (state: Target["state"]) => targets.flatMap((one) => (one.state === state ? one.agent : []));
   const warn = (text: string, some: readonly string[]) =>

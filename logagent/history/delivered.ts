@@ -37,7 +37,7 @@ export async function deliveredFiles(
     runtime,
     { ...options, isWanted: (id) => id > after },
     (one) => {
-      const { file, path, ...segment } = one;
+      const { file, path, selection: _, ...segment } = one;
       if (segment.lastMs < sinceMs || segment.firstMs >= untilMs || !isWanted(path)) return;
       const { segments } = fileOf(file, path);
       const last = segments.at(-1);
@@ -69,7 +69,7 @@ export async function segmentsIn(
   await eachSegment(
     runtime,
     { ...options, isWanted: (id) => id === range.file },
-    ({ file: _, path: __, ...segment }) => {
+    ({ file: _, path: __, selection: ___, ...segment }) => {
       if (segment.to > range.from && segment.from < range.to) segments.push(segment);
     },
   );
@@ -105,14 +105,20 @@ export async function withGapsCounted(
   return counted;
 }
 
-async function eachSegment(
+/** `snapshot` is called at the instant that the segments show. */
+export async function eachSegment(
   { deliveries, checkpoints, config }: SinkRuntime,
-  { isWanted, signal }: Abortable & { readonly isWanted: (file: string) => boolean },
+  {
+    isWanted,
+    snapshot,
+    signal,
+  }: Abortable & { readonly isWanted: (file: string) => boolean; readonly snapshot?: () => void },
   take: (segment: FileSegment) => void,
 ): Promise<{ readonly progress: ReadonlyMap<string, Progress>; readonly coveredSinceMs: number }> {
   if (deliveries === undefined) throw new CodedError("ENOLOG", `its sink is ${config.sink.type}, not Kafka`);
   const progress = new Map<string, Progress>();
   using log = await deliveries.read(() => {
+    snapshot?.();
     for (const { id, path, offset, seen, account, foundAtMs, seenAtMs } of checkpoints.all())
       if (isWanted(id) && path.startsWith("/"))
         progress.set(id, { path, offset, seen, ackedBytes: account.acked, foundAtMs, seenAtMs });

@@ -2,9 +2,11 @@
 
 import { hostname } from "node:os";
 import type { Abortable } from "../../base/async/abort.ts";
+import { hasOffset } from "../../base/byte-ranges.ts";
 import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { containerFormat } from "../../conf/collect/containers.ts";
+import type { FileEntry } from "../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import { recordKey } from "../../conf/fleet/segment.ts";
 import { findAlignedHole, HOLE_BYTES_MIN } from "../files/holes.ts";
@@ -38,6 +40,8 @@ export interface RecordRun {
   readonly readAtMs: number;
 }
 
+type RulesOf = (settings: ReadyFileSettings) => FileEntry;
+
 export class RecordReader {
   readonly settings: ReadyFileSettings;
   readonly search: LineSearch;
@@ -45,8 +49,11 @@ export class RecordReader {
   readonly #scheduler: RuleScheduler;
   readonly #pipeline: LinePipeline;
 
-  /** Throws CodedError "EUNREADABLE" if the entry has no topic for the file, or can't tell whether to ship it. */
-  constructor(file: StoredFile) {
+  /**
+   * `rulesOf` replaces the file's current rules, but must keep their framing. Throws CodedError "EUNREADABLE" if the entry
+   * has no topic for the file, or can't tell whether to ship it.
+   */
+  constructor(file: StoredFile, rulesOf: RulesOf = ({ rules }) => rules) {
     const { context, fd, logPath } = file;
     const settings = context.settings.ofPath(logPath);
     invariant(settings.kind !== "waiting", "the settings of a path don't wait");
@@ -61,7 +68,7 @@ export class RecordReader {
     this.#file = file;
     this.#scheduler = new RuleScheduler(context.deps);
     this.#pipeline = new LinePipeline(
-      { ...settings.rules, encoding: this.search.encoding },
+      { ...rulesOf(settings), encoding: this.search.encoding },
       this.#scheduler.budget,
       context.deps.hashKey,
     );
@@ -145,20 +152,24 @@ export class RecordReader {
   }
 }
 
-/** The {@link recordKey} of each record that starts in a range. Undefined if there are too many, or the file cannot be framed. */
+/**
+ * The {@link recordKey} of each record that starts in a range, and that no rate limit has skipped. Undefined if there are
+ * too many, or the file cannot be framed.
+ */
 export async function recordKeys(
   file: StoredFile,
   range: { readonly from: number; readonly to: number },
-  options: Abortable,
+  options: Abortable & { readonly rulesOf?: RulesOf },
 ): Promise<number[] | undefined> {
   const keys: number[] = [];
   try {
-    const reader = new RecordReader(file);
+    const reader = new RecordReader(file, options.rulesOf);
+    const skipped = await file.context.deps.checkpoints.skips.rangesOf(file.id);
     const { indexOfRoute } = reader.routing;
     for await (const { spans } of reader.runs(range, options)) {
       for (const [record, position] of (spans.positions ?? spans.starts).subarray(0, spans.count).entries()) {
         const offset = spans.base + position;
-        if (offset >= range.from && offset < range.to)
+        if (offset >= range.from && offset < range.to && !hasOffset(skipped, offset))
           keys.push(recordKey(offset, indexOfRoute[spans.routes?.[record] ?? 0] ?? 0));
       }
       if (keys.length > KEYS_MAX) return undefined;

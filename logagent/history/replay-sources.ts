@@ -1,5 +1,7 @@
 /** Chooses the files and byte ranges of a replay. */
+
 import type { Abortable } from "../../base/async/abort.ts";
+import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
@@ -18,12 +20,15 @@ import {
   readHead,
   type StoredFile,
 } from "./stored-files.ts";
+import { releasingRules, WithheldHistory, type WithheldRecords } from "./withheld.ts";
 
 /** A file up to this size is read whole, so its order doesn't matter. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 /** The files are listed again until nothing new appears, because rotation may rename them in between. */
 const LISTINGS_MAX = 20;
 const RELIST_MS = 500;
+/** A line without a timestamp has that of an earlier line, which may not have been withheld. */
+const TIME_LEAD_BYTES = 64 * 1024;
 
 /** The part of one file that a replay sends. It is valid until the next one is requested. */
 export interface ReplaySource extends PlannedFile {
@@ -32,7 +37,9 @@ export interface ReplaySource extends PlannedFile {
   readonly file: StoredFile;
   readonly reader: RecordReader;
   /** Ascending. Records that start in them are sent. */
-  readonly ranges: readonly (readonly [from: number, to: number])[];
+  readonly ranges: readonly ByteRange[];
+  /** If set, only these records are sent. */
+  readonly withheld?: WithheldRecords;
   /** If set, only the records with a time in this range. `startsInRange` is for lines before the first timestamp. */
   readonly times?: Pick<Selection, "sinceMs" | "untilMs"> & { readonly startsInRange: boolean };
   readonly topic?: FileRanges["topic"];
@@ -59,10 +66,21 @@ export async function* rangeSources(
   for (const [index, { id, path, ranges, topic }] of files.entries()) {
     const key = `${id}/${index}`;
     if (search.finished.has(key)) continue;
-    const bytes = ranges.reduce((sum, [from, to]) => sum + to - from, 0);
+    const bytes = bytesIn(ranges);
     using file = await findStored(search.runtime.scanned, { id, path }, search);
+    // A range of missing records can span skipped ones.
+    const shipped = subtract(ranges, await search.runtime.checkpoints.skips.rangesOf(id));
     if (file !== undefined)
-      yield { key, file, reader: new RecordReader(file), path, bytes, ranges, topic, chosenBy: "file times" };
+      yield {
+        key,
+        file,
+        reader: new RecordReader(file),
+        path,
+        bytes,
+        ranges: shipped,
+        topic,
+        chosenBy: "file times",
+      };
     else
       search.findings.problems.push(
         `${path} (file ${id}) is no longer on disk, so ${counted(bytes, "byte")} cannot be sent`,
@@ -77,6 +95,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
   /** By {@link fileKeyOf}: the files that have been dealt with, and the time at which each begins. */
   const handled = new Map<string, number>();
   const oldestMs = new Map<string, number>();
+  const history = selection.isWithheld ? await WithheldHistory.read(runtime, selection, search) : undefined;
   let errors: string[] = [];
   for (let listings = 1, isSettled = false; !isSettled; listings += 1) {
     const before = handled.size;
@@ -102,7 +121,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
           const isWanted = mayOverlap(dated, files[index + 1], selection);
           const file = opened.use(isWanted ? await openStored(dated.candidate, search) : undefined);
           if (file !== undefined && !ids.has(file.id) && file.size > 0)
-            source = sourceOf(file, dated, selection);
+            source = await sourceOf(file, dated, { ...selection, history });
         } catch (error) {
           failed(error);
           continue;
@@ -118,7 +137,13 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
     if (!isSettled && errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, search);
   }
   findings.problems.push(...errors);
-  findings.notes.push(...(await notesOn(selection, { ...search, ids, oldestMs })));
+  findings.notes.push(...beginnings(selection, oldestMs), ...(history?.notes ?? []));
+  if (history === undefined) findings.notes.push(...(await goneFiles(selection, { ...search, ids })));
+  for (const { id, path, lines } of history?.withheldLines() ?? [])
+    if (!ids.has(id) && !(await isOnDisk({ id, path }, search)))
+      findings.problems.push(
+        `${path} (file ${id}) is no longer on disk, so ${counted(lines, "withheld line")} cannot be sent`,
+      );
 }
 
 /** A file, and when its first line was written. */
@@ -193,48 +218,72 @@ function mayOverlap(
   return firstMs < range.untilMs + DISORDER_MS && !hasEnded;
 }
 
-function sourceOf(
+async function sourceOf(
   file: StoredFile,
   { candidate, firstMs, hasLineTimes }: Dated,
-  range: Selection,
-): ReplaySource {
-  const { sinceMs, untilMs } = range;
-  const reader = new RecordReader(file);
-  const common = { key: file.id, file, reader, path: candidate.path };
-  if (!hasLineTimes) return { ...common, bytes: file.size, ranges: [[0, file.size]], chosenBy: "file times" };
-  const { search } = reader;
-  const [from, to] =
-    file.size <= WHOLE_BYTES_MAX
-      ? [0, file.size]
-      : [search.offsetOf(sinceMs - DISORDER_MS, "early"), search.offsetOf(untilMs + DISORDER_MS, "late")];
+  { sinceMs, untilMs, history }: Selection & { readonly history: WithheldHistory | undefined },
+): Promise<ReplaySource> {
+  const reader = new RecordReader(file, history && releasingRules);
+  const { search, settings } = reader;
+  const whole: ByteRange = [0, file.size];
+  const within = (marginMs: number): ByteRange => [
+    search.offsetOf(sinceMs - marginMs, "early"),
+    search.offsetOf(untilMs + marginMs, "late"),
+  ];
+  const searched = hasLineTimes && file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
+  const expected = hasLineTimes ? within(0) : whole;
+  const withheld = await history?.recordsOf(file, { rules: settings.rules, hasLineTimes });
+  const ranges =
+    withheld === undefined
+      ? [searched]
+      : clip(union(withheld.ranges.map(([from, to]) => [from - TIME_LEAD_BYTES, to])), searched);
+  const startsInRange = ranges[0]?.[0] === 0 && firstMs >= sinceMs && firstMs < untilMs;
   return {
-    ...common,
-    bytes: Math.max(0, search.offsetOf(untilMs, "late") - search.offsetOf(sinceMs, "early")),
-    ranges: [[from, to]],
-    times: { sinceMs, untilMs, startsInRange: from === 0 && firstMs >= sinceMs && firstMs < untilMs },
-    chosenBy: "line times",
+    key: file.id,
+    file,
+    reader,
+    path: candidate.path,
+    bytes: withheld?.bytesIn(expected) ?? Math.max(0, expected[1] - expected[0]),
+    ranges,
+    ...(withheld && { withheld }),
+    ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
+    chosenBy: hasLineTimes ? "line times" : "file times",
   };
 }
 
-/** What is not on disk. Only the delivery log knows the files that were deleted from the middle of a log. */
-async function notesOn(
-  selection: Selection,
-  search: Search & { readonly ids: ReadonlySet<string>; readonly oldestMs: ReadonlyMap<string, number> },
-): Promise<readonly string[]> {
-  const { runtime, ids, oldestMs } = search;
-  const timeText = (ms: number) => withoutFraction(new Date(ms).toISOString());
-  const notes = [...oldestMs].flatMap(([path, ms]) =>
-    ms > selection.sinceMs ? `${path}: nothing before ${timeText(ms)} is on disk` : [],
+function beginnings({ sinceMs }: Selection, oldestMs: ReadonlyMap<string, number>): readonly string[] {
+  return [...oldestMs].flatMap(([path, ms]) =>
+    ms > sinceMs ? `${path}: nothing before ${timeText(ms)} is on disk` : [],
   );
+}
+
+/** Only the delivery log knows the files that were deleted from the middle of a log. */
+async function goneFiles(
+  selection: Selection,
+  search: Search & { readonly ids: ReadonlySet<string> },
+): Promise<readonly string[]> {
+  const { runtime, ids } = search;
+  const notes: string[] = [];
   const delivered = runtime.deliveries && (await deliveredFiles(runtime, selection, search));
   for (const { id, path, segments } of delivered?.files ?? []) {
     const [first, last] = [segments[0], segments.at(-1)];
-    if (ids.has(id) || first === undefined || last === undefined) continue;
-    using file = await findStored(runtime.scanned, { id, path }, search);
-    if (file === undefined)
-      notes.push(
-        `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
-      );
+    if (ids.has(id) || first === undefined || last === undefined || (await isOnDisk({ id, path }, search)))
+      continue;
+    notes.push(
+      `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
+    );
   }
   return notes;
+}
+
+async function isOnDisk(
+  wanted: { readonly id: string; readonly path: string },
+  search: Search,
+): Promise<boolean> {
+  using file = await findStored(search.runtime.scanned, wanted, search);
+  return file !== undefined;
+}
+
+function timeText(ms: number): string {
+  return withoutFraction(new Date(ms).toISOString());
 }

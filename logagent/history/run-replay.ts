@@ -10,6 +10,8 @@ import { type Sending, sendSource } from "./send-source.ts";
 const WAIT_MS = 250;
 /** How often a replay starts over from its cursor, because a file or an entry changed under it. */
 const RESTARTS_MAX = 20;
+const INEXACT =
+  "the rules or metadata under which it was shipped are no longer known, so lines may be repeated or left out";
 
 /** What a replay would send. Throws CodedError "ETOOMANY". */
 export async function planReplay(
@@ -41,7 +43,7 @@ export async function planReplay(
   const untimed = files.flatMap(({ path, chosenBy }) => (chosenBy === "file times" ? path : []));
   if (untimed.length > 0)
     findings.notes.unshift(
-      `chosen by file times and sent whole, because their lines have no timestamps: ${someOf(untimed)}`,
+      `chosen by ${selection.isWithheld ? "the minute in which the agent read them" : "file times and sent whole"}, because their lines have no timestamps: ${someOf(untimed)}`,
     );
   return {
     ...findings,
@@ -77,6 +79,7 @@ export async function runReplay(sending: Sending): Promise<void> {
           if (errorCode(error) !== "ENOTSENT") throw error;
           findings.problems.push(errorMessage(error));
         });
+        if (source.withheld?.isInexact) progress.notes.push(`inexact: ${source.path}: ${INEXACT}`);
         // A file that gave no record costs little to read again, and there can be many.
         if (progress.records > before || isResumed) progress.finished = [...finished.add(source.key)];
       }

@@ -80,7 +80,7 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
       for await (const run of reader.runs({ ...range, linesMax }, sending)) {
         if (runtime.scanned.get(file.context.entry.path) !== file.context)
           throw new CodedError("EMOVED", `the entry ${file.context.entry.path} has changed`);
-        const selected = await selector.select(run);
+        const selected = await selector.select(run, sending);
         const bytes = selected.reduce((sum, { from, to }) => sum + to - from, 0);
         const [missing] = bytes > 0 ? await sending.missingTopics(topics) : [];
         if (missing !== undefined) throw new CodedError("ENOTSENT", missing);
@@ -142,7 +142,7 @@ async function findRoute(source: ReplaySource, route: RepairedRoute, options: Ab
   let found = 0;
   for (const range of readRanges(source.ranges, 0))
     for await (const run of source.reader.runs(range, options))
-      for (const { count } of await selector.select(run)) found += count;
+      for (const { count } of await selector.select(run, options)) found += count;
   if (found === records) return topicIndex;
   const remedy = named === -1 ? "Restore them" : "Restore them, or use --allow-duplicates";
   throw notSent(
@@ -177,8 +177,8 @@ class RecordSelector {
   }
 
   /** Returns each stretch of consecutive selected records. */
-  async select({ spans, chunk }: RecordRun): Promise<readonly LineSpans[]> {
-    const { ranges, times, reader } = this.#source;
+  async select({ spans, chunk }: RecordRun, options: Abortable): Promise<readonly LineSpans[]> {
+    const { ranges, times, reader, withheld } = this.#source;
     const { base, count, starts, positions = starts, parts = [], routes } = spans;
     const continued = new Set(parts.flatMap(({ record, part }) => (part > 1 ? record : [])));
     const isSelected = (record: number): boolean => {
@@ -199,7 +199,9 @@ class RecordSelector {
     let first: number | undefined;
     for (let record = 0; record <= count; record++) {
       if (record % RECORDS_PER_TURN === RECORDS_PER_TURN - 1) await nextTurn();
-      if (record < count && isSelected(record)) first ??= record;
+      const isWanted =
+        record < count && isSelected(record) && (withheld?.has(base + positions[record]!, options) ?? true);
+      if (typeof isWanted === "boolean" ? isWanted : await isWanted) first ??= record;
       else if (first !== undefined) {
         selected.push(someLines(spans, first, record));
         first = undefined;

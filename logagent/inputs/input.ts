@@ -67,7 +67,7 @@ export interface PreviewContext {
 
 export type RuleCounts = Pick<
   TaskStatus,
-  "linesCut" | "linesTruncated" | "linesDropped" | "parseFailures" | "redactions"
+  "linesCut" | "linesTruncated" | "linesDropped" | "linesSampled" | "parseFailures" | "redactions"
 >;
 
 export interface AuditContext {

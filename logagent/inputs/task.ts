@@ -1,5 +1,6 @@
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
+import type { StatusTask } from "../../conf/diagnostics/agent-status.ts";
 import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
 import type { TailDeps } from "./file/task/context.ts";
@@ -83,6 +84,7 @@ export interface TaskStatus {
   readonly problems: readonly Problem[];
   /** Reading is throttled by the entry's `rateLimit`. */
   readonly isHeldByRate?: true;
+  readonly heldBy?: StatusTask["heldBy"];
   readonly files: number;
   readonly bytesRead: number;
   readonly bytesAcked: number;
@@ -114,8 +116,12 @@ export interface TaskStatus {
   readonly linesTruncated: number;
   /** Bytes of truncated lines that are not shipped. */
   readonly bytesTruncated: number;
-  /** Records dropped by the entry's rules. */
+  /** Records that filters dropped, that `sample` left out, and that `rateLimit` skipped. */
   readonly linesDropped: number;
+  readonly linesSampled: number;
+  readonly linesSkipped: number;
+  /** The size of all three. */
+  readonly bytesWithheld: number;
   /** Records that failed to parse. They are shipped whole, or without their text if `parse.omitUnparsed` is set. */
   readonly parseFailures: number;
   /** Records that passed the rules, whether or not they are acknowledged yet. */

@@ -8,6 +8,7 @@ import { CONTAINER_FORMATS } from "../containers.ts";
 import { encodingNamed, UTF_8 } from "../encodings.ts";
 import { checkMetadataFields, metadataFields } from "../metadata-fields.ts";
 import { patternField } from "../pattern-field.ts";
+import { replayFilteredField } from "../volume-fields.ts";
 import { pathWarnings } from "../warnings.ts";
 import type { EntryFinding, InputSchema } from "./input-schema.ts";
 
@@ -191,6 +192,7 @@ export const entrySchema = z
     rateLimit: commonFields.rateLimit,
     ...recordFields,
     ...metadataFields,
+    replayFiltered: replayFilteredField,
   })
   .superRefine(checkMetadataFields)
   .superRefine(checkRecordFields)

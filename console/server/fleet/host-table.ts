@@ -4,7 +4,7 @@ import { readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
-import { consoleWording, healthOf, lagOf, withoutSlowFlag } from "../host/health.ts";
+import { consoleWording, healthOf, lagOf, withoutOwnLag } from "../host/health.ts";
 
 /** Truncates a row's message. The Host view shows it in full. */
 const WHY_CHARACTERS_MAX = 240;
@@ -89,7 +89,7 @@ function goneRow(row: HostRow): HostRow {
 export function hostRow(agent: AgentReport): HostRow {
   const { id, state, status, groups } = agent;
   const lag = status && lagOf(status);
-  const findings = readableFindings(withoutSlowFlag(agent.findings, lag)).filter(isActionable);
+  const findings = readableFindings(withoutOwnLag(agent.findings, lag)).filter(isActionable);
   const health = healthOf(agent, { worst: findings[0], lags: lag !== undefined });
   const reasons = health === "behind" && lag ? [lag, ...findings] : findings;
   const reason = reasons[0] && consoleWording(reasons[0]);

@@ -18,7 +18,10 @@ const LAG_MS_MAX = 10_000;
 /** A smaller amount isn't a backlog: a quiet host has this much in flight after one burst. */
 const BACKLOG_BYTES_MIN = 256 * 1024;
 
-type LagTask = Pick<StatusTask, "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate">;
+type LagTask = Pick<
+  StatusTask,
+  "path" | "topic" | "bytesBehind" | "oldestUnackedAgeMs" | "isHeldByRate" | "heldBy"
+>;
 type LagStats = Pick<AgentStatus, "totals" | "linesPerSecond"> & { readonly worst: readonly LagTask[] };
 
 export function healthOf(
@@ -45,9 +48,10 @@ export function lagOf({ totals, worst, linesPerSecond = 0 }: LagStats): Finding 
   return finding(problem("read-backlog", { path: furthest?.path, backlog: bytes }));
 }
 
-/** The agent's `sink-slow` flag is replaced by the console's own finding, which has the current waiting time. */
-export function withoutSlowFlag(findings: readonly Finding[], lag: Finding | undefined): readonly Finding[] {
-  return findings.filter(({ code }) => code !== "sink-slow" || lag?.code !== "sink-slow");
+/** The console's own finding about a backlog replaces the one with the same cause. */
+export function withoutOwnLag(findings: readonly Finding[], lag: Finding | undefined): readonly Finding[] {
+  const replaced = lag?.code === "rate-limited" ? "held-by-limit" : lag?.code;
+  return findings.filter(({ code }) => code !== replaced);
 }
 
 export function slowDestination(topic: string | undefined, waitMs: number): Finding {
@@ -56,11 +60,16 @@ export function slowDestination(topic: string | undefined, waitMs: number): Find
 
 /** `limit` is a string such as "5 lines per second". Older agents don't report whether the limit causes the backlog. */
 export function heldByRate(
-  { path, bytesBehind, isHeldByRate }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate">,
-  limit?: string,
+  {
+    path,
+    bytesBehind,
+    isHeldByRate,
+    heldBy,
+  }: Pick<LagTask, "path" | "bytesBehind" | "isHeldByRate" | "heldBy">,
+  limit = heldBy?.limit,
 ): Finding {
-  const amount = bytesBehind > 0 ? formatBytes(bytesBehind) : "lines";
-  const params = { path, limit, backlog: amount, isCertain: isHeldByRate === true };
+  const amount = bytesBehind > 0 ? formatBytes(heldBy?.bytes ?? bytesBehind) : "lines";
+  const params = { path: heldBy?.path ?? path, limit, backlog: amount, isCertain: isHeldByRate === true };
   return { ...finding(problem("rate-limited", params)), paths: [path] };
 }
 

@@ -10,7 +10,7 @@ import type { Explanation } from "../../../ctl/fleet/explain/explanation.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
 import type { HostAgent, HostFinding, HostView, ListName } from "../../protocol/host.ts";
 import type { TaskPoll } from "./agent-query.ts";
-import { consoleWording, healthOf, lagOf, withoutSlowFlag } from "./health.ts";
+import { consoleWording, healthOf, lagOf, withoutOwnLag } from "./health.ts";
 import { explainsLag, type KnownTask, knownTasks } from "./host-tasks.ts";
 
 const TASKS_SHOWN_MAX = 200;
@@ -114,7 +114,7 @@ function findingsOf(
   { tasks, lag }: { readonly tasks: readonly KnownTask[]; readonly lag: Finding | undefined },
 ): HostFinding[] {
   const { status } = report;
-  const findings = withoutSlowFlag(report.findings, lag);
+  const findings = withoutOwnLag(report.findings, lag);
   const reportedMissing = new Set(
     status?.worst.flatMap(({ path, state }) => (state === "waiting for file" ? path : [])),
   );

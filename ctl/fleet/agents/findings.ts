@@ -100,6 +100,7 @@ export function statusFindings(status: AgentStatus): Finding[] {
     ...status.flags.map((flag) => flagFinding(flag, status)).filter((flag) => !isRedundant(flag, status)),
     ...worstFirst(certainFirst(status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
     ...sharedTaskFindings(status),
+    ...volumeFindings(status),
     ...missingFiles(
       status.worst
         .filter((task) => task.state === "waiting for file" && task.problems.length === 0)
@@ -243,6 +244,16 @@ function lossTotal(status: AgentStatus): { readonly totalBytes: number; readonly
     recent.length < losses.length ? 0 : totals.bytesLost + lostBytes(earlier),
   );
   return { totalBytes, total: `lost at least ${formatBytes(totalBytes)}` };
+}
+
+function volumeFindings({ worst, totals }: AgentStatus): Finding[] {
+  const { linesSampled: sampled = 0, linesSkipped: skipped = 0 } = totals;
+  const held = worst.flatMap(({ path, heldBy }) => {
+    if (heldBy === undefined) return [];
+    const params = { path: heldBy.path, limit: heldBy.limit, backlog: formatBytes(heldBy.bytes) };
+    return { ...finding(problem("held-by-limit", params)), paths: [path] };
+  });
+  return sampled + skipped === 0 ? held : [...held, finding(problem("lines-withheld", { sampled, skipped }))];
 }
 
 function sharedTaskFindings({ worst }: AgentStatus): Finding[] {

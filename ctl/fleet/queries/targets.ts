@@ -77,10 +77,11 @@ export interface Targets {
   readonly mayBeMember: (agent: string) => boolean;
 }
 
-/** Throws UsageError, or CommandFailed for a group without hosts. */
+/** An agent without `feature` is too old. Throws UsageError, or CommandFailed for a group without hosts. */
 export async function readTargets(
   store: Omit<Source, "nowMs">,
   { group: groups = [], host: hosts = [] }: Pick<TargetFlags, "group" | "host">,
+  feature = HISTORY_FEATURE,
 ): Promise<Targets> {
   if (groups.length + hosts.length === 0)
     throw new UsageError("select hosts with --group or --host, or use --group all");
@@ -97,9 +98,9 @@ export async function readTargets(
   }
   const addresses = new Set(reports.flatMap(({ status }) => status?.address ?? []));
   const isOffline = (agent: string) =>
-    stateOf(byId.get(agent) ?? []).state === "offline" && !addresses.has(agent);
+    stateOf(byId.get(agent) ?? [], feature).state === "offline" && !addresses.has(agent);
   return {
-    targets: [...ids].sort(byName).map((agent) => ({ agent, ...stateOf(byId.get(agent) ?? []) })),
+    targets: [...ids].sort(byName).map((agent) => ({ agent, ...stateOf(byId.get(agent) ?? [], feature) })),
     mayBeMember: (agent) => groups.length > 0 && !ids.has(agent) && isOffline(agent),
   };
 }
@@ -124,10 +125,10 @@ async function readStatuses(
   return fleetReport(prefix, kvs, nowMs);
 }
 
-function stateOf(reports: readonly AgentReport[]): Omit<Target, "agent"> {
+function stateOf(reports: readonly AgentReport[], needed: string): Omit<Target, "agent"> {
   const status = reports.find(({ state }) => state === "alive")?.status;
   const has = (feature: string) => status?.features?.includes(feature) === true;
-  const state = status === undefined ? "offline" : has(HISTORY_FEATURE) ? "online" : "too old";
+  const state = status === undefined ? "offline" : has(needed) ? "online" : "too old";
   return { state, knowsTopics: has(HISTORY_TOPICS_FEATURE) };
 }
 

@@ -13,6 +13,8 @@ export interface HostReplay extends Pick<ReplayProgress, "bytes" | "records" | "
 export interface ReplayStatus extends Pick<ReplayRecord, "id" | "at" | "user" | "kind" | "sink"> {
   /** `incomplete`: the replay has ended, and a host has not sent everything. */
   readonly state: "running" | "done" | "incomplete" | "canceled";
+  /** Only for `--withheld`. */
+  readonly isWithheld?: true;
   readonly path: string | null;
   readonly topic: string | null;
   /** ISO 8601, UTC. */
@@ -51,6 +53,7 @@ export function replayStatus(
     at,
     user,
     kind,
+    ...(record.isWithheld && { isWithheld: true }),
     state: stateOf(hosts),
     sink,
     path,

@@ -12,6 +12,7 @@ import {
   replayProgressSchema,
   type Selection,
   selectionSchema,
+  storedReplayRequest,
 } from "../../../conf/fleet/replay.ts";
 import { untrustedValue } from "../../../conf/fleet/untrusted-json.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
@@ -97,7 +98,10 @@ export async function startReplay(context: FleetContext, replay: NewReplay): Pro
     const request = { ...shared, bytesPerSecond, allowsDuplicates, files: files?.get(agent) };
     return {
       compare: [],
-      success: [put(replayRequestsPrefix(keys) + id, request), put(replayProgressKey(keys, id), NOT_STARTED)],
+      success: [
+        put(replayRequestsPrefix(keys) + id, storedReplayRequest(request)),
+        put(replayProgressKey(keys, id), NOT_STARTED),
+      ],
     };
   });
   try {

@@ -36,7 +36,7 @@ export function statusText(status: ReplayStatus): string {
   const shown = shownState(status);
   const head = [
     `${kind === "repair" ? "Repair" : "Replay"} ${id} is ${shown === "nothing sent" ? "done, and has sent nothing" : shown}. ${user} started it at ${withoutFraction(at)}.`,
-    `${path ?? "All files"}, ${withoutFraction(since)} to ${withoutFraction(until)}${topic === null ? "" : `, to topic ${topic}`}`,
+    `${path ?? "All files"}${status.isWithheld ? ", only withheld lines" : ""}, ${withoutFraction(since)} to ${withoutFraction(until)}${topic === null ? "" : `, to topic ${topic}`}`,
     ...(state === "running"
       ? [progressLine(status), `Offline hosts join until ${withoutFraction(deadline)}.`]
       : []),
@@ -53,7 +53,16 @@ export function historyText(replays: readonly ReplayStatus[]): string {
   const rows = replays.map((replay) => {
     const { id, at, user, kind, since, until, path, hosts, records } = replay;
     const range = [since, until].map(withoutFraction);
-    const cells = [id, withoutFraction(at), user, kind, ...range, path ?? "", hosts.length, records];
+    const cells = [
+      id,
+      withoutFraction(at),
+      user,
+      replay.isWithheld ? "withheld" : kind,
+      ...range,
+      path ?? "",
+      hosts.length,
+      records,
+    ];
     return [...cells.map(String), shownState(replay)];
   });
   return drawTextTable({ header, rows }, ["hosts", "records"]);

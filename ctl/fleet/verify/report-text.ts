@@ -53,6 +53,13 @@ export function reportText(
   const findings = [
     ...hosts.flatMap(({ agent, unknown }) => unknown.map((reason) => `${agent}: unknown: ${reason}`)),
     ...(byFile ? ofFiles : [ofFiles.flat()]).flatMap((some) => firstFindings(some, { byFile })),
+    ...hosts
+      .flatMap(({ agent, files }) =>
+        byFile
+          ? files.map((file) => withheldLine(`${agent}: ${nameOf(file)}`, [file]))
+          : [withheldLine(agent, files)],
+      )
+      .flat(),
     ...hosts.flatMap(({ agent, notes }) => notes.map((note) => `${agent}: note: ${note}`)),
   ];
   const verdict = worstVerdict(hosts.map(hostVerdict));
@@ -85,6 +92,17 @@ function firstFindings(
     const more = `${kind}: ${counted(all.length - shown.length, "more range")} (${byFile ? "" : "--files lists some of each file, and "}-w json lists all)`;
     return all.length > shown.length ? [...shown, more] : shown;
   });
+}
+
+function withheldLine(place: string, files: readonly FileReport[]): readonly string[] {
+  const [sampled = 0, skipped = 0] = (["sampled", "skipped"] as const).map((name) =>
+    files.reduce((sum, file) => sum + file[name], 0),
+  );
+  return sampled + skipped === 0
+    ? []
+    : [
+        `${place}: withheld, not lost: ${counted(sampled, "record")} by sampling, and ${skipped} by a rate limit`,
+      ];
 }
 
 function nameOf({ path, id }: FileReport): string {

@@ -47,6 +47,9 @@ export interface FileReport {
   records: number;
   duplicates: number;
   filtered: number;
+  /** Records that sampling left out, and that a rate limit skipped. They are withheld, not lost. */
+  sampled: number;
+  skipped: number;
   /** Records that the sink rejected permanently. They are in the agent's dead letters. */
   rejected: number;
   readonly pending: ByteRange | null;
@@ -65,7 +68,7 @@ export interface HostReport {
 }
 
 export function newFileReport({ id, path, isExactlyOnce, pending, losses }: DeliveredFile): FileReport {
-  const counts = { records: 0, duplicates: 0, filtered: 0, rejected: 0 };
+  const counts = { records: 0, duplicates: 0, filtered: 0, sampled: 0, skipped: 0, rejected: 0 };
   return {
     id,
     path,

@@ -1,5 +1,11 @@
 /** Counts the records of segments while partitions are read. It keeps nothing per record, unless a count is exact. */
-import { addToChecksum, recordKey, type Segment, splitRecordKey } from "../../../conf/fleet/segment.ts";
+import {
+  addToChecksum,
+  recordKey,
+  type Segment,
+  splitRecordKey,
+  withheldOf,
+} from "../../../conf/fleet/segment.ts";
 import type { BatchInfo } from "../../../kafka/consumer/topic-reader.ts";
 
 type HeaderOf = (name: string) => string | undefined;
@@ -58,6 +64,8 @@ export class Tally {
   /** Whether the count alone proves that every record is there. */
   get matches(): boolean {
     const { records, checksum, rejected } = this.segment;
+    // A replay of withheld records fills gaps between the others, and only an exact count tells those from duplicates.
+    if (this.found === undefined && this.duplicates > 0 && withheldOf(this.segment) > 0) return false;
     const counts = this.found === undefined ? [this] : [this, this.#original];
     return rejected === 0 && counts.some((one) => one.records === records && one.checksum === checksum);
   }

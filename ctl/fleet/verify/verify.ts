@@ -306,6 +306,8 @@ function addCounts({ file, tally: { records, duplicates, segment } }: Check): vo
   file.records += records;
   file.duplicates += duplicates;
   file.filtered += segment.filtered;
+  file.sampled += segment.sampled ?? 0;
+  file.skipped += segment.skipped ?? 0;
   file.rejected += segment.rejected;
 }
 

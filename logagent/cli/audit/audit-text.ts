@@ -2,10 +2,11 @@ import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
+import type { FileAccount } from "../../state/checkpoints/account.ts";
 import type { JournaledLoss } from "../../state/losses/loss-codec.ts";
 import type { Audit, AuditRow } from "./audit.ts";
 
-const LOSSES_SHOWN_MAX = 20;
+const ROWS_SHOWN_MAX = 20;
 
 const COLUMNS = [
   "ID",
@@ -34,14 +35,14 @@ const STATE_LABELS: Readonly<Record<AuditRow["state"], string>> = {
 };
 
 export function auditText(audit: Audit): string {
-  return filesText(audit) + audit.sections.map(({ text }) => text).join("");
+  return filesText(audit) + withheldText(audit) + audit.sections.map(({ text }) => text).join("");
 }
 
 /** The newest loss records of files. Inputs with their own section list theirs there. */
 export function lossesText(losses: Iterable<JournaledLoss>): string {
   const ofFiles = [...losses].filter(({ path }) => !isDerivedPath(path)).reverse();
   if (ofFiles.length === 0) return "";
-  const lines = ofFiles.slice(0, LOSSES_SHOWN_MAX).map(({ noticedAtMs, path, from, to, reason }) => {
+  const lines = ofFiles.slice(0, ROWS_SHOWN_MAX).map(({ noticedAtMs, path, from, to, reason }) => {
     const range = to === "unknown" ? `from byte ${from}, unknown size` : `bytes ${from} to ${to}`;
     return `  ${new Date(noticedAtMs).toISOString()}  ${printable(`${path}, ${range}: ${describeLossReason(reason)}`)}\n`;
   });
@@ -76,6 +77,19 @@ function filesText({ rows, removed, totals, unaccounted }: Audit): string {
     `${text}Not included in the totals: ${counted(records, "loss record")} (${counted(bytes, "byte")}, and ${counted(unknown, "loss", "losses")} of unknown size) ` +
     "written after the last checkpoint or just before the agent crashed\n"
   );
+}
+
+/** The files that have withheld the most lines. */
+function withheldText({ rows, totals }: Audit): string {
+  const linesOf = ({ linesSampled, linesSkipped }: FileAccount) => linesSampled + linesSkipped;
+  if (linesOf(totals) === 0) return "";
+  const counts = ({ linesSampled, linesSkipped }: FileAccount) =>
+    `${linesSampled} sampled, ${linesSkipped} skipped`;
+  const files = rows.filter((row) => linesOf(row) > 0).sort((a, b) => linesOf(b) - linesOf(a));
+  const lines = files
+    .slice(0, ROWS_SHOWN_MAX)
+    .map((row) => `  ${printable(row.path)} (${row.id}): ${counts(row)}\n`);
+  return `Lines withheld, which count as ACKED and not as LOST: ${counts(totals)}\n${lines.join("")}`;
 }
 
 type RowStats = Omit<AuditRow, "path" | "entry" | "topic" | "state" | "isFinished">;

@@ -15,6 +15,7 @@ export class ExplainedPreview {
   /** The entry for the input to run. */
   readonly inputEntry: Entry;
   linesDropped = 0;
+  linesSampled = 0;
   parseFailures = 0;
   readonly redactions: RedactionCounts;
   readonly #entry: Entry;
@@ -47,7 +48,9 @@ export class ExplainedPreview {
     const results = this.#explainer.explain(record);
     const matches = this.#explainer.takeRedactions();
     // A task doesn't redact the records that it drops.
-    if (results.some(({ outcome }) => outcome === "dropped")) this.linesDropped += 1;
+    const drop = results.find(({ outcome }) => outcome === "dropped");
+    if (drop?.stage === "sample") this.linesSampled += 1;
+    else if (drop !== undefined) this.linesDropped += 1;
     else this.redactions.add(matches);
     if (results.some(({ outcome }) => outcome === "failed")) this.parseFailures += 1;
     return Buffer.from([`${file.path}:${record.offset}`, ...results.map(stageLine), ""].join("\n"));

@@ -119,8 +119,12 @@ async function preview(path: string, flags: PreviewFlags): Promise<void> {
       note: printNote,
       showIncomplete: (ship) => sink.showIncomplete(ship),
     });
-    const { linesDropped, parseFailures } = explained ?? counts;
-    reportRules({ ...counts, linesDropped, parseFailures, ...explained?.redactions.status }, entry, sink);
+    const { linesDropped, linesSampled, parseFailures } = explained ?? counts;
+    reportRules(
+      { ...counts, linesDropped, linesSampled, parseFailures, ...explained?.redactions.status },
+      entry,
+      sink,
+    );
   } finally {
     await deps.checkpoints.close();
   }
@@ -138,7 +142,7 @@ function hashKeyFor({ redact }: Entry, config: AgentConfig | undefined): Uint8Ar
 }
 
 function reportRules(
-  { linesCut, linesTruncated, linesDropped, parseFailures, redactions = [] }: RuleCounts,
+  { linesCut, linesTruncated, linesDropped, linesSampled, parseFailures, redactions = [] }: RuleCounts,
   entry: Entry,
   sink: PreviewSink,
 ): void {
@@ -146,6 +150,7 @@ function reportRules(
     printNote(`${counted(linesCut, "split")} in lines longer than ${entry.maxLineBytes} bytes`);
   if (linesTruncated > 0) printNote(`${counted(linesTruncated, "line")} truncated`);
   if (linesDropped > 0) printNote(`${counted(linesDropped, "record")} dropped by filters`);
+  if (linesSampled > 0) printNote(`${counted(linesSampled, "record")} withheld by sampling`);
   if (parseFailures > 0)
     printNote(`${counted(parseFailures, "record")} failed to parse (--explain shows why)`);
   for (const { rule, matches } of redactions)

@@ -151,6 +151,7 @@ function statusLoss({
 function totalsOf(tasks: readonly TaskStatus[], others: TaskCounts): AgentStatus["totals"] {
   const sum = (countOf: (task: TaskStatus) => number) =>
     tasks.reduce((total, task) => total + countOf(task), 0);
+  const [linesSampled, linesSkipped] = [sum((task) => task.linesSampled), sum((task) => task.linesSkipped)];
   return {
     tasks: tasks.length,
     files: sum((task) => task.files),
@@ -160,6 +161,7 @@ function totalsOf(tasks: readonly TaskStatus[], others: TaskCounts): AgentStatus
     bytesBehind: sum((task) => task.bytesBehind),
     bytesLost: others.bytesLost + sum((task) => task.bytesLost),
     lossesUnknown: others.lossesUnknown + sum((task) => task.lossesUnknown),
+    ...(linesSampled + linesSkipped > 0 && { linesSampled, linesSkipped }),
     oldestUnackedAgeMs: Math.round(
       tasks.reduce((oldest, task) => Math.max(oldest, task.oldestUnackedAgeMs), 0),
     ),
@@ -201,6 +203,7 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
         bytesBehind,
         oldestUnackedAgeMs: Math.round(task.oldestUnackedAgeMs),
         ...(task.isHeldByRate && { isHeldByRate: true }),
+        ...(task.heldBy && { heldBy: { ...task.heldBy, path: truncated(task.heldBy.path) } }),
         ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), truncated),
       };
     });

@@ -282,7 +282,20 @@ function notableStats({ totals, worst, losses, parseFailures }: AgentStatus): st
     Math.floor(Math.log2(failures)),
     Math.round((100 * failures) / records),
   ]);
-  return JSON.stringify([tasks, bytesLost, lossesUnknown, sinkErrors, lag, unhealthy, losses, unparsed]);
+  const withheld = [totals.linesSampled, totals.linesSkipped].map((lines = 0) =>
+    Math.floor(Math.log2(1 + lines)),
+  );
+  return JSON.stringify([
+    tasks,
+    bytesLost,
+    lossesUnknown,
+    sinkErrors,
+    lag,
+    unhealthy,
+    losses,
+    unparsed,
+    withheld,
+  ]);
 }
 
 function isBehind({

@@ -79,6 +79,24 @@ export const TASK_METRICS: readonly TaskMetric[] = [
     of: (task) => task.linesDropped,
   },
   {
+    name: "logagent_lines_sampled_total",
+    help: "Records that sample has withheld.",
+    kind: "counter",
+    of: (task) => task.linesSampled,
+  },
+  {
+    name: "logagent_lines_skipped_total",
+    help: "Records that rateLimit.maxBacklogBytes has withheld.",
+    kind: "counter",
+    of: (task) => task.linesSkipped,
+  },
+  {
+    name: "logagent_bytes_withheld_total",
+    help: "Input bytes of the records that were dropped, sampled or skipped. They are not counted as lost.",
+    kind: "counter",
+    of: (task) => task.bytesWithheld,
+  },
+  {
     name: "logagent_parse_failures_total",
     help: "Records that failed to parse. They are shipped whole, or without their text if parse.omitUnparsed is set.",
     kind: "counter",

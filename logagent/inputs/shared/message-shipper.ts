@@ -276,9 +276,10 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     this.problems.clear("shipping");
   }
 
-  #count({ records, truncatedBytes, hasParseError, redactions }: ProcessedMessage): void {
+  #count({ records, isSampledOut, truncatedBytes, hasParseError, redactions }: ProcessedMessage): void {
     const { totals } = this;
-    if (records.length === 0) totals.linesDropped += 1;
+    if (isSampledOut) totals.linesSampled += 1;
+    else if (records.length === 0) totals.linesDropped += 1;
     else totals.linesCut += records.length - 1;
     totals.recordsEmitted += records.length;
     if (hasParseError) totals.parseFailures += records.length;

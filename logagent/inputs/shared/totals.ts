@@ -14,8 +14,12 @@ export interface TailTotals {
   /** Lines that were shipped truncated, and the bytes that were cut off. */
   linesTruncated: number;
   bytesTruncated: number;
-  /** Lines that the entry's rules leave out. */
+  /** Records that filters dropped, that `sample` left out, and that `rateLimit` skipped. */
   linesDropped: number;
+  linesSampled: number;
+  linesSkipped: number;
+  /** The size of all three. */
+  bytesWithheld: number;
   /** Records that failed to parse. */
   parseFailures: number;
   /** Records that passed the rules, whether or not they are acknowledged yet. */
@@ -35,6 +39,9 @@ export function newTotals(): TailTotals {
     linesTruncated: 0,
     bytesTruncated: 0,
     linesDropped: 0,
+    linesSampled: 0,
+    linesSkipped: 0,
+    bytesWithheld: 0,
     parseFailures: 0,
     recordsEmitted: 0,
   };

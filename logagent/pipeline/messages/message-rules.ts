@@ -26,6 +26,8 @@ export interface MessageRecord {
 export interface ProcessedMessage {
   /** Empty if the rules dropped the message. */
   readonly records: readonly MessageRecord[];
+  /** Sampling dropped it, not a filter. */
+  readonly isSampledOut?: true;
   /** All parts share one key, so that they stay in order. */
   readonly key: Buffer | undefined;
   /** An index into the entry's topics. */
@@ -59,6 +61,7 @@ const DROPPED: ProcessedMessage = {
   truncatedBytes: 0,
   hasParseError: false,
 };
+const SAMPLED_OUT: ProcessedMessage = { ...DROPPED, isSampledOut: true };
 /** Shared, because each value is copied out of it at once. */
 const encoded = new ByteWriter();
 
@@ -120,6 +123,7 @@ export class MessageRules<Input extends Message> {
       if (this.#entry.longLines !== "truncate") record.part = { part: 1, isLast: false, of: "line" };
     }
     if (!pipeline.select(record)) return DROPPED;
+    if (pipeline.sampler?.(record) === false) return SAMPLED_OUT;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
     const masked = pipeline.redactor && this.#redact(pipeline.redactor, message, record, headerBytes);

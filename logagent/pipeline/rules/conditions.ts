@@ -21,20 +21,26 @@ export function compileCondition(condition: Condition, entry: Entry, meter: Mete
   const tests = Object.entries(condition).map(([name, test]) => ({
     name,
     isMetadata: isMetadataName(entry, name),
+    textOf: compileField(name, entry),
     passes: compileTest(test, meter),
   }));
   return (record) => {
-    for (const { name, isMetadata, passes } of tests) {
+    for (const { name, isMetadata, textOf, passes } of tests) {
       if (name === LINE_FIELD && isFragment(record)) return false;
-      const { metadata, fields } = record.origin;
-      // A line must not be able to supply its own labels.
-      const text = isMetadata ? (textAt(metadata, name) ?? textAt(fields, name)) : fieldText(record, name);
+      const text = textOf(record);
       // If the line failed to parse, a field is unknown rather than missing.
       if (!passes(text) || (text === undefined && !isMetadata && record.parseError !== undefined))
         return false;
     }
     return true;
   };
+}
+
+/** Returns a function that gives a record's value of this field, as text. */
+export function compileField(name: string, entry: Entry): (record: LogRecord) => string | undefined {
+  if (!isMetadataName(entry, name)) return (record) => fieldText(record, name);
+  // A line must not be able to supply its own labels.
+  return ({ origin }) => textAt(origin.metadata, name) ?? textAt(origin.fields, name);
 }
 
 /** Whether the record has only some of its line, so that `@line` is unknown. */

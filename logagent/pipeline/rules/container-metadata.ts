@@ -51,7 +51,7 @@ export function withoutMetadataFilters<Some extends Entry>(
   entry: Some,
   isUnknown: (name: string) => boolean = () => true,
 ): Some {
-  const { includeWhen, excludeWhen, routes } = entry;
+  const { includeWhen, excludeWhen, routes, sample } = entry;
   const isUnknownMetadata = (name: string) => isMetadataName(entry, name) && isUnknown(name);
   const testsMetadata = (when: object) => Object.keys(when).some(isUnknownMetadata);
   const conditions = [
@@ -59,11 +59,15 @@ export function withoutMetadataFilters<Some extends Entry>(
     ...(excludeWhen ?? []),
     ...(routes ?? []).map(({ when }) => when),
   ];
-  if (!conditions.some(testsMetadata)) return entry;
+  const samplesByMetadata = sample?.some(
+    ({ when = {}, by = "" }) => testsMetadata(when) || isUnknownMetadata(by),
+  );
+  if (!conditions.some(testsMetadata) && !samplesByMetadata) return entry;
   return {
     ...entry,
     includeWhen: includeWhen?.some(testsMetadata) ? undefined : includeWhen,
     excludeWhen: excludeWhen?.filter((when) => !testsMetadata(when)),
+    sample: samplesByMetadata ? undefined : sample,
     // Records refer to routes by index, so none is removed.
     routes: routes?.map((route) => ({ ...route, when: requiringFields(route.when, isUnknownMetadata) })),
   };

@@ -73,6 +73,7 @@ export class ContainerPipeline {
       parts: records.parts,
       origin,
       bomBytes: 0,
+      skips: input.skips,
       surroundings: () => inContainerLog(input, log, { format, rules: this.#log }),
       isEnd: (record) => records.floorToRow(record) === record,
     });
@@ -98,6 +99,8 @@ export class ContainerPipeline {
       droppedRecords: taken - spans.count,
       // The bytes of the rows are not known for each record, so the dropped records get their share by count.
       droppedBytes: taken === 0 ? 0 : Math.round(((to - from) * (taken - spans.count)) / taken),
+      sampledRecords: result?.sampledRecords ?? 0,
+      skippedRecords: result?.skippedRecords ?? 0,
       parseFailures: result?.parseFailures ?? 0,
       redactions: result?.redactions,
       foreignLines: rows.foreign,

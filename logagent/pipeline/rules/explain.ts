@@ -24,7 +24,7 @@ const DIAGNOSED_CHARACTERS_MAX = 2048;
 const EXCERPT_CHARACTERS = 40;
 
 export interface StageResult {
-  readonly stage: "input" | "filter" | "redact" | "parse" | "route" | "key" | "output";
+  readonly stage: "input" | "filter" | "sample" | "redact" | "parse" | "route" | "key" | "output";
   readonly outcome: "ok" | "dropped" | "failed";
   readonly text: string;
 }
@@ -101,6 +101,7 @@ export class Explainer {
     if (byText !== undefined) return dropped(byText);
     if (include.length + exclude.length > 0) results.push(ok("filter", "kept by its text"));
     const byField = pipeline.select(record) ? undefined : pipeline.fieldFilterOf(record);
+    const isSampledOut = byField === undefined && pipeline.sampler?.(record) === false;
     this.#redact(record);
     if (redact.length > 0)
       results.push(ok("redact", record.toString() === input ? "nothing matches" : record.toString()));
@@ -114,6 +115,11 @@ export class Explainer {
           record.parseError === undefined ? "kept by its fields" : "kept, because it was not parsed",
         ),
       );
+    const rate = `one in ${record.sampleRate}`;
+    if (isSampledOut)
+      return [...results, { stage: "sample", outcome: "dropped", text: `withheld: sample keeps ${rate}` }];
+    if (pipeline.sampler !== undefined)
+      results.push(ok("sample", record.sampleRate > 1 ? `kept, as ${rate}` : "kept"));
     pipeline.route(record);
     const by = record.route === 0 ? "no route matches" : `routes[${record.route - 1}]`;
     if (routes !== undefined)

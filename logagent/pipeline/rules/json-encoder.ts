@@ -49,8 +49,10 @@ const IS_TRUNCATED = 128;
 const IS_MULTILINE = 256;
 const IS_PARTIAL_MATCH = 512;
 const IS_VERBATIM = 1024;
+const IS_SAMPLED = 2048;
 
 const NEWLINE = 0x0a;
+const SAMPLE_RATE = computed(({ sampleRate }) => sampleRate);
 const NO_ATTRIBUTES: NamedAttributes = {};
 
 /** The variant, with the names of a message's attributes or of a container's metadata. */
@@ -93,7 +95,14 @@ export class JsonEncoder {
 
   /** The parsed fields that the encoder may read, reshape or merge with the schema's own. */
   usedNames(): readonly string[] {
-    const { parse, template, keepFields = [], dropFields = [], renameFields = {} } = this.#entry;
+    const {
+      parse,
+      template,
+      keepFields = [],
+      dropFields = [],
+      renameFields = {},
+      sampleRateField,
+    } = this.#entry;
     const own = [this.#contents(HAS_STAMP, NO_ATTRIBUTES), this.#contents(IS_MESSAGE, this.#attributesOf({}))]
       .flatMap((contents) => this.#schema.members(contents))
       .map(({ path }) => path.join("."));
@@ -115,6 +124,7 @@ export class JsonEncoder {
       ...dropFields,
       ...renamed,
       ...copied,
+      ...(sampleRateField === undefined ? [] : [sampleRateField]),
       ...templateNames(template),
     ].flatMap((name) => [name, name.replace(/(^|\.)_/g, "$1")]);
     return [
@@ -145,6 +155,7 @@ export class JsonEncoder {
     if (stamp.start < stamp.end) variant |= HAS_STAMP;
     if (part !== undefined) variant |= HAS_PART;
     if (parseError !== undefined) variant |= HAS_PARSE_ERROR;
+    if (record.sampleRate > 1) variant |= IS_SAMPLED;
     if (this.#hasLine(fields)) variant |= HAS_LINE;
     if (fields?.isPartial) variant |= IS_PARTIAL_MATCH;
     if (fields?.isVerbatim) variant |= IS_VERBATIM;
@@ -227,12 +238,16 @@ export class JsonEncoder {
       .members(contents)
       .filter(({ value }) => value !== LINE || contents.hasLine)
       .map((one) => ({ ...one, isRequired: required.some((value) => value === one.value) }));
-    const { parse, keepFields, template, containerTimeField, offsetField } = this.#entry;
+    const { parse, keepFields, template, containerTimeField, offsetField, sampleRateField } = this.#entry;
     const stamp =
       containerTimeField === undefined
         ? []
         : [member(containerTimeField, contents.hasStamp ? STAMP : undefined)];
     const offset = offsetField === undefined ? [] : [member(offsetField, OFFSET)];
+    const rate =
+      sampleRateField === undefined
+        ? []
+        : [member(sampleRateField, variant & IS_SAMPLED ? SAMPLE_RATE : undefined)];
     const rules = this.#entry;
     // A line's objects are not merged with the metadata, so that it can't add labels.
     const reserved = new Set(contents.metadata.map(({ path }) => path[0]));
@@ -242,7 +257,7 @@ export class JsonEncoder {
       reserved,
     }));
     const members = reshape(
-      [...withoutOverwritten({ own: [...own, ...stamp, ...offset], parsed }, rules), ...parsed],
+      [...withoutOverwritten({ own: [...own, ...stamp, ...offset, ...rate], parsed }, rules), ...parsed],
       rules,
     );
     // After a partial match, only the line has the rest of the text. With `keepFields`, that rest is not wanted.

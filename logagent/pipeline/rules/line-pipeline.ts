@@ -50,7 +50,11 @@ export class LinePipeline {
     this.#hashKey = hashKey;
     const pipeline = new RecordPipeline(entry, budget, hashKey);
     const hasRules =
-      pipeline.inspectsText || pipeline.inspectsFields || pipeline.isJson || entry.longLines !== "cut";
+      pipeline.inspectsText ||
+      pipeline.inspectsFields ||
+      pipeline.drops ||
+      pipeline.isJson ||
+      entry.longLines !== "cut";
     const rules = hasRules ? new RecordRules(entry, pipeline, budget) : undefined;
     this.#recordKeys = pipeline.keys;
     this.#rules = rules;
@@ -151,13 +155,20 @@ export class LinePipeline {
   }
 
   #applyRules(input: PipelineInput, rules: RecordRules, found: FoundLines, bomBytes: number): PipelineOutput {
-    const { bytes, base, from, starts, ends, origin } = input;
-    const skips = skippedIn(input, found);
+    const { bytes, base, from, starts, ends, origin, skips } = input;
+    const cutOff = skippedIn(input, found);
     const truncated = new Set(found.truncated);
     if (bomBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
     const surroundings = () => inFile(input, found, this.#framing);
-    const result = rules.apply(records, { truncated, parts: found.parts, origin, bomBytes, surroundings });
+    const result = rules.apply(records, {
+      truncated,
+      parts: found.parts,
+      origin,
+      bomBytes,
+      skips,
+      surroundings,
+    });
     const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
     const parts = renumberParts(taken.parts, result.outputIndexes);
     return {
@@ -173,11 +184,13 @@ export class LinePipeline {
       position: taken.position,
       cuts: taken.cuts,
       truncatedLines: taken.truncated.length,
-      truncatedBytes: skips
+      truncatedBytes: cutOff
         .filter(({ record }) => record < result.taken)
         .reduce((sum, skip) => sum + skip.bytes, 0),
       droppedRecords: result.taken - result.values.count,
       droppedBytes: result.droppedBytes,
+      sampledRecords: result.sampledRecords,
+      skippedRecords: result.skippedRecords,
       parseFailures: result.parseFailures,
       redactions: result.redactions,
     };

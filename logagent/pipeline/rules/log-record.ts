@@ -49,6 +49,8 @@ export class LogRecord extends Text {
   /** Undefined unless the line was parsed. */
   fields: Fields | undefined = undefined;
   parseError: string | undefined = undefined;
+  /** The record stands for this many. */
+  sampleRate = 1;
   /** An index into the entry's topics. */
   route = 0;
   key: Buffer | undefined = undefined;

@@ -1,9 +1,11 @@
-import type { Entry } from "../../../conf/collect/entry.ts";
+import type { RateLimitOptions } from "../../../conf/collect/volume-fields.ts";
 
 /** The bucket's capacity, in time at the configured rate. */
 const BURST_MS = 1000;
 /** The smallest grant, in time at the configured rate. Smaller reads would have too much overhead. */
 export const GRANT_MIN_MS = 250;
+/** A reader gets at least one line, so a smaller share would overdraw the bucket. */
+const SHARE_BYTES_MIN = 256;
 const NEWLINE = 0x0a;
 
 /**
@@ -46,21 +48,28 @@ export class TokenBucket {
   }
 }
 
-/** How much may be read now. */
-export interface ReadAllowance {
-  /** 0 means that nothing may be read for `waitMs`. */
+export interface Amount {
   readonly bytes: number;
   readonly lines: number;
+}
+
+/** How much may be read now. If `waitMs` is not 0, nothing may be read for that long. */
+export interface ReadAllowance extends Amount {
   readonly waitMs: number;
 }
 
-/** An entry's `rateLimit`, shared by all its files. Times are monotonic milliseconds. */
+/** One limit of an entry's `rateLimit`. Times are monotonic milliseconds. */
 export class RateLimit {
   readonly #bytes: TokenBucket | undefined;
   readonly #lines: TokenBucket | undefined;
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
+  #usedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #options: RateLimitOptions;
+  readonly #settled = { bytes: 0, lines: 0 };
 
-  constructor({ bytesPerSecond, linesPerSecond }: NonNullable<Entry["rateLimit"]>) {
+  constructor(options: RateLimitOptions) {
+    const { bytesPerSecond, linesPerSecond } = options;
+    this.#options = options;
     this.#bytes = bytesPerSecond === undefined ? undefined : new TokenBucket(bytesPerSecond);
     this.#lines = linesPerSecond === undefined ? undefined : new TokenBucket(linesPerSecond);
   }
@@ -74,25 +83,71 @@ export class RateLimit {
     return { bytes: 0, lines: 0, waitMs };
   }
 
-  /** How many of the lines of `text` both limits allow now. It is 0 if the first line is longer than the allowance. */
-  linesOf(text: Uint8Array, nowMs: number): number {
-    const { bytes, lines } = this.allowance(nowMs);
-    if (bytes >= text.length) return lines;
-    let count = 0;
-    for (let at = 0; at < bytes; at++) if (text[at] === NEWLINE) count += 1;
-    return Math.min(count, lines);
-  }
-
   /** Whether a reader is waiting for the limit, or is between two waits. */
   isThrottling(nowMs: number): boolean {
     return nowMs < this.#waitsUntilMs + GRANT_MIN_MS;
   }
 
   /** A line that exceeds the allowance is still read whole, and later reads wait longer. */
-  consume(read: { readonly bytes: number; readonly lines: number }, nowMs: number): void {
+  consume(read: Amount, nowMs: number): void {
     this.#bytes?.take(read.bytes, nowMs);
     this.#lines?.take(read.lines, nowMs);
+    this.#usedAtMs = nowMs;
+  }
+
+  /** Corrects an amount that was consumed in advance. */
+  settle(share: Amount, used: Amount, nowMs: number): void {
+    this.consume({ bytes: used.bytes - share.bytes, lines: used.lines - share.lines }, nowMs);
+    this.#settled.bytes += used.bytes;
+    this.#settled.lines += used.lines;
+  }
+
+  /** The stricter of the two rates. A limit on lines is converted by the lines that have been settled. */
+  get bytesPerSecond(): number {
+    const { bytesPerSecond = Number.POSITIVE_INFINITY, linesPerSecond = Number.POSITIVE_INFINITY } =
+      this.#options;
+    const { bytes, lines } = this.#settled;
+    return Math.min(
+      bytesPerSecond,
+      lines === 0 ? Number.POSITIVE_INFINITY : (linesPerSecond * bytes) / lines,
+    );
+  }
+
+  /** Whether a new limit would allow the same. */
+  isIdle(nowMs: number): boolean {
+    return (
+      nowMs - Math.max(this.#usedAtMs, this.#waitsUntilMs) > BURST_MS && this.allowance(nowMs).waitMs === 0
+    );
   }
 }
 
 const UNLIMITED = { tokens: Number.POSITIVE_INFINITY, waitMs: 0 };
+
+/**
+ * Divides an allowance among readers with these numbers of unread bytes, by max-min fairness: a reader that needs less than
+ * an equal share gets what it needs, and the others share the rest. If the allowance is too small for all, only the first
+ * readers get a share.
+ */
+export function fairShares(allowance: Amount, unreadBytes: readonly number[]): readonly Amount[] {
+  const count = Math.max(1, Math.min(allowance.lines, Math.floor(allowance.bytes / SHARE_BYTES_MIN)));
+  const needs = unreadBytes.slice(0, count).map((bytes, index) => ({ index, need: Math.max(1, bytes) }));
+  const shares: Amount[] = [];
+  let { bytes, lines } = allowance;
+  for (const [served, { index, need }] of needs.sort((a, b) => a.need - b.need).entries()) {
+    // A line has at least one byte.
+    const shareOf = (left: number) => Math.min(need, Math.floor(left / (needs.length - served)));
+    const share = { bytes: shareOf(bytes), lines: shareOf(lines) };
+    shares[index] = share;
+    bytes -= share.bytes;
+    lines -= share.lines;
+  }
+  return shares;
+}
+
+/** How many of the lines of `text` fit into a share. It is 0 if the first line is longer. */
+export function linesWithin(text: Uint8Array, { bytes, lines }: Amount): number {
+  if (bytes >= text.length) return lines;
+  let count = 0;
+  for (let at = 0; at < bytes; at++) if (text[at] === NEWLINE) count += 1;
+  return Math.min(count, lines);
+}

@@ -16,6 +16,8 @@ import { isMetadataName } from "./container-metadata.ts";
 import { JsonEncoder } from "./json-encoder.ts";
 import type { LogRecord } from "./log-record.ts";
 import { type RecordKeys, recordKeys } from "./record-key.ts";
+import { compileSampler, type Sampler } from "./sampler.ts";
+import { hasFilters } from "./selection.ts";
 import type { WorkBudget } from "./work-budget.ts";
 
 type Filters = Readonly<Record<"includeWhen" | "excludeWhen", readonly Predicate[]>>;
@@ -29,14 +31,17 @@ let sharedFields: Fields | undefined;
  *
  *     prepare:   decode → filter by text
  *     select:    parse → filter by field
+ *     sampler:   keep one record in N
  *     redactor:  mask the text and the fields
  *     route:     route → key
  *     encode:    reshape and serialize
  *
- * Filters see the original text, so a mask can't defeat them. Everything after the redactor sees only the masked text.
+ * Filters and the sampler see the original text, so a mask can't defeat them. Everything after the redactor sees only the masked text.
  */
 export class RecordPipeline {
   readonly keys: RecordKeys;
+  /** Undefined if the entry has no `sample`. */
+  readonly sampler: Sampler | undefined;
   /** Undefined if the entry masks nothing. */
   readonly redactor: Redactor | undefined;
   /** Whether a rule can drop or change a record by its text. */
@@ -44,7 +49,7 @@ export class RecordPipeline {
   /** Whether a rule reads the record's fields or attributes. */
   readonly inspectsFields: boolean;
   /** Whether a record can be dropped. */
-  readonly filters: boolean;
+  readonly drops: boolean;
   /** Whether a value can differ from the bytes that were read. */
   readonly changes: boolean;
   readonly isJson: boolean;
@@ -83,6 +88,7 @@ export class RecordPipeline {
       part: filtersOn((name) => (parse === undefined ? name !== LINE_FIELD : isOfFile(name))),
     };
     this.#routes = routes.map(({ when }) => compileCondition(when, entry, budget));
+    this.sampler = compileSampler(entry, budget);
     this.keys = recordKeys(entry);
     this.#omitsUnparsed = omitsUnparsed(entry);
     this.#encoder = isJson(entry) ? new JsonEncoder(entry, budget, this.#omitsUnparsed) : undefined;
@@ -103,7 +109,8 @@ export class RecordPipeline {
     this.hasRoutes = routes.length > 0;
     this.inspectsText = decodes || include.length + exclude.length + redact.length > 0;
     this.inspectsFields = parse !== undefined || tested.length + ofKey.length > 0;
-    this.filters = include.length + exclude.length + includeWhen.length + excludeWhen.length > 0;
+    this.drops =
+      hasFilters(entry) || entry.sample !== undefined || entry.rateLimit?.maxBacklogBytes !== undefined;
     this.changes = decodes || redact.length > 0 || this.isJson;
   }
 

@@ -1,3 +1,4 @@
+import { hasOffset } from "../../../base/byte-ranges.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
@@ -6,6 +7,7 @@ import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import type { RecordPipeline } from "./record-pipeline.ts";
 import type { SurroundingsOf } from "./surroundings.ts";
+import type { PipelineInput } from "./types.ts";
 import { recordCost, type WorkBudget } from "./work-budget.ts";
 
 /** The output index of a record that was filtered out. */
@@ -31,10 +33,13 @@ export interface RuleResult {
   readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys" | "routes">;
   /** The number of input records processed: all, or as many as fit into this run. */
   readonly taken: number;
-  /** The output index of each processed record, or DROPPED. Undefined if the entry has no filters. */
+  /** The output index of each processed record, or DROPPED. Undefined if the entry drops nothing. */
   readonly outputIndexes: Int32Array | undefined;
   /** The bytes of the dropped records, each with one for its newline. */
   readonly droppedBytes: number;
+  /** Of the dropped records. */
+  readonly sampledRecords: number;
+  readonly skippedRecords: number;
   readonly parseFailures: number;
   readonly redactions: readonly number[] | undefined;
 }
@@ -45,6 +50,7 @@ interface ApplyOptions {
   readonly origin: RecordOrigin;
   /** The length of a BOM at the start of the first record. It is not part of the value. */
   readonly bomBytes: number;
+  readonly skips: PipelineInput["skips"];
   /** Called once, and only if the entry has `redact` rules. */
   readonly surroundings: () => SurroundingsOf;
   /** Whether a run may end before record `index`. By default it may end before any record. */
@@ -70,7 +76,7 @@ export class RecordRules {
   }
 
   apply(records: FramedRecords, options: ApplyOptions): RuleResult {
-    const { truncated, parts, origin, bomBytes, surroundings, isEnd } = options;
+    const { truncated, parts, origin, bomBytes, skips, surroundings, isEnd } = options;
     const { bytes, base, count, starts, ends, stamps } = records;
     const pipeline = this.#pipeline;
     const budget = this.#budget;
@@ -79,7 +85,7 @@ export class RecordRules {
     const out =
       this.#copies || bomBytes > 0 ? new ByteWriter(capacityFor(records), starts.buffer) : undefined;
     const positions = records.positions ?? (out && starts.slice(0, count));
-    const outputIndexes = pipeline.filters ? new Int32Array(count).fill(DROPPED) : undefined;
+    const outputIndexes = pipeline.drops ? new Int32Array(count).fill(DROPPED) : undefined;
     const routes = pipeline.hasRoutes ? new Uint8Array(count) : undefined;
     const keys: (Buffer | undefined)[] | undefined = pipeline.keys.kind === "of each" ? [] : undefined;
     const record = new LogRecord(origin);
@@ -87,29 +93,39 @@ export class RecordRules {
     let parseFailures = 0;
     let taken = 0;
     let droppedBytes = 0;
+    let sampledRecords = 0;
+    let skippedRecords = 0;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
     const surroundingsOf = this.#redacts ? surroundings() : undefined;
     budget.framed();
     for (; taken < count; taken++) {
-      const isOver = budget.isOver || (out !== undefined && out.length >= OUTPUT_BYTES);
+      const position = (positions ?? starts)[taken]!;
+      const isSkipped = skips !== undefined && hasOffset(skips, base + position);
+      // The records after a skipped range need the rate limit's permission.
+      const isOver =
+        budget.isOver ||
+        (out !== undefined && out.length >= OUTPUT_BYTES) ||
+        (skippedRecords > 0 && !isSkipped);
       if (isOver && taken > 0 && (isEnd?.(taken) ?? true)) break;
       const start = taken === 0 ? starts[0]! + bomBytes : starts[taken]!;
       const end = ends[taken]!;
-      budget.spend(this.#cost(end - start));
+      if (isSkipped) skippedRecords += 1;
+      else budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
-      if (!pipeline.prepare(record)) {
+      if (isSkipped || !pipeline.prepare(record)) {
         droppedBytes += end - start + 1;
         continue;
       }
 
-      const position = (positions ?? starts)[taken]!;
       record.offset = base + position;
       const part = marks.size === 0 ? undefined : marks.get(taken);
       record.part = part;
       record.isTruncated = truncated.size > 0 && truncated.has(taken);
       if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
-      if (!pipeline.select(record)) {
+      const isSelected = pipeline.select(record);
+      if (!isSelected || pipeline.sampler?.(record) === false) {
+        if (isSelected) sampledRecords += 1;
         droppedBytes += end - start + 1;
         continue;
       }
@@ -143,7 +159,8 @@ export class RecordRules {
       ...(keys === undefined ? keyOfAll(pipeline.keys, origin) : { keys }),
     };
     const redactions = pipeline.redactor?.takeCounts();
-    return { values, taken, outputIndexes, droppedBytes, parseFailures, redactions };
+    const dropped = { droppedBytes, sampledRecords, skippedRecords };
+    return { values, taken, outputIndexes, ...dropped, parseFailures, redactions };
   }
 
   #decoded({ before, after, rest }: Surroundings): Surroundings {

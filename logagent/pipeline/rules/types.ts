@@ -1,3 +1,4 @@
+import type { ByteRange } from "../../../base/byte-ranges.ts";
 import type { Flush, LinePosition, LineSpans } from "../framing/types.ts";
 import type { RecordOrigin } from "./log-record.ts";
 
@@ -22,6 +23,8 @@ export interface PipelineInput {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   readonly origin: RecordOrigin;
+  /** File offsets. Records that start in these ranges are dropped. Only for an entry with `rateLimit.maxBacklogBytes`. */
+  readonly skips?: readonly ByteRange[] | undefined;
 }
 
 /** The records, and counts of what was split, truncated or dropped. */
@@ -34,10 +37,13 @@ export interface PipelineOutput {
   readonly cuts: number;
   readonly truncatedLines: number;
   readonly truncatedBytes: number;
-  /** Records that a filter dropped. */
+  /** Records that a filter, sampling or `skips` dropped. */
   readonly droppedRecords: number;
-  /** Their share of the file's bytes. Absent if the entry has no record rules. */
+  /** Their share of the file's bytes. Absent if the entry has no record rules, like the next two fields. */
   readonly droppedBytes?: number;
+  /** The parts of `droppedRecords` that sampling and `skips` dropped. */
+  readonly sampledRecords?: number;
+  readonly skippedRecords?: number;
   /** Records that were shipped unparsed. Absent if the entry has no record rules. */
   readonly parseFailures?: number;
   /** The matches of each `redact` rule, by index. Undefined if there are none. */

@@ -15,8 +15,10 @@ export interface FileAccount {
   lost: number;
   /** Loss records of unknown extent. */
   lossesUnknown: number;
-  /** Records dropped by rules. */
+  /** Records that filters dropped, that `sample` left out, and that `rateLimit` skipped. */
   linesDropped: number;
+  linesSampled: number;
+  linesSkipped: number;
   /** Bytes of truncated lines that were not shipped. */
   bytesTruncated: number;
   /** Bytes of lines that the sink rejected permanently. They are kept as dead letters. */
@@ -83,6 +85,8 @@ const ZERO_ACCOUNT: FileAccount = {
   lost: 0,
   lossesUnknown: 0,
   linesDropped: 0,
+  linesSampled: 0,
+  linesSkipped: 0,
   bytesTruncated: 0,
   bytesRefused: 0,
 };

@@ -20,6 +20,7 @@ import {
 import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
+import { SkipJournal } from "./skip-journal.ts";
 import { Tombstones } from "./tombstones.ts";
 
 export interface CheckpointStoreOptions {
@@ -48,6 +49,7 @@ export class CheckpointStore implements AsyncDisposable {
   /** Called at the instant that a write captures the checkpoints. The write waits for this hook, which must not reject. */
   onSnapshot: (() => Promise<void>) | undefined;
   readonly tombstones: Tombstones;
+  readonly skips: SkipJournal;
   readonly #options: CheckpointStoreOptions;
   readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
@@ -65,6 +67,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#losses = losses;
     this.#removed = { ...content.removed };
     this.tombstones = new Tombstones(content.tombstones ?? [], this.#removed);
+    this.skips = new SkipJournal({ ...options, hasCheckpoint: (id) => this.get(id) !== undefined });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);

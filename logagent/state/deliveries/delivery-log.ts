@@ -7,7 +7,7 @@ import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { canMerge, merged } from "../../../conf/fleet/segment.ts";
+import { canMerge, merged, withheldOf } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
 import {
   decodeHeader,
@@ -17,21 +17,26 @@ import {
   encodeSegment,
   type FileSegment,
 } from "./segment-codec.ts";
-import { segmentOf } from "./segment-of.ts";
+import { segmentOf, type Withheld } from "./segment-of.ts";
+import { SelectionLog } from "./selection-log.ts";
 import { SentSegments } from "./sent-segments.ts";
 
 const CURRENT = "deliveries.jsonl";
 const PREVIOUS = "deliveries.previous.jsonl";
 /** The segments that are not in the log yet. */
 const RECENT = "deliveries.recent.jsonl";
+const SELECTIONS = "selections.json";
 const SENT = "deliveries.sent.jsonl";
 /** The log is rotated at this size, and one previous file is kept. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
 const HEADER_BYTES_MAX = 128;
 /** How much of the log's end is searched for segments that are ahead of their checkpoints. */
 const TAIL_BYTES = 256 * 1024;
-/** The limits of a segment. They set the resolution of `logctl verify`, and the size of its queries. */
-const SEGMENT = { msMax: 60_000, recordsMax: 16 * 1024 } as const;
+/**
+ * The limits of a segment. They set the resolution of `logctl verify`, and the size of its queries. After a replay, it also
+ * counts the withheld records.
+ */
+const SEGMENT = { msMax: 60_000, recordsMax: 16 * 1024, withheldMax: 256 * 1024 } as const;
 /** With more open segments, all are closed, so that a flush doesn't rewrite them. */
 const OPEN_MAX = 2_000;
 /** While writes fail, older closed segments are dropped. */
@@ -62,6 +67,7 @@ export interface DeliveryLogReader extends Disposable {
  * errors never affect shipping: a reader detects what is missing by comparing it with the checkpoints.
  */
 export class DeliveryLog {
+  readonly selections: SelectionLog;
   readonly #options: DeliveryLogOptions;
   /** By file ID: the segment that can still grow. */
   readonly #open = new Map<string, FileSegment>();
@@ -90,11 +96,13 @@ export class DeliveryLog {
       readonly current: Generation | undefined;
       recent: FileSegment[];
       readonly sent: SentSegments;
+      readonly selections: SelectionLog;
     },
   ) {
     this.#options = options;
     this.#closed = found.recent;
     this.#sent = found.sent;
+    this.selections = found.selections;
     const hasCheckpoint = (file: string) => options.offsetOf(file) !== undefined;
     for (const { file, to } of [...decodeSegments(found.current?.tail ?? "", hasCheckpoint), ...found.recent])
       if (to > (this.#aheadTo.get(file) ?? options.offsetOf(file) ?? 0)) this.#aheadTo.set(file, to);
@@ -106,31 +114,41 @@ export class DeliveryLog {
   /** A file that is unreadable or has another version counts as missing, and is replaced. */
   static async open(options: DeliveryLogOptions): Promise<DeliveryLog> {
     const { folder } = options;
-    const [previous, current, recent, sent] = await Promise.all([
+    const [previous, current, recent, sent, selections] = await Promise.all([
       inspect(join(folder, PREVIOUS)),
       inspect(join(folder, CURRENT), TAIL_BYTES),
       readFile(join(folder, RECENT), "utf8").catch(() => ""),
       SentSegments.open(join(folder, SENT)),
+      SelectionLog.open(join(folder, SELECTIONS)),
     ]);
     return new DeliveryLog(options, {
       previous,
       current,
       sent,
+      selections,
       recent: current === undefined ? [] : decodeSegments(recent),
     });
   }
 
   /**
    * Call this before the sink gets a delivery. Returns the segment to {@link add} when it is acknowledged, or undefined
-   * if the log has it already. `filtered` is the number of records that the rules dropped from it.
+   * if the log has it already.
    */
   prepare(
     delivery: Delivery,
-    { filtered, isExactlyOnce }: { readonly filtered: number; readonly isExactlyOnce: boolean },
+    {
+      rules,
+      isExactlyOnce,
+      ...withheld
+    }: Withheld & { readonly rules?: FileEntry; readonly isExactlyOnce: boolean },
   ): FileSegment | undefined {
     const loggedTo = this.#aheadTo.get(delivery.file.id) ?? 0;
     if (loggedTo > 0 && delivery.spans.to <= loggedTo) return undefined;
-    const segment = segmentOf(delivery, { filtered, loggedTo });
+    const segment = segmentOf(delivery, {
+      ...withheld,
+      selection: rules && this.selections.idOf(rules),
+      loggedTo,
+    });
     if (isExactlyOnce) {
       this.#isDirty = true;
       this.#sent.add(segment);
@@ -169,7 +187,9 @@ export class DeliveryLog {
     const recent = [...this.#open.values()];
     const compactSent = this.#sent.prepareCompaction();
     try {
-      await this.#append(this.#closed.length);
+      const closed = this.#closed.length;
+      await this.selections.flush();
+      await this.#append(closed);
       const lines = recent.map((segment) => getOrCompute(this.#lines, segment, encodeSegment));
       await writeFile(join(folder, `${RECENT}.tmp`), lines.join(""), { mode: 0o600 });
       await rename(join(folder, `${RECENT}.tmp`), join(folder, RECENT));
@@ -190,6 +210,13 @@ export class DeliveryLog {
       if (errorCode(error) === "ENOSPC" && this.#readers === 0) await this.#dropPrevious();
     }
     await compactSent();
+  }
+
+  /** Call this before withheld records are replayed. `logctl verify` tells them from a segment's own by their later timestamps. */
+  closeSegments(): void {
+    for (const segment of this.#open.values()) this.#closed.push(segment);
+    this.#isDirty ||= this.#open.size > 0;
+    this.#open.clear();
   }
 
   /** `snapshot` is called at the instant that the reader shows. */
@@ -298,6 +325,8 @@ function fitsInto(last: FileSegment, next: FileSegment): boolean {
   return (
     canMerge(last, next) &&
     last.records + next.records <= SEGMENT.recordsMax &&
+    withheldOf(last) + withheldOf(next) <= SEGMENT.withheldMax &&
+    last.selection === next.selection &&
     Math.abs(next.lastMs - last.firstMs) < SEGMENT.msMax
   );
 }

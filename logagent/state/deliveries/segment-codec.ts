@@ -1,7 +1,7 @@
 /** The lines of the delivery log. See docs/internals/file-formats.md. */
 import { z } from "zod";
 import { tryParseJson } from "../../../base/text/json.ts";
-import type { Segment } from "../../../conf/fleet/segment.ts";
+import { type Segment, withheldOf } from "../../../conf/fleet/segment.ts";
 
 const VERSION = 2;
 
@@ -9,6 +9,8 @@ export interface FileSegment extends Segment {
   /** The file's ID. */
   readonly file: string;
   readonly path: string;
+  /** The ID of the rules that selected its records (see selection-log.ts). Absent if there were none, or are unknown. */
+  readonly selection?: string | undefined;
 }
 
 const count = z.int().min(0);
@@ -16,7 +18,16 @@ const headerSchema = z.object({ version: z.literal(VERSION), sinceMs: z.number()
 const numbers = z.tuple([count, count, z.number(), z.number(), count, count, count, count]);
 /** Why the records can't be counted, or else their counts by topic. */
 const detail = z.union([z.string(), z.array(z.tuple([count, count]))]);
-const lineSchema = z.tuple([z.string(), z.string(), z.array(z.string()), numbers, detail.optional()]);
+/** The sampled and the skipped records, and the ID of the selection. */
+const withheld = z.tuple([count, count, z.string()]);
+const lineSchema = z.tuple([
+  z.string(),
+  z.string(),
+  z.array(z.string()),
+  numbers,
+  detail.nullish(),
+  withheld.optional(),
+]);
 
 export function encodeHeader(sinceMs: number): string {
   return JSON.stringify({ version: VERSION, sinceMs });
@@ -31,7 +42,14 @@ export function encodeSegment(segment: FileSegment): string {
   const { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected } = segment;
   const last = segment.unknown ?? segment.byTopic;
   const values = [from, to, firstMs, lastMs - firstMs, records, checksum, filtered, rejected];
-  return `${JSON.stringify([file, path, topics, values, ...(last === undefined ? [] : [last])])}\n`;
+  const { sampled = 0, skipped = 0, selection = "" } = segment;
+  const rest =
+    withheldOf(segment) > 0 && (skipped > 0 || selection !== "")
+      ? [last ?? null, [sampled, skipped, selection]]
+      : last === undefined
+        ? []
+        : [last];
+  return `${JSON.stringify([file, path, topics, values, ...rest])}\n`;
 }
 
 export function decodeSegments(text: string, isWanted?: (file: string) => boolean): FileSegment[] {
@@ -43,8 +61,14 @@ export function decodeSegment(line: string, isWanted?: (file: string) => boolean
   if (!line.startsWith('["') || isWanted?.(line.slice(2, line.indexOf('"', 2))) === false) return undefined;
   const { data } = lineSchema.safeParse(tryParseJson(line));
   if (data === undefined) return undefined;
-  const [file, path, topics, [from, to, firstMs, forMs, records, checksum, filtered, rejected], last] = data;
+  const [file, path, topics, values, last, [sampled, skipped, selection] = []] = data;
+  const [from, to, firstMs, forMs, records, checksum, filtered, rejected] = values;
   const lastMs = firstMs + forMs;
-  const more = Array.isArray(last) ? { unknown: undefined, byTopic: last } : { unknown: last };
+  const more = {
+    ...(Array.isArray(last) ? { unknown: undefined, byTopic: last } : { unknown: last ?? undefined }),
+    ...(sampled && { sampled }),
+    ...(skipped && { skipped }),
+    ...(selection && { selection }),
+  };
   return { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, ...more };
 }

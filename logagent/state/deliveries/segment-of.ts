@@ -6,10 +6,18 @@ import type { FileSegment } from "./segment-codec.ts";
 /** For fewer records, loading and calling WebAssembly costs more than it saves. */
 const SIMD_RECORDS_MIN = 64;
 
+export type Withheld = Pick<FileSegment, "filtered" | "sampled" | "skipped">;
+
 /** Summarizes a delivery for the delivery log. Records before `loggedTo` are left out. */
 export function segmentOf(
   delivery: Delivery,
-  { filtered, loggedTo }: { readonly filtered: number; readonly loggedTo: number },
+  {
+    filtered,
+    sampled,
+    skipped,
+    selection,
+    loggedTo,
+  }: Withheld & Pick<FileSegment, "selection"> & { readonly loggedTo: number },
 ): FileSegment {
   const { file, spans, readAtMs, headers } = delivery;
   const { base, count, starts, positions = starts, routes, from, to } = spans;
@@ -44,6 +52,9 @@ export function segmentOf(
     checksum,
     ...(byTopic && { byTopic }),
     filtered,
+    ...(sampled && { sampled }),
+    ...(skipped && { skipped }),
+    ...(selection && { selection }),
     rejected: 0,
     unknown: headers ? undefined : "no-headers",
   };

@@ -1,4 +1,5 @@
 import { containerFormat } from "../../../../conf/collect/containers.ts";
+import { withheldIn } from "../../../pipeline/rules/selection.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { RedactionCounts } from "../../shared/redaction-counts.ts";
@@ -23,19 +24,24 @@ export class LineReport {
       cuts,
       truncatedLines,
       truncatedBytes,
-      droppedRecords,
+      droppedBytes = 0,
       parseFailures = 0,
       foreignLines = 0,
     } = output;
     const { totals } = this.#context;
-    totals.linesDropped += droppedRecords;
+    const { filtered, sampled, skipped } = withheldIn(output);
+    for (const counts of [totals, checkpoint.account]) {
+      counts.linesDropped += filtered;
+      counts.linesSampled += sampled;
+      counts.linesSkipped += skipped;
+    }
+    totals.bytesWithheld += droppedBytes;
     totals.parseFailures += parseFailures;
     totals.recordsEmitted += output.spans.count;
     totals.linesTruncated += truncatedLines;
     totals.bytesTruncated += truncatedBytes;
     totals.linesCut += cuts;
     this.redactions.add(output.redactions);
-    checkpoint.account.linesDropped += droppedRecords;
     checkpoint.account.bytesTruncated += truncatedBytes;
     if (cuts + truncatedLines > 0) this.#warnLongLine(checkpoint, offset, cuts > 0 ? "cut" : "truncated");
     if (foreignLines > 0) this.#warnForeignLine(checkpoint, offset);

@@ -1,16 +1,16 @@
 import { hostname } from "node:os";
 import { untilAborted } from "../../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
-import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { hashOf, TAIL_BYTES } from "../../../files/hash.ts";
 import { findAlignedHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../../../files/holes.ts";
 import { endBeforePossibleHole } from "../../../files/zero-padding.ts";
-import { type Delivery, NO_TOPIC } from "../../../outputs/output.ts";
+import type { Delivery } from "../../../outputs/output.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
-import { RateLimit } from "../../../pipeline/rules/rate-limit.ts";
+import { linesWithin } from "../../../pipeline/rules/rate-limit.ts";
+import { type DropCounts, withheldIn } from "../../../pipeline/rules/selection.ts";
 import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../pipeline/scheduling/rule-scheduler.ts";
@@ -23,6 +23,7 @@ import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
 import { LineReport } from "./line-report.ts";
 import { type ChunkRead, isStillInFile, readChunk, readPreceding, type Shipment } from "./read-chunk.ts";
+import { type Permit, Throttle } from "./throttle.ts";
 
 /** Why shipping ended. */
 export type ShipEnd =
@@ -38,8 +39,8 @@ type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
 /** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
 export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<ShipEnd> {
-  const { context, rateLimit } = shipping;
-  const { chunks, checkpoints, clock } = context.deps;
+  const { context, throttle } = shipping;
+  const { chunks, checkpoints } = context.deps;
   const { file, stream, checkpoint } = shipment;
   const { signal } = shipment.abort;
   if (!shipping.topicTurns.hasTurn(shipment)) return "stopped";
@@ -50,7 +51,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
     for (;;) {
       signal.throwIfAborted();
       if (file.stream !== stream) return "replaced";
-      if (rateLimit !== undefined) await allowedByRate(rateLimit, clock, signal);
+      using permit = throttle && (await throttle.permit(shipment));
       if (file.givesWaySinceMs !== undefined) return "stopped";
       if (isHole(shipment.cursor.tail) && !(await skipLongHole(shipment, shipping))) return "replaced";
       const bytes = chunkBytes(shipment, { shipping, needsLarge });
@@ -59,7 +60,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
       let chunk: Chunk | undefined;
       try {
         chunk = await chunks.acquire(bytes, { signal });
-        const end = await shipChunk(shipment, shipping, chunk);
+        const end = await shipChunk(shipment, shipping, { chunk, permit });
         needsLarge = end === "line larger than chunk";
         if (end !== "more" && end !== "line larger than chunk") return end;
       } finally {
@@ -71,6 +72,8 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
   } catch (error) {
     if (signal.aborted) return "stopped";
     throw error;
+  } finally {
+    throttle?.ended(shipment);
   }
 }
 
@@ -100,16 +103,20 @@ function chunkBytes(
     return Math.max(LARGE_CHUNK_BYTES, TAIL_BYTES + chunkBytesMin + HOLE_BYTES_MIN);
   }
   // All bytes that are read get shipped. A small chunk keeps the excess over the rate limit small.
-  if (shipping.rateLimit !== undefined) return SMALL_CHUNK_BYTES;
+  if (shipping.throttle !== undefined) return SMALL_CHUNK_BYTES;
   const unread = shipment.file.size - shipment.cursor.offset + shipment.cursor.tail.length;
   return unread <= SMALL_CHUNK_BYTES || shipping.topicTurns.isStuckFor(shipment)
     ? SMALL_CHUNK_BYTES
     : LARGE_CHUNK_BYTES;
 }
 
-async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): Promise<ChunkEnd> {
+async function shipChunk(
+  shipment: Shipment,
+  shipping: Shipping,
+  { chunk, permit }: Pick<ChunkToShip, "chunk" | "permit">,
+): Promise<ChunkEnd> {
   const { file, stream, checkpoint, cursor, flush } = shipment;
-  const { context, encodings, rateLimit } = shipping;
+  const { context, encodings } = shipping;
   if (file.stream !== stream) return "replaced";
   let head: Buffer | undefined;
   let preceding: PipelineInput["preceding"];
@@ -129,7 +136,7 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
   const { base, failure } = read;
   const { until = Number.POSITIVE_INFINITY } = settingsOf(shipment, shipping);
   const end = Math.min(read.end, until - base);
-  if (rateLimit === undefined) countRead(shipment, base + end, shipping);
+  if (permit === undefined) countRead(shipment, base + end, shipping);
   const pipeline = encodings.pipelineFor(shipment, base > 0 ? head : chunk.bytes.subarray(0, end));
   shipment.chunkTo = base + end;
   // The fingerprint is on disk before a line is sent. It tells the next run which stream the id stands for.
@@ -141,14 +148,15 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
   const isAtEnd = failure === undefined && base + end >= file.size;
   await deliverLines(shipment, shipping, {
     chunk,
+    permit,
     read: end < read.end ? { ...read, end } : read,
     preceding,
     pipeline,
     flush: base + end === until ? FINAL_FLUSH : isAtEnd ? flush : NO_FLUSH,
   });
-  if (rateLimit !== undefined && cursor.offset > start) return "more";
+  if (permit !== undefined && cursor.offset > start) return "more";
   if (failure !== undefined) throw failure;
-  if (rateLimit !== undefined) countRead(shipment, base + end, shipping);
+  if (permit !== undefined) countRead(shipment, base + end, shipping);
   cursor.readTo = Math.max(cursor.offset, base + end);
   // The next shipment has the settings for the rest.
   if (end < read.end) return "stopped";
@@ -159,6 +167,8 @@ async function shipChunk(shipment: Shipment, shipping: Shipping, chunk: Chunk): 
 interface ChunkToShip {
   readonly flush: Flush;
   readonly chunk: Chunk;
+  /** Undefined if the entry has no rate limit. */
+  readonly permit: Permit | undefined;
   readonly read: ChunkRead;
   readonly preceding: PipelineInput["preceding"];
   readonly pipeline: LinePipeline;
@@ -169,8 +179,8 @@ interface ChunkToShip {
  * Under a rate limit this makes one delivery, and the rest of the chunk is read again.
  */
 async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkToShip): Promise<void> {
-  const { chunk, pipeline, flush } = work;
-  const { scheduler, rateLimit } = shipping;
+  const { chunk, permit, pipeline, flush } = work;
+  const { scheduler } = shipping;
   const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
   const { texts, metadata } = settingsOf(shipment, shipping);
   const origin = {
@@ -183,7 +193,6 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     fields: texts.fields,
     metadata,
   };
-  const { clock } = shipping.context.deps;
   const tailAt = (to: number) => hashOf(chunk.bytes.subarray(Math.max(0, to - base - TAIL_BYTES), to - base));
   let hole = hasHole ? nextHole(work, shipment.cursor.offset) : undefined;
   do {
@@ -193,16 +202,15 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       await scheduler.nextSlice(shipment.abort);
     if (hole !== undefined && offset - base >= hole.from) {
       const to = base + hole.to;
-      if (rateLimit !== undefined) countRead(shipment, to, shipping);
+      if (permit !== undefined) countRead(shipment, to, shipping);
       await deliverHole(shipment, shipping, to, tailAt(to));
       hole = nextHole(work, to);
       continue;
     }
-    const { starts, ends } = roomFor(
-      chunk,
-      { pipeline, linesMax: pipeline.linesPerRun(origin.path), from: offset - base },
-      shipping,
-    );
+    const { starts, ends } = roomFor(work, {
+      linesMax: pipeline.linesPerRun(origin.path),
+      from: offset - base,
+    });
     const input = {
       bytes: hole === undefined ? chunk.bytes : chunk.bytes.subarray(0, hole.from),
       base,
@@ -214,6 +222,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       starts,
       ends,
       origin,
+      skips: permit?.skips,
     };
     const output = pipeline.isCostly
       ? await scheduler.run(
@@ -224,15 +233,14 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
     const { from, to } = output.spans;
     invariant(to > from || hole === undefined, "a final flush consumes the text before a hole");
     if (to === from) return;
-    if (rateLimit !== undefined) {
+    if (permit !== undefined) {
       shipment.chunkTo = to;
       countRead(shipment, to, shipping);
     }
     await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
-    if (texts.topic !== NO_TOPIC)
-      rateLimit?.consume({ bytes: to - from, lines: output.spans.count }, clock.monotonicMs());
+    permit?.use(output);
     shipping.report.ruled(shipment, from, output);
-  } while (rateLimit === undefined && shipment.cursor.offset < base + end);
+  } while (permit === undefined && shipment.cursor.offset < base + end);
 }
 
 /** The first hole that ends after the file offset `offset`. */
@@ -277,25 +285,13 @@ function countRead(shipment: Shipment, to: number, { context }: Shipping): void 
   context.totals.bytesRead += bytes;
 }
 
-/** Resolves when the entry's rate limit allows another byte and another line. */
-async function allowedByRate(rateLimit: RateLimit, clock: Clock, signal: AbortSignal): Promise<void> {
-  const waitMs = () => rateLimit.allowance(clock.monotonicMs()).waitMs;
-  for (let ms = waitMs(); ms !== 0; ms = waitMs()) await clock.sleep(ms, { signal });
-}
-
-/** Limits the lines of one delivery to the rate limit's allowance. It allows at most `linesMax`. */
+/** Limits the lines of one delivery to the file's share of the rate limit. It allows at most `linesMax`. */
 function roomFor(
-  { bytes, starts, ends }: Chunk,
-  {
-    pipeline,
-    linesMax,
-    from,
-  }: { readonly pipeline: LinePipeline; readonly linesMax: number; readonly from: number },
-  { rateLimit, context }: Shipping,
+  { chunk: { bytes, starts, ends }, permit, pipeline }: ChunkToShip,
+  { linesMax, from }: { readonly linesMax: number; readonly from: number },
 ): Pick<Chunk, "starts" | "ends"> {
-  if (rateLimit === undefined && linesMax >= starts.length) return { starts, ends };
-  const allowed =
-    rateLimit?.linesOf(bytes.subarray(from), context.deps.clock.monotonicMs()) ?? Number.POSITIVE_INFINITY;
+  if (permit === undefined && linesMax >= starts.length) return { starts, ends };
+  const allowed = permit === undefined ? linesMax : linesWithin(bytes.subarray(from), permit.share);
   const lines = Math.min(Math.max(Math.min(allowed, linesMax), pipeline.capacityMin), starts.length);
   return { starts: starts.subarray(0, lines), ends: ends.subarray(0, lines) };
 }
@@ -303,14 +299,20 @@ function roomFor(
 async function deliver(
   shipment: Shipment,
   shipping: Shipping,
-  { spans, position, droppedRecords }: Pick<PipelineOutput, "spans" | "position" | "droppedRecords">,
+  output: Pick<PipelineOutput, "spans" | "position"> & DropCounts,
   { tail, readAtMs }: { readonly tail: BytesHash; readonly readAtMs: number },
 ): Promise<void> {
   const { clock, sink, deliveries } = shipping.context.deps;
   const { cursor, stream } = shipment;
-  const delivery = deliveryOf(settingsOf(shipment, shipping), { file: cursor.acks, spans, readAtMs });
+  const { spans, position } = output;
+  const settings = settingsOf(shipment, shipping);
+  const delivery = deliveryOf(settings, { file: cursor.acks, spans, readAtMs });
   const isExactlyOnce = shipping.context.entry.delivery === "exactly-once";
-  const segment = deliveries?.prepare(delivery, { filtered: droppedRecords, isExactlyOnce });
+  const segment = deliveries?.prepare(delivery, {
+    ...withheldIn(output),
+    rules: settings.rules,
+    isExactlyOnce,
+  });
   const nowMs = clock.monotonicMs();
   stream.offeredAtMs ??= nowMs;
   // Register it first: acknowledgements may arrive before the delivery resolves.
@@ -379,8 +381,8 @@ export class Shipping {
   readonly scheduler: RuleScheduler;
   readonly chunkQuota = new ByteSemaphore(CHUNK_QUOTA_BYTES);
   readonly topicTurns: TopicBackpressure;
-  /** One limit for all files of the entry together. */
-  readonly rateLimit: RateLimit | undefined;
+  /** Undefined if the entry has no `rateLimit`. */
+  readonly throttle: Throttle | undefined;
   readonly report: LineReport;
 
   /** Throws PatternError. */
@@ -393,7 +395,7 @@ export class Shipping {
     this.scheduler = new RuleScheduler(context.deps);
     this.encodings = new FileEncodings(context, this.scheduler.budget);
     this.topicTurns = new TopicBackpressure(context, this.chunkQuota);
-    this.rateLimit = entry.rateLimit === undefined ? undefined : new RateLimit(entry.rateLimit);
+    this.throttle = entry.rateLimit && new Throttle(entry.rateLimit, streams);
     this.report = new LineReport(context);
   }
 }

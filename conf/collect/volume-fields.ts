@@ -1,0 +1,80 @@
+// The options that reduce an entry's volume: sampling and rate limits.
+import { z } from "zod";
+import { conditionField } from "./conditions.ts";
+import { fieldNameField } from "./parse/parse-field.ts";
+
+const SAMPLE_RULES_MAX = 32;
+const BYTES_MAX = 1024 ** 4;
+
+const sampleRuleSchema = z.strictObject({
+  oneIn: z
+    .int()
+    .min(1)
+    .max(1_000_000)
+    .describe("Keep one record in this many, on average. 1 keeps all, which exempts them from later rules."),
+  when: conditionField
+    .optional()
+    .describe(
+      'The condition that a record must match, such as `{"level": "debug"}`. By default, all records do.',
+    ),
+  by: fieldNameField
+    .optional()
+    .describe(
+      "Choose by the hash of this field, such as a trace ID, so that all hosts keep the same values. By default, and if a record lacks the field, its position decides.",
+    ),
+});
+
+export type SampleRule = z.output<typeof sampleRuleSchema>;
+
+export const sampleField = z
+  .array(sampleRuleSchema)
+  .min(1)
+  .max(SAMPLE_RULES_MAX)
+  .optional()
+  .describe(
+    "Ships only a share of the records that pass the filters, and withholds the others. The first matching rule applies. Needs agent 0.4.0 or later.",
+  );
+
+export const rateLimitField = z
+  .strictObject({
+    bytesPerSecond: z.int().min(1024).max(BYTES_MAX).optional().describe("Maximum bytes per second."),
+    linesPerSecond: z.int().min(1).max(1_000_000_000).optional().describe("Maximum lines per second."),
+    per: z.enum(["entry", "file", "pod", "namespace"]).optional().meta({
+      description:
+        "What gets a limit of its own on each host. Files that share a limit share it fairly. A file that belongs to no pod counts as its own pod and namespace. Needs agent 0.4.0 or later.",
+      default: "entry",
+    }),
+    maxBacklogBytes: z
+      .int()
+      .min(64 * 1024)
+      .max(BYTES_MAX)
+      .optional()
+      .describe(
+        "If the limit holds back more than this of one log, skip its oldest lines. `logctl replay --withheld` can send them later. By default, lines wait. Needs agent 0.4.0 or later.",
+      ),
+  })
+  .refine(
+    ({ bytesPerSecond, linesPerSecond }) => bytesPerSecond !== undefined || linesPerSecond !== undefined,
+    '"bytesPerSecond", "linesPerSecond" or both to be set',
+  )
+  .optional()
+  .describe(
+    "Limits how fast the entry is read. A backlog builds up while logs are written faster. Set `bytesPerSecond`, `linesPerSecond` or both.",
+  );
+
+export type RateLimitOptions = NonNullable<z.output<typeof rateLimitField>>;
+
+/** The options of `rateLimit` that only file entries have, and that agents before 0.4.0 reject. */
+export const FILE_LIMIT_OPTIONS = ["per", "maxBacklogBytes"] as const;
+
+export const replayFilteredField = z.boolean().optional().meta({
+  description:
+    "Let `logctl replay --withheld` also send the lines that `include`, `exclude`, `includeWhen` and `excludeWhen` drop. Otherwise, they never leave the host. Needs agent 0.4.0 or later.",
+  default: false,
+});
+
+/** For example "200000 bytes per second for each file". */
+export function rateLimitText({ bytesPerSecond, linesPerSecond, per = "entry" }: RateLimitOptions): string {
+  const rates = [bytesPerSecond && `${bytesPerSecond} bytes`, linesPerSecond && `${linesPerSecond} lines`];
+  return `${rates.filter(Boolean).join(" and ")} per second${per === "entry" ? "" : ` for each ${per}`}`;
+}

@@ -1,0 +1,58 @@
+import type { Meter } from "../../../base/patterns/linear-pattern.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { compileCondition, compileField } from "./conditions.ts";
+import type { LogRecord } from "./log-record.ts";
+
+const HASHES = 2 ** 32;
+/** What access logs write for a value that is missing. */
+const NO_VALUES: ReadonlySet<string> = new Set(["", "-"]);
+
+/** Returns whether the record is kept, and sets its `sampleRate`. */
+export type Sampler = (record: LogRecord) => boolean;
+
+/**
+ * Compiles an entry's `sample` rules. The choice depends only on the record, so it is the same in every run and on every
+ * host. The hash is a released interface: agents of different versions must keep the same traces.
+ *
+ * A record is kept if its hash is in the lowest part of the range. So a trace that is kept at one in 100 is also kept by
+ * the services that sample at one in 10. Throws PatternError.
+ */
+export function compileSampler(entry: Entry, meter: Meter): Sampler | undefined {
+  const rules = entry.sample?.map(({ oneIn, when, by }) => ({
+    oneIn,
+    matches: when && compileCondition(when, entry, meter),
+    textOf: by === undefined ? undefined : compileField(by, entry),
+  }));
+  if (rules === undefined) return undefined;
+  let file = { id: "", hash: 0 };
+  const positionHash = ({ origin: { fileId }, offset }: LogRecord): number => {
+    if (file.id !== fileId) file = { id: fileId, hash: textHash(fileId) };
+    return mixed(mixed(file.hash ^ offset) + Math.floor(offset / HASHES));
+  };
+  return (record) => {
+    record.sampleRate = 1;
+    // Each part of a split record would be chosen separately.
+    if (record.part !== undefined) return true;
+    for (const { oneIn, matches, textOf } of rules) {
+      if (matches?.(record) === false) continue;
+      const value = textOf?.(record) ?? "";
+      record.sampleRate = oneIn;
+      return (NO_VALUES.has(value) ? positionHash(record) : textHash(value)) < HASHES / oneIn;
+    }
+    return true;
+  };
+}
+
+/** FNV-1a over UTF-16 code units. Its high bits depend little on the last characters, so they are mixed. */
+function textHash(text: string): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  return mixed(hash);
+}
+
+/** The finalizer of MurmurHash3. */
+function mixed(value: number): number {
+  let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
+  return (hash ^ (hash >>> 16)) >>> 0;
+}

@@ -1,0 +1,37 @@
+/** The rules that decide which of a file's records are shipped. */
+import type { Entry } from "../../../conf/collect/entry.ts";
+import type { PipelineOutput } from "./types.ts";
+
+export type SelectionRules = Pick<
+  Entry,
+  "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse"
+>;
+
+export const NO_FILTERS = { include: [], exclude: [], includeWhen: undefined, excludeWhen: undefined };
+
+export function hasFilters({
+  include,
+  exclude,
+  includeWhen = [],
+  excludeWhen = [],
+}: SelectionRules): boolean {
+  return include.length + exclude.length + includeWhen.length + excludeWhen.length > 0;
+}
+
+/** Undefined if the entry ships every record. */
+export function selectionOf(entry: SelectionRules): SelectionRules | undefined {
+  const { include, exclude, includeWhen, excludeWhen, sample, parse } = entry;
+  const selects = hasFilters(entry) || sample !== undefined;
+  return selects ? { include, exclude, includeWhen, excludeWhen, sample, parse } : undefined;
+}
+
+export type DropCounts = Pick<PipelineOutput, "droppedRecords" | "sampledRecords" | "skippedRecords">;
+
+/** The records of a run that are not shipped, by cause. */
+export function withheldIn({ droppedRecords, sampledRecords = 0, skippedRecords = 0 }: DropCounts) {
+  return {
+    filtered: droppedRecords - sampledRecords - skippedRecords,
+    sampled: sampledRecords,
+    skipped: skippedRecords,
+  };
+}
