@@ -83,7 +83,7 @@ const PROCESSORS: ReadonlyMap<string, Processor> = new Map(
     rate_limit: (options, draft) => {
       const [, count, unit] = /^([\d.]+)\/([smh])$/.exec(options.required("limit")) ?? [];
       if (unit === undefined || options.at("fields").exists)
-        throw new Unsupported("`rateLimit` is one rate for the whole entry");
+        throw new Unsupported("`rateLimit` is per entry, file, pod or namespace: set it by hand");
       draft.limitRate(Number(count) / 60 ** "smh".indexOf(unit), options.at("limit"));
     },
     script: () => {

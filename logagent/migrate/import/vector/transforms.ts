@@ -20,6 +20,7 @@ const TRANSFORMS: ReadonlyMap<string, Transform> = new Map(
 export function refusalOf(transform: Scope): string | undefined {
   const type = transform.peek("type") ?? "";
   if (TRANSFORMS.has(type)) return undefined;
+  if (type === "sample") return "set `sample` in the entries by hand";
   return /^(remap|lua|filter|(exclusive_)?route)$/.test(type)
     ? REASONS.script
     : "logagent has no equivalent of this transform";
@@ -86,7 +87,7 @@ function parseJson(transform: Scope, draft: Draft, line: Path): void {
 
 function throttle(transform: Scope, draft: Draft): void {
   if (transform.either("key_field", "exclude").exists)
-    throw new Unsupported("`rateLimit` is one rate for the whole entry");
+    throw new Unsupported("`rateLimit` is per entry, file, pod or namespace: set it by hand");
   draft.limitRate(
     Number(transform.required("threshold")) / Number(transform.required("window_secs")),
     transform.at("threshold"),

@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { type ByteRange, bytesIn, clip, hasOffset, subtract, union } from "../../../base/byte-ranges.ts";
+
+const range = fc.tuple(fc.nat(40), fc.nat(40));
+const OFFSETS = Array.from({ length: 42 }, (_, n) => n);
+const covers = (ranges: readonly ByteRange[], n: number) => ranges.some(([from, to]) => n >= from && n < to);
+
+test("byte ranges behave like sets of offsets", () => {
+  fc.assert(
+    fc.property(fc.array(range), fc.array(range), range, (some, others, window) => {
+      const check = (ranges: readonly ByteRange[], isMember: (n: number) => boolean) => {
+        assert.deepEqual(
+          OFFSETS.filter((n) => hasOffset(ranges, n)),
+          OFFSETS.filter(isMember),
+        );
+        assert.equal(bytesIn(ranges), OFFSETS.filter(isMember).length);
+      };
+      check(union(some), (n) => covers(some, n));
+      check(subtract(union(some), union(others)), (n) => covers(some, n) && !covers(others, n));
+      check(clip(union(some), window), (n) => covers(some, n) && covers([window], n));
+    }),
+  );
+});

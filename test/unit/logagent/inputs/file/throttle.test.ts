@@ -1,0 +1,278 @@
+import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { suite, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import fc from "fast-check";
+import { hasOffset } from "../../../../../base/byte-ranges.ts";
+import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
+import { BacklogBound } from "../../../../../logagent/pipeline/rules/backlog-bound.ts";
+import { fairShares } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
+import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
+
+const LINE_BYTES = 100;
+const BOUND = 64 * 1024;
+const lineOf = (name: string, n: number) => `${name} ${n}`.padEnd(LINE_BYTES - 1, ".");
+const linesOf = (name: string, count: number, from = 0) =>
+  Array.from({ length: count }, (_, n) => lineOf(name, from + n));
+
+function write(path: string, lines: readonly string[]): void {
+  mkdirSync(dirname(path), { recursive: true });
+  appendFileSync(path, lines.map((line) => `${line}\n`).join(""));
+}
+
+/** Counts the disk's pending operations, so that a test can wait until only timers are left. */
+async function openFixture(fails: (path: string) => boolean = () => false) {
+  let pending = 0;
+  const tracked = <T extends object>(target: T): T =>
+    new Proxy(target, {
+      get(_, name) {
+        const member: unknown = Reflect.get(target, name);
+        if (typeof member !== "function" || name === "writeNow") return undefined;
+        return async (...args: unknown[]) => {
+          if (name === "makeFolder" && fails(String(args[0])))
+            throw Object.assign(new Error("no space"), { code: "ENOSPC" });
+          pending += 1;
+          const result = await member.apply(target, args).finally(() => pending--);
+          return name === "open" ? tracked(result) : result;
+        };
+      },
+    });
+  const fixture = await SourceFixture.open({ disk: tracked(nodeDisk) });
+  /** Runs for `ms` without waiting for shipments to end, and calls `each` every 250 ms. */
+  const run = async ({ source, context }: Running, ms: number, each?: () => void) => {
+    for (let passed = 0; passed < ms; passed += 250) {
+      each?.();
+      fixture.clock.advance(250);
+      await source.poll();
+      for (let read = -1, calm = 0; calm < 2; read = context.totals.bytesRead, await setTimeout(1))
+        calm = pending === 0 && read === context.totals.bytesRead ? calm + 1 : 0;
+    }
+  };
+  const shipped = (name: string) => fixture.sink.lines().filter((line) => line.startsWith(`${name} `));
+  return Object.assign(fixture, { tick: run, shipped });
+}
+
+suite("fairShares()", () => {
+  test("gives a small need all of it, and divides the rest equally", () => {
+    const shares = fairShares({ bytes: 10_000, lines: Number.POSITIVE_INFINITY }, [1e9, 200, 1e6]);
+    assert.deepEqual(
+      shares.map(({ bytes }) => bytes),
+      [4900, 200, 4900],
+    );
+  });
+
+  test("never gives more than the allowance, and gives the first readers at least a line", () => {
+    const amount = fc.record({
+      bytes: fc.integer({ min: 256, max: 1e6 }),
+      lines: fc.integer({ min: 1, max: 1000 }),
+    });
+    fc.assert(
+      fc.property(amount, fc.array(fc.nat(1e6), { minLength: 1 }), (allowance, needs) => {
+        const shares = fairShares(allowance, needs);
+        assert.ok(shares.length > 0 && shares.every(({ bytes, lines }) => bytes >= 1 && lines >= 1));
+        for (const unit of ["bytes", "lines"] as const)
+          assert.ok(shares.reduce((sum, share) => sum + share[unit], 0) <= allowance[unit]);
+      }),
+    );
+  });
+});
+
+suite("BacklogBound", () => {
+  const held = (bound: BacklogBound, backlogBytes: number, nowMs: number, more = {}) =>
+    bound.bytesToSkip(
+      { backlogBytes, fileBytes: backlogBytes, behindSinceMs: 0, limitBytesPerSecond: 1000, nowMs, ...more },
+      10_000,
+    );
+
+  test("skips down to half of the bound, at most once a second", () => {
+    const bound = new BacklogBound();
+    assert.deepEqual(
+      [held(bound, 10_000, 0), held(bound, 50_000, 250), held(bound, 50_000, 500), held(bound, 50_000, 1250)],
+      [0, 45_000, 0, 45_000],
+    );
+  });
+
+  test("excuses what the limit would have allowed during an outage, until the backlog grows again", () => {
+    const bound = new BacklogBound();
+    assert.deepEqual(
+      [held(bound, 55_000, 60_000), held(bound, 30_000, 61_000), held(bound, 41_000, 62_000)],
+      [0, 0, 36_000],
+    );
+    assert.equal(held(new BacklogBound(), 71_000, 60_000), 66_000);
+  });
+
+  test("continues a skip in the log's next file", () => {
+    const bound = new BacklogBound();
+    assert.deepEqual(
+      [held(bound, 12_000, 0, { fileBytes: 4000 }), held(bound, 8000, 1), held(bound, 6000, 2)],
+      [4000, 3000, 0],
+    );
+  });
+});
+
+suite("rateLimit", () => {
+  for (const rateLimit of [{ bytesPerSecond: 20_000 }, { linesPerSecond: 200 }])
+    test(`of ${JSON.stringify(rateLimit)} ships quiet files at once beside a backlog, which gets the rest`, async () => {
+      await using fixture = await openFixture();
+      write(fixture.path("b.log"), linesOf("b", 20_000));
+      const running = fixture.start({ path: fixture.path("*.log"), rateLimit });
+      let count = 0;
+      await fixture.tick(running, 6000, () => {
+        if (count > 40)
+          for (const name of ["a", "c"])
+            assert.ok(fixture.shipped(name).length >= count - 15, `${name} is late`);
+        for (const name of ["a", "c"]) write(fixture.path(`${name}.log`), linesOf(name, 5, count));
+        count += 5;
+      });
+      const { length } = fixture.sink.lines();
+      assert.ok(length > 200 * 5.5 && length <= 200 * 7, `${length} lines`);
+      assert.equal(running.source.shipping.throttle?.status.heldBy?.path, fixture.path("b.log"));
+      await fixture.stop(running);
+    });
+
+  for (const [per, expected] of [
+    ["entry", 1],
+    ["namespace", 2],
+    ["pod", 3],
+    ["file", 4],
+  ] as const)
+    test(`per ${per} gives four logs of three pods in two namespaces ${expected} limits`, async () => {
+      await using fixture = await openFixture();
+      for (const log of ["shop_web_1/app", "shop_web_1/proxy", "shop_db_2/app", "bank_web_3/app"])
+        write(fixture.path(`var/log/pods/${log}/0.log`), linesOf("x", 2000));
+      const running = fixture.start({
+        path: fixture.path("var/log/pods/*/*/*.log"),
+        container: "none",
+        rateLimit: { linesPerSecond: 100, per },
+      });
+      await fixture.tick(running, 4000);
+      const { length } = fixture.sink.lines();
+      assert.ok(length > expected * 400 && length <= expected * 500, `${length} lines`);
+      await fixture.stop(running);
+    });
+});
+
+suite("rateLimit.maxBacklogBytes", () => {
+  const rateLimit = { bytesPerSecond: 50_000, maxBacklogBytes: BOUND };
+
+  /** The lines of the only stream that are in no stored range. */
+  async function notSkipped(fixture: SourceFixture, lines: readonly string[]) {
+    const [checkpoint] = fixture.checkpoints.all();
+    const ranges = await fixture.checkpoints.skips.rangesOf(checkpoint!.id);
+    return lines.filter((_, n) => !hasOffset(ranges, n * LINE_BYTES));
+  }
+
+  async function startFlood(fixture: Awaited<ReturnType<typeof openFixture>>) {
+    write(fixture.path("a.log"), []);
+    const running = fixture.start({ path: fixture.path("a.log"), rateLimit });
+    await fixture.tick(running, 500);
+    write(fixture.path("a.log"), linesOf("a", 10_000));
+    return running;
+  }
+
+  test("skips exactly the stored ranges of a flood, and nothing of its neighbour", async () => {
+    await using fixture = await openFixture();
+    write(fixture.path("a.log"), []);
+    const running = fixture.start({ path: fixture.path("*.log"), rateLimit });
+    await fixture.tick(running, 250);
+    let count = 0;
+    await fixture.tick(running, 4000, () => {
+      write(fixture.path("a.log"), linesOf("a", 1000, 1000 * count));
+      write(fixture.path("b.log"), linesOf("b", 1, count++));
+    });
+    await fixture.tick(running, 3000);
+    assert.deepEqual(fixture.shipped("a"), await notSkipped(fixture, linesOf("a", 16_000)));
+    assert.deepEqual(fixture.shipped("b"), linesOf("b", 16));
+    assert.equal(fixture.shipped("a").at(-1), lineOf("a", 15_999));
+    const skipped = 16_000 - fixture.shipped("a").length;
+    assert.ok(skipped > 12_000);
+    assert.partialDeepStrictEqual(running.context.totals, {
+      linesSkipped: skipped,
+      bytesWithheld: skipped * LINE_BYTES,
+      linesDropped: 0,
+      bytesLost: 0,
+    });
+    assert.equal([...fixture.checkpoints.all()][0]?.account.linesSkipped, skipped);
+    await fixture.stop(running);
+  });
+
+  test("counts the rotated files of a log, each of which is below the bound", async () => {
+    await using fixture = await openFixture();
+    const path = fixture.path("a.log");
+    write(path, []);
+    const running = fixture.start({ path, rateLimit: { ...rateLimit, bytesPerSecond: 2000 } });
+    for (let file = 0; file < 6; file++) {
+      write(path, linesOf("a", 500, 500 * file));
+      await fixture.tick(running, 1250);
+      renameSync(path, `${path}.${file}`);
+    }
+    await fixture.tick(running, 5000);
+    assert.ok(running.context.totals.linesSkipped > 1500, `${running.context.totals.linesSkipped}`);
+    await fixture.stop(running);
+  });
+
+  test("skips nothing of a log that stayed within its limit while the agent was down", async () => {
+    await using fixture = await openFixture();
+    const path = fixture.path("a.log");
+    write(path, linesOf("a", 10));
+    const first = fixture.start({ path, rateLimit });
+    await fixture.tick(first, 500);
+    await fixture.stop(first);
+    await fixture.checkpoints.close();
+    fixture.clock.advance(60_000);
+    write(path, linesOf("a", 3000, 10));
+    await fixture.openCheckpoints();
+    const second = fixture.start({ path, rateLimit });
+    await fixture.tick(second, 7000);
+    assert.deepEqual(fixture.shipped("a"), linesOf("a", 3010));
+    await fixture.stop(second);
+  });
+
+  test("skips a stored range again after a crash, although the backlog is now excused", async () => {
+    await using fixture = await openFixture();
+    const path = fixture.path("a.log");
+    write(path, linesOf("a", 10));
+    const first = fixture.start({ path, rateLimit });
+    await fixture.tick(first, 500);
+    await fixture.stop(first);
+    const [{ id } = { id: "" }] = fixture.checkpoints.all();
+    await fixture.checkpoints.skips.append(id, { range: [1550, 2550], atMs: 0 });
+    appendFileSync(join(fixture.checkpoints.folder, "skipped", id), "\n[3000,40");
+    await fixture.checkpoints.close();
+    write(path, linesOf("a", 90, 10));
+    await fixture.openCheckpoints();
+    const second = fixture.start({ path, rateLimit });
+    await fixture.tick(second, 1000);
+    assert.deepEqual(fixture.shipped("a"), [...linesOf("a", 16), ...linesOf("a", 74, 26)]);
+    await fixture.stop(second);
+  });
+
+  test("skips nothing while the range cannot be stored, and says why", async () => {
+    let isFull = true;
+    await using fixture = await openFixture((path) => isFull && path.endsWith("skipped"));
+    const running = await startFlood(fixture);
+    const codes = () => running.context.problems.list().map(({ code }) => code);
+    await fixture.tick(running, 2000);
+    assert.deepEqual([running.context.totals.linesSkipped, codes()], [0, ["skip-not-stored"]]);
+    isFull = false;
+    await fixture.tick(running, 3000);
+    assert.deepEqual(codes(), []);
+    assert.deepEqual(fixture.shipped("a"), await notSkipped(fixture, linesOf("a", 10_000)));
+    await fixture.stop(running);
+  });
+
+  test("removes the ranges of streams that have no checkpoint any more", async () => {
+    await using fixture = await openFixture();
+    const folder = join(fixture.checkpoints.folder, "skipped");
+    mkdirSync(folder);
+    writeFileSync(join(folder, "gone"), "");
+    const running = await startFlood(fixture);
+    await fixture.tick(running, 1000);
+    assert.deepEqual(
+      readdirSync(folder),
+      [...fixture.checkpoints.all()].map(({ id }) => id),
+    );
+    await fixture.stop(running);
+  });
+});
