@@ -24,8 +24,6 @@ const sampleRuleSchema = z.strictObject({
     ),
 });
 
-export type SampleRule = z.output<typeof sampleRuleSchema>;
-
 export const sampleField = z
   .array(sampleRuleSchema)
   .min(1)
