@@ -3,6 +3,7 @@ import type { Logger } from "../base/log/logger.ts";
 import type { Random } from "../base/random.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
 import { interpolate, type Variables } from "../conf/collect/variables.ts";
+import type { BrokerRacks } from "./cluster/broker-racks.ts";
 
 export type KafkaOptions = Pick<
   AgentConfig["sink"],
@@ -29,6 +30,8 @@ export interface ClientDeps {
   readonly observer?: ClientObserver | undefined;
   /** Variables for `sink.clientId`. A function, because `ip: auto` is resolved after the sink opens and can change. */
   readonly variables?: (() => Variables) | undefined;
+  /** Gets the racks of each Metadata response. */
+  readonly brokerRacks?: BrokerRacks | undefined;
 }
 
 /** Synchronous hooks for metrics. */

@@ -3,6 +3,7 @@ import { LOG_LEVELS } from "../../base/log/logger.ts";
 import { BUILT_IN_VARIABLES, formatVariables, interpolate, variablesIn } from "../collect/variables.ts";
 import { GROUPS_MAX, groupNameField } from "../fleet/group-names.ts";
 import { readWord } from "../schema/coerce.ts";
+import { CLOUD_VARIABLES, cloudSection } from "./cloud.ts";
 import { isHostPort, ownPath, tlsFiles } from "./fields.ts";
 import { kubernetesSection } from "./kubernetes.ts";
 import { sinkSchema, sinksField } from "./sink.ts";
@@ -234,6 +235,11 @@ export const agentConfigSchema = z
       .describe(
         "Variables that the collect config can use as `${name}`, in addition to the built-in `${hostname}` and `${ip}`. At most 256. The values are published in the agent's status, so do not put secrets here. In the environment variable, write `name=value,name=value`.",
       ),
+    cloud: cloudSection
+      .prefault({})
+      .describe(
+        "The source of the [cloud variables](../guides/collect-files.md#cloud-variables), such as `${region}` and `${zone}`.",
+      ),
     networkMounts: z
       .boolean()
       .default(false)
@@ -251,7 +257,9 @@ export const agentConfigSchema = z
     syslog: syslogSection.prefault({}).describe("Host settings for syslog entries."),
     kubernetes: kubernetesSection
       .prefault({})
-      .describe("Access to the Kubernetes API, for entries with `kubernetes`."),
+      .describe(
+        "Access to the Kubernetes API, for entries with `kubernetes` and for `cloud.source: kubernetes`.",
+      ),
     redaction: redactionSection.prefault({}).describe("Host settings for `redact` rules."),
     liveTail: liveTailSection.prefault({}).describe("Streaming of lines to the web console."),
     http: z
@@ -324,20 +332,23 @@ export const agentConfigSchema = z
     error: "either collect or collectFile, not both",
   })
   .superRefine((config, context) => {
-    checkClientId(config.sink.clientId, { ...config, path: ["sink"], context });
-    for (const [name, { clientId }] of Object.entries(config.sinks))
-      checkClientId(clientId, { ...config, path: ["sinks", name], context });
+    checkVariables(config.sink, { ...config, path: ["sink"], context });
+    for (const [name, sink] of Object.entries(config.sinks))
+      checkVariables(sink, { ...config, path: ["sinks", name], context });
   });
 
-export type AgentConfig = z.output<typeof agentConfigSchema>;
+export type AgentConfig = z.output<typeof agentConfigSchema> & {
+  /** Read from `cloud.source` when the file is loaded. A running agent updates those of a Kubernetes node in place. */
+  readonly cloudVariables?: Map<string, string>;
+};
 
 /** Whether the collect config is local, so that the agent uses no store. */
 export function isStandalone(config: Partial<Pick<AgentConfig, "collect" | "collectFile">>): boolean {
   return (config.collect ?? config.collectFile) !== undefined;
 }
 
-function checkClientId(
-  clientId: string,
+function checkVariables(
+  { clientId, rack = "" }: z.output<typeof sinkSchema>,
   {
     variables,
     path,
@@ -350,12 +361,16 @@ function checkClientId(
 ): void {
   const own = new Map(Object.entries(variables).map(([name, value]) => [name.toLowerCase(), value]));
   const known = [...BUILT_IN_VARIABLES, ...own.keys()];
-  const refuse = (message: string) =>
-    context.addIssue({ code: "custom", path: [...path, "clientId"], message });
-  if (variablesIn(clientId).some((name) => !known.includes(name.toLowerCase())))
-    refuse(`only variables that are defined on this agent: ${formatVariables(known)}`);
+  const refuse = (option: string, message: string) =>
+    context.addIssue({ code: "custom", path: [...path, option], message });
+  const hasUnknown = (text: string, names: readonly string[]) =>
+    variablesIn(text).some((name) => !names.includes(name.toLowerCase()));
+  const forRack = [...new Set([...CLOUD_VARIABLES, ...known])];
+  if (hasUnknown(rack, forRack)) refuse("rack", `only the variables ${formatVariables(forRack)}`);
+  if (hasUnknown(clientId, known))
+    refuse("clientId", `only variables that are defined on this agent: ${formatVariables(known)}`);
   else if (interpolate(clientId, own).length > CLIENT_ID_LENGTH_MAX)
-    refuse(`at most ${CLIENT_ID_LENGTH_MAX} characters after variable expansion`);
+    refuse("clientId", `at most ${CLIENT_ID_LENGTH_MAX} characters after variable expansion`);
 }
 
 function isEndpoint(value: string): boolean {

@@ -16,6 +16,7 @@ import {
   sharedIdentity,
   unverifiedBrokers,
 } from "./checks.ts";
+import { readCloudVariables } from "./cloud-variables.ts";
 import { type AgentConfig, agentConfigSchema, isStandalone } from "./config.ts";
 import { type Override, readOverrides } from "./env-overrides.ts";
 import { ownPathWarnings, withAbsolutePaths } from "./paths.ts";
@@ -37,18 +38,21 @@ export const FILE_BYTES_MAX = 1024 * 1024;
 const OPTIONS = new Map(leafFields(agentConfigSchema).map((field) => [field.path.join("."), field]));
 
 /**
- * Loads the agent's YAML file and applies the `LOGAGENT_*` overrides. Throws CodedError "EBADCONFIG" with the file,
- * line, column and field of every error, or the variable that caused it.
+ * Loads the agent's YAML file, applies the `LOGAGENT_*` overrides and reads the cloud variables. Throws CodedError
+ * "EBADCONFIG" with the file, line, column and field of every error, or the variable that caused it.
  */
 export async function loadAgentConfig(
   path: string,
   env: Readonly<Record<string, string | undefined>>,
   check?: AgentConfigCheck,
 ): Promise<LoadedAgentConfig> {
-  return parseAgentConfig({ path, text: await readText(path) }, env, check);
+  const loaded = parseAgentConfig({ path, text: await readText(path) }, env, check);
+  const { variables, warnings } = await readCloudVariables(loaded.config);
+  const config = variables.size === 0 ? loaded.config : { ...loaded.config, cloudVariables: variables };
+  return { ...loaded, config, warnings: [...loaded.warnings, ...warnings] };
 }
 
-/** Like {@link loadAgentConfig}, given the file's text. */
+/** Like {@link loadAgentConfig}, given the file's text, and without cloud variables. */
 export function parseAgentConfig(
   file: { readonly path: string; readonly text: string },
   env: Readonly<Record<string, string | undefined>>,

@@ -25,6 +25,7 @@ export function withAbsolutePaths(config: AgentConfig, file: string): AgentConfi
   return {
     ...resolved(config, "collectFile"),
     syslog: { tls: resolved(syslog.tls, ...TLS_FILES) },
+    cloud: resolved(config.cloud, "instanceDataFile"),
     redaction: resolved(redaction, "keyFile"),
     store: {
       ...resolved(store, "passwordFile"),

@@ -50,6 +50,13 @@ export const sinkSchema = z
       .describe(
         "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check.",
       ),
+    rack: z
+      .string()
+      .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
+      .optional()
+      .describe(
+        "The `broker.rack` of the brokers in this host's zone, for the [`rack-aware` partitioner](../guides/zones.md). It may contain variables, as in `rack-${zone}`. By default, both `${zone}` and `${zone_id}` match.",
+      ),
     compression: z
       .enum(["none", "zstd", "gzip", "lz4", "snappy"])
       .default("gzip")

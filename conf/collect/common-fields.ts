@@ -207,9 +207,9 @@ export const recordFields = {
     .describe(
       "Compression codec for this entry's record batches. Defaults to `sink.compression` in the agent config.",
     ),
-  partitioner: z.enum(["hash", "round-robin"]).optional().meta({
+  partitioner: z.enum(["hash", "round-robin", "rack-aware"]).optional().meta({
     description:
-      "How records without a key get their partition. `hash` keeps each file in one partition, in order. `round-robin` moves on to the next partition after every 16 KiB of a file, or 64 journal or syslog messages, so consumers no longer see the lines in order.",
+      "How records without a key get their partition. `hash` keeps each file in one partition, in order. [`rack-aware`](../guides/zones.md) does too, and chooses a partition whose preferred leader is in the agent's zone. `round-robin` moves on to the next partition after every 16 KiB of a file, or 64 journal or syslog messages, so consumers no longer see the lines in order.",
     default: "hash",
   }),
   customHeaders: customHeadersField
@@ -310,7 +310,7 @@ export function checkRecordFields(entry: Shape, context: z.RefinementCtx): void 
   if (entry.timestampFormat !== undefined && entry.schema !== "fluent-bit")
     refuse(["timestampFormat"], 'the schema "fluent-bit" to be set with it');
 
-  if (entry.partitioner === "round-robin" && hasKeyForAll(entry))
+  if ((entry.partitioner ?? "hash") !== "hash" && hasKeyForAll(entry))
     refuse(["partitioner"], '"hash", because "key" gives every record a key, which selects its partition');
 
   checkNames(entry, refuse);

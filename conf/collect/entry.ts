@@ -120,6 +120,8 @@ export function unsupportedValue(
   if (limitOption !== undefined && !features?.includes(VOLUME_FEATURE)) return `"rateLimit.${limitOption}"`;
   if (isSection(kubernetes) && "volumes" in kubernetes && !features?.includes(POD_VOLUMES_FEATURE))
     return '"kubernetes.volumes"';
+  if (written.partitioner === "rack-aware" && !features?.includes(VOLUME_FEATURE))
+    return 'the partitioner "rack-aware"';
   if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))
     return `the compression "${compression}"`;
   if (!knownFields.includes("template")) {

@@ -101,6 +101,8 @@ function sinkRefusal(
   }
   const { sink = "kafka", positionsTopic } =
     name === DEFAULT_SINK ? ofDefault : { ...sinks[name], sink: "kafka" };
+  if (sink === "kafkajs" && entry.partitioner === "rack-aware")
+    return 'the partitioner "rack-aware" needs sink.type kafka, because kafkajs does not report racks';
   if (sink !== "kafka") return deliveryRefusal(entry, sink);
   return topicsOfEntry(entry)
     .map((topic, index) =>

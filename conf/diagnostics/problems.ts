@@ -59,6 +59,11 @@ interface SinkError extends Reason {
   readonly topic: string | undefined;
   readonly error: string | undefined;
 }
+/** The first affected topic, and the number of others. */
+interface SomeTopics {
+  readonly topic: string;
+  readonly more: number;
+}
 interface Rejection extends Reason {
   readonly topic: string;
   readonly error: string;
@@ -95,6 +100,8 @@ const fileError = ({ action, path, target, reason }: FileError) =>
   `Cannot ${action} ${path}${target === undefined ? "" : ` (resolves to ${target})`}: ${reason}`;
 // Keep this wording: logctl 0.2.0 matches it.
 const rejection = ({ topic, reason }: Rejection) => `Topic ${topic} refuses lines for good: ${reason}`;
+const rackFallback = ({ topic, more }: SomeTopics) =>
+  `the rack-aware partitioner uses all partitions of topic ${topic}${more > 0 ? ` (and of ${more} more)` : ""}`;
 const unfollowed = (groups: string) =>
   `the agent ignores ${groups.includes(",") ? "groups" : "group"} ${groups}`;
 const effectOnSenders = (protocol: string) =>
@@ -212,6 +219,38 @@ const AGENT = {
     message: ({ clientId }: { clientId: string }) =>
       `Kafka is throttling client ID ${clientId}: a quota is exceeded`,
     advice: `raise the quota; if several agents share the client ID, and so the quota, set sink.clientId to logagent-\${ip} in the agent config`,
+  },
+  "rack-unknown": {
+    severity: "warning",
+    summary:
+      "An entry uses the [`rack-aware` partitioner](../guides/zones.md), but the agent does not know its rack. It uses all partitions.",
+    message: () => "the agent does not know its rack, so the rack-aware partitioner uses all partitions",
+    advice:
+      "set sink.rack or cloud.source in the agent config, or agent.nodeLabels in the Helm chart; every variable in sink.rack needs a value",
+  },
+  "brokers-without-racks": {
+    severity: "warning",
+    summary:
+      "An entry uses the [`rack-aware` partitioner](../guides/zones.md), but no preferred leader of its topic has reported a rack. It uses all partitions.",
+    message: (topics: SomeTopics) => `${rackFallback(topics)}: no preferred leader has reported a rack`,
+    advice: "set broker.rack on the brokers",
+  },
+  "no-local-partition": {
+    severity: "warning",
+    summary:
+      "An entry uses the [`rack-aware` partitioner](../guides/zones.md), but no preferred leader of its topic is in the agent's rack. It uses all partitions.",
+    message: ({ rack, racks, ...topics }: SomeTopics & { rack: string; racks: string }) =>
+      `${rackFallback(topics)}: the agent is in rack ${rack}, and the preferred leaders are in ${racks}`,
+    advice:
+      "if the brokers have another name for this zone, set sink.rack in the agent config; otherwise add or reassign partitions",
+  },
+  "node-zone-unknown": {
+    severity: "warning",
+    summary:
+      "With `cloud.source: kubernetes`, the agent has not learned its node's zone. [Cloud variables](../guides/collect-files.md#cloud-variables) without a value are `unknown`. The agent keeps asking.",
+    message: ({ node, reason }: Reason & { node: string }) =>
+      `Cannot get the zone of node ${node}: ${reason}`,
+    advice: "check the node's labels, and that the agent's service account may get nodes",
   },
   "sink-slow": {
     severity: "warning",

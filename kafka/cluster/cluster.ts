@@ -80,6 +80,8 @@ export interface TopicMetadata {
   readonly partitions: number;
   /** The lowest replica count of any partition. */
   readonly replicas: number;
+  /** By partition, the rack of its preferred leader. Absent without `brokerRacks`. */
+  readonly racks?: readonly (string | undefined)[];
 }
 
 export interface TopicConfig {
@@ -255,6 +257,7 @@ export class Cluster {
       });
       return { response, broker };
     });
+    await this.#context.deps.brokerRacks?.update(response);
     const controller = response.nodes.get(response.controllerId);
     this.#controller = controller && hostPortText(controller);
     this.#advertised = [...response.nodes.values().map(hostPortText)];
@@ -273,7 +276,13 @@ export class Cluster {
         (least, one) => Math.min(least, one.replicas),
         Number.POSITIVE_INFINITY,
       );
-      return { partitions: this.#leaders.partitionsOf(topic), replicas };
+      const count = this.#leaders.partitionsOf(topic);
+      const { brokerRacks } = this.#context.deps;
+      if (brokerRacks === undefined) return { partitions: count, replicas };
+      const racks = Array.from({ length: count }, (_, partition) =>
+        brokerRacks.of(this.#leaders.of({ topic, partition })?.preferredId ?? -1),
+      );
+      return { partitions: count, replicas, racks };
     }
     const error = protocolError(
       errorCode || CODES.LEADER_NOT_AVAILABLE,

@@ -9,6 +9,8 @@ export interface Leader {
   readonly address: string | undefined;
   readonly topicId: string;
   readonly epoch: number;
+  /** The node id of the preferred leader. */
+  readonly preferredId: number;
 }
 
 /** Partition leaders. Stale metadata from an isolated broker must not replace a working leader (KIP-320). Pure. */
@@ -46,11 +48,12 @@ export class LeaderCache {
       );
       // A topic never loses partitions. But without a topic id, this may be a new topic with the same name.
       const leaders = new Map(topicId === NO_UUID ? [] : known);
-      for (const { index, leaderId, leaderEpoch: epoch } of partitions) {
+      for (const { index, leaderId, leaderEpoch: epoch, preferredLeaderId: preferredId } of partitions) {
         const before = known.get(index);
         const node = nodes.get(leaderId);
         const isStale = before !== undefined && epoch < before.epoch && !this.#failed.has(before);
-        leaders.set(index, isStale ? before : { address: node && hostPortText(node), topicId, epoch });
+        const address = node && hostPortText(node);
+        leaders.set(index, isStale ? before : { address, topicId, epoch, preferredId });
       }
       this.#byTopic.set(name, leaders);
     }

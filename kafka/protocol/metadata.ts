@@ -8,6 +8,8 @@ export interface MetadataResponse {
   readonly clusterId: string;
   /** By node id. */
   readonly nodes: ReadonlyMap<number, HostPort>;
+  /** `broker.rack` of each node. Empty if the node has none. */
+  readonly racks: ReadonlyMap<number, string>;
   readonly controllerId: number;
   readonly topics: readonly MetadataTopic[];
 }
@@ -26,6 +28,8 @@ interface MetadataPartition {
   readonly leaderId: number;
   /** Increases with each leader change. -1 if the broker does not report it. */
   readonly leaderEpoch: number;
+  /** The first replica, even if it is offline. */
+  readonly preferredLeaderId: number;
   readonly replicas: number;
   readonly inSync: number;
 }
@@ -41,17 +45,18 @@ export const METADATA: Api<readonly string[], MetadataResponse> = {
   write: requestWriter({ includeOperations: false }),
   read(reader, version) {
     reader.throttleTime();
+    const racks = new Map<number, string>();
     const nodes = new Map(
       reader.structs(() => {
         const node = [reader.int32(), { host: reader.string(), port: reader.int32() }] as const;
-        reader.string(); // rack
+        racks.set(node[0], reader.string());
         return node;
       }),
     );
     const clusterId = reader.string();
     const controllerId = reader.int32();
     const topics = reader.structs(() => readTopic(reader, version));
-    return { nodes, clusterId, controllerId, topics, errorCode: version >= 13 ? reader.int16() : 0 };
+    return { nodes, racks, clusterId, controllerId, topics, errorCode: version >= 13 ? reader.int16() : 0 };
   },
 };
 
@@ -96,8 +101,15 @@ function readPartition(reader: WireReader, version: number): MetadataPartition {
   const index = reader.int32();
   const leaderId = reader.int32();
   const leaderEpoch = version >= 7 ? reader.int32() : -1;
-  const replicas = nodes().length;
+  const replicas = nodes();
   const inSync = nodes().length;
   if (version >= 5) nodes(); // offline replicas
-  return { index, leaderId, leaderEpoch, replicas, inSync };
+  return {
+    index,
+    leaderId,
+    leaderEpoch,
+    preferredLeaderId: replicas[0] ?? -1,
+    replicas: replicas.length,
+    inSync,
+  };
 }

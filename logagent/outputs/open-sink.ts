@@ -1,23 +1,32 @@
+import { dirname, join } from "node:path";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
+import { BrokerRacks, RACKS_FILE } from "../../kafka/cluster/broker-racks.ts";
+import { AgentRack } from "./batching/agent-rack.ts";
 import { BatchedSink } from "./batching/batched-sink.ts";
 import { DeadLetters } from "./batching/dead-letters.ts";
 import type { Destination } from "./batching/destination.ts";
 import { FileDestination } from "./file.ts";
 import { KafkaDestination } from "./kafka/kafka-destination.ts";
 import { KafkajsDestination } from "./kafkajs/kafkajs-destination.ts";
-import type { SinkDeps, SinkOptions } from "./options.ts";
+import type { QueueDeps, SinkDeps, SinkOptions } from "./options.ts";
 import { refuseClosedStandardOutput, StreamDestination } from "./stdout.ts";
 
 /**
  * Creates the configured sink without connecting. Destination errors appear in each topic's status and are retried.
  * Throws CodedError "ENOSTDOUT" if the sink is stdout and standard output is closed.
  */
-export function openSink(options: SinkOptions, deps: SinkDeps): BatchedSink {
+export function openSink(options: SinkOptions, given: SinkDeps): BatchedSink {
+  const deps = options.type === "kafka" ? withRacks(options, given) : given;
   return new BatchedSink({
     destination: newDestination(options, deps),
     deps: { ...deps, deadLetters: openDeadLetters(options) },
     maxInFlightBytes: options.maxInFlightBytes,
   });
+}
+
+function withRacks({ clusterFile, rack }: SinkOptions, deps: SinkDeps): QueueDeps {
+  const brokerRacks = new BrokerRacks(clusterFile && join(dirname(clusterFile), RACKS_FILE), deps.logger);
+  return { ...deps, brokerRacks, rack: new AgentRack(rack, deps.variables) };
 }
 
 function openDeadLetters(options: SinkOptions): DeadLetters | undefined {

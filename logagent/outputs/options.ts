@@ -1,6 +1,7 @@
 import type { CodedError } from "../../base/errors.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { ClientDeps, ClientObserver } from "../../kafka/options.ts";
+import type { AgentRack } from "./batching/agent-rack.ts";
 import type { DeadLetters } from "./batching/dead-letters.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 
@@ -25,6 +26,8 @@ export interface SinkDeps extends ClientDeps {
 
 export interface QueueDeps extends SinkDeps {
   readonly deadLetters?: DeadLetters | undefined;
+  /** Absent if the destination has no racks. The rack-aware partitioner then hashes, and reports nothing. */
+  readonly rack?: AgentRack | undefined;
 }
 
 /** Synchronous hooks for metrics and for shutting the agent down. */

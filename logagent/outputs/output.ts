@@ -46,6 +46,8 @@ export interface Delivery {
   readonly customHeaders?: Entry["customHeaders"];
   /** For round-robin: records without a key move on to the next partition at each multiple of this many offsets. */
   readonly stripeSize?: number | undefined;
+  /** Records without a key go to a partition whose preferred leader is in the agent's rack, if there is one. */
+  readonly isRackAware?: boolean;
   /** Defaults to `sink.compression`. */
   readonly compression?: Entry["compression"];
 }

@@ -165,7 +165,7 @@ export class SinkRuntimes implements AsyncDisposable {
 
   /** One for each code, because a status has one flag for each. */
   get conditions(): readonly Condition[] {
-    const all = this.#all.flatMap(({ exactlyOnce }) => exactlyOnce.conditions);
+    const all = this.#all.flatMap(({ sink, exactlyOnce }) => [...sink.conditions, ...exactlyOnce.conditions]);
     return all.filter(({ code }, index) => all.findIndex((one) => one.code === code) === index);
   }
 

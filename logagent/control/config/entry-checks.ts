@@ -9,7 +9,7 @@ import { POD_PLACEHOLDERS } from "../../../conf/collect/pod-variables.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
 import type { HostLists, ListSource } from "../../../conf/fleet/host-lists.ts";
 
-type CheckConfig = Pick<AgentConfig, "allow" | "variables" | "ip" | "machineName"> & {
+type CheckConfig = Pick<AgentConfig, "allow" | "variables" | "cloudVariables" | "ip" | "machineName"> & {
   readonly sink?: Pick<AgentConfig["sink"], "type"> & Partial<Pick<AgentConfig["sink"], "transactions">>;
   readonly sinks?: AgentConfig["sinks"];
   readonly kubernetes?: AgentConfig["kubernetes"];
@@ -68,7 +68,8 @@ export function listRules(config: CheckConfig, { ip }: Pick<CheckOptions, "ip"> 
 /** The variables that entries may use, by lowercase name. */
 export function variablesOf(config: Omit<CheckConfig, "allow">, ip?: string): Variables {
   const identity = ip ?? (config.ip === "auto" ? anyAddress() : config.ip);
-  const all = { hostname: config.machineName ?? hostname(), ip: identity, ...config.variables };
+  const cloud = Object.fromEntries(config.cloudVariables ?? []);
+  const all = { hostname: config.machineName ?? hostname(), ip: identity, ...cloud, ...config.variables };
   const own = new Map(Object.entries(all).map(([name, value]) => [name.toLowerCase(), value]));
   return new Map([...own, ...[...POD_PLACEHOLDERS].filter(([name]) => !own.has(name))]);
 }

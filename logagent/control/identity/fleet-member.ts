@@ -59,7 +59,7 @@ export class FleetMember {
     const { ip, owner = (await ownerOfLastGood(deps)) ?? (ip === undefined ? undefined : { ip }) } =
       stored.content;
     stored.content = { ...stored.content, owner };
-    return new FleetMember(deps, stored);
+    return new FleetMember({ ...deps, nodeLabels: await openNodeLabels(deps) }, stored);
   }
 
   /** The first identity that `run()` chose, or undefined if the machine had no address then. */
@@ -88,12 +88,14 @@ export class FleetMember {
       found === undefined || isStandalone(this.#deps.config) ? [] : identityConditions(this.#facts(found)),
       this.#cloned ?? [],
       this.#stored.conditions,
+      this.#deps.nodeLabels?.conditions ?? [],
       this.#session?.conditions ?? [],
     ].flat();
   }
 
   /** Runs until the signal is aborted. The session lasts until `close()`, so the status stays up while tasks drain. */
   async run(signal: AbortSignal): Promise<void> {
+    void this.#deps.nodeLabels?.run(signal, () => this.#loop.wake());
     try {
       await Promise.race([this.#reconcile(signal), this.#crashed.promise]);
     } catch (error) {
@@ -113,6 +115,8 @@ export class FleetMember {
       signal.throwIfAborted();
       this.#firstIp.resolve(ip);
       if (ip !== undefined) await this.#checkOwner(ip, signal);
+      // The next session applies the config with the new variables. Unchanged entries keep running.
+      if (this.#deps.nodeLabels?.takeOutdated()) await this.#endSession(signal);
       if (ip !== this.#session?.ip) await this.#switchTo(ip, signal);
       else {
         await this.#save();
@@ -242,6 +246,14 @@ export class FleetMember {
         this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "problem with the agent ID");
     this.#logged = conditions.map(({ message }) => message);
   }
+}
+
+/** Undefined unless `cloud.source` is `kubernetes`. */
+async function openNodeLabels({ config, ...deps }: MemberDeps): Promise<MemberDeps["nodeLabels"]> {
+  const { cloud, cloudVariables: variables, kubernetes } = config;
+  if (cloud?.source !== "kubernetes" || variables === undefined || kubernetes === undefined) return undefined;
+  const { NodeLabels } = await import("../config/node-labels.ts");
+  return new NodeLabels({ ...deps, config: { ...config, kubernetes }, variables });
 }
 
 /** Caches the machine's addresses, and looks up routes again when they may have changed. */

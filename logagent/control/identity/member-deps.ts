@@ -14,6 +14,7 @@ import { dataPath } from "../../state/data-files.ts";
 import { readLists } from "../config/entry-checks.ts";
 import type { FollowedHost } from "../config/host-follower.ts";
 import { lastGoodFile } from "../config/last-good.ts";
+import type { NodeLabels } from "../config/node-labels.ts";
 import type { RemoteConfigDeps } from "../config/remote-config.ts";
 import type { QueryHandler } from "../queries/responder.ts";
 import type { Machine } from "./machine.ts";
@@ -26,7 +27,9 @@ export interface MemberDeps extends SinkControls {
   > & {
     readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey" | "leaseSeconds"> &
       Partial<Pick<AgentConfig["store"], "login">>;
-  };
+  } & Partial<Pick<AgentConfig, "cloud" | "cloudVariables" | "kubernetes">>;
+  /** `FleetMember` adds this for `cloud.source: kubernetes`. */
+  readonly nodeLabels?: NodeLabels | undefined;
   readonly store: Pick<
     StoreClient,
     "get" | "range" | "txn" | "watch" | "leaseGrant" | "leaseKeepAlive" | "leaseRevoke" | "leaseTimeToLive"
@@ -55,14 +58,19 @@ export function configDeps(
   sender: Sender,
   deps: MemberDeps,
 ): Pick<RemoteConfigDeps, "host" | "parse" | "lastGood" | "apply" | "clock" | "log"> {
-  const { config, supervisor, disk, clock, log } = deps;
+  const { config, supervisor, nodeLabels, disk, clock, log } = deps;
   const { ip } = sender;
   let isReady = false;
+  let isHeldBack = false;
   return {
     host: hostOf(ip, deps),
-    parse: (lists, isLastGood) => readLists(lists, config, { ip, isLastGood }),
+    parse: (lists, isLastGood) => {
+      isHeldBack = nodeLabels?.holdsBack(lists) === true;
+      return readLists(lists, config, { ip, isLastGood });
+    },
     lastGood: lastGoodFile(disk, dataPath(config.dataDir, "lastGood")),
     apply: (entries, revision) => {
+      if (isHeldBack) return;
       supervisor.apply(entries, sender);
       if (!isReady) log.info({ ip, revision, entries: entries.length }, "agent is ready");
       isReady = true;

@@ -259,6 +259,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
             headers,
             customHeaders,
             stripeSize,
+            isRackAware: partitioner === "rack-aware",
             compression,
           },
           { signal: this.signal },

@@ -3,6 +3,7 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { CodedError } from "../../../base/errors.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import { MAX_IN_FLIGHT_BYTES_DEFAULT } from "../../../conf/agent/config.ts";
+import type { Condition } from "../../../conf/diagnostics/problems.ts";
 import type { QueueDeps } from "../options.ts";
 import {
   type Delivery,
@@ -84,6 +85,11 @@ export class BatchedSink implements Sink {
       .reduce((sum, sibling) => sum + sibling.inFlightBytes(), this.#inFlightBytes);
   }
 
+  /** Also covers the sibling sinks. */
+  get conditions(): readonly Condition[] {
+    return this.deps.rack?.conditions ?? [];
+  }
+
   /** Memory charged against the limit, including record framing. */
   get heldBytes(): number {
     return this.#budget.heldBytes;
@@ -121,13 +127,13 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    const slices = splitByPartition(delivery, this.#destination);
+    const slices = splitByPartition(delivery, this.#destination, this.deps.rack);
     const names = topicsOf(delivery);
     const shares = names.map((name) => ({
       topic: getOrCompute(this.#topics, name, () => this.#newQueues(name)),
       slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
     }));
-    await this.#accept(shares, options);
+    await this.#accept(delivery, shares, options);
     this.#deliveries += 1;
     this.#inFlightBytes += spans.to - spans.from;
   }
@@ -148,6 +154,7 @@ export class BatchedSink implements Sink {
   }
 
   abandon({ topics, files }: StoppedTask): void {
+    this.deps.rack?.forget(topics);
     for (const name of topics) this.#topics.get(name)?.abandon(files);
   }
 
@@ -161,7 +168,11 @@ export class BatchedSink implements Sink {
   }
 
   /** Waits until the target partitions accept lines and memory is available. All topics then get their lines at once. */
-  async #accept(shares: readonly TopicShare[], { signal }: { readonly signal: AbortSignal }): Promise<void> {
+  async #accept(
+    delivery: Delivery,
+    shares: readonly TopicShare[],
+    { signal }: { readonly signal: AbortSignal },
+  ): Promise<void> {
     const budget = this.#budget;
     const claims = shares.flatMap(({ topic, slices }) =>
       slices.length === 0 ? [] : { account: topic.account, bytes: chargeOf(slices) },
@@ -170,7 +181,7 @@ export class BatchedSink implements Sink {
     const isPaused = () =>
       shares.some(({ topic, slices }) => !topic.hasRoomFor(slices) || (shares.length > 1 && topic.isFailing));
     using waiting = new DisposableStack();
-    for (const { topic } of shares) waiting.use(topic.expectDelivery());
+    for (const { topic } of shares) waiting.use(topic.expectDelivery(delivery));
     for (const { topic } of shares) if (!topic.admission.isOpen) await topic.admission.wait({ signal });
     while (!budget.tryAcquire(claims, isPaused)) {
       this.deps.flush?.hurry();

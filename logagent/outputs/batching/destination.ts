@@ -34,6 +34,11 @@ export interface Destination {
 export interface TopicInfo {
   readonly name: string;
   readonly partitions: number;
+  /** The racks of the partitions' preferred leaders. Absent if none is known. */
+  readonly racks?: {
+    readonly byPartition: readonly (string | undefined)[];
+    readonly names: ReadonlySet<string>;
+  };
   /** Like `batch.size`. A longer line gets a batch of its own. */
   readonly batchBytesMax: number;
   readonly warnings: readonly TopicWarning[];

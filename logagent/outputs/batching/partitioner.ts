@@ -1,14 +1,25 @@
 import type { LineSpans, PartMark, RuntimeStamps } from "../../pipeline/framing/types.ts";
 import type { Delivery, ShippedFile } from "../output.ts";
 import { bookkeepingBytesPerLine } from "./batch-ledger.ts";
-import type { Destination } from "./destination.ts";
+import type { Destination, TopicInfo } from "./destination.ts";
+
+/** 2^32 divided by the golden ratio. It is odd, so its multiples reach every 32-bit value. */
+const PROBE_STEP = 0x9e3779b9;
+
+/** The properties of a topic that determine a record's partition. */
+export type PartitionLayout = Pick<TopicInfo, "partitions" | "racks">;
+
+/** The properties of a record that determine its partition. See {@link partitionOf}. */
+export interface Placement {
+  readonly hash: number;
+  /** The names of the agent's rack. Undefined if the record has a key, or its partitioner is not rack-aware. */
+  readonly localRacks?: readonly string[] | undefined;
+}
 
 /** Consecutive lines of a delivery that go to one partition of `delivery.topic`. */
-export interface PartitionSlice {
+export interface PartitionSlice extends Placement {
   readonly delivery: Delivery;
   readonly key: Buffer | undefined;
-  /** The partition is `hash % partitions`. */
-  readonly hash: number;
   /** Memory charged per line on top of its file bytes. */
   readonly lineOverheadBytes: number;
   readonly chargedBytes: number;
@@ -18,7 +29,9 @@ export interface PartitionSlice {
 export function splitByPartition(
   delivery: Delivery,
   destination: Pick<Destination, "lineOverheadBytes">,
+  rack?: { readonly names: readonly string[] },
 ): readonly PartitionSlice[] {
+  const localRacks = delivery.isRackAware ? rack?.names : undefined;
   return partitionRuns(delivery.spans, delivery.stripeSize).map(({ spans, key, route, stripe = 0 }) => {
     const topic = delivery.topics?.[route] ?? delivery.topic;
     const slice = spans === delivery.spans ? delivery : { ...delivery, topic, spans };
@@ -27,6 +40,7 @@ export function splitByPartition(
       delivery: slice,
       key,
       hash: partitionHash(delivery.file, key) + stripe,
+      localRacks: key === undefined ? localRacks : undefined,
       lineOverheadBytes,
       chargedBytes: spans.to - spans.from + spans.count * lineOverheadBytes,
     };
@@ -42,11 +56,45 @@ export function chargeOf(slices: readonly PartitionSlice[]): number {
  * by `ip` and `path`, so the lines of a path stay in order across rotations.
  */
 export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, partitions: number): number {
-  return partitionOf(partitionHash(file, key), partitions);
+  return partitionOf({ hash: partitionHash(file, key) }, { partitions });
 }
 
-export function partitionOf(hash: number, partitions: number): number {
-  return hash % partitions;
+/**
+ * `hash % partitions`. For a rack-aware record, the hash also seeds an endless sequence of further partitions, and the
+ * first local one is chosen. So files spread evenly, and when a reassignment makes a partition local or remote, only
+ * the files that enter or leave that partition move. KIP-1123 follows the current leaders instead, which would move a
+ * file at every broker restart.
+ */
+export function partitionOf({ hash, localRacks }: Placement, layout: PartitionLayout): number {
+  const { partitions, racks } = layout;
+  let partition = hash % partitions;
+  if (localRacks === undefined || !hasLocalPartition(localRacks, layout)) return partition;
+  for (let seed = hash; !localRacks.includes(racks?.byPartition[partition] ?? ""); ) {
+    seed = (seed + PROBE_STEP) | 0;
+    partition = (avalanche(seed) >>> 0) % partitions;
+  }
+  return partition;
+}
+
+export function hasLocalPartition(localRacks: readonly string[], { racks }: PartitionLayout): boolean {
+  return racks !== undefined && localRacks.some((name) => racks.names.has(name));
+}
+
+/** Whether every record has the same partition in both. */
+export function isSameLayout(a: PartitionLayout, b: PartitionLayout): boolean {
+  const [first, second] = [a.racks?.byPartition ?? [], b.racks?.byPartition ?? []];
+  return (
+    a.partitions === b.partitions &&
+    first.length === second.length &&
+    first.every((rack, partition) => rack === second[partition])
+  );
+}
+
+/** MurmurHash3's finalizer. It is a bijection, so the probes reach every partition. */
+function avalanche(value: number): number {
+  let h = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
+  return h ^ (h >>> 16);
 }
 
 /** The step of {@link partitionFor} that does not depend on the partition count. */

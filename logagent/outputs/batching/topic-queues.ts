@@ -1,6 +1,6 @@
 import { getOrCompute } from "../../../base/memoize.ts";
 import type { DeliveryError } from "../../../kafka/delivery-error.ts";
-import type { ShippedFile, TopicStatus } from "../output.ts";
+import type { Delivery, ShippedFile, TopicStatus } from "../output.ts";
 import type { BatchLedger } from "./batch-ledger.ts";
 import type { TopicInfo } from "./destination.ts";
 import { Latch } from "./latch.ts";
@@ -11,14 +11,21 @@ import {
   type QueueHost,
   UNPREPARED_BYTES_MAX,
 } from "./partition-queue.ts";
-import { type PartitionSlice, partitionHash, partitionOf } from "./partitioner.ts";
+import {
+  isSameLayout,
+  type PartitionLayout,
+  type PartitionSlice,
+  type Placement,
+  partitionHash,
+  partitionOf,
+} from "./partitioner.ts";
 import { TopicHealth } from "./topic-health.ts";
 
-/** Lines that were queued when the partition count changed. Later lines of the same paths must not overtake them. */
+/** Lines that were queued when the partition count or the racks changed. Later lines of the same paths must not overtake them. */
 interface Leftover {
   readonly index: number;
-  /** The partition count before the change. */
-  readonly partitions: number;
+  /** The layout before the change. */
+  readonly layout: PartitionLayout;
   readonly paths: ReadonlySet<string>;
 }
 
@@ -38,6 +45,8 @@ export class TopicQueues implements QueueHost {
   readonly #queues = new Map<number, PartitionQueue>();
   readonly #leftovers = new Set<Leftover>();
   readonly #unwanted = new WeakSet<ShippedFile>();
+  /** The entries whose latest delivery was rack-aware. */
+  readonly #rackAware = new Set<ShippedFile["entry"]>();
   readonly #warned = new Set<string>();
   readonly #health: TopicHealth;
   #metadataVersion = 0;
@@ -75,7 +84,9 @@ export class TopicQueues implements QueueHost {
   }
 
   /** Call when a delivery starts to wait for this topic, and dispose of the result when it stops. */
-  expectDelivery(): Disposable {
+  expectDelivery({ file, isRackAware }: Delivery): Disposable {
+    if (isRackAware) this.#rackAware.add(file.entry);
+    else if (this.#rackAware.size > 0) this.#rackAware.delete(file.entry);
     this.#isLetGo = false;
     this.#waitingDeliveries += 1;
     if (this.#health.isStale || this.#health.isExpired) void this.#health.refresh();
@@ -92,21 +103,25 @@ export class TopicQueues implements QueueHost {
     // Fast path: no partition can be blocked or full, so skip the per-slice checks.
     if (!this.#mayBlock && this.account.heldBytes < UNPREPARED_BYTES_MAX) return true;
     return slices.every(
-      ({ delivery, hash }) =>
-        this.#accepts(delivery.file, hash) &&
-        this.#queues.get(partitionOf(hash, this.info.partitions))?.isFull !== true,
+      (slice) =>
+        this.#accepts(slice.delivery.file, slice) &&
+        this.#queues.get(partitionOf(slice, this.info))?.isFull !== true,
     );
   }
 
   /** The slices' memory must have been acquired for `account`. */
   append(slices: readonly PartitionSlice[]): void {
-    for (const { delivery, hash, lineOverheadBytes } of slices)
-      this.#queue(partitionOf(hash, this.info.partitions)).append(delivery, lineOverheadBytes);
+    for (const slice of slices) {
+      this.#context.deps.rack?.record(slice, this.info);
+      this.#queue(partitionOf(slice, this.info)).append(slice.delivery, slice.lineOverheadBytes);
+    }
   }
 
   /** Whether the partition for this file and key accepts lines now. */
   canAccept(file: ShippedFile, key: Uint8Array | undefined): boolean {
-    return this.admission.isOpen && this.#accepts(file, partitionHash(file, key));
+    const isRackAware = key === undefined && this.#rackAware.has(file.entry);
+    const localRacks = isRackAware ? this.#context.deps.rack?.names : undefined;
+    return this.admission.isOpen && this.#accepts(file, { hash: partitionHash(file, key), localRacks });
   }
 
   /** Resolves when every line accepted so far has left its queue. */
@@ -150,11 +165,11 @@ export class TopicQueues implements QueueHost {
     this.#clearFailuresIfUnused();
   }
 
-  #accepts(file: ShippedFile, hash: number): boolean {
+  #accepts(file: ShippedFile, placement: Placement): boolean {
     if (!this.#mayBlock) return true;
-    const target = partitionOf(hash, this.info.partitions);
-    const isOvertaken = ({ index, partitions, paths }: Leftover) =>
-      index !== target && paths.has(file.path) && partitionOf(hash, partitions) === index;
+    const target = partitionOf(placement, this.info);
+    const isOvertaken = ({ index, layout, paths }: Leftover) =>
+      index !== target && paths.has(file.path) && partitionOf(placement, layout) === index;
     return this.#queues.get(target)?.isStuck !== true && !this.#leftovers.values().some(isOvertaken);
   }
 
@@ -192,9 +207,9 @@ export class TopicQueues implements QueueHost {
 
   #onMetadata(info: TopicInfo, previous: TopicInfo | undefined): void {
     const { logger } = this.#context.deps;
-    const { partitions } = previous ?? info;
+    const hasChanged = previous !== undefined && !isSameLayout(info, previous);
     for (const queue of this.#queues.values()) {
-      if (info.partitions !== partitions) void this.#preserveOrder(queue, partitions);
+      if (hasChanged) void this.#preserveOrder(queue, previous);
       queue.wake();
     }
     this.#metadataVersion += 1;
@@ -206,11 +221,11 @@ export class TopicQueues implements QueueHost {
     }
   }
 
-  async #preserveOrder(queue: PartitionQueue, partitions: number): Promise<void> {
+  async #preserveOrder(queue: PartitionQueue, layout: PartitionLayout): Promise<void> {
     const paths = new Set(
       queue.ledgers.values().flatMap((ledger) => ledger.ranges().map(({ file }) => file.path)),
     );
-    const leftover = { index: queue.index, partitions, paths };
+    const leftover = { index: queue.index, layout, paths };
     this.#leftovers.add(leftover);
     await queue.drain();
     this.#leftovers.delete(leftover);

@@ -23,12 +23,19 @@ export function missingTopic(topic: string, brokers: readonly string[]): Deliver
 
 export function topicInfo(
   name: string,
-  { partitions, replicas }: TopicMetadata,
+  { partitions, replicas, racks: byPartition = [] }: TopicMetadata,
   config: TopicConfig,
 ): TopicInfo {
   const warnings: TopicWarning[] = [];
   if (replicas === 1) warnings.push("one replica");
   if (config.minInsyncReplicas === 1) warnings.push("min.insync.replicas 1");
   const batchBytesMax = Math.min(BATCH_BYTES_MAX, config.maxMessageBytes ?? BATCH_BYTES_MAX);
-  return { name, partitions, batchBytesMax, warnings };
+  const names = new Set(byPartition.filter((rack) => rack !== undefined));
+  return {
+    name,
+    partitions,
+    batchBytesMax,
+    warnings,
+    ...(names.size > 0 && { racks: { byPartition, names } }),
+  };
 }

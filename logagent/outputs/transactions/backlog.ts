@@ -73,13 +73,13 @@ export class Backlog {
     delivery: AdmittedDelivery["delivery"],
     { signal }: { readonly signal: AbortSignal },
   ): Promise<void> {
-    const { destination, budget, signal: ended } = this.#context;
+    const { destination, deps, budget, signal: ended } = this.#context;
     const topic = this.#backlogOf(topicsOf(delivery));
-    const slices = delivery.spans.count === 0 ? [] : splitByPartition(delivery, destination);
+    const slices = delivery.spans.count === 0 ? [] : splitByPartition(delivery, destination, deps.rack);
     const chargedBytes = slices.length === 0 ? EMPTY_DELIVERY_BYTES : chargeOf(slices);
     const isPaused = () => ended.aborted || !topic.acceptsLines || this.#unwanted.has(delivery.file);
     while (!topic.tryAdmit(chargedBytes, isPaused)) {
-      this.#context.deps.flush?.hurry();
+      deps.flush?.hurry();
       await topic.admit(chargedBytes, { signal, isPaused });
       if (!isPaused()) break;
       budget.release(topic.account, chargedBytes);

@@ -4,6 +4,7 @@ import type { Batch, TopicInfo } from "../batching/destination.ts";
 import { fixRejectedBatch } from "../batching/fix-rejected-batch.ts";
 import type { ByteAccount } from "../batching/memory-budget.ts";
 import { UNPREPARED_BYTES_MAX } from "../batching/partition-queue.ts";
+import { isSameLayout, type PartitionSlice, partitionOf } from "../batching/partitioner.ts";
 import { retryAtMs } from "../batching/retry-window.ts";
 import { TopicHealth } from "../batching/topic-health.ts";
 import type { Delivery, ShippedFile, TopicStatus } from "../output.ts";
@@ -51,6 +52,12 @@ export class TopicBacklog implements TxnBatchHost {
 
   partitionsOf(name: string): number {
     return this.#healthOf(name).info.partitions;
+  }
+
+  assignPartition(slice: PartitionSlice): number {
+    const { info } = this.#healthOf(slice.delivery.topic);
+    this.#context.deps.rack?.record(slice, info);
+    return partitionOf(slice, info);
   }
 
   get trialAtMs(): number | undefined {
@@ -219,7 +226,7 @@ export class TopicBacklog implements TxnBatchHost {
     const { deps, budget } = this.#context;
     for (const warning of info.warnings.filter((one) => previous?.warnings.includes(one) !== true))
       deps.logger.warn({ topic, warning }, "topic can lose acknowledged records if one broker fails");
-    if (info.partitions !== previous?.partitions) this.txnBatches.at(-1)?.close();
+    if (previous === undefined || !isSameLayout(info, previous)) this.txnBatches.at(-1)?.close();
     if (this.#trialAtMs === undefined || this.txnBatches.length === 0) {
       this.#healthOf(topic).setFailure("topic", undefined);
       this.#endTrialsIfHealthy();

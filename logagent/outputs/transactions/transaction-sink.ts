@@ -141,7 +141,8 @@ export class TransactionSink implements TransactionalSink {
     return this.#committer?.backlog.topicStatus(name) ?? { kind: "unknown" };
   }
 
-  abandon({ files }: StoppedTask): void {
+  abandon({ topics, files }: StoppedTask): void {
+    this.#context.deps.rack?.forget(topics);
     this.#open?.abandon(files);
   }
 

@@ -1,7 +1,7 @@
 import type { BatchLedger } from "../batching/batch-ledger.ts";
 import type { Batch } from "../batching/destination.ts";
 import type { DeadLettered, FixedBatch } from "../batching/fix-rejected-batch.ts";
-import { type PartitionSlice, partitionOf } from "../batching/partitioner.ts";
+import type { PartitionSlice } from "../batching/partitioner.ts";
 import type { Delivery, PositionedFile, ShippedFile } from "../output.ts";
 
 /** The minimum buffer size of a record batch. */
@@ -9,7 +9,8 @@ const BUFFER_BYTES_MIN = 1024;
 
 /** What a transaction batch needs from its topics. */
 export interface TxnBatchHost {
-  partitionsOf(topic: string): number;
+  /** Chooses the partition for lines that are being appended. */
+  assignPartition(slice: PartitionSlice): number;
   newBatch(topic: string, compression: Delivery["compression"]): Batch;
   prepare(batch: Batch): Promise<void>;
   /** Returns memory to the budget. */
@@ -163,9 +164,10 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
     this.#releaseBytes(this.#heldBytes);
   }
 
-  #encode({ delivery, hash, lineOverheadBytes }: PartitionSlice): void {
+  #encode(slice: PartitionSlice): void {
+    const { delivery, lineOverheadBytes } = slice;
     const { topic, compression, spans } = delivery;
-    const partition = partitionOf(hash, this.backlog.partitionsOf(topic));
+    const partition = this.backlog.assignPartition(slice);
     const target = `${partition} ${topic}`;
     if (this.#open.get(target)?.compression !== compression) this.#closeBatch(target);
     for (let first = 0; first < spans.count; ) {

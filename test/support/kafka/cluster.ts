@@ -41,7 +41,7 @@ export interface KafkaCluster extends AsyncDisposable {
  * is proxied by this process, so a test must not block the event loop for seconds.
  */
 export async function startKafkaCluster(
-  options: { readonly settings?: Settings } = {},
+  options: { readonly settings?: Settings; readonly racks?: readonly [string, string, string] } = {},
 ): Promise<KafkaCluster> {
   const distribution = await ensureKafka();
   await using stack = new AsyncDisposableStack();
@@ -67,8 +67,11 @@ export async function startKafkaCluster(
     },
   });
   stack.defer(async () => void (await controller.kill()));
-  const open = async (id: number): Promise<ClusterBroker> =>
-    stack.use(await ClusterBroker.open(id, { distribution, network, settings }));
+  const open = async (id: number): Promise<ClusterBroker> => {
+    const rack = options.racks?.[id - 1];
+    const own = { ...settings, ...(rack !== undefined && { "broker.rack": rack }) };
+    return stack.use(await ClusterBroker.open(id, { distribution, network, settings: own }));
+  };
   const brokers = [await open(1), await open(2), await open(3)] as const;
   await Promise.all(brokers.map((broker) => broker.restart()));
   const direct = brokers.map(({ directAddress }) => directAddress);

@@ -363,6 +363,7 @@ export function deliveryOf(
     headers,
     customHeaders,
     stripeSize: partitioner === "round-robin" ? STRIPE_BYTES : undefined,
+    isRackAware: partitioner === "rack-aware",
     compression,
   };
 }

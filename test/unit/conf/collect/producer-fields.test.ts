@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LIST_FIELDS } from "../../../../conf/collect/parse-config.ts";
+import { listChecks } from "../../../../conf/collect/list-checks.ts";
+import { LIST_FIELDS, parseCollectConfig } from "../../../../conf/collect/parse-config.ts";
+import { VOLUME_FEATURE } from "../../../../conf/diagnostics/agent-status.ts";
 import { checkKnownFields } from "../../../../ctl/fleet/lists/check-config.ts";
 import { readLists } from "../../../../logagent/control/config/entry-checks.ts";
 import { textsOfFile } from "../../../../logagent/pipeline/rules/path-variables.ts";
@@ -33,6 +35,25 @@ test("round-robin is rejected if every record has a key", () => {
   ])
     assert.throws(() => read({ partitioner, ...entry }), /gives every record a key/);
   assert.equal(read({ partitioner, key: "field:user" }).entries.length, 1);
+});
+
+test("rack-aware is rejected if every record has a key, and for the kafkajs sink", () => {
+  const partitioner = "rack-aware";
+  assert.throws(() => read({ partitioner, key: "path" }), /gives every record a key/);
+  const readFor = (sink: string) =>
+    parseCollectConfig(listOf({ partitioner }), {
+      checks: listChecks({ allow: ["/**"], variables: new Map(), sink }),
+    });
+  assert.throws(() => readFor("kafkajs"), /"rack-aware" needs sink.type kafka/);
+  for (const sink of ["kafka", "file"]) assert.equal(readFor(sink).entries.length, 1);
+});
+
+test("checkKnownFields() keeps rack-aware from an agent that lacks it", () => {
+  const older = { ip: "node-1", version: "0.4.0", knownFields: LIST_FIELDS, features: [] };
+  const list = listOf({ partitioner: "rack-aware" });
+  assert.throws(() => checkKnownFields(list, older), /"rack-aware".* upgrade the agent first/);
+  checkKnownFields(list, { ...older, features: [VOLUME_FEATURE] });
+  checkKnownFields(listOf({ partitioner: "round-robin" }), older);
 });
 
 test("checkKnownFields() keeps lz4 and snappy from an agent that lacks them", () => {

@@ -74,7 +74,7 @@ test("LeaderCache ignores an older leader epoch until the current leader fails",
           name: "t",
           id: NO_UUID,
           errorCode: 0,
-          partitions: [{ index: 0, leaderId: 1, leaderEpoch, replicas: 1, inSync: 1 }],
+          partitions: [{ index: 0, leaderId: 1, leaderEpoch, preferredLeaderId: 1, replicas: 1, inSync: 1 }],
         },
       ],
     });

@@ -40,6 +40,8 @@ export type Outcome =
 
 interface Partition {
   leader: number;
+  /** The first replica. Defaults to `leader`. */
+  preferred?: number;
   log: SequenceLog<string>;
 }
 
@@ -70,6 +72,10 @@ export class FakeCluster implements AsyncDisposable {
   /** Called for each batch that arrives at its partition's leader. */
   script: (call: ProduceCall) => Outcome | Promise<Outcome> = () => undefined;
   clusterId = "fake";
+  /** `broker.rack`, by node. */
+  racks: readonly string[] = [];
+  /** The nodes that Metadata responses omit. */
+  readonly offline = new Set<number>();
   /** A larger request closes the connection. */
   requestBytesMax = Number.POSITIVE_INFINITY;
   /** The only supported version of each API, by key. */
@@ -158,6 +164,11 @@ export class FakeCluster implements AsyncDisposable {
 
   lead(topic: string, partition: number, node: number): void {
     this.#partition(topic, partition).leader = node;
+  }
+
+  /** Makes `node` the first replica, which it then stays whichever node leads. */
+  prefer(topic: string, partition: number, node: number): void {
+    this.#partition(topic, partition).preferred = node;
   }
 
   /** Replaces a partition's log, as an unclean leader election does. */
@@ -325,9 +336,13 @@ export class FakeCluster implements AsyncDisposable {
     return Writer.create()
       .appendInt32(0)
       .appendArray(
-        nodes,
+        nodes.filter(({ id }) => !this.offline.has(id)),
         (w, { id, port }) =>
-          w.appendInt32(id).appendString("127.0.0.1", false).appendInt32(port).appendString(null, false),
+          w
+            .appendInt32(id)
+            .appendString("127.0.0.1", false)
+            .appendInt32(port)
+            .appendString(this.racks[id] ?? null, false),
         false,
         false,
       )
@@ -398,10 +413,10 @@ async function decode(records: Buffer): Promise<Pick<ProduceCall, "stamp" | "lin
   return { stamp, lines: batch.records.map(({ value }) => String(value)) };
 }
 
-function appendPartition(w: Writer, { leader }: Partition, index: number): void {
+function appendPartition(w: Writer, { leader, preferred = leader }: Partition, index: number): void {
   w.appendInt16(NONE).appendInt32(index).appendInt32(leader).appendInt32(0);
   // Replicas, in-sync replicas, offline replicas.
-  for (const nodes of [[leader], [leader], []])
+  for (const nodes of [[...new Set([preferred, leader])], [leader], []])
     w.appendArray(nodes, (one, node) => one.appendInt32(node), false, false);
 }
 

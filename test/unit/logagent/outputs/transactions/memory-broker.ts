@@ -34,6 +34,7 @@ export class MemoryBroker {
   readonly positions = new Map<string, Buffer>();
   hooks: Hooks = {};
   partitions = 1;
+  racks: Pick<TopicInfo, "racks"> = {};
   batchBytesMax = 64 * 1024;
   commits = 0;
   fences = 0;
@@ -52,7 +53,7 @@ export class MemoryBroker {
     return {
       describe: async (topic): Promise<TopicInfo> => {
         await this.hooks.describe?.(topic);
-        return { ...lineTopic(topic, this.batchBytesMax), partitions: this.partitions };
+        return { ...lineTopic(topic, this.batchBytesMax), partitions: this.partitions, ...this.racks };
       },
       newBatch: newLineBatch,
       lineOverheadBytes: newlineBytes,
