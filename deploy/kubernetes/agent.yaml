@@ -32,7 +32,7 @@ spec:
       # Collect logs on tainted nodes too.
       tolerations:
         - operator: Exists
-      # The agent does not use the Kubernetes API.
+      # The agent uses the Kubernetes API only with the component node-labels.
       automountServiceAccountToken: false
       # A Service named logagent-… would inject LOGAGENT_* variables, which the agent reads as options.
       enableServiceLinks: false

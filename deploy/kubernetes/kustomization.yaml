@@ -19,4 +19,5 @@ configMapGenerator:
     files: [agent.yaml=agent-config.yaml]
 
 # Enable root-reader if only root can read pod logs, as with CRI-O. For Docker Engine, use docker-engine instead.
+# Add node-labels for variables such as ${zone}, and for the rack-aware partitioner.
 # components: [root-reader]

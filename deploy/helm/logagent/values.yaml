@@ -75,6 +75,9 @@ agent:
   env: []
   volumes: []
   volumeMounts: []
+  # Takes ${cloud}, ${region}, ${zone}, ${zone_id} and ${instance} from each agent's node, and lets the agents get nodes.
+  # The rack-aware partitioner needs the zone. See docs/guides/zones.md.
+  nodeLabels: false
   # Log files in the pods' emptyDir volumes and PersistentVolumeClaims. See docs/guides/pod-volumes.md.
   podVolumes:
     # Mounts the kubelet's pods directory, which also holds the Secrets of every pod on the node.

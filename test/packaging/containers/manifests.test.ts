@@ -36,6 +36,26 @@ suite("deploy/kubernetes", () => {
     );
   });
 
+  test("with node-labels, lets the agents get nodes and nothing else", async () => {
+    const yaml = await renderWith("node-labels");
+    const { code, stdout, stderr } = await validate(yaml);
+    assert.equal(code, 0, stdout + stderr);
+    const find = (kind: string) => resourcesIn(yaml).find((one) => one.kind === kind);
+    const account = { name: "logagent", namespace: "logagent" };
+    assert.partialDeepStrictEqual(find("ServiceAccount"), { metadata: account });
+    assert.partialDeepStrictEqual(find("ClusterRoleBinding"), { subjects: [account] });
+    assert.deepEqual(Reflect.get(find("ClusterRole") ?? {}, "rules"), [
+      { apiGroups: [""], resources: ["nodes"], verbs: ["get"] },
+    ]);
+    assert.partialDeepStrictEqual(find("DaemonSet")?.spec?.template?.spec, {
+      serviceAccountName: account.name,
+      automountServiceAccountToken: true,
+      containers: [
+        { env: [{ name: "LOGAGENT_CLOUD_SOURCE", value: "kubernetes" }, { name: "LOGAGENT_MACHINE_NAME" }] },
+      ],
+    });
+  });
+
   test("fails validation with a misspelled field", async () => {
     const { code, stdout } = await validate(
       (await render(KUBERNETES)).replace("readOnlyRootFilesystem", "readOnlyRoot"),

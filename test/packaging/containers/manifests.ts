@@ -84,7 +84,7 @@ export async function render(folder: string): Promise<string> {
 }
 
 /** Renders deploy/kubernetes with a component enabled, as the comment in kustomization.yaml suggests. */
-export function renderWith(component: "root-reader" | "docker-engine"): Promise<string> {
+export function renderWith(component: "root-reader" | "docker-engine" | "node-labels"): Promise<string> {
   const folder = temporaryFolder("kustomization");
   cpSync(KUBERNETES, folder, { recursive: true });
   const edited = read("deploy/kubernetes/kustomization.yaml").replace(

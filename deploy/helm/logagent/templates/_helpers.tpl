@@ -288,6 +288,7 @@ non-root users here.
 {{- end -}}
 {{- $http := printf "%s:2381" (include "logagent.listenHost" $root) -}}
 {{- $config := dict "sink" $sink "store" $store "allow" $allow "groups" (list "kubernetes") "dataDir" "/var/lib/logagent" "http" $http -}}
+{{- if $values.agent.nodeLabels }}{{ $_ := set $config "cloud" (dict "source" "kubernetes") }}{{ end -}}
 {{- $config = mergeOverwrite $config (deepCopy $values.agent.config) -}}
 {{- with $values.agent.podVolumes -}}
   {{- if .enabled -}}

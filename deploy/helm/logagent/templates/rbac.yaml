@@ -23,6 +23,11 @@ rules:
   - apiGroups: [""]
     resources: [pods{{ if .Values.rbac.namespaces }}, namespaces{{ end }}{{ if .Values.rbac.nodes }}, nodes{{ end }}]
     verbs: [list, watch]
+  {{- if .Values.agent.nodeLabels }}
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [get]
+  {{- end }}
   {{- if .Values.agent.podVolumes.enabled }}
   # The kubelet names a claim's directory after its PersistentVolume.
   - apiGroups: [""]

@@ -23,6 +23,9 @@
   {{- end }}
 {{- end }}
 
+{{- if and .Values.agent.nodeLabels (not .Values.rbac.create) }}
+  {{- fail "agent.nodeLabels requires rbac.create=true" }}
+{{- end }}
 {{- if and (eq $logins "node") (not .Values.rbac.create) }}
   {{- fail "controller.logins=node requires rbac.create=true" }}
 {{- end }}

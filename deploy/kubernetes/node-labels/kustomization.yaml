@@ -1,0 +1,19 @@
+# Takes ${cloud}, ${region}, ${zone}, ${zone_id} and ${instance} from each agent's node. See docs/guides/zones.md.
+apiVersion: kustomize.config.k8s.io/v1alpha1
+kind: Component
+resources: [rbac.yaml]
+patches:
+  - patch: |
+      apiVersion: apps/v1
+      kind: DaemonSet
+      metadata:
+        name: logagent
+      spec:
+        template:
+          spec:
+            serviceAccountName: logagent
+            automountServiceAccountToken: true
+            containers:
+              - name: logagent
+                env:
+                  - { name: LOGAGENT_CLOUD_SOURCE, value: kubernetes }
