@@ -96,6 +96,10 @@ sink:
   # agent connects to. `any` disables the check.
   # string [LOGAGENT_SINK_CLUSTER_ID]
   clusterId: auto
+  # The `broker.rack` of the brokers in this host's zone, for the [`rack-aware` partitioner](../guides/zones.md). It may
+  # contain variables, as in `rack-${zone}`. By default, both `${zone}` and `${zone_id}` match.
+  # string [LOGAGENT_SINK_RACK]
+  # rack:
   # Compression codec for record batches. Every Kafka client can read `gzip`. `zstd`, `lz4` and `snappy` use less CPU,
   # but some consumers need an extra package for them.
   # none, zstd, gzip, lz4 or snappy [LOGAGENT_SINK_COMPRESSION]
@@ -239,6 +243,16 @@ allow: [/var/log/**]
 # map [LOGAGENT_VARIABLES]
 variables: {}
 
+# The source of the [cloud variables](../guides/collect-files.md#cloud-variables), such as `${region}` and `${zone}`.
+cloud:
+  # `cloud-init` reads `instanceDataFile` at startup, if it exists. `kubernetes` gets the agent's Node from the API
+  # server. The agent never calls a metadata service.
+  # cloud-init, kubernetes or none [LOGAGENT_CLOUD_SOURCE]
+  source: cloud-init
+  # cloud-init's instance data file.
+  # string [LOGAGENT_CLOUD_INSTANCE_DATA_FILE]
+  instanceDataFile: /run/cloud-init/instance-data.json
+
 # Read files on network file systems such as NFS and SMB. Disabled by default, because one unresponsive file server
 # would block the reading of all files.
 # boolean [LOGAGENT_NETWORK_MOUNTS]
@@ -265,7 +279,7 @@ syslog:
     # string [LOGAGENT_SYSLOG_TLS_CA]
     # ca:
 
-# Access to the Kubernetes API, for entries with `kubernetes`.
+# Access to the Kubernetes API, for entries with `kubernetes` and for `cloud.source: kubernetes`.
 kubernetes:
   # URL of the API server. Defaults to the one in `KUBERNETES_SERVICE_HOST` and `KUBERNETES_SERVICE_PORT`. An `http`
   # URL, as of `kubectl proxy`, gets no token.

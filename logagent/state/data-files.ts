@@ -1,6 +1,8 @@
 import { join } from "node:path";
+import { NODE_LABELS_FILE } from "../../conf/agent/cloud-variables.ts";
 import { SINKS_FOLDER } from "../../conf/agent/sinks.ts";
 import { POD_VOLUMES_FOLDER } from "../../conf/collect/pod-volumes.ts";
+import { RACKS_FILE } from "../../kafka/cluster/broker-racks.ts";
 
 /** Everything the agent writes to its data folder. See docs/internals/file-formats.md. */
 export const DATA_FILES = {
@@ -10,6 +12,8 @@ export const DATA_FILES = {
   lease: "status-lease.json",
   storeLogin: "store-login.json",
   kafkaCluster: "kafka-cluster.json",
+  kafkaRacks: RACKS_FILE,
+  nodeLabels: NODE_LABELS_FILE,
   pods: "pods.json",
   podVolumes: POD_VOLUMES_FOLDER,
   checkpoints: "checkpoints",
