@@ -30,6 +30,7 @@ import { SilenceDetector } from "./control/status/silence-detector.ts";
 import { SlowSink } from "./control/status/slow-sink.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
+import type { EstimateDeps } from "./history/estimate/respond.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
 import { loadHashKey } from "./runtime/hash-key.ts";
 import { processHeap } from "./runtime/memory/heap.ts";
@@ -109,7 +110,16 @@ export async function runAgent(
     ...sinks.controls,
     buildStatus: () => buildStatus(view),
     queryHandlerFor: (ip) =>
-      lazyQueryHandler(config, { ip, own, sinks, taps, configState: () => view.config(), log }),
+      lazyQueryHandler(config, {
+        ip,
+        own,
+        sinks,
+        taps,
+        store,
+        hashKey,
+        configState: () => view.config(),
+        log,
+      }),
     replaysFor: async (keys, closing) => {
       const { Replays } = await import("./history/replays.ts");
       const signal = AbortSignal.any([closing, signals.stop]);
@@ -223,11 +233,11 @@ function lazyQueryHandler(
     ip,
     sinks,
     configState,
+    store,
+    hashKey,
     ...rest
-  }: { readonly ip: string; readonly sinks: SinkRuntimes; readonly configState: AgentView["config"] } & Pick<
-    QueryDeps,
-    "own" | "taps" | "log"
-  >,
+  }: { readonly sinks: SinkRuntimes; readonly configState: AgentView["config"] } & Pick<QueryDeps, "taps"> &
+    Pick<EstimateDeps, "ip" | "own" | "store" | "hashKey" | "log">,
 ): QueryHandler {
   const parts = { ...rest, supervisor: sinks, sink: sinks, checkpoints: sinks };
   return async (query, signal) => {
@@ -237,6 +247,21 @@ function lazyQueryHandler(
       const { respondToHistoryQuery } = await import("./history/respond.ts");
       const isConfigRejected = () => configState().failed !== undefined;
       return respondToHistoryQuery(history, { sinks: sinks.all, isConfigRejected, clock, log: rest.log });
+    }
+    const { readEstimateQuery } = await import("../conf/fleet/estimate-query.ts");
+    const draftId = readEstimateQuery(query);
+    if (draftId !== undefined) {
+      const { respondToEstimate } = await import("./history/estimate/respond.ts");
+      return respondToEstimate(draftId, {
+        ...rest,
+        config,
+        ip,
+        store,
+        hashKey,
+        sinks: sinks.all,
+        clock,
+        signal,
+      });
     }
     const { handleQuery } = await import("./control/queries/handle-query.ts");
     const { kubeletDir } = config.kubernetes;

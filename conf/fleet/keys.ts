@@ -36,6 +36,11 @@ export function replayRequestsPrefix({ list }: HostKeys): string {
   return `${list}.replays/`;
 }
 
+/** The draft of an estimate. Like a replay request, only a user who may change the host's collect config can write it. */
+export function draftKey({ list }: HostKeys, id: string): string {
+  return `${list}.drafts/${id}`;
+}
+
 export function replayProgressKey({ queries }: HostKeys, id: string): string {
   return `${queries}replay-${id}`;
 }

@@ -33,7 +33,7 @@ export interface Queries {
   readonly byHost: ReadonlyMap<string, readonly QueriedEntry[]>;
 }
 
-/** Deterministic. Hosts are ordered by a hash, so that the sample is spread over the fleet. */
+/** Deterministic. */
 export function chooseQueries(affected: readonly AffectedHost[], sample: Sample): Queries {
   const entries = new Map<string, QueriedEntry>();
   const ofEntry = new Map<PlacedEntry, QueriedEntry>();
@@ -46,11 +46,8 @@ export function chooseQueries(affected: readonly AffectedHost[], sample: Sample)
     return queried;
   };
   const online = affected.filter(({ status, hasBadKey }) => status !== undefined && !hasBadKey);
-  const spread = online
-    .map((host) => ({ host, place: digestOf(host.ip) }))
-    .sort((a, b) => (a.place < b.place ? -1 : 1));
   const byHost = new Map<string, readonly QueriedEntry[]>();
-  for (const { host } of spread) {
+  for (const host of spreadOut(online)) {
     const fresh = host.verdict.fresh
       .filter(({ written }) => isAboutFiles(written) && !isAboutVolumes(written))
       .map((placed) => ofEntry.get(placed) ?? queriedEntryOf(placed));
@@ -64,12 +61,20 @@ export function chooseQueries(affected: readonly AffectedHost[], sample: Sample)
   return { entries: [...entries.values()], byHost };
 }
 
+/** Orders hosts by a hash, so that the first ones are spread over the fleet. */
+export function spreadOut(hosts: readonly AffectedHost[]): readonly AffectedHost[] {
+  return hosts
+    .map((host) => ({ host, place: digestOf(host.ip) }))
+    .sort((a, b) => (a.place < b.place ? -1 : 1))
+    .map(({ host }) => host);
+}
+
 export function queryText(entries: readonly QueriedEntry[]): string {
   return JSON.stringify({ match: entries.map(({ entry }) => entry) });
 }
 
 /** A query searches only the host's own paths. */
-function isAboutVolumes(written: unknown): boolean {
+export function isAboutVolumes(written: unknown): boolean {
   return isSection(written) && isSection(written.kubernetes) && written.kubernetes.volumes === true;
 }
 

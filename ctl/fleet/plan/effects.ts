@@ -1,6 +1,6 @@
 /** Computes which hosts the changes affect, and how. */
 
-import type { Stored } from "../../../conf/fleet/host-lists.ts";
+import type { HostLists, Stored } from "../../../conf/fleet/host-lists.ts";
 import { groupListKey, hostKeys } from "../../../conf/fleet/keys.ts";
 import { byName } from "../../format/text.ts";
 import { type FleetHost, fleetHosts, followsGroups, listsOf } from "../hosts.ts";
@@ -17,6 +17,7 @@ export interface Reach {
 
 /** A host whose lists would change. */
 export interface AffectedHost extends FleetHost {
+  readonly lists: Readonly<Record<"before" | "after", HostLists>>;
   readonly verdict: Verdict;
   /** One of the host's keys has an invalid change. */
   readonly hasBadKey: boolean;
@@ -76,6 +77,7 @@ export function effectsOf(
     if (before.digest === after.digest) continue;
     affected.push({
       ...host,
+      lists: { before, after },
       verdict: validator.validate(host, { before, after }),
       hasBadKey: keys.some((key) => badKeys.has(key)),
       isPruned: keys.some((key) => pruned.has(key)),

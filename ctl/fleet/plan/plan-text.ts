@@ -8,11 +8,11 @@ import type { Plan, PlannedChange } from "./make-plan.ts";
 
 const SIGNS = { add: "+", change: "~", remove: "-" } as const;
 
-/** Renders a plan with its warnings and refusals. The lines of `more` follow the changes. */
-export function planText(plan: Plan, more: readonly string[] = []): string {
+/** Renders a plan with its warnings and refusals. The paragraphs of `more` follow the changes. */
+export function planText(plan: Plan, ...more: readonly (readonly string[] | undefined)[]): string {
   const paragraphs = [
     ...changeParagraphs(plan.changes),
-    more,
+    ...more.map((lines = []) => lines),
     plan.warnings.map((warning) => `Warning: ${warning}`),
     plan.refusals.map((refusal) => `Error: ${refusal}`),
     [...offlineLines(plan), ...unnamedLines(plan), summary(plan)],

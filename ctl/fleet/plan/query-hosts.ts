@@ -1,6 +1,6 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import { type Matches, type MatchResponse, readMatchResponse } from "../../../conf/fleet/query.ts";
+import { type Matches, readMatchResponse } from "../../../conf/fleet/query.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/types.ts";
@@ -36,16 +36,27 @@ export interface QueryResults {
   readonly failure: string | undefined;
 }
 
-/** A plan is useful without responses, so a store error is returned in the result. Rejects with the signal's reason. */
+/** What to write for one host. `id` is the last part of the query's key. */
+type QueryOf = (id: string) => {
+  readonly query: string;
+  /** A key that the query refers to. It is written in the same transaction, and expires with the query. */
+  readonly attachment?: Put;
+};
+
+interface Put {
+  readonly key: string;
+  readonly value: string;
+}
+
+/** Sends the match queries. Rejects with the signal's reason. */
 export async function queryHosts({ entries, byHost }: Queries, options: QueryOptions): Promise<QueryResults> {
-  const responses = new Map<string, MatchResponse>();
-  let failure: string | undefined;
-  try {
-    if (byHost.size > 0) await collect(byHost, responses, options);
-  } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
-    failure = isDenied(error) ? "this user has no permission to write their query keys" : printedError(error);
-  }
+  const queries = new Map([...byHost].map(([ip, some]) => [ip, () => ({ query: queryText(some) })]));
+  const denied = "this user has no permission to write their query keys";
+  const { responses, silent, failure } = await sendQueries(queries, {
+    ...options,
+    read: readMatchResponse,
+    denied,
+  });
   const responsesFor = (queried: QueriedEntry) =>
     queried.asked.toSorted(byName).flatMap((ip) => {
       const matches = responses.get(ip)?.matches[byHost.get(ip)?.indexOf(queried) ?? -1];
@@ -53,38 +64,61 @@ export async function queryHosts({ entries, byHost }: Queries, options: QueryOpt
     });
   return {
     entries: entries.map((queried) => ({ ...queried, responses: responsesFor(queried) })),
-    silent: failure === undefined ? [...byHost.keys()].filter((ip) => !responses.has(ip)).sort(byName) : [],
+    silent,
     failure,
   };
 }
 
-async function collect(
-  byHost: Queries["byHost"],
-  responses: Map<string, MatchResponse>,
-  options: QueryOptions,
+interface SendOptions<Response> extends QueryOptions {
+  /** Undefined if the value is not a final response. */
+  readonly read: (value: Uint8Array) => Response | undefined;
+  /** The failure if the store denies a call. */
+  readonly denied: string;
+}
+
+/** A plan is useful without responses, so a store error is returned in the result. Rejects with the signal's reason. */
+export async function sendQueries<Response>(
+  byHost: ReadonlyMap<string, QueryOf>,
+  options: SendOptions<Response>,
+): Promise<Omit<QueryResults, "entries"> & { readonly responses: ReadonlyMap<string, Response> }> {
+  const responses = new Map<string, Response>();
+  try {
+    if (byHost.size > 0) await collect(byHost, responses, options);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    return { responses, silent: [], failure: isDenied(error) ? options.denied : printedError(error) };
+  }
+  const silent = [...byHost.keys()].filter((ip) => !responses.has(ip)).sort(byName);
+  return { responses, silent, failure: undefined };
+}
+
+async function collect<Response>(
+  byHost: ReadonlyMap<string, QueryOf>,
+  responses: Map<string, Response>,
+  options: SendOptions<Response>,
 ): Promise<void> {
   const { client, prefix, timeoutMs, clock } = options;
   const ttlSeconds = Math.ceil(timeoutMs / 1000) + LEASE_SPARE_SECONDS;
   const { id: lease, header } = await client.leaseGrant(ttlSeconds, { signal: options.signal });
-  const keyOf = (ip: string) => hostKeys(prefix, ip).queries + lease.toString(16);
+  const id = lease.toString(16);
+  const keyOf = (ip: string) => hostKeys(prefix, ip).queries + id;
   const open = new Map([...byHost.keys()].map((ip) => [keyOf(ip), ip]));
   const over = new AbortController();
   const signal = AbortSignal.any([options.signal, over.signal]);
   const timer = sleepUnlessAborted(clock, timeoutMs, { signal }).then(() => over.abort());
   const put = async () => {
-    const puts = [...byHost].map(([ip, entries]) => ({
-      key: keyOf(ip),
-      value: queryText(entries),
-      lease,
-    }));
-    for (const success of batchesOf(puts)) await client.txn({ success }, { signal });
+    const puts = byHost.entries().map(([ip, queryOf]) => {
+      const { query, attachment } = queryOf(id);
+      return [attachment ?? [], { key: keyOf(ip), value: query }].flat();
+    });
+    for (const success of batchesOf(puts, lease)) await client.txn({ success }, { signal });
   };
   const listen = async () => {
     const range = { key: `${prefix}/`, prefix: true, startRevision: header.revision + 1 };
     for await (const item of client.watch({ ...range, signal })) {
       for (const { kv } of item.kind === "events" ? item.events : []) {
         const ip = open.get(kv.key.toString("utf8"));
-        const response = ip === undefined ? undefined : readMatchResponse(kv.value);
+        const response = ip === undefined ? undefined : options.read(kv.value);
         if (ip !== undefined && response !== undefined) responses.set(ip, response);
       }
       if (responses.size === open.size) return;
@@ -107,18 +141,22 @@ async function collect(
   }
 }
 
-function* batchesOf(
-  puts: readonly { readonly key: string; readonly value: string; readonly lease: bigint }[],
-): Generator<readonly Operation[]> {
+/** The puts of one host stay together. */
+function* batchesOf(hosts: Iterable<readonly Put[]>, lease: bigint): Generator<readonly Operation[]> {
   let batch: Operation[] = [];
   let bytes = 0;
-  for (const put of puts) {
-    batch.push({ kind: "put", ...put });
-    bytes += Buffer.byteLength(put.value);
-    if (batch.length < BATCH.operationsMax && bytes < BATCH.bytesMax) continue;
-    yield batch;
-    batch = [];
-    bytes = 0;
+  for (const puts of hosts) {
+    const more = puts.reduce((sum, { value }) => sum + Buffer.byteLength(value), 0);
+    if (
+      batch.length > 0 &&
+      (batch.length + puts.length > BATCH.operationsMax || bytes + more > BATCH.bytesMax)
+    ) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    for (const put of puts) batch.push({ kind: "put", ...put, lease });
+    bytes += more;
   }
   if (batch.length > 0) yield batch;
 }

@@ -1,0 +1,159 @@
+/** Scales the responses of a few hosts to all hosts that a change reaches. */
+import { counted } from "../../../../base/text/format.ts";
+import {
+  ESTIMATE_NOTES,
+  ESTIMATED_ENTRIES_MAX,
+  type EstimateResponse,
+  type HostEstimate,
+  shippedBytes,
+  sumVolumes,
+  type Volume,
+} from "../../../../conf/fleet/estimate-query.ts";
+import { formatBytes } from "../../../format/go-text.ts";
+import { byName, namedHosts } from "../../../format/text.ts";
+import { type ChangedEntry, canEstimate, type EstimateQueries } from "./changed-entries.ts";
+
+/** Above this relative standard error of the mean, the hosts differ too much for the sample. */
+const ERROR_MAX = 0.1;
+/** Fewer lines than this in the period make a rate a matter of chance. Its relative error is about 1/√n. */
+const LINES_MIN = 100;
+
+/** `-w json` prints this, so its fields are stable. */
+export interface VolumeEstimate {
+  readonly periodMs: number;
+  readonly entries: readonly EntryEstimate[];
+  /** Online hosts whose agents cannot estimate. */
+  readonly tooOld: readonly string[];
+  /** Hosts that were asked and gave no estimate. `reason` is a clause. */
+  readonly failed: readonly { readonly ip: string; readonly reason: string }[];
+  /** Why the queries failed, as a clause. */
+  readonly failure?: string | undefined;
+}
+
+export interface EntryEstimate extends Pick<ChangedEntry, "group" | "path" | "action"> {
+  /** The number of hosts that have this change. */
+  readonly hosts: number;
+  /** What the estimate rests on. `files` are those written in the period. */
+  readonly sample: { readonly hosts: readonly string[]; readonly files: number; readonly bytes: number };
+  /** For all hosts, in one period. Absent if no host gave an estimate. */
+  readonly before?: Volume;
+  readonly after?: Volume;
+  /** Why the estimate is uncertain or absent. `text` is a clause. */
+  readonly notes: readonly Note[];
+}
+
+interface Note {
+  readonly code: string;
+  readonly text: string;
+}
+
+type Sampled = HostEstimate & { readonly ip: string };
+
+export function extrapolate(
+  { entries, byHost }: EstimateQueries,
+  {
+    periodMs,
+    responses,
+    failure,
+  }: Pick<VolumeEstimate, "periodMs" | "failure"> & {
+    readonly responses: ReadonlyMap<string, EstimateResponse>;
+  },
+): VolumeEstimate {
+  const samples = new Map(entries.map((entry) => [entry, [] as Sampled[]]));
+  const failed: { ip: string; reason: string }[] = [];
+  for (const [{ ip }, asked] of [...byHost].sort(([a], [b]) => byName(a.ip, b.ip))) {
+    const response = responses.get(ip);
+    if (response !== undefined && "result" in response)
+      for (const [index, entry] of asked.slice(0, ESTIMATED_ENTRIES_MAX).entries()) {
+        const estimate = response.result[index];
+        if (estimate !== undefined) samples.get(entry)?.push({ ...estimate, ip });
+      }
+    else if (failure === undefined)
+      failed.push({ ip, reason: response?.error ?? "it did not respond in time" });
+  }
+  const hosts = new Set(entries.flatMap((entry) => (entry.readsHostFiles ? entry.hosts : [])));
+  return {
+    periodMs,
+    entries: [...samples]
+      .map(([entry, sampled]) => entryEstimate(entry, sampled))
+      .sort((a, b) => byName(a.group ?? "", b.group ?? "") || byName(a.path, b.path)),
+    tooOld: [...hosts]
+      .flatMap((host) => (host.status === undefined || canEstimate(host) ? [] : host.ip))
+      .sort(byName),
+    failed,
+    failure,
+  };
+}
+
+function entryEstimate(entry: ChangedEntry, sampled: readonly Sampled[]): EntryEstimate {
+  const { group, path, action, hosts } = entry;
+  const sum = (name: "files" | "bytesSampled") => sampled.reduce((total, one) => total + one[name], 0);
+  const sample = { hosts: sampled.map(({ ip }) => ip), files: sum("files"), bytes: sum("bytesSampled") };
+  const common = { group, path, action, hosts: hosts.length, sample };
+  if (sampled.length === 0) return { ...common, notes: [whyAbsent(entry)] };
+  const scaled = (side: "before" | "after") =>
+    sumVolumes(
+      sampled.map((one) => one[side]),
+      hosts.length / sampled.length,
+    );
+  return {
+    ...common,
+    before: scaled("before"),
+    after: scaled("after"),
+    notes: [...fleetNotes(entry, sampled), ...hostNotes(sampled)],
+  };
+}
+
+function whyAbsent({ readsHostFiles, asked, hosts }: ChangedEntry): Note {
+  if (!readsHostFiles)
+    return { code: "not-files", text: "journal, syslog and pod volume entries cannot be estimated" };
+  if (asked.length > 0) return { code: "no-response", text: "no host gave an estimate" };
+  return hosts.some(canEstimate)
+    ? { code: "not-asked", text: "the change has more entries than the queried hosts can estimate" }
+    : { code: "no-host", text: "its hosts are offline or too old" };
+}
+
+function fleetNotes({ hosts }: ChangedEntry, sampled: readonly Sampled[]): readonly Note[] {
+  const notes: Note[] = [];
+  const offline = hosts.filter(({ status }) => status === undefined).length;
+  const amounts = [
+    sampled.map(({ after }) => shippedBytes(after)),
+    sampled.map(({ before }) => shippedBytes(before)),
+  ];
+  const uneven = amounts.find((bytes) => relativeError(bytes, hosts.length) > ERROR_MAX);
+  const lines = sampled.reduce((sum, { before, after }) => sum + Math.max(before.lines, after.lines), 0);
+  if (sampled.length === 1 && hosts.length > 1)
+    notes.push({ code: "one-host", text: "it rests on one host, and the others may differ" });
+  if (uneven !== undefined) {
+    const [least, most] = [Math.min(...uneven), Math.max(...uneven)].map(formatBytes);
+    notes.push({
+      code: "hosts-differ",
+      text: `the sampled hosts differ a lot, from ${least} to ${most} each`,
+    });
+  }
+  if (lines < LINES_MIN)
+    notes.push({
+      code: "few-lines",
+      text: `the sampled hosts have ${lines === 0 ? "no" : "few"} lines for this entry in the period`,
+    });
+  if (offline > 0) notes.push({ code: "offline", text: `it includes ${counted(offline, "offline host")}` });
+  return notes;
+}
+
+function hostNotes(sampled: readonly Sampled[]): readonly Note[] {
+  const texts = new Map<string, string>(Object.entries(ESTIMATE_NOTES));
+  return [...new Set(sampled.flatMap(({ notes }) => notes))].map((code) => {
+    const ips = sampled.flatMap(({ ip, notes }) => (notes.includes(code) ? ip : []));
+    const where = ips.length === sampled.length ? "" : `on ${namedHosts(ips)}, `;
+    return { code, text: where + (texts.get(code) ?? code) };
+  });
+}
+
+/** The standard error of the mean with the finite population correction, relative to the mean. */
+function relativeError(values: readonly number[], population: number): number {
+  const { length } = values;
+  const mean = values.reduce((sum, value) => sum + value, 0) / length;
+  if (length < 2 || mean === 0) return 0;
+  const variance = values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / (length - 1);
+  return Math.sqrt((variance / length) * (1 - length / population)) / mean;
+}

@@ -1,0 +1,76 @@
+/** Chooses which logs and windows an estimate reads, and scales their counts. */
+
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { sumVolumes, type Volume } from "../../../conf/fleet/estimate-query.ts";
+
+export const WINDOW_BYTES = 32 * 1024;
+/** Multiples of it are spread evenly modulo 1, however many there are (the three-distance theorem). */
+const GOLDEN_RATIO = (Math.sqrt(5) - 1) / 2;
+/** A shorter time says too little about a rate, as when a program has just written its banner. */
+const COVERED_MS_MIN = 10_000;
+
+/** The numbers from 0 to `count - 1`, in an order of which every prefix is spread over the whole range. */
+export function* spreadIndexes(count: number): Generator<number> {
+  const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b));
+  let step = Math.round(count * GOLDEN_RATIO);
+  while (count > 0 && gcd(step, count) !== 1) step += 1;
+  for (let made = 0, index = count >> 1; made < count; made += 1, index = (index + step) % count) yield index;
+}
+
+/**
+ * The order in which logs are read, at most `logsMax` of them. The largest come first and stand for themselves, so a flood is
+ * never missed. The others are spread over the remaining sizes, and stand for all logs that are not read.
+ */
+export function chooseLogs<Log extends { readonly guessedBytes: number }>(
+  logs: readonly Log[],
+  logsMax: number,
+): { readonly largest: readonly Log[]; readonly spread: readonly Log[] } {
+  const sorted = logs.toSorted((a, b) => b.guessedBytes - a.guessedBytes);
+  const rest = sorted.splice(logsMax >> 1);
+  const spread = spreadIndexes(rest.length)
+    .take(logsMax - sorted.length)
+    .flatMap((index) => rest.slice(index, index + 1));
+  return { largest: sorted, spread: [...spread] };
+}
+
+export interface Coverage {
+  readonly periodMs: number;
+  readonly nowMs: number;
+  /** The time from which the log's bytes were counted. */
+  readonly fromMs: number;
+  readonly lastWriteMs: number;
+  readonly isRotated: boolean;
+  /** Another log of the entry was last written in the period, and before `fromMs`. */
+  readonly followsAnother: boolean;
+}
+
+/**
+ * Scales the bytes of a log that covers a part of the period to the whole period. A new log is not scaled if it has ended, as a
+ * job's does, or if it continues another, as with a date in the name. Either way, the other logs account for the rest of the time.
+ */
+export function periodFactor({
+  periodMs,
+  nowMs,
+  fromMs,
+  lastWriteMs,
+  isRotated,
+  followsAnother,
+}: Coverage): number {
+  const hasEnded = nowMs - lastWriteMs > Math.max(lastWriteMs - fromMs, COVERED_MS_MIN);
+  if (!isRotated && (hasEnded || followsAnother)) return 1;
+  return Math.max(1, periodMs / Math.max(nowMs - fromMs, COVERED_MS_MIN));
+}
+
+/** One log's volume in a period, under one config. */
+export interface LogVolume {
+  readonly volume: Volume;
+  /** How many such logs it stands for. */
+  readonly weight: number;
+  readonly entry: Pick<FileEntry, "path" | "rateLimit" | "sinks">;
+  readonly logPath: string;
+}
+
+/** The sum of the logs' volumes, under the `rateLimit` of their entries. */
+export function limitedVolume(logs: readonly LogVolume[], _periodMs: number): Volume {
+  return sumVolumes(logs.map(({ volume, weight }) => sumVolumes([volume], weight)));
+}
