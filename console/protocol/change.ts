@@ -170,6 +170,24 @@ export interface FileMatches {
   readonly failure: string | null;
 }
 
+/** The body of `change/estimate`, which responds with {@link VolumeReport}. */
+export interface EstimateRequest extends Draft {
+  readonly periodMs: number;
+}
+
+/** The output of `logctl plan --against`. Its texts are untrusted. */
+export interface VolumeReport {
+  readonly heading: string;
+  readonly entries: readonly {
+    readonly title: string;
+    /** The columns are a label, before, after and the change. */
+    readonly rows: readonly (readonly string[])[];
+    readonly remarks: readonly string[];
+    readonly warnings: readonly string[];
+  }[];
+  readonly summary: readonly string[];
+}
+
 /** The body of `change/apply`, which responds with {@link ApplyResult}. */
 export interface ApplyRequest extends Draft {
   /** The digest of the {@link StoredValue} that the edit is based on. */

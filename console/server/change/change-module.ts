@@ -1,20 +1,33 @@
 /** The feed and actions of the Change view. */
 import { z } from "zod";
+import { PERIOD_MS } from "../../../conf/fleet/estimate-query.ts";
 import { QUERY_ENTRIES_MAX } from "../../../conf/fleet/query.ts";
+import type { FleetKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { DEFAULT_SAMPLE, type QueriedEntry } from "../../../ctl/fleet/plan/choose-queries.ts";
+import { estimateReport } from "../../../ctl/fleet/plan/estimate/estimate-text.ts";
+import { ESTIMATE_TIMEOUT_MS, estimateVolume } from "../../../ctl/fleet/plan/estimate/estimate-volume.ts";
 import { identityField } from "../../../ctl/fleet/plan/fleet-file.ts";
+import { evaluateSetting } from "../../../ctl/fleet/plan/plan-setting.ts";
 import { queryHosts } from "../../../ctl/fleet/plan/query-hosts.ts";
 import { pauseRollout, resumeRollout, undoRollout } from "../../../ctl/fleet/rollout/engine.ts";
 import { MESSAGE_CHARACTERS_MAX } from "../../../ctl/fleet/rollout/history/history.ts";
-import { type Draft, type FileMatches, type Review, SAMPLE_CHARACTERS_MAX } from "../../protocol/change.ts";
+import {
+  type Draft,
+  type EstimateRequest,
+  type FileMatches,
+  type Review,
+  SAMPLE_CHARACTERS_MAX,
+  type VolumeReport,
+} from "../../protocol/change.ts";
 import { ApiError } from "../http/api-error.ts";
 import { action, type ConsoleModule, type RequestContext } from "../http/module.ts";
+import { checkQuota } from "../http/store-quota.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { changeFeed } from "./change-feed.ts";
 import { checkApplyPermission, runEngine, startEngine } from "./drive-rollout.ts";
 import { targetSchema } from "./target.ts";
 import { tryDraft } from "./try-draft.ts";
-import { checkDraft, reviewDraft } from "./validate-draft.ts";
+import { checkDraft, reviewDraft, type ValidDraft } from "./validate-draft.ts";
 import { WorkThrottle } from "./work-throttle.ts";
 
 const QUERY_TIMEOUT_MS = 5_000;
@@ -30,6 +43,7 @@ const trySchema = draftSchema.extend({
   path: z.string().nullable(),
   lines: z.string().max(SAMPLE_CHARACTERS_MAX),
 });
+const estimateSchema = draftSchema.extend({ periodMs: z.int().min(PERIOD_MS.min).max(PERIOD_MS.max) });
 const querySchema = z.object({
   entry: z.object({ path: z.string(), excludePaths: z.array(z.string()).optional() }),
   asked: z.array(identityField).max(DEFAULT_SAMPLE.hostsPerEntry),
@@ -55,6 +69,9 @@ export function changeModule(): ConsoleModule {
         tryThrottle.run(context, () => tryDraft(request, context.clock.wallMs())),
       ),
       "change/matches": action(matchesSchema, matches),
+      "change/estimate": action(estimateSchema, (context, request) =>
+        estimate(context, request, reviewThrottle),
+      ),
       "change/apply": action(applySchema, (context, apply) => applyDraft(context, apply, reviewThrottle)),
       "change/pause": action(rolloutSchema, async (context, { id }) => {
         await runEngine(context, (engine) => pauseRollout(engine, id));
@@ -80,12 +97,33 @@ export function changeModule(): ConsoleModule {
 async function review(context: RequestContext, draft: Draft, throttle: WorkThrottle): Promise<Review> {
   const live = await context.fleet();
   return throttle.run(context, () => {
-    const { valid } = checkDraft(draft, live.current);
-    if (valid === undefined)
-      throw new ApiError("conflict", "The draft has errors, or is identical to the stored config.");
-    const { questions, ...found } = reviewDraft(valid, live.current);
+    const { questions, ...found } = reviewDraft(validDraft(draft, live.current), live.current);
     return { ...found, questions: questions.slice(0, QUERY_ENTRIES_MAX) };
   });
+}
+
+/** The store checks the user's permission, as it does for `logctl plan --against`. */
+async function estimate(
+  context: RequestContext,
+  { periodMs, ...draft }: EstimateRequest,
+  throttle: WorkThrottle,
+): Promise<VolumeReport> {
+  const quotaError = checkQuota(context, "lines");
+  if (quotaError !== undefined) throw new ApiError("conflict", `${quotaError}.`);
+  const live = await context.fleet();
+  const { affected } = await throttle.run(context, () => {
+    const { request, change } = validDraft(draft, live.current);
+    return evaluateSetting(request, change, live.current);
+  });
+  const options = { ...context, periodMs, sample: DEFAULT_SAMPLE, timeoutMs: ESTIMATE_TIMEOUT_MS };
+  return estimateReport(await estimateVolume(affected, options));
+}
+
+function validDraft(draft: Draft, fleet: FleetKeys): ValidDraft {
+  const { valid } = checkDraft(draft, fleet);
+  if (valid === undefined)
+    throw new ApiError("conflict", "The draft has errors, or is identical to the stored config.");
+  return valid;
 }
 
 async function matches(

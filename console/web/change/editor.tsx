@@ -13,6 +13,7 @@ import { TextBox } from "./text-box.tsx";
 import { addEntry, addField } from "./text-commands.ts";
 import { type EditorProps, useEditing } from "./use-editing.ts";
 import type { Validation } from "./use-validation.ts";
+import { Volume } from "./volume.tsx";
 
 const LIST = {
   title: "Entries",
@@ -72,6 +73,13 @@ export function Editor(props: EditorProps) {
         <Card title="Preview" actions={<Verdict {...validation} />}>
           <div class="stack">
             {!isLocked && <Preview {...validation} />}
+            {!isLocked && validation.review && (
+              <Volume
+                draft={{ target, text: draft.text }}
+                against={editing.against}
+                isValid={validation.verdict === "valid"}
+              />
+            )}
             <ApplyForm
               draft={{ target, ...draft }}
               against={editing.against}
