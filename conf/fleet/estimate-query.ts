@@ -21,7 +21,7 @@ export const ESTIMATE_NOTES = {
   untimed: "lines have no usable timestamps, so their files are assumed to have grown at a constant rate",
   young: "some logs on disk cover only a part of the period",
   files: "there are too many files to read all, so a sample stands for the rest",
-  bound: "the agent reached its limit on time or files, so the sample is smaller than intended",
+  bound: "the agent reached its time limit, so the sample is smaller than intended",
   unreadable: "some files are left out, because they cannot be read, have no topic or have no known age",
   metadata:
     "pod or container metadata is unknown, so records may be larger, and files that are selected by it are left out",

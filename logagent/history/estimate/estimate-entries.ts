@@ -16,18 +16,20 @@ import {
   type Volume,
 } from "../../../conf/fleet/estimate-query.ts";
 import { msOf } from "../../files/times.ts";
+import { podOfLog } from "../../inputs/file/commands/context-without-task.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import { type Candidate, listCandidates } from "../stored-files.ts";
 import { DraftConfig, type DraftDeps, type DraftEntry } from "./draft-config.ts";
+import { limitedVolume } from "./limited-volume.ts";
 import { guessRecentBytes, openRecentRanges, type RecentRange } from "./recent-ranges.ts";
-import { chooseLogs, limitedVolume, periodFactor, spreadIndexes, WINDOW_BYTES } from "./sampling.ts";
+import { chooseLogs, periodFactor, spreadIndexes, WINDOW_BYTES } from "./sampling.ts";
 import { type FileWindow, type Shipping, WindowCounter, type WindowCounts } from "./window-counter.ts";
 
 /** The windows that are read. Every chosen log gets at least one. */
 const SAMPLE_BYTES = { perEntry: 8 * 1024 * 1024, perHost: 32 * 1024 * 1024 } as const;
 /** Per entry. */
 const LOGS_MAX = 64;
-/** The estimate takes a quarter of the time. Waiting for the event loop counts as work, so it slows down on a busy agent. */
+/** The estimate takes about a quarter of a core. The work for live lines counts too, so it takes less on a busy agent. */
 const PAUSE_FACTOR = 3;
 const PAUSE_MS_MAX = 1_000;
 /** How often a log is tried while rotation renames its files. */
@@ -93,15 +95,16 @@ export async function estimateEntries(
   return estimates;
 }
 
-/** Returns a function that sleeps in proportion to the time since its last sleep. */
+/** Returns a function that sleeps in proportion to the CPU time since its last sleep. */
 function throttle({ clock, signal }: Pick<DraftDeps, "clock"> & Abortable): () => Promise<void> {
-  let sinceMs = clock.monotonicMs();
+  let since = process.cpuUsage();
   return async () => {
     signal.throwIfAborted();
-    const workMs = clock.monotonicMs() - sinceMs;
+    const { user, system } = process.cpuUsage(since);
+    const workMs = (user + system) / 1000;
     if (workMs < SLICE_MS) return;
     await clock.sleep(Math.min(workMs * PAUSE_FACTOR, PAUSE_MS_MAX), { signal });
-    sinceMs = clock.monotonicMs();
+    since = process.cpuUsage();
   };
 }
 
@@ -197,6 +200,7 @@ async function estimateLogs(logs: readonly Log[], run: Run): Promise<HostEstimat
         weight: standIns.includes(log) ? weight : 1,
         entry: shipping.entry.context.entry,
         logPath: log.path,
+        pod: podOfLog(log.path, shipping.settings),
       };
     });
     return limitedVolume(volumes, run.periodMs);

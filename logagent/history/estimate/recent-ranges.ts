@@ -3,10 +3,11 @@ import type { Abortable } from "../../../base/async/abort.ts";
 import { errorCode } from "../../../base/errors.ts";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { EstimateNote } from "../../../conf/fleet/estimate-query.ts";
+import { isZeros } from "../../files/holes.ts";
 import { bytesAt } from "../../files/probe.ts";
 import { msOf } from "../../files/times.ts";
 import { lineCoding } from "../../pipeline/framing/line-coding.ts";
-import { DISORDER_MS, LineSearch } from "../line-search.ts";
+import { DISORDER_MS, LineSearch, type SearchedFile } from "../line-search.ts";
 import { type Candidate, openStored, type StoredFile } from "../stored-files.ts";
 
 /** The files of one log that are open at a time. Older ones are left out. */
@@ -17,6 +18,7 @@ const ARCHIVE_BYTES_MAX = 8 * 1024 * 1024;
 const COPY_MS_MAX = 10_000;
 /** The end of a file in which its last timestamp is searched. */
 const TAIL_BYTES = 32 * 1024;
+const BLOCK_BYTES = 4096;
 
 /** From `from` to the end of the file. */
 export interface RecentRange {
@@ -44,27 +46,36 @@ export async function openRecentRanges(
 ): Promise<RecentRanges> {
   const { sinceMs, notes } = search;
   using files = new DisposableStack();
-  const newestFirst = candidates.toSorted((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs));
+  // Some programs give an archive the time of its compression, so this is not always the order of the lines.
+  const newestFirst = candidates.toSorted(
+    (a, b) =>
+      Number(b.role === "live") - Number(a.role === "live") || Number(b.stats.mtimeNs - a.stats.mtimeNs),
+  );
   const ranges: RecentRange[] = [];
   let fromMs = Number.POSITIVE_INFINITY;
   let archiveBytes = 0;
+  let isTimed = false;
   for (const [index, candidate] of newestFirst.entries()) {
     if (msOf(candidate.stats.mtimeNs) < sinceMs) {
       if (candidate.role !== "candidate") fromMs = sinceMs;
       continue;
     }
     if (isCompressedName(candidate.path)) archiveBytes += Number(candidate.stats.size);
-    if (fromMs <= sinceMs || index >= FILES_MAX || archiveBytes > ARCHIVE_BYTES_MAX) break;
+    if (index >= FILES_MAX || archiveBytes > ARCHIVE_BYTES_MAX) break;
     const file = files.use(await openOrNote(candidate, search));
     if (file === undefined) continue;
     const previous = newestFirst.slice(index + 1).find(({ role }) => role !== "candidate");
-    const start = startByLines(file, sinceMs) ?? startByFileTimes(file, { candidate, previous, sinceMs });
+    const text = textOf(file);
+    const start: Start | undefined =
+      startByLines(text, { context: file.context, sinceMs, isTimed }) ??
+      startByFileTimes(text, { firstMs: firstMsByFileTimes(file, { candidate, previous }), sinceMs });
     if (start === undefined) {
       if (ranges.length === 0) notes.add("unreadable");
       break;
     }
     if (!start.hasLineTimes && file.size > 0) notes.add("untimed");
-    ranges.push({ file, from: start.offset });
+    isTimed ||= start.hasLineTimes;
+    ranges.push({ file, from: file.size - text.size + start.offset });
     fromMs = Math.max(sinceMs, Math.min(fromMs, start.firstMs));
     await search.pause();
   }
@@ -99,11 +110,41 @@ interface Start {
   readonly hasLineTimes: boolean;
 }
 
-/** Timestamps count only if the last one agrees with the mtime. Otherwise they are in another zone, or are content. */
-function startByLines(file: StoredFile, sinceMs: number): Start | undefined {
-  const { context, fd, size, mtimeMs } = file;
-  const read = (position: number, length: number) => bytesAt(fd, position, length);
-  const search = new LineSearch({ ...file, read }, context.entry, context.deps.clock.wallMs());
+/** The file after its leading hole, which `copytruncate` leaves if the writer lacks O_APPEND. */
+function textOf({ fd, size, logPath, mtimeMs }: StoredFile): SearchedFile {
+  const isHole = (block: number) => isZeros(bytesAt(fd, block * BLOCK_BYTES, BLOCK_BYTES));
+  let [low, high] = [0, isHole(0) ? Math.floor(size / BLOCK_BYTES) : 0];
+  while (low < high) {
+    const middle = Math.floor((low + high) / 2);
+    if (isHole(middle)) low = middle + 1;
+    else high = middle;
+  }
+  const base = low * BLOCK_BYTES;
+  return {
+    read: (position, length) => bytesAt(fd, base + position, length),
+    size: size - base,
+    logPath,
+    mtimeMs,
+  };
+}
+
+/** `isTimed`: a newer file of the log has usable timestamps. */
+function startByLines(
+  file: SearchedFile,
+  {
+    context,
+    sinceMs,
+    isTimed,
+  }: Pick<StoredFile, "context"> & { readonly sinceMs: number; readonly isTimed: boolean },
+): Start | undefined {
+  const search = new LineSearch(file, context.entry, context.deps.clock.wallMs());
+  const firstMs = isTimed || endsAtMtime(file, search) ? search.firstMs() : undefined;
+  if (firstMs === undefined) return undefined;
+  return { firstMs, offset: firstMs >= sinceMs ? 0 : search.offsetOf(sinceMs, "early"), hasLineTimes: true };
+}
+
+/** If no timestamp near the end agrees with the mtime, the timestamps are in another zone, or are content. */
+function endsAtMtime({ read, size, mtimeMs }: SearchedFile, search: LineSearch): boolean {
   const { newline, unitBytes } = lineCoding(search.encoding);
   const base = Math.max(0, size - TAIL_BYTES - (size % unitBytes));
   const tail = read(base, size - base);
@@ -111,26 +152,30 @@ function startByLines(file: StoredFile, sinceMs: number): Start | undefined {
   for (let at = newline(tail, 0, tail.length); at !== -1; at = newline(tail, at + unitBytes, tail.length))
     starts.push(at + unitBytes);
   const isCurrent = (start: number) => Math.abs((search.timeAt(tail, start) ?? 0) - mtimeMs) <= DISORDER_MS;
-  const firstMs = starts.findLast(isCurrent) === undefined ? undefined : search.firstMs();
-  if (firstMs === undefined) return undefined;
-  return { firstMs, offset: firstMs >= sinceMs ? 0 : search.offsetOf(sinceMs, "early"), hasLineTimes: true };
+  return starts.findLast(isCurrent) !== undefined;
 }
 
-/** A file begins when it is created, or after `copytruncate`, when the previous one ends. Undefined if neither is known. */
-function startByFileTimes(
-  { size, mtimeMs: lastMs }: StoredFile,
+/** A file's content begins when it is created or truncated, and not before the previous file ends. 0 if none of that is known. */
+function firstMsByFileTimes(
+  { id, mtimeMs }: StoredFile,
   {
-    candidate,
+    candidate: { stats, role, checkpoints },
     previous,
-    sinceMs,
-  }: { readonly candidate: Candidate; readonly previous: Candidate | undefined; readonly sinceMs: number },
-): Start | undefined {
-  const createdMs = msOf(candidate.stats.birthtimeNs);
-  const isOriginal = lastMs - createdMs >= (candidate.role === "live" ? -1 : COPY_MS_MAX);
-  const firstMs = Math.max(
+  }: { readonly candidate: Candidate; readonly previous: Candidate | undefined },
+): number {
+  const createdMs = msOf(stats.birthtimeNs);
+  const isOriginal = mtimeMs - createdMs >= (role === "live" ? -1 : COPY_MS_MAX);
+  const truncatedMs = checkpoints.find((one) => one.id === id && one.followsTruncation)?.foundAtMs;
+  return Math.max(
     isOriginal ? createdMs : 0,
-    previous === undefined ? 0 : msOf(previous.stats.mtimeNs),
+    previous === undefined ? (truncatedMs ?? 0) : msOf(previous.stats.mtimeNs),
   );
+}
+
+function startByFileTimes(
+  { size, mtimeMs: lastMs }: SearchedFile,
+  { firstMs, sinceMs }: Readonly<Record<"firstMs" | "sinceMs", number>>,
+): Start | undefined {
   if (firstMs === 0) return undefined;
   return {
     firstMs,

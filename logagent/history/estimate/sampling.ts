@@ -1,7 +1,4 @@
-/** Chooses which logs and windows an estimate reads, and scales their counts. */
-
-import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { sumVolumes, type Volume } from "../../../conf/fleet/estimate-query.ts";
+/** Chooses which logs and windows an estimate reads, and scales a log to the period. */
 
 export const WINDOW_BYTES = 32 * 1024;
 /** Multiples of it are spread evenly modulo 1, however many there are (the three-distance theorem). */
@@ -59,18 +56,4 @@ export function periodFactor({
   const hasEnded = nowMs - lastWriteMs > Math.max(lastWriteMs - fromMs, COVERED_MS_MIN);
   if (!isRotated && (hasEnded || followsAnother)) return 1;
   return Math.max(1, periodMs / Math.max(nowMs - fromMs, COVERED_MS_MIN));
-}
-
-/** One log's volume in a period, under one config. */
-export interface LogVolume {
-  readonly volume: Volume;
-  /** How many such logs it stands for. */
-  readonly weight: number;
-  readonly entry: Pick<FileEntry, "path" | "rateLimit" | "sinks">;
-  readonly logPath: string;
-}
-
-/** The sum of the logs' volumes, under the `rateLimit` of their entries. */
-export function limitedVolume(logs: readonly LogVolume[], _periodMs: number): Volume {
-  return sumVolumes(logs.map(({ volume, weight }) => sumVolumes([volume], weight)));
 }

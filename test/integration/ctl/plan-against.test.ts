@@ -1,6 +1,14 @@
 /** `plan --against` with a real agent, on a store with authentication. The logs hold an hour of steady lines. */
 import assert from "node:assert/strict";
-import { mkdirSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname } from "node:path";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
@@ -117,7 +125,8 @@ test("it counts each topic's bytes, and the lines that are dropped, unparsed or 
 });
 
 test("it reads the period from rotated and compressed files, and scales a log that is younger", async () => {
-  writeLog("rotated.log.2.gz", plain, [2 * HOUR, 2000]);
+  // The archive has the time of its compression, as the kubelet's do.
+  utimesSync(writeLog("rotated.log.2.gz", plain, [2 * HOUR, 2000]), new Date(), new Date());
   writeLog("rotated.log.1", plain, [2000, 300]);
   const paths = [writeLog("rotated.log", plain, [300, 0]), writeLog("young.log", plain, [900, 0])];
   const entries = await estimate(
@@ -126,6 +135,17 @@ test("it reads the period from rotated and compressed files, and scales a log th
   );
   for (const entry of entries) assertNear(bytesOf(entry.after, "app"), 100 * HOUR);
   assert.deepEqual(entries.map(codesOf), [[], ["young"]]);
+});
+
+test("it finds the lines after the hole that copytruncate leaves", async () => {
+  const path = writeLog("sparse.log", plain);
+  const lines = readFileSync(path);
+  truncateSync(path, 0);
+  truncateSync(path, 2 ** 30);
+  appendFileSync(path, lines);
+  const [entry] = await estimate([], [{ path, topic: "app" }]);
+  assertNear(bytesOf(entry?.after, "app"), 100 * HOUR);
+  assert.deepEqual(codesOf(entry), ["existing"]);
 });
 
 test("it doesn't scale the logs that continue each other", async () => {
@@ -221,7 +241,7 @@ test("it prints a table without the values of variables, and leaves no key behin
   );
   assert.match(text, /topic app +3\d\d kB +0 B +-100%\n +topic app-\$\{token\} +0 B +\d\d kB\n/);
   assert.match(text, /lines dropped +0% +75%\n/);
-  assert.match(text, /Based on 3\d\d kB from 1 file on 1 host \(web1\)\./);
+  assert.match(text, /Based on 3\d\d kB sampled from 1 file on 1 host \(web1\)\./);
   assert.doesNotMatch(text, /hunter2|xxx/);
   assert.doesNotMatch(await ok("root", "get /logagent/ --prefix --keys-only"), /drafts|questions/);
 });

@@ -53,8 +53,14 @@ export function estimateReport({
   if (failure !== undefined)
     return { heading, entries: [], summary: [`Cannot estimate the volume: ${failure}.`] };
   if (entries.length === 0)
-    return { heading, entries: [], summary: ["No volume to estimate: no host would run different entries."] };
+    return {
+      heading,
+      entries: [],
+      summary: ["No volume to estimate: no host would apply a change to its entries."],
+    };
   const estimated = entries.filter(({ after }) => after !== undefined);
+  const covered =
+    estimated.length === entries.length ? entries.length : `${estimated.length} of ${entries.length}`;
   const [before, after, change] = bytesCells(
     shippedBytes(sumVolumes(entries.flatMap((entry) => entry.before ?? []))),
     shippedBytes(sumVolumes(entries.flatMap((entry) => entry.after ?? []))),
@@ -64,7 +70,7 @@ export function estimateReport({
     entries: entries.map((entry) => entryReport(entry, period)),
     summary: [
       ...(estimated.length > 1
-        ? [`Total of ${estimated.length} entries: ${before} → ${after}${change && ` (${change})`}.`]
+        ? [`Total of ${covered} entries: ${before} → ${after}${change && ` (${change})`}.`]
         : []),
       ...(tooOld.length > 0
         ? [`Too old to estimate, so assumed to be like the sampled hosts: ${namedHosts(tooOld)}.`]
@@ -89,7 +95,7 @@ function entryReport(
     title,
     rows: [...topicRows(before, after), ...shareRows(before, after)],
     remarks: [
-      `Based on ${bytesText(sample.bytes)} from ${counted(sample.files, "file")} on ${namedHosts(sample.hosts)}.`,
+      `Based on ${bytesText(sample.bytes)} sampled from ${counted(sample.files, "file")} on ${namedHosts(sample.hosts)}.`,
       ...(after.bytesSkipped > 0 ? [skipped] : []),
       ...notes.flatMap(({ code, text }) => (REMARKS.includes(code) ? `Note: ${text}.` : [])),
     ],
