@@ -17,6 +17,7 @@ const FLEET_COMMANDS = "Fleet commands:";
 const VERB_GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<AddVerb>>>>> = {
   [FLEET_COMMANDS]: {
     agents: async () => (await import("./commands/agents.ts")).addAgents,
+    top: async () => (await import("./commands/top.ts")).addTop,
     explain: async () => (await import("./commands/explain.ts")).addExplain,
     plan: async () => (await import("./commands/plan.ts")).addPlan,
     apply: async () => (await import("./commands/apply.ts")).addApply,

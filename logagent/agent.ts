@@ -241,6 +241,12 @@ function lazyQueryHandler(
 ): QueryHandler {
   const parts = { ...rest, supervisor: sinks, sink: sinks, checkpoints: sinks };
   return async (query, signal) => {
+    const { readTopQuery } = await import("../conf/fleet/top-query.ts");
+    const top = readTopQuery(query);
+    if (top !== undefined) {
+      const { handleTopQuery } = await import("./control/queries/measure-volume.ts");
+      return handleTopQuery(top, { sinks: sinks.all, flushIntervalMs: config.flushIntervalMs, clock });
+    }
     const { readHistoryQuery } = await import("../conf/fleet/history-query.ts");
     const history = readHistoryQuery(query);
     if (history !== undefined) {

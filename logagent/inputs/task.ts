@@ -18,6 +18,7 @@ export type MessageDeps = Pick<
   | "partitionBy"
   | "sink"
   | "flush"
+  | "meter"
   | "chunks"
   | "workers"
   | "hashKey"

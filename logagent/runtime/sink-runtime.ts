@@ -21,6 +21,7 @@ import {
 import type { InputDeps } from "../inputs/input.ts";
 import { openInputs } from "../inputs/kinds.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "../inputs/shared/chunk-pool.ts";
+import { VolumeMeter } from "../inputs/shared/volume-meter.ts";
 import type { TailDeps } from "../inputs/task.ts";
 import type { BatchedSink } from "../outputs/batching/batched-sink.ts";
 import { FlushSchedule } from "../outputs/flush-schedule.ts";
@@ -50,6 +51,7 @@ export interface SinkRuntime extends AsyncDisposable {
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;
   readonly deliveries: DeliveryLog | undefined;
+  readonly meter: VolumeMeter;
   /** See `TailDeps`. */
   readonly scanned: ReadonlyMap<string, SourceContext>;
   /** Transaction errors are shown only for topics of exactly-once tasks. */
@@ -78,6 +80,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const checkpoints = resources.use(await CheckpointStore.open({ ...common, folder, disk }));
   const deliveries = await openDeliveryLog(config, checkpoints, log);
   const scanned = new Map<string, SourceContext>();
+  const meter = new VolumeMeter(clock);
   const options = sinkOptionsOf(config);
   const flush = new FlushSchedule(clock, config.flushIntervalMs);
   const sink = resources.use(openSink(options, { ...common, observer, variables, flush }));
@@ -90,12 +93,13 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   };
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
   const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, log };
-  const supervisor = openSupervisor(config, { ...parts, sink, flush, deliveries, scanned });
+  const supervisor = openSupervisor(config, { ...parts, sink, flush, deliveries, meter, scanned });
   const opened = resources.move();
   return {
     name,
     config,
     deliveries,
+    meter,
     scanned,
     sink,
     exactlyOnce,
@@ -130,7 +134,7 @@ export function openSupervisor(
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
     readonly log: Logger;
-  } & Pick<TailDeps, "flush" | "deliveries" | "scanned" | "hashKey">,
+  } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, ...rest } = parts;
   const { checkpoints, owners, scans } = parts;

@@ -4,6 +4,7 @@ import { configOfSink, sinkNames } from "../../conf/agent/sinks.ts";
 import { DEFAULT_SINK, qualifiedTopic, splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
 
 import type { Condition } from "../../conf/diagnostics/problems.ts";
+import type { NamespaceBytes } from "../inputs/shared/volume-meter.ts";
 import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus } from "../inputs/task.ts";
 import type { SinkObserver } from "../outputs/options.ts";
 import type { TopicStatus, TransactionCounts } from "../outputs/output.ts";
@@ -41,6 +42,12 @@ export interface SinksView {
   countsWithoutTask(): TaskCounts;
   /** Lines that the sink has accepted and that are not acknowledged. */
   inFlight(): InFlight;
+  /** The volume of pod logs since the agent started. */
+  namespaces(): readonly {
+    readonly sink: string;
+    readonly namespace: string;
+    readonly bytes: NamespaceBytes;
+  }[];
 }
 
 interface InFlight {
@@ -131,6 +138,10 @@ export class SinkRuntimes implements AsyncDisposable {
             { ...NO_COUNTS, ...one.checkpoints.lossesWithoutTask },
           ])
           .reduce(addCounts, NO_COUNTS),
+      namespaces: () =>
+        all.flatMap(({ name: sink, meter }) =>
+          [...meter.namespaces].map(([namespace, bytes]) => ({ sink, namespace, bytes })),
+        ),
       inFlight: () =>
         sums(
           all.map(({ sink }) => sink),

@@ -2,8 +2,14 @@
 import type { Registry } from "prom-client";
 import { HOST_METRICS, hostMetricKind } from "../../logagent/control/status/host-metrics.ts";
 import { createRegistry } from "../../logagent/control/status/metrics-registry.ts";
+import { NAMESPACE_METRICS } from "../../logagent/control/status/namespace-metrics.ts";
 import { REDACTIONS_METRIC, TASK_METRICS } from "../../logagent/control/status/task-metrics.ts";
 import { inputStatsOf } from "../../logagent/inputs/journal/journal-task.ts";
+import {
+  NAMESPACE_IDLE_MS,
+  NAMESPACES_MAX,
+  OTHER_NAMESPACES,
+} from "../../logagent/inputs/shared/volume-meter.ts";
 import { ProxyMetrics } from "../../store/proxy/grpc/proxy-metrics.ts";
 import { StoreMetrics } from "../../store/server/metrics/store-metrics.ts";
 import { code, page, prose, table } from "./markdown.ts";
@@ -31,6 +37,9 @@ const TASK_NOTE = `These metrics have one series per task, with the labels \`ent
 individual file. If the topic varies by file, \`topic\` is the template, such as \`logs-\${namespace}\`. The \`logagent_journal_*\` metrics exist only for
 journal entries.`;
 
+const NAMESPACE_NOTE = `These metrics count the logs of pods, with the labels \`pod_namespace\` and \`sink\`. An agent has series for at most ${NAMESPACES_MAX} namespaces
+per sink. A further namespace replaces one that has been idle for ${NAMESPACE_IDLE_MS / 60_000} minutes, or else counts as \`${OTHER_NAMESPACES}\`.`;
+
 const HOST_NOTE = `These metrics have one series per agent, which keeps queries over a large fleet cheap. The counters start at 0 when the agent
 starts, and include tasks that have since stopped.`;
 
@@ -55,6 +64,7 @@ export async function metricReference(): Promise<string> {
       TASK_NOTE,
       metricTable([...TASK_METRICS, { ...REDACTIONS_METRIC, labelNames: ["rule"] }, ...ofJournal]),
     ],
+    ...["### Per namespace", NAMESPACE_NOTE, metricTable(NAMESPACE_METRICS)],
     ...["### Host totals", HOST_NOTE, metricTable(ofHost(sums))],
     ...[
       "### Health, config and memory",

@@ -75,6 +75,8 @@ export interface Targets {
   readonly targets: readonly Target[];
   /** Only an agent's status has the groups in its `agent.yaml`, so any offline host may be in a selected group. */
   readonly mayBeMember: (agent: string) => boolean;
+  /** A group is selected by reading the statuses of the whole fleet. */
+  readonly statusesRead: number;
 }
 
 /** An agent without `feature` is too old. Throws UsageError, or CommandFailed for a group without hosts. */
@@ -102,6 +104,7 @@ export async function readTargets(
   return {
     targets: [...ids].sort(byName).map((agent) => ({ agent, ...stateOf(byId.get(agent) ?? [], feature) })),
     mayBeMember: (agent) => groups.length > 0 && !ids.has(agent) && isOffline(agent),
+    statusesRead: reports.length,
   };
 }
 
@@ -137,7 +140,7 @@ function isFormerAddress({ status, configState }: AgentReport): boolean {
   return status === undefined && configState === "none";
 }
 
-function namesOption(text: string, earlier: readonly string[] = []): readonly string[] {
+export function namesOption(text: string, earlier: readonly string[] = []): readonly string[] {
   const names = splitList(text);
   if (names.length === 0 || names.some((name) => name.includes("/")))
     throw new InvalidArgumentError("expected names without slashes, separated by commas");

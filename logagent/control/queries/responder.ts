@@ -8,7 +8,8 @@ export const WAITING_MAX = 8;
 
 /** A response that starts long-running work, such as a live tail. */
 export interface LongRunningResponse {
-  readonly text: string;
+  /** Absent if only the result is written. */
+  readonly text?: string;
   /** Runs once `text` is stored. The signal aborts when the key is deleted. The result replaces the response. */
   run(signal: AbortSignal): Promise<string | undefined>;
 }
@@ -82,7 +83,8 @@ export class QueryResponder {
       const response = await handler(query.value, signal);
       if (response === undefined) return;
       const text = typeof response === "string" ? response : response.text;
-      const isWritten = await this.#write(text, { key, target: "mod", result: "=", operand: modRevision });
+      const compare = { key, target: "mod", result: "=", operand: modRevision } as const;
+      const isWritten = text === undefined || (await this.#write(text, compare));
       if (typeof response === "string" || !isWritten || !this.#exists(query)) return;
       const deleted = new AbortController();
       const ended = this.#runLong(query, response, deleted.signal).finally(() =>

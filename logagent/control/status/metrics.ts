@@ -2,6 +2,7 @@ import type { Registry } from "prom-client";
 import type { AgentView } from "./agent-view.ts";
 import { hostMetricsText } from "./host-metrics.ts";
 import type { SinkErrors } from "./metrics-registry.ts";
+import { namespaceMetricsText } from "./namespace-metrics.ts";
 import { taskMetricsText } from "./task-metrics.ts";
 
 /** What `/metrics` serves. Metric names are stable. */
@@ -27,7 +28,8 @@ export function createMetrics(view: AgentView, throttling = { totalMs: 0 }): Age
       const ofRegistry = await registry.metrics();
       // Nothing may be awaited from here on: a task that ended meanwhile would count twice.
       const tasks = view.tasks();
-      return [ofRegistry, hostMetricsText({ view, tasks }), taskMetricsText(tasks)].join("\n");
+      const ofNamespaces = namespaceMetricsText(view.namespaces());
+      return [ofRegistry, hostMetricsText({ view, tasks }), taskMetricsText(tasks) + ofNamespaces].join("\n");
     },
     get sinkErrors() {
       return sinkErrors.values().reduce((sum, { count }) => sum + count, 0);

@@ -155,15 +155,15 @@ export function taskMetricsText(tasks: readonly TaskStatus[]): string {
   const labels = tasks.map((task) => `{${taskLabels(task)}}`);
   const parts = TASK_METRICS.map((metric) => {
     const series = tasks.map((task, index) => `${metric.name}${labels[index]} ${metric.of(task)}\n`);
-    return header(metric) + series.join("");
+    return metricHeader(metric) + series.join("");
   });
   const ofInputs = new Map<string, string>();
   for (const [index, task] of tasks.entries())
     for (const metric of task.inputStats?.metrics ?? []) {
       const { name, value } = metric;
-      ofInputs.set(name, `${ofInputs.get(name) ?? header(metric)}${name}${labels[index]} ${value}\n`);
+      ofInputs.set(name, `${ofInputs.get(name) ?? metricHeader(metric)}${name}${labels[index]} ${value}\n`);
     }
-  const redactions = header(REDACTIONS_METRIC) + tasks.flatMap(redactionSeries).join("");
+  const redactions = metricHeader(REDACTIONS_METRIC) + tasks.flatMap(redactionSeries).join("");
   return [...parts, redactions, ...ofInputs.values()].join("\n");
 }
 
@@ -179,7 +179,7 @@ function taskLabels({ path, topic }: TaskStatus): string {
   return `entry="${escapeLabel(path)}",topic="${escapeLabel(topic)}"`;
 }
 
-function header({ name, help, kind }: Metric): string {
+export function metricHeader({ name, help, kind }: Metric): string {
   return `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n`;
 }
 

@@ -3,6 +3,7 @@ import type { LineSpans } from "../../pipeline/framing/types.ts";
 import { AckedRanges } from "./acked-ranges.ts";
 import type { RefusedRange } from "./refused-lines.ts";
 import type { TailTotals } from "./totals.ts";
+import type { OnSettled } from "./volume-meter.ts";
 
 /** Adjacent settled deliveries are merged at this many pending ones, and again whenever the remainder has doubled. */
 const MERGE_AT_MIN = 1_024;
@@ -49,13 +50,20 @@ export class MessageLedger<Mark> {
   }
 
   /** Registers a delivery and returns its ack target. Call before `deliver()`: acks may arrive before it resolves. */
-  enter(id: string, spans: Pick<LineSpans, "from" | "to">, readAtMs: number): ShippedFile {
+  enter(
+    id: string,
+    spans: Pick<LineSpans, "from" | "to">,
+    readAtMs: number,
+    onSettled?: OnSettled,
+  ): ShippedFile {
     const { sender, totals, onRejected } = this.#deps;
-    const end = spans.to;
-    const ranges = new AckedRanges(spans.from);
+    const { from: start, to: end } = spans;
+    let rejectedOffsets = 0;
+    const ranges = new AckedRanges(start);
     const settle = (from: number, to: number) => {
       ranges.add(from, to);
       pending.isSettled = ranges.contiguousTo >= end;
+      if (pending.isSettled) onSettled?.(rejectedOffsets / (end - start));
       this.#advance();
     };
     const file: ShippedFile = {
@@ -67,6 +75,7 @@ export class MessageLedger<Mark> {
       },
       rejected(from, to, lines, error) {
         totals.linesRejected += lines;
+        rejectedOffsets += to - from;
         onRejected(id, { from, to, lines, error });
         settle(from, to);
       },

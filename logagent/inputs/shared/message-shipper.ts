@@ -20,6 +20,7 @@ import { Problems } from "./problems.ts";
 import { RedactionCounts } from "./redaction-counts.ts";
 import { RefusedLines } from "./refused-lines.ts";
 import { newTotals, type TailTotals } from "./totals.ts";
+import type { Source } from "./volume-meter.ts";
 
 /** Backoff after an unexpected error, the same as for files. */
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
@@ -39,6 +40,8 @@ interface Draft<Mark> {
   progress?: Progress<Mark>;
   /** The messages that `progress` covers. Counted once the sink accepts them, so that a retry doesn't count twice. */
   readonly processed: ProcessedMessage[];
+  /** The size of those that the rules dropped. */
+  droppedBytes: number;
   readonly readAtMs: number;
 }
 
@@ -54,6 +57,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   readonly totals: TailTotals = newTotals();
   readonly #entry: Entry;
   readonly #topics: readonly string[];
+  readonly #source: Source;
   readonly #deps: MessageDeps;
   readonly #rules: MessageRules<Input>;
   readonly #scheduler: RuleScheduler;
@@ -74,6 +78,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     const { ip, partitionBy, hashKey, clock } = deps;
     this.#entry = entry;
     this.#topics = topicsOfEntry(entry);
+    this.#source = { entry: path, path, topic };
     this.#deps = deps;
     this.logger = deps.logger.child({ entry: path, topic });
     this.problems = new Problems(this.logger, source);
@@ -206,7 +211,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   async #shipIn(chunk: Chunk, messages: readonly Input[], slice: TimeSlice): Promise<void> {
     const readAtMs = this.#deps.clock.wallMs();
     const readAt = new Date(readAtMs).toISOString();
-    let draft: Draft<Mark> = { processed: [], readAtMs };
+    let draft: Draft<Mark> = { processed: [], droppedBytes: 0, readAtMs };
     for (const message of messages) {
       let processed: ProcessedMessage;
       try {
@@ -221,12 +226,13 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       for (const record of processed.records) {
         if (!draft.batch?.accepts(record.id, message.offset)) {
           await this.#deliver(draft);
-          draft = { processed: [], readAtMs };
+          draft = { processed: [], droppedBytes: 0, readAtMs };
         }
         draft.batch ??= new MessageBatch(record.id, message.offset, chunk);
         draft.batch.add(record, message.offset, processed);
       }
       draft.processed.push(processed);
+      if (processed.records.length === 0) draft.droppedBytes += message.bytes.length;
       draft.progress = { mark: message.mark, bytes: (draft.progress?.bytes ?? 0) + message.bytes.length };
       if (!this.#rules.isCostly && slice.isOver) await slice.yieldTurn({ signal: this.signal });
     }
@@ -239,14 +245,15 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     return this.#scheduler.run(run, this);
   }
 
-  async #deliver({ batch, progress, processed, readAtMs }: Draft<Mark>): Promise<void> {
-    const { sink, flush, clock } = this.#deps;
+  async #deliver({ batch, progress, processed, droppedBytes, readAtMs }: Draft<Mark>): Promise<void> {
+    const { sink, flush, meter, clock } = this.#deps;
     const { topic, headers, customHeaders, compression, partitioner } = this.#entry;
     const stripeSize = partitioner === "round-robin" ? STRIPE_MESSAGES : undefined;
     this.signal.throwIfAborted();
     if (batch !== undefined) {
       const { spans } = batch;
-      const file = this.#ledger.enter(batch.id, spans, clock.monotonicMs());
+      const onSettled = meter?.shipping(this.#source, spans, this.#topics);
+      const file = this.#ledger.enter(batch.id, spans, clock.monotonicMs(), onSettled);
       if (progress !== undefined) this.#ledger.addProgress(progress);
       try {
         await sink.deliver(
@@ -271,7 +278,14 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       flush?.delivered(clock.monotonicMs());
     } else if (progress !== undefined) this.#ledger.addProgress(progress);
     if (progress === undefined) return;
+    const droppedBefore = this.totals.linesDropped;
     for (const one of processed) this.#count(one);
+    meter?.count(this.#source, {
+      readBytes: progress.bytes,
+      readLines: processed.length,
+      withheldBytes: droppedBytes,
+      withheldLines: this.totals.linesDropped - droppedBefore,
+    });
     this.#next += processed.length;
     this.#failures = 0;
     this.problems.clear("shipping");

@@ -1,9 +1,11 @@
 import { containerFormat } from "../../../../conf/collect/containers.ts";
+import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { withheldIn } from "../../../pipeline/rules/selection.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { RedactionCounts } from "../../shared/redaction-counts.ts";
 import type { SourceContext } from "../task/context.ts";
+import { volumeSourceOf } from "../task/volume-source.ts";
 import type { Shipment } from "./read-chunk.ts";
 
 /** Counts the lines that an entry's rules changed or dropped. Warns once per file about results that may surprise a user. */
@@ -19,7 +21,8 @@ export class LineReport {
   }
 
   /** Records the result of the rules for the lines from `offset` on. */
-  ruled({ checkpoint }: Shipment, offset: number, output: PipelineOutput): void {
+  ruled(shipment: Shipment, offset: number, output: PipelineOutput): void {
+    const { checkpoint } = shipment;
     const {
       cuts,
       truncatedLines,
@@ -45,6 +48,24 @@ export class LineReport {
     checkpoint.account.bytesTruncated += truncatedBytes;
     if (cuts + truncatedLines > 0) this.#warnLongLine(checkpoint, offset, cuts > 0 ? "cut" : "truncated");
     if (foreignLines > 0) this.#warnForeignLine(checkpoint, offset);
+    this.#countVolume(shipment, output);
+  }
+
+  #countVolume({ checkpoint, cursor }: Shipment, output: PipelineOutput): void {
+    const { meter } = this.#context.deps;
+    if (meter === undefined) return;
+    const { spans, droppedRecords, droppedBytes = 0 } = output;
+    const settings = this.#context.settings.of(checkpoint);
+    const source = volumeSourceOf(checkpoint, settings);
+    meter.count(source, {
+      readBytes: spans.to - spans.from,
+      readLines: spans.count + droppedRecords,
+      withheldBytes: droppedBytes,
+      withheldLines: droppedRecords,
+    });
+    if (spans.count === 0) return;
+    const routes = settings.kind === "ready" ? settings.rules.routes : undefined;
+    cursor.acks.onSettled(spans.to, meter.shipping(source, spans, topicsOfEntry({ ...source, routes })));
   }
 
   #warnForeignLine(checkpoint: Checkpoint, offset: number): void {

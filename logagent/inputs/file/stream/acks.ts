@@ -6,6 +6,7 @@ import type { FileSegment } from "../../../state/deliveries/segment-codec.ts";
 import { AckedRanges } from "../../shared/acked-ranges.ts";
 import type { RefusedRange } from "../../shared/refused-lines.ts";
 import type { TailTotals } from "../../shared/totals.ts";
+import type { OnSettled } from "../../shared/volume-meter.ts";
 import { type StreamEvent, transition } from "./transitions.ts";
 
 /** One delivery that is not wholly acknowledged. */
@@ -20,6 +21,8 @@ interface Pending {
   readonly readAtMs: number;
   /** Absent if there is no delivery log. */
   segment?: FileSegment | undefined;
+  rejectedBytes?: number;
+  onSettled?: OnSettled;
 }
 
 export interface AckTrackerOptions {
@@ -93,6 +96,13 @@ export class AckTracker implements ShippedFile {
     this.checkpoint.account.framed += pending.to - pending.from;
   }
 
+  /** Calls back once the delivery that ends at `to` is settled, and all before it. */
+  onSettled(to: number, callback: OnSettled): void {
+    const pending = this.#pending.findLast((one) => one.to === to);
+    if (pending === undefined) callback(0);
+    else pending.onSettled = callback;
+  }
+
   /** Takes back the delivery entered last, which the sink refused. */
   withdraw(): void {
     const pending = this.#pending.pop();
@@ -143,6 +153,7 @@ export class AckTracker implements ShippedFile {
     let reached: Pending | undefined;
     while ((this.#pending[0]?.to ?? Number.POSITIVE_INFINITY) <= this.#acked.contiguousTo) {
       reached = this.#pending.shift();
+      reached?.onSettled?.((reached.rejectedBytes ?? 0) / (reached.to - reached.from));
       if (reached?.segment !== undefined && !this.#detached) this.#options.onDelivered?.(reached.segment);
     }
     if (reached !== undefined && !this.#detached) {
@@ -158,7 +169,8 @@ export class AckTracker implements ShippedFile {
     const isWhole = (pending: Pending) => pending.from >= from && pending.to <= to;
     let left = lines;
     for (const pending of overlapping.sort((a, b) => Number(isWhole(b)) - Number(isWhole(a)))) {
-      const { segment } = pending;
+      const { segment, rejectedBytes = 0 } = pending;
+      pending.rejectedBytes = rejectedBytes + Math.min(to, pending.to) - Math.max(from, pending.from);
       if (segment === undefined) continue;
       const rejected = Math.min(left, segment.records - segment.rejected);
       pending.segment = { ...segment, rejected: segment.rejected + rejected };

@@ -27,6 +27,7 @@ import type { ChunkPool } from "../../shared/chunk-pool.ts";
 import { Problems } from "../../shared/problems.ts";
 import { RefusedLines } from "../../shared/refused-lines.ts";
 import { newTotals, type TailTotals } from "../../shared/totals.ts";
+import type { VolumeMeter } from "../../shared/volume-meter.ts";
 import type { PathOwners } from "../discovery/owners.ts";
 import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
 import type { FileRegistry } from "../registry/registry.ts";
@@ -48,6 +49,8 @@ export interface TailDeps {
   readonly checkpoints: CheckpointStore;
   /** Absent if nothing can verify the deliveries: the agent has no store, or the sink is not Kafka. */
   readonly deliveries?: Pick<DeliveryLog, "prepare" | "add"> | undefined;
+  /** Absent if nothing reports the volume. */
+  readonly meter?: VolumeMeter | undefined;
   /** By entry path: the running tasks that have finished their first scan. Replays use their rules and metadata. */
   readonly scanned?: Map<string, SourceContext>;
   /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */

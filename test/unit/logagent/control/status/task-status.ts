@@ -64,6 +64,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     recentBytesLost: () => 0,
     countsWithoutTask: () => NO_COUNTS,
     inFlight: () => ({ inFlightBytes: 0, heldBytes: 0, limitBytes: 64 }),
+    namespaces: () => [],
     memory: () => undefined,
     hasIdentityConflict: () => false,
     conditions: () => [],

@@ -1,0 +1,92 @@
+/** Measures the volume of the selected hosts, once or repeatedly, for `logctl top` and the console. */
+
+import { VOLUME_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
+import { ALL } from "../../../conf/fleet/keys.ts";
+import { TOP_RESPONSE_BYTES_MAX, TOP_ROWS_MAX, type TopQuery } from "../../../conf/fleet/top-query.ts";
+import { type HostVolume, isPerHost, sumHosts, type TopReport } from "../../../conf/fleet/top-report.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
+import { CommandFailed } from "../../errors.ts";
+import { namedHosts } from "../../format/text.ts";
+import { timeNow } from "../context.ts";
+import { readTargets, type Target, type TargetFlags } from "../queries/targets.ts";
+import { type AskContext, askHosts, type Outcome, type Outcomes } from "./ask-hosts.ts";
+
+/** The hosts share this for the rows of one measurement. */
+const RESPONSES_BYTES_MAX = 4 * 1024 * 1024;
+/** The load that repeated measurements put on the store, for a fleet of any size. */
+export const LOAD_PER_SECOND_MAX = { hosts: 100, bytes: 32 * 1024 } as const;
+
+export interface TopContext extends AskContext {
+  readonly client: AskContext["client"] & Pick<StoreClient, "range" | "get">;
+}
+
+export interface TopRequest
+  extends Pick<TopQuery, "by" | "sort" | "windowMs">,
+    Pick<TargetFlags, "group" | "host"> {
+  readonly limit: number;
+}
+
+export interface Measured {
+  readonly report: TopReport;
+  /** The time from the start of this measurement until another may start, so that the load stays within its limits. */
+  readonly intervalMs: number;
+}
+
+/** Throws ClientError, or CommandFailed if the selection is empty or the user may ask none of its hosts. */
+export async function measureFleet(context: TopContext, request: TopRequest): Promise<Measured> {
+  const { by, sort, windowMs, limit } = request;
+  const { targets, statusesRead } = await selectHosts(context, request);
+  const inState = (wanted: Target["state"]) =>
+    targets.flatMap(({ agent, state }) => (state === wanted ? agent : []));
+  const online = inState("online");
+  const rowsMax = isPerHost(by) ? limit : TOP_ROWS_MAX;
+  const bytesMax = Math.min(TOP_RESPONSE_BYTES_MAX, Math.floor(RESPONSES_BYTES_MAX / online.length));
+  const { byHost, writtenBytes }: Outcomes =
+    online.length === 0
+      ? { byHost: new Map(), writtenBytes: 0 }
+      : await askHosts(context, online, { by, sort, windowMs, rowsMax, bytesMax });
+  const having = (outcome: Outcome) => online.filter((host) => byHost.get(host) === outcome);
+  const [denied, notAsked] = [having("denied"), having("not asked")];
+  if (denied.length > 0 && denied.length + notAsked.length === online.length)
+    throw new CommandFailed(
+      `permission denied for ${namedHosts(denied)}: measuring a host requires write permission on ${context.prefix}/<agent-id>/questions/`,
+    );
+  const responses = new Map<string, HostVolume>();
+  const failed: { host: string; reason: string }[] = [];
+  for (const host of online) {
+    const outcome = byHost.get(host);
+    if (typeof outcome !== "object") continue;
+    if ("error" in outcome) failed.push({ host, reason: outcome.error });
+    else responses.set(host, outcome);
+  }
+  const hosts = {
+    responded: responses.size,
+    offline: inState("offline"),
+    tooOld: inState("too old"),
+    silent: having("silent"),
+    denied,
+    notAsked,
+    failed,
+  };
+  const seconds = Math.max(
+    statusesRead / LOAD_PER_SECOND_MAX.hosts,
+    writtenBytes / LOAD_PER_SECOND_MAX.bytes,
+  );
+  return {
+    report: { time: timeNow(context), by, sort, windowMs, ...sumHosts(responses, request), hosts },
+    intervalMs: Math.max(windowMs, Math.ceil(seconds * 1000)),
+  };
+}
+
+async function selectHosts(context: TopContext, { group = [], host = [] }: TopRequest) {
+  const selection = { group: group.length + host.length === 0 ? [ALL] : group, host };
+  try {
+    return await readTargets(context, selection, VOLUME_FEATURE);
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    throw new CommandFailed(
+      `permission denied: listing the hosts requires read permission on ${context.prefix}/; name your hosts with --host`,
+    );
+  }
+}
