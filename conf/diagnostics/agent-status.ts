@@ -170,6 +170,8 @@ export const agentStatusSchema = z.object({
   }),
   /** Acknowledged lines, averaged over the last 10 to 20 seconds. Absent just after startup and for older agents. */
   linesPerSecond: z.number().min(0).optional(),
+  /** Bytes read, averaged likewise. */
+  bytesReadPerSecond: z.number().min(0).optional(),
   /** The tasks with problems first, then those furthest behind, then those without a file. */
   worst: z.array(statusTaskSchema).max(STATUS_WORST_TASKS_MAX),
   /** Newest first, including earlier runs. Absent for older agents. */

@@ -27,6 +27,7 @@ export interface HostRow {
   readonly more?: number | undefined;
   /** The stats are absent if the status doesn't report them. */
   readonly linesPerSecond?: number | undefined;
+  readonly bytesReadPerSecond?: number | undefined;
   readonly bytesBehind?: number | undefined;
   /** The age of the oldest unacknowledged line. */
   readonly waitMs?: number | undefined;

@@ -9,6 +9,7 @@ import type { ConsoleModule } from "./http/module.ts";
 import { type RunningConsole, type ServerOptions, startServer } from "./http/server.ts";
 import { replayModule } from "./replay/replay-module.ts";
 import { storeModule } from "./store/store-module.ts";
+import { topModule } from "./top/top-module.ts";
 
 type Defaulted = "page" | "modules" | "clock" | "random";
 export type ConsoleOptions = Omit<ServerOptions, Defaulted> & Partial<Pick<ServerOptions, Defaulted>>;
@@ -27,5 +28,12 @@ export async function startConsole(options: ConsoleOptions): Promise<RunningCons
 /** Modules have state, so each console gets its own instances. */
 function consoleModules(): ConsoleModule[] {
   const caches = new FleetCaches();
-  return [hostModule(caches), changeModule(), fleetModule(caches), replayModule(), storeModule()];
+  return [
+    hostModule(caches),
+    changeModule(),
+    fleetModule(caches),
+    replayModule(),
+    storeModule(),
+    topModule(),
+  ];
 }

@@ -5,6 +5,7 @@ import { Tail } from "./host/tail-view.tsx";
 import { ReplayView } from "./replay/replay-view.tsx";
 import type { View } from "./shell/app.tsx";
 import { StoreView } from "./store/store-view.tsx";
+import { TopView } from "./top/top-view.tsx";
 
 /** By the first segment of the route. Each view imports its own style sheet. */
 export const VIEWS = new Map<string, View>([
@@ -12,6 +13,7 @@ export const VIEWS = new Map<string, View>([
   ["tail", { component: Tail, tab: "fleet" }],
   ["change", { component: ChangeView, tab: "change" }],
   ["fleet", { component: FleetView, tab: "fleet" }],
+  ["top", { component: TopView, tab: "top" }],
   ["replay", { component: ReplayView, tab: "replay" }],
   ["store", { component: StoreView, tab: "store" }],
 ]);

@@ -72,7 +72,8 @@ async function watchTop(run: Run, request: TopRequest): Promise<never> {
     let dueAtMs = clock.monotonicMs();
     try {
       if (!isFirst) await checkQuota(run);
-      const { report, intervalMs } = await measureFleet(context, request);
+      const { report, loadMs } = await measureFleet(context, request);
+      const intervalMs = Math.max(request.windowMs, loadMs);
       dueAtMs += intervalMs;
       const status = `${report.time}, every ${formatSeconds(intervalMs)}`;
       if (screen !== undefined) draw(screen, report, status);

@@ -103,6 +103,7 @@ export function hostRow(agent: AgentReport): HostRow {
     next: reason?.next,
     more: reasons.length > 1 ? reasons.length - 1 : undefined,
     linesPerSecond: status?.linesPerSecond,
+    bytesReadPerSecond: status?.bytesReadPerSecond,
     bytesBehind: status?.totals.bytesBehind,
     waitMs: status && Math.round(status.totals.oldestUnackedAgeMs),
     lags: lag && true,

@@ -29,6 +29,7 @@ export type Filters = Readonly<Record<"state" | "group" | "q" | "sort", string>>
 /** Sorted in descending order. Hosts without the value come last. */
 const SORT_VALUES = new Map<string, (row: HostRow) => number | undefined>([
   ["rate", (row) => row.linesPerSecond],
+  ["bytes", (row) => row.bytesReadPerSecond],
   ["behind", (row) => row.bytesBehind],
   ["wait", (row) => row.waitMs],
   ["age", (row) => row.asOfMs && -row.asOfMs],

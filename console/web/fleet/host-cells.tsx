@@ -19,7 +19,7 @@ interface Props {
 }
 
 export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
-  const { id, name, health, linesPerSecond, bytesBehind, waitMs = 0, asOfMs, lags } = row;
+  const { id, name, health, linesPerSecond, bytesReadPerSecond, bytesBehind, waitMs = 0, asOfMs, lags } = row;
   const { word, tone } = HEALTH_STYLES[health];
   const groups = printable(row.groups.join(", "));
   const lagClass = lags ? "muted lags" : "muted";
@@ -40,6 +40,9 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
       <td class="groups muted">{groups}</td>
       <td class="rate number" data-unit={linesPerSecond === undefined ? undefined : "lines/s"}>
         {linesPerSecond === undefined ? NONE : rateText(linesPerSecond)}
+      </td>
+      <td class="bytes number" data-unit={bytesReadPerSecond ? "read/s" : undefined}>
+        {bytesReadPerSecond === undefined ? NONE : bytesText(bytesReadPerSecond)}
       </td>
       <td class={`behind number ${lagClass}`} data-unit={bytesBehind ? "backlog" : undefined}>
         {bytesBehind === undefined ? NONE : bytesText(bytesBehind)}

@@ -32,6 +32,7 @@ const COLUMNS = [
   { name: "why", label: "Details" },
   { name: "groups", label: "Groups" },
   { name: "rate number", label: "Lines/s", sort: "rate" },
+  { name: "bytes number", label: "Read/s", sort: "bytes" },
   { name: "behind number", label: "Backlog", sort: "behind" },
   { name: "wait number", label: "Oldest unacked", sort: "wait" },
   { name: "age number", label: "Last report", sort: "age" },

@@ -1,8 +1,9 @@
 /** Three fleet-wide stats, each with a sparkline. */
-import { useMemo, useState } from "preact/hooks";
+import { useMemo } from "preact/hooks";
 import { SAMPLE_INTERVAL_MS, SAMPLES_MAX, type Sample } from "../../protocol/fleet.ts";
-import { Chart, type Series } from "../components/chart.tsx";
-import { bytesText, durationText, rateText, timeText } from "../components/format.ts";
+import type { Series } from "../components/chart.tsx";
+import { bytesText, durationText, rateText } from "../components/format.ts";
+import { Trend } from "../components/trend.tsx";
 
 /** Samples further apart aren't joined: no page was open in between, or the store was unavailable. */
 const GAP_MS = 5 * SAMPLE_INTERVAL_MS;
@@ -14,37 +15,16 @@ const TRENDS = [
 ] as const;
 
 export function Trends({ samples }: { readonly samples: readonly Sample[] }) {
+  const trends = useMemo(
+    () => TRENDS.map(({ stat, ...trend }) => ({ ...trend, series: seriesOf(samples, stat) })),
+    [samples],
+  );
   return (
     <section class="trends card" aria-label="Fleet totals">
-      {TRENDS.map((trend) => (
-        <Trend key={trend.stat} {...trend} samples={samples} />
+      {trends.map((trend) => (
+        <Trend key={trend.label} {...trend} />
       ))}
     </section>
-  );
-}
-
-function Trend(props: (typeof TRENDS)[number] & { readonly samples: readonly Sample[] }) {
-  const { stat, label, text, scaleMin, samples } = props;
-  const series = useMemo(() => seriesOf(samples, stat), [samples, stat]);
-  const [pointed, setPointed] = useState<number>();
-  const value = series.values.at(pointed ?? -1) ?? undefined;
-  const peak = `peak ${text(Math.max(0, ...series.values.map(Number)))}`;
-  return (
-    <div class="trend">
-      <div>
-        <h2>{label}</h2>
-        <p class="value">{value === undefined ? "–" : text(value)}</p>
-        <p class="muted small">
-          {pointed === undefined ? peak : `at ${timeText(series.timesMs[pointed] ?? 0)}`}
-        </p>
-      </div>
-      <Chart
-        series={series}
-        label={`${label}, recent trend: ${peak}`}
-        scaleMin={scaleMin}
-        onPoint={setPointed}
-      />
-    </div>
   );
 }
 

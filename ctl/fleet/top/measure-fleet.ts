@@ -30,7 +30,7 @@ export interface TopRequest
 export interface Measured {
   readonly report: TopReport;
   /** The time from the start of this measurement until another may start, so that the load stays within its limits. */
-  readonly intervalMs: number;
+  readonly loadMs: number;
 }
 
 /** Throws ClientError, or CommandFailed if the selection is empty or the user may ask none of its hosts. */
@@ -75,7 +75,7 @@ export async function measureFleet(context: TopContext, request: TopRequest): Pr
   );
   return {
     report: { time: timeNow(context), by, sort, windowMs, ...sumHosts(responses, request), hosts },
-    intervalMs: Math.max(windowMs, Math.ceil(seconds * 1000)),
+    loadMs: Math.ceil(seconds * 1000),
   };
 }
 

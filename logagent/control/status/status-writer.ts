@@ -93,7 +93,8 @@ export class StatusWriter {
   /** When changed flags were last written. */
   #flagsAtMs = 0;
   readonly #rival: RivalKey;
-  readonly #rate = new LineRate();
+  readonly #lineRate = new CounterRate();
+  readonly #byteRate = new CounterRate();
   readonly #requested: RequestedSchedule;
   readonly #budgets = {
     notable: new TokenBucket(BUDGETS.notable),
@@ -174,13 +175,16 @@ export class StatusWriter {
     };
     const atMs = clock.monotonicMs();
     const isUrgent = this.#isUrgent(next, atMs);
-    // The rate is included in every write, but never triggers one.
-    const linesPerSecond = this.#rate.sample(status.totals.linesAcked, atMs);
+    // The rates are included in every write, but never trigger one.
+    const rates = {
+      linesPerSecond: this.#lineRate.sample(status.totals.linesAcked, atMs),
+      bytesReadPerSecond: this.#byteRate.sample(status.totals.bytesRead, atMs),
+    };
     const isRequested = this.#requested.take(atMs);
     if (!isUrgent && !this.#areStatsDue(next, atMs) && !isRequested) return true;
     if (next.config !== this.#written?.config)
       for (const budget of Object.values(this.#budgets)) budget.fill();
-    if (!(await this.#write(encodeStatus({ ...status, linesPerSecond }), lease, signal))) return false;
+    if (!(await this.#write(encodeStatus({ ...status, ...rates }), lease, signal))) return false;
     if (next.flags !== this.#written?.flags) [this.#alertUntilMs, this.#flagsAtMs] = [0, atMs];
     if (this.#written && next.config !== this.#written.config) this.#alertUntilMs = atMs + FLAGS_MS;
     if (isUrgent) this.#settledAtMs = atMs + SETTLE_MS;
@@ -311,28 +315,28 @@ const RATE_WINDOW_MS = 10_000;
 const RATE_WINDOW_MIN_MS = 500;
 
 interface Sample {
-  readonly lines: number;
+  readonly total: number;
   readonly atMs: number;
 }
 
-/** Derives a recent rate from occasional samples of a line count. */
-export class LineRate {
+/** Derives a recent rate from occasional samples of a counter. */
+export class CounterRate {
   #count: number | undefined;
   /** Monotonic, unlike the sampled count, which drops when a task ends. */
-  #lines = 0;
+  #total = 0;
   #older: Sample | undefined;
   #newer: Sample | undefined;
 
-  /** Returns lines per second to three significant digits, or undefined if it is too early. */
+  /** Returns the rate per second to three significant digits, or undefined if it is too early. */
   sample(count: number, atMs: number): number | undefined {
-    this.#lines += Math.max(0, count - (this.#count ?? count));
+    this.#total += Math.max(0, count - (this.#count ?? count));
     this.#count = count;
-    const now = { lines: this.#lines, atMs };
+    const now = { total: this.#total, atMs };
     if (this.#newer === undefined || atMs - this.#newer.atMs >= RATE_WINDOW_MS)
       [this.#older, this.#newer] = [this.#newer, now];
     const from = this.#older ?? this.#newer;
     if (atMs - from.atMs < RATE_WINDOW_MIN_MS) return undefined;
-    return Number((((now.lines - from.lines) * 1000) / (atMs - from.atMs)).toPrecision(3));
+    return Number((((now.total - from.total) * 1000) / (atMs - from.atMs)).toPrecision(3));
   }
 }
 

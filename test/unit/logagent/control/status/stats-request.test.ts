@@ -5,11 +5,11 @@ import {
   requestedStatsIntervalMs,
   statsIntervalMs,
 } from "../../../../../conf/fleet/stats-request.ts";
-import { LineRate, RequestedSchedule } from "../../../../../logagent/control/status/status-writer.ts";
+import { CounterRate, RequestedSchedule } from "../../../../../logagent/control/status/status-writer.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
-test("LineRate.sample() reports the recent rate, forgets a burst, and ignores the drop when a task ends", () => {
-  const rate = new LineRate();
+test("CounterRate.sample() reports the recent rate, forgets a burst, and ignores the drop when a task ends", () => {
+  const rate = new CounterRate();
   const counts = [0, 500, 1_000, 1_000, 1_000, 200, 200, 700];
   assert.deepEqual(
     counts.map((count, index) => rate.sample(count, index * 5_000)),
