@@ -169,7 +169,7 @@ export class Session {
   }
 
   #newResponder(): QueryResponder | undefined {
-    const { store, queryHandlerFor, log } = this.#deps;
+    const { store, queryHandlerFor, clock, random, log } = this.#deps;
     if (queryHandlerFor === undefined) return undefined;
     const folder = hostOf(this.ip, this.#deps).keys.queries;
     return new QueryResponder({
@@ -177,6 +177,8 @@ export class Session {
       folder,
       handler: queryHandlerFor(this.ip),
       signal: this.#closing.signal,
+      clock,
+      random,
       log,
     });
   }

@@ -1,10 +1,15 @@
-import { errorMessage } from "../../../base/errors.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
+import type { Clock } from "../../../base/async/clock.ts";
+import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import type { Random } from "../../../base/random.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Compare, KeyValue } from "../../../store/client/types.ts";
 
 /** Only the newest queries are queued. The client of an older one has probably given up. */
 export const WAITING_MAX = 8;
+/** When a whole fleet responds at once, the store rejects some of the writes as too many. */
+export const OVERLOAD_RETRY = { baseMs: 200, maxMs: 1_000, attemptsMax: 10 } as const;
 
 /** A response that starts long-running work, such as a live tail. */
 export interface LongRunningResponse {
@@ -26,10 +31,12 @@ export interface QueryResponderDeps {
   readonly handler: QueryHandler;
   /** Aborting it stops all responses. */
   readonly signal: AbortSignal;
+  readonly clock: Pick<Clock, "sleep">;
+  readonly random: Pick<Random, "next">;
   readonly log: Logger;
 }
 
-/** Responds to queries from `logctl plan` and the console, one at a time and once each. Errors are only logged. */
+/** Responds to queries from `logctl` and the console, one at a time and once each. Errors are only logged. */
 export class QueryResponder {
   readonly #deps: QueryResponderDeps;
   #waiting: KeyValue[] = [];
@@ -109,9 +116,16 @@ export class QueryResponder {
 
   /** Without the compare, the put would fail with an error if the query's lease had expired. */
   async #write(value: string, compare: Compare): Promise<boolean> {
-    const { store, signal } = this.#deps;
+    const { store, signal, clock, random } = this.#deps;
     const put = { kind: "put", key: compare.key, value, ignoreLease: true } as const;
-    return (await store.txn({ compare: [compare], success: [put] }, { signal })).succeeded;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return (await store.txn({ compare: [compare], success: [put] }, { signal })).succeeded;
+      } catch (error) {
+        if (errorCode(error) !== "TooManyRequests" || attempt === OVERLOAD_RETRY.attemptsMax) throw error;
+        await clock.sleep(backoffMs(attempt - 1, OVERLOAD_RETRY, random), { signal });
+      }
+    }
   }
 
   #exists({ key, createRevision }: KeyValue): boolean {

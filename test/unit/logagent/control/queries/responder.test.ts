@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
-import { QueryResponder, WAITING_MAX } from "../../../../../logagent/control/queries/responder.ts";
+import { CodedError } from "../../../../../base/errors.ts";
+import {
+  OVERLOAD_RETRY,
+  QueryResponder,
+  WAITING_MAX,
+} from "../../../../../logagent/control/queries/responder.ts";
 import type { KeyValue, Transaction } from "../../../../../store/client/types.ts";
 import { keyValue } from "../../../ctl/fleet/status-fixture.ts";
 
@@ -10,21 +15,29 @@ const query = (revision: number) => keyValue(folder + revision, String(revision)
 const read = (...kvs: KeyValue[]) => new Map(kvs.map((kv) => [kv.key.toString(), kv]));
 
 /** A responder whose store rejects every response. */
-function harness() {
+function harness(error = new Error("no space")) {
   const handled: number[] = [];
   const sent: Transaction[] = [];
   const closing = new AbortController();
   const txn = (transaction: Transaction) => {
     sent.push(transaction);
-    return Promise.reject(new Error("no space"));
+    return Promise.reject(error);
   };
   const handler = async (value: Uint8Array) => `answer ${handled.push(Number(value.toString()))}`;
   const log = pino({ level: "silent" });
+  const timing = { clock: { sleep: async () => undefined }, random: { next: () => 0.5 } };
   return {
     handled,
     sent,
     closing,
-    responder: new QueryResponder({ store: { txn }, folder, handler, signal: closing.signal, log }),
+    responder: new QueryResponder({
+      store: { txn },
+      folder,
+      handler,
+      signal: closing.signal,
+      ...timing,
+      log,
+    }),
   };
 }
 
@@ -43,6 +56,13 @@ suite("QueryResponder", () => {
         success: [{ kind: "put", key, value: "answer 1", ignoreLease: true }],
       },
     ]);
+  });
+
+  test("retries a response a limited number of times while the store is overloaded", async () => {
+    const { responder, sent, handled } = harness(new CodedError("TooManyRequests", "too many requests"));
+    responder.update(read(query(5)));
+    await responder.settled();
+    assert.deepEqual([handled, sent.length], [[5], OVERLOAD_RETRY.attemptsMax]);
   });
 
   test("handles one query at a time, and skips deleted ones", async () => {
