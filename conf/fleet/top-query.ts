@@ -61,6 +61,8 @@ export function encodeTopQuery(top: TopQuery): string {
   return JSON.stringify({ top });
 }
 
+/** A client reads thousands of responses. An agent reads none. */
+let compiledSchema: typeof responseSchema | undefined;
 const envelopeSchema = z.object({ top: querySchema });
 
 /** Undefined if the value is something else, or too large. */
@@ -70,7 +72,8 @@ export function readTopQuery(value: Uint8Array): TopQuery | undefined {
 
 /** Undefined if the value is something else, or too large. */
 export function readTopResponse(value: Uint8Array): TopResponse | undefined {
-  return untrustedValue(responseSchema, value);
+  compiledSchema ??= z.compile(responseSchema);
+  return untrustedValue(compiledSchema, value);
 }
 
 /** Has the largest sources that the query allows, and the sum of the others. */

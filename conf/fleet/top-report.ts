@@ -1,5 +1,6 @@
 /** The fleet's volume, as `logctl top -w json` prints it and the console shows it. */
 
+import { getOrCompute } from "../../base/memoize.ts";
 import {
   addVolume,
   largestFirst,
@@ -32,7 +33,7 @@ export type TopReport = {
   readonly other: Volume | null;
   /** The rows plus `other`. */
   readonly total: Volume;
-  /** A host had more names than fit into its response. Its part of a row may then be in `other`. */
+  /** A host had more names than fit into its response. `other` may then hide a row, or a part of one. */
   readonly areRowsPartial: boolean;
   readonly hosts: TopHosts;
 };
@@ -53,27 +54,38 @@ export function sumHosts(
   responses: ReadonlyMap<string, HostVolume>,
   { by, sort, limit }: { readonly by: TopDimension; readonly sort: TopOrder; readonly limit: number },
 ): Pick<TopReport, "rows" | "other" | "total" | "areRowsPartial"> {
-  const rows = new Map<string, TopRow>();
-  const add = (name: string, host: string | undefined, numbers: readonly number[]) => {
-    const key = host === undefined ? `/${name}` : `${host}/${name}`;
-    const row = rows.get(key) ?? { name, ...(host !== undefined && { host }), ...noVolume() };
-    rows.set(key, row);
-    addVolume(row, unpackVolume(numbers));
-  };
+  const rows: TopRow[] = [];
+  /** The rows that hosts have in common, by name. */
+  const shared = new Map<string, TopRow>();
   const others: Volume[] = [];
   for (const [host, response] of responses) {
     // An idle host has a row too.
-    if (by === "host") add(host, undefined, []);
-    for (const [name, numbers] of response.rows)
-      if (by === "host") add(host, undefined, numbers);
-      else add(name, isPerHost(by) && name !== "" ? host : undefined, numbers);
+    if (by === "host") rows.push(Object.assign(unpackVolume(response.rows[0]?.[1] ?? []), { name: host }));
+    else
+      for (const [name, numbers] of response.rows) {
+        const volume = unpackVolume(numbers);
+        if (isPerHost(by) && name !== "") rows.push(Object.assign(volume, { name, host }));
+        else
+          addVolume(
+            getOrCompute(shared, name, () => ({ name, ...noVolume() })),
+            volume,
+          );
+      }
     if (response.other !== undefined) others.push(unpackVolume(response.other));
   }
-  const sorted = [...rows.values()].sort(largestFirst(sort));
+  const sorted = [...rows, ...shared.values()].sort(largestFirst(sort));
+  const shown = withRowsMax({ rows: sorted, other: others.length === 0 ? null : sumOf(others) }, limit);
+  // If a host's smallest row is shown, the next one might have been too.
+  const mayLackRows = ([host = "", { length }]: [string | undefined, readonly TopRow[]]) =>
+    length < limit && responses.get(host)?.other !== undefined && responses.get(host)?.rows.length === length;
   return {
-    ...withRowsMax({ rows: sorted, other: others.length === 0 ? null : sumOf(others) }, limit),
-    total: sumOf([...sorted, ...others]),
-    areRowsPartial: !isPerHost(by) && others.length > 0,
+    ...shown,
+    total: sumOf([...shown.rows, shown.other ?? noVolume()]),
+    areRowsPartial: isPerHost(by)
+      ? Map.groupBy(shown.rows, ({ host }) => host)
+          .entries()
+          .some(mayLackRows)
+      : others.length > 0,
   };
 }
 
@@ -83,7 +95,9 @@ export function withRowsMax<Report extends Pick<TopReport, "rows" | "other">>(
   limit: number,
 ): Report {
   const rest = [...report.rows.slice(limit), ...(report.other === null ? [] : [report.other])];
-  const rows = report.rows.slice(0, limit).map((row) => ({ ...row, ...sumOf([row]) }));
+  const rows = report.rows
+    .slice(0, limit)
+    .map(({ name, host, ...volume }) => ({ name, ...(host !== undefined && { host }), ...sumOf([volume]) }));
   return { ...report, rows, other: rest.length === 0 ? null : sumOf(rest) };
 }
 

@@ -41,12 +41,12 @@ export function addTop(program: Command, session: Session): void {
     .option("--limit <rows>", "number of rows; the rest is summed up in one", limitOption, TOP_LIMIT)
     .option(
       "--window <duration>",
-      `how long the agents measure (default: ${formatDuration(TOP_WINDOW_MS.default)})`,
+      `how long the agents measure (default: ${formatDuration(TOP_WINDOW_MS.default)}, or ${formatDuration(TOP_WINDOW_MS.min)} for a large fleet)`,
       windowOption,
     )
     .option("--watch", "keep measuring until interrupted");
   command.action(async () => {
-    const { prefix, window: windowMs = TOP_WINDOW_MS.default, watch, ...rest } = command.opts<TopFlags>();
+    const { prefix, window: windowMs, watch, ...rest } = command.opts<TopFlags>();
     const run = await runOf(session, prefix);
     const request = { ...rest, windowMs };
     if (watch) return await watchTop(run, request);
@@ -67,13 +67,13 @@ async function watchTop(run: Run, request: TopRequest): Promise<never> {
   const { clock, signal } = context;
   const screen = canRedraw(run.io) ? new Screen(run.io) : undefined;
   session.runsUntilStopped = true;
-  screen?.draw([`Measuring for ${formatDuration(request.windowMs)}`]);
+  screen?.draw(["Measuring…"]);
   for (let isFirst = true; ; isFirst = false) {
     let dueAtMs = clock.monotonicMs();
     try {
       if (!isFirst) await checkQuota(run);
       const { report, loadMs } = await measureFleet(context, request);
-      const intervalMs = Math.max(request.windowMs, loadMs);
+      const intervalMs = Math.max(report.windowMs, loadMs);
       dueAtMs += intervalMs;
       const status = `${report.time}, every ${formatSeconds(intervalMs)}`;
       if (screen !== undefined) draw(screen, report, status);

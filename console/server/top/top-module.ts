@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { TOP_DIMENSIONS, TOP_ORDERS, TOP_WINDOW_MS } from "../../../conf/fleet/top-query.ts";
+import { TOP_DIMENSIONS, TOP_ORDERS } from "../../../conf/fleet/top-query.ts";
 import { TOP_LIMIT } from "../../../conf/fleet/top-report.ts";
 import { CommandFailed } from "../../../ctl/errors.ts";
 import { measureFleet } from "../../../ctl/fleet/top/measure-fleet.ts";
@@ -46,7 +46,6 @@ async function* topFeed(
   const { clock, signal } = context;
   const request = {
     ...paramsSchema.parse(Object.fromEntries(query)),
-    windowMs: TOP_WINDOW_MS.default,
     limit: TOP_LIMIT,
   };
   const sleepUntil = (atMs: number) => clock.sleep(Math.max(0, atMs - clock.monotonicMs()), { signal });
@@ -58,7 +57,7 @@ async function* topFeed(
     try {
       const { report, loadMs } = await measureFleet(context, request);
       load.usedUntilMs = Math.max(load.usedUntilMs, beganAtMs) + loadMs;
-      const everyMs = Math.max(request.windowMs, load.usedUntilMs - beganAtMs);
+      const everyMs = Math.max(report.windowMs, load.usedUntilMs - beganAtMs);
       yield { kind: "measured", report, notes: topNotes(report), everyMs };
       await sleepUntil(beganAtMs + everyMs);
     } catch (error) {

@@ -41,9 +41,7 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
       <td class="rate number" data-unit={linesPerSecond === undefined ? undefined : "lines/s"}>
         {linesPerSecond === undefined ? NONE : rateText(linesPerSecond)}
       </td>
-      <td class="bytes number" data-unit={bytesReadPerSecond ? "read/s" : undefined}>
-        {bytesReadPerSecond === undefined ? NONE : bytesText(bytesReadPerSecond)}
-      </td>
+      <td class="bytes number">{bytesReadPerSecond === undefined ? NONE : bytesText(bytesReadPerSecond)}</td>
       <td class={`behind number ${lagClass}`} data-unit={bytesBehind ? "backlog" : undefined}>
         {bytesBehind === undefined ? NONE : bytesText(bytesBehind)}
         {lags && <span class="bar" style={{ width: `${(100 * (bytesBehind ?? 0)) / bytesMax}%` }} />}

@@ -10,19 +10,21 @@ import {
 } from "../../../conf/fleet/top-query.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/types.ts";
+import { retryWhileUnavailable } from "../../retry.ts";
 import type { FleetContext } from "../context.ts";
 
 const POLL_MS = 100;
 /** Below the 128 operations that a transaction may have by default. */
 const BATCH_KEYS = 100;
-const CONCURRENT_REQUESTS = 4;
+const CONCURRENT_REQUESTS = 16;
 /** How long to wait for the next response, after the window: briefly once most hosts have responded, and longer before. */
 const PATIENCE_MS = { forFew: 1_500, forMost: 5_000 } as const;
 /** Limits the wait beyond the window, however responses trickle in. */
 const OVERTIME_MS_MAX = 30_000;
 /** If the client is killed, its queries expire this long after its deadline. */
 const LEASE_SPARE_SECONDS = 10;
-const REVOKE_MS = 2_000;
+/** Deleting the keys of a large fleet takes longer. The store goes on without the client. */
+const REVOKE_MS = 200;
 /** A denied batch is retried host by host. Each denial is a Raft log entry, so they are limited. */
 export const DENIALS_MAX = 256;
 
@@ -117,10 +119,9 @@ class Round implements Outcomes {
 
   /** A host is silent until it responds. */
   async #put(keys: readonly string[], value: string): Promise<"silent" | "denied"> {
-    const { client, signal } = this.#context;
     const success = keys.map((key): Operation => ({ kind: "put", key, value, lease: this.#lease }));
     try {
-      await client.txn({ success }, { signal });
+      await this.#txn(success);
     } catch (error) {
       if (!isDenied(error)) throw error;
       this.#denials += 1;
@@ -132,9 +133,9 @@ class Round implements Outcomes {
   }
 
   async #read(keys: readonly string[]): Promise<void> {
-    const { client, clock, signal } = this.#context;
+    const { clock } = this.#context;
     const success = keys.map((key): Operation => ({ kind: "range", key }));
-    const { responses } = await client.txn({ success }, { signal });
+    const { responses } = await this.#txn(success);
     for (const kv of responses.flatMap((response) => (response.kind === "range" ? response.kvs : []))) {
       const key = kv.key.toString("utf8");
       const open = this.#open.get(key);
@@ -148,6 +149,13 @@ class Round implements Outcomes {
       this.byHost.set(open.host, response);
       this.#open.delete(key);
     }
+  }
+
+  /** The responses of a large fleet can overload the store for a moment. */
+  #txn(success: readonly Operation[]) {
+    const { client, clock, signal } = this.#context;
+    const isRetryable = ({ code }: ClientError) => code === "TooManyRequests";
+    return retryWhileUnavailable(() => client.txn({ success }, { signal }), { clock, signal, isRetryable });
   }
 }
 

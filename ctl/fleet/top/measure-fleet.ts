@@ -2,7 +2,12 @@
 
 import { VOLUME_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
-import { TOP_RESPONSE_BYTES_MAX, TOP_ROWS_MAX, type TopQuery } from "../../../conf/fleet/top-query.ts";
+import {
+  TOP_RESPONSE_BYTES_MAX,
+  TOP_ROWS_MAX,
+  TOP_WINDOW_MS,
+  type TopQuery,
+} from "../../../conf/fleet/top-query.ts";
 import { type HostVolume, isPerHost, sumHosts, type TopReport } from "../../../conf/fleet/top-report.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
@@ -13,7 +18,9 @@ import { readTargets, type Target, type TargetFlags } from "../queries/targets.t
 import { type AskContext, askHosts, type Outcome, type Outcomes } from "./ask-hosts.ts";
 
 /** The hosts share this for the rows of one measurement. */
-const RESPONSES_BYTES_MAX = 4 * 1024 * 1024;
+const RESPONSES_BYTES_MAX = 2 * 1024 * 1024;
+/** Beyond this many hosts the default window is the shortest, because asking them takes seconds too. */
+const LARGE_FLEET_HOSTS = 1_000;
 /** The load that repeated measurements put on the store, for a fleet of any size. */
 export const LOAD_PER_SECOND_MAX = { hosts: 100, bytes: 32 * 1024 } as const;
 
@@ -21,10 +28,9 @@ export interface TopContext extends AskContext {
   readonly client: AskContext["client"] & Pick<StoreClient, "range" | "get">;
 }
 
-export interface TopRequest
-  extends Pick<TopQuery, "by" | "sort" | "windowMs">,
-    Pick<TargetFlags, "group" | "host"> {
+export interface TopRequest extends Pick<TopQuery, "by" | "sort">, Pick<TargetFlags, "group" | "host"> {
   readonly limit: number;
+  readonly windowMs?: number | undefined;
 }
 
 export interface Measured {
@@ -35,11 +41,12 @@ export interface Measured {
 
 /** Throws ClientError, or CommandFailed if the selection is empty or the user may ask none of its hosts. */
 export async function measureFleet(context: TopContext, request: TopRequest): Promise<Measured> {
-  const { by, sort, windowMs, limit } = request;
+  const { by, sort, limit } = request;
   const { targets, statusesRead } = await selectHosts(context, request);
   const inState = (wanted: Target["state"]) =>
     targets.flatMap(({ agent, state }) => (state === wanted ? agent : []));
   const online = inState("online");
+  const windowMs = request.windowMs ?? TOP_WINDOW_MS[online.length > LARGE_FLEET_HOSTS ? "min" : "default"];
   const rowsMax = isPerHost(by) ? limit : TOP_ROWS_MAX;
   const bytesMax = Math.min(TOP_RESPONSE_BYTES_MAX, Math.floor(RESPONSES_BYTES_MAX / online.length));
   const { byHost, writtenBytes }: Outcomes =
@@ -80,10 +87,12 @@ export async function measureFleet(context: TopContext, request: TopRequest): Pr
 }
 
 async function selectHosts(context: TopContext, { group = [], host = [] }: TopRequest) {
-  const selection = { group: group.length + host.length === 0 ? [ALL] : group, host };
+  const isWholeFleet = group.length + host.length === 0;
   try {
-    return await readTargets(context, selection, VOLUME_FEATURE);
+    return await readTargets(context, { group: isWholeFleet ? [ALL] : group, host }, VOLUME_FEATURE);
   } catch (error) {
+    if (isWholeFleet && error instanceof CommandFailed)
+      throw new CommandFailed(`no agents under ${context.prefix}/`);
     if (!isDenied(error)) throw error;
     throw new CommandFailed(
       `permission denied: listing the hosts requires read permission on ${context.prefix}/; name your hosts with --host`,

@@ -15,10 +15,10 @@ const HEADINGS = [
   "LINES/s",
   "BACKLOG",
 ];
-/** On a narrow screen, only the lines that were read have a column. */
-const NARROW_COLUMNS = [0, 1, 2, 3, 5, 7];
-/** A name is never shortened below this. */
-const NAME_COLUMNS_MIN = 12;
+/** A narrow screen has no columns for lines. */
+const BYTE_COLUMNS = [0, 1, 3, 5, 7];
+/** The room for names, below which a screen is narrow, and below which no name is shortened. */
+const NAME_COLUMNS = { wide: 40, min: 12 } as const;
 
 /** The name comes last, so that a long one moves no number. `columns` is the width of a screen that does not wrap. */
 export function topTable(report: TopReport, columns = Number.POSITIVE_INFINITY): string[] {
@@ -40,14 +40,14 @@ export function topTable(report: TopReport, columns = Number.POSITIVE_INFINITY):
       ]),
       [...shown.keys()],
     );
-  const wide = linesOf([...HEADINGS.keys()], (name) => name);
-  if (wide.every((line) => line.length <= columns)) return wide;
-  const [heading = ""] = linesOf(NARROW_COLUMNS, (name) => name);
-  const room = Math.max(NAME_COLUMNS_MIN, columns - heading.length + by.length);
+  const roomWith = (shown: readonly number[]) =>
+    columns - (linesOf(shown, String)[0]?.length ?? 0) + by.length;
+  const allColumns = [...HEADINGS.keys()];
+  const longest = Math.max(...all.map(({ name }) => name.length));
+  const shown = roomWith(allColumns) >= Math.min(longest, NAME_COLUMNS.wide) ? allColumns : BYTE_COLUMNS;
+  const room = Math.max(NAME_COLUMNS.min, roomWith(shown));
   // The end of a path tells files apart.
-  return linesOf(NARROW_COLUMNS, (name) =>
-    name.length > room ? `…${name.slice(1 - room).toWellFormed()}` : name,
-  );
+  return linesOf(shown, (name) => (name.length > room ? `…${name.slice(1 - room).toWellFormed()}` : name));
 }
 
 /** What the sums lack. The notes contain untrusted text. */
@@ -67,7 +67,9 @@ export function topNotes({ hosts, areRowsPartial, by }: TopReport): string[] {
       some.length === 0 ? [] : `Not counted: ${namedHosts(some)}: ${why}`,
     ),
     ...(areRowsPartial
-      ? [`Some hosts could not list every ${by}, so a part of a row may be in (other)`]
+      ? [
+          `Some hosts could not list every ${by}, so (other) may hide a row or a part of one; select fewer hosts`,
+        ]
       : []),
   ];
 }

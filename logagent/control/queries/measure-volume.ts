@@ -74,7 +74,7 @@ export function handleTopQuery(query: TopQuery, deps: MeasureDeps): QueryRespons
 }
 
 /** Files are read once per flush interval, so a window covers whole intervals, and begins between two flush times. */
-function windowOf(
+export function windowOf(
   { windowMs }: TopQuery,
   { flushIntervalMs: everyMs, nowMs }: { readonly flushIntervalMs: number; readonly nowMs: number },
 ): { readonly delayMs: number; readonly windowMs: number } {
