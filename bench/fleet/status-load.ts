@@ -19,18 +19,26 @@ export function scaleOf({ isQuick }: BenchContext): typeof FULL {
 }
 
 /** Sends the traffic of busy agents from lean clients, which leave the CPU to the store as remote agents would. */
-export async function runLeanAgents(cluster: Cluster, context: BenchContext) {
-  const { size, warmMs, windowMs, readMs, watchedMs } = scaleOf(context);
-  const endpoint = endpointOf(cluster);
-  using client = await clientWithList(cluster);
+export async function startLeanAgents(
+  cluster: Cluster,
+  { size, stack }: { readonly size: number; readonly stack: DisposableStack },
+) {
+  const client = stack.use(await clientWithList(cluster));
   const status = await realStatus(cluster, client);
   const isDirect = await isServedDirectly(client);
   const member = await cluster.leader();
-  using stack = new DisposableStack();
   const agents = Array.from({ length: size }, (_, i) => stack.use(new SimulatedAgent(i)));
   await fewAtATime(agents, (agent) =>
     agent.join(member).then(() => agent.startBusyTraffic(status, { isDirect })),
   );
+  return { client, agents };
+}
+
+export async function runLeanAgents(cluster: Cluster, context: BenchContext) {
+  const { size, warmMs, windowMs, readMs, watchedMs } = scaleOf(context);
+  const endpoint = endpointOf(cluster);
+  using stack = new DisposableStack();
+  const { client, agents } = await startLeanAgents(cluster, { size, stack });
   await sleep(warmMs);
 
   const revision = async () => (await client.get(SHARED_KEY, CALL)).header.revision;

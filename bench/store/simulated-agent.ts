@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "../../base/async/backoff.ts";
 import { systemClock } from "../../base/async/clock.ts";
+import { systemRandom } from "../../base/random.ts";
 import { ALL, commonFolder, groupListKey, hostKeys, seenKey } from "../../conf/fleet/keys.ts";
+import { OVERLOAD_RETRY } from "../../logagent/control/queries/responder.ts";
 import { untilAlignedMs } from "../../store/client/align.ts";
 import { keyRange } from "../../store/client/key-range.ts";
+import type { KeyValue } from "../../store/proto/gen/kv.ts";
 import {
   Compare_CompareTarget,
   LeaseGrantRequest,
@@ -13,6 +17,7 @@ import {
   TxnRequest,
   TxnResponse,
   WatchRequest,
+  WatchResponse,
 } from "../../store/proto/gen/rpc.ts";
 import { LeanClient, type Target } from "./lean-client.ts";
 import { rangeOf } from "./lean-load.ts";
@@ -43,7 +48,7 @@ type Range = ReturnType<typeof keyRange>;
 export class SimulatedAgent implements Disposable {
   readonly configKey: string;
   /** Called for each change of a watched key. */
-  onEvent: () => void = () => undefined;
+  onEvent: (watchResponse: Buffer) => void = () => undefined;
   hasLostLease = false;
   readonly #statusKey: string;
   readonly #ranges: readonly Range[];
@@ -52,6 +57,7 @@ export class SimulatedAgent implements Disposable {
   #ttlSeconds = LEASE_SECONDS;
   #renewals = 0;
   #onRenewed: () => void = () => undefined;
+  #onKey: ((kv: KeyValue | undefined) => void) | undefined;
   #status: Buffer = STATUS;
   readonly #timers = new Set<NodeJS.Timeout>();
   readonly #watches: number[] = [];
@@ -96,6 +102,27 @@ export class SimulatedAgent implements Disposable {
       () => INTERVALS.pingMs,
       { isAligned: false },
     );
+  }
+
+  /** From now on, overwrites each query with the result of `respond`, as logagent/control/queries/responder.ts does. */
+  respondToQueries(respond: (query: Uint8Array) => Promise<string>): void {
+    const handle = async ({ key, value: query, createRevision }: KeyValue) => {
+      const value = Buffer.from(await respond(query));
+      const targetUnion = { $case: "createRevision", value: createRevision } as const;
+      const txn = TxnRequest.fromPartial({
+        compare: [{ key, target: Compare_CompareTarget.CREATE, targetUnion }],
+        success: [{ request: { $case: "requestPut", value: { key, value, ignoreLease: true } } }],
+      });
+      const write = () => this.#store.call("KV/Txn", TxnRequest.encode(txn).finish());
+      for (let attempt = 0; attempt < OVERLOAD_RETRY.attemptsMax; attempt++) {
+        if (await write().then(Boolean, () => false)) return;
+        await sleep(backoffMs(attempt, OVERLOAD_RETRY, systemRandom));
+      }
+    };
+    this.#onKey = (kv) => kv?.version === 1 && kv.key.includes("/questions/") && void handle(kv);
+    this.onEvent = (message) => {
+      for (const { kv } of WatchResponse.decode(message).events) this.#onKey?.(kv);
+    };
   }
 
   /** Retries, because with thousands of agents the kernel may reset a connection and the store may reject a write. */
@@ -146,7 +173,13 @@ export class SimulatedAgent implements Disposable {
   async #followConfig(): Promise<void> {
     await this.#watch(this.#ranges);
     const success = this.#ranges.map((value) => ({ request: { $case: "requestRange" as const, value } }));
-    await this.#store.call("KV/Txn", TxnRequest.encode(TxnRequest.fromPartial({ success })).finish());
+    const read = await this.#store.call(
+      "KV/Txn",
+      TxnRequest.encode(TxnRequest.fromPartial({ success })).finish(),
+    );
+    // A query may have been put while no watch was open.
+    for (const { response } of this.#onKey === undefined ? [] : TxnResponse.decode(read).responses)
+      for (const kv of response?.$case === "responseRange" ? response.value.kvs : []) this.#onKey?.(kv);
   }
 
   async #followRivals(): Promise<void> {
@@ -160,7 +193,8 @@ export class SimulatedAgent implements Disposable {
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     let uncreated = ranges.length;
     const stream = this.#store.open("Watch/Watch", {
-      onMessage: (message) => (uncreated === 0 ? this.onEvent() : --uncreated === 0 && resolve(message)),
+      onMessage: (message) =>
+        uncreated === 0 ? this.onEvent(message) : --uncreated === 0 && resolve(message),
       onEnd: () => uncreated > 0 && reject(new Error("the store has ended a watch")),
     });
     this.#watches.push(stream);
