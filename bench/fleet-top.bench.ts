@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { encodeTopResponse, noVolume, readTopQuery, type Volume } from "../conf/fleet/top-query.ts";
-import type { TopReport } from "../conf/fleet/top-report.ts";
+import type { TopReport } from "../ctl/fleet/top/top-report.ts";
 import { windowOf } from "../logagent/control/queries/measure-volume.ts";
 import { run } from "../test/support/process.ts";
 import { endpointOf } from "./fleet/agent-processes.ts";

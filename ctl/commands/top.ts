@@ -1,7 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { printable } from "../../base/text/printable.ts";
 import { TOP_DIMENSIONS, TOP_ORDERS, TOP_ROWS_MAX, TOP_WINDOW_MS } from "../../conf/fleet/top-query.ts";
-import { TOP_LIMIT, type TopReport, withRowsMax } from "../../conf/fleet/top-report.ts";
 import { ClientError } from "../../store/client/client-error.ts";
 import { addPrefixOption, countOption, durationOption } from "../cli/flags.ts";
 import { canRedraw, Screen } from "../cli/screen.ts";
@@ -11,6 +10,7 @@ import { isTransient } from "../fleet/context.ts";
 import { namesOption } from "../fleet/queries/targets.ts";
 import { COMPACTION_ADVICE, quotaShareInUse, REFRESH_QUOTA_SHARE_MAX } from "../fleet/quota-share.ts";
 import { measureFleet, type TopRequest } from "../fleet/top/measure-fleet.ts";
+import { TOP_LIMIT, type TopReport, withRowsMax } from "../fleet/top/top-report.ts";
 import { topNotes, topTable } from "../fleet/top/top-text.ts";
 import { type Run, runOf } from "../fleet/verb.ts";
 import { goJson } from "../format/go-json.ts";

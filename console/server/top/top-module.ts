@@ -1,8 +1,8 @@
 import { z } from "zod";
 import { TOP_DIMENSIONS, TOP_ORDERS } from "../../../conf/fleet/top-query.ts";
-import { TOP_LIMIT } from "../../../conf/fleet/top-report.ts";
 import { CommandFailed } from "../../../ctl/errors.ts";
 import { measureFleet } from "../../../ctl/fleet/top/measure-fleet.ts";
+import { TOP_LIMIT } from "../../../ctl/fleet/top/top-report.ts";
 import { topNotes } from "../../../ctl/fleet/top/top-text.ts";
 import { TOP_FEED, type TopMessage } from "../../protocol/top.ts";
 import { ApiError } from "../http/api-error.ts";

@@ -1,9 +1,15 @@
 import "./top.css";
 import { useMemo } from "preact/hooks";
 import { printable } from "../../../base/text/printable.ts";
-import type { TopDimension, TopOrder, Volume } from "../../../conf/fleet/top-query.ts";
-import type { TopReport, TopRow } from "../../../conf/fleet/top-report.ts";
-import { TOP_FEED, type TopMessage } from "../../protocol/top.ts";
+import {
+  TOP_FEED,
+  type TopColumn,
+  type TopDimension,
+  type TopMessage,
+  type TopReport,
+  type TopRow,
+  type Volume,
+} from "../../protocol/top.ts";
 import { Empty, Notice, Title } from "../components/basic.tsx";
 import { bytesText, countedText, durationText, rateText, sentence } from "../components/format.ts";
 import { Icon } from "../components/icon.tsx";
@@ -27,7 +33,7 @@ const DIMENSIONS: Readonly<Record<TopDimension, string>> = {
 const perSecond = (bytes: number) => `${bytesText(Math.ceil(bytes))}/s`;
 
 const COLUMNS: readonly {
-  readonly sort: Exclude<TopOrder, "volume">;
+  readonly sort: TopColumn;
   readonly label: string;
   readonly text: (bytes: number) => string;
   readonly lines?: keyof Volume;

@@ -8,7 +8,6 @@ import {
   TOP_WINDOW_MS,
   type TopQuery,
 } from "../../../conf/fleet/top-query.ts";
-import { type HostVolume, isPerHost, sumHosts, type TopReport } from "../../../conf/fleet/top-report.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
@@ -16,6 +15,7 @@ import { namedHosts } from "../../format/text.ts";
 import { timeNow } from "../context.ts";
 import { readTargets, type Target, type TargetFlags } from "../queries/targets.ts";
 import { type AskContext, askHosts, type Outcome, type Outcomes } from "./ask-hosts.ts";
+import { type HostVolume, isPerHost, sumHosts, type TopReport } from "./top-report.ts";
 
 /** The hosts share this for the rows of one measurement. */
 const RESPONSES_BYTES_MAX = 2 * 1024 * 1024;

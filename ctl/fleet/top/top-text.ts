@@ -1,9 +1,9 @@
 import { alignedRows, counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import type { Volume } from "../../../conf/fleet/top-query.ts";
-import type { TopReport } from "../../../conf/fleet/top-report.ts";
 import { formatBytes, formatDuration } from "../../format/go-text.ts";
 import { namedHosts } from "../../format/text.ts";
+import type { TopReport } from "./top-report.ts";
 
 const HEADINGS = [
   "WRITTEN/s",

@@ -22,13 +22,13 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { QueryResponse } from "./responder.ts";
 
 /** Concurrent measurements per agent. */
-export const MEASUREMENTS_MAX = 8;
+const MEASUREMENTS_MAX = 8;
 /** Around a flush time, as shares of the interval. A window that began here could cover a read without its acknowledgment. */
 const FLUSH_MARGIN = { before: 0.05, after: 0.25 } as const;
 /** A longer delay is announced, so that the client keeps waiting. */
 const UNANNOUNCED_MS_MAX = 500;
 
-export interface MeasuredSink extends Pick<SinkRuntime, "name" | "meter" | "scanned"> {
+interface MeasuredSink extends Pick<SinkRuntime, "name" | "meter" | "scanned"> {
   readonly checkpoints: Pick<SinkRuntime["checkpoints"], "all">;
   readonly supervisor: {
     readonly tasks: readonly Pick<InputTask, "entry" | "files">[];

@@ -278,13 +278,13 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       flush?.delivered(clock.monotonicMs());
     } else if (progress !== undefined) this.#ledger.addProgress(progress);
     if (progress === undefined) return;
-    const droppedBefore = this.totals.linesDropped;
     for (const one of processed) this.#count(one);
+    this.totals.bytesWithheld += droppedBytes;
     meter?.count(this.#source, {
       readBytes: progress.bytes,
       readLines: processed.length,
       withheldBytes: droppedBytes,
-      withheldLines: this.totals.linesDropped - droppedBefore,
+      withheldLines: processed.reduce((sum, { records }) => sum + Number(records.length === 0), 0),
     });
     this.#next += processed.length;
     this.#failures = 0;

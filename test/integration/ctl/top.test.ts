@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { after, suite, test } from "node:test";
 import { parse } from "yaml";
-import type { TopReport } from "../../../conf/fleet/top-report.ts";
+import type { TopReport } from "../../../ctl/fleet/top/top-report.ts";
 import { startLogstore } from "../../support/etcd/logstore.ts";
 import { startAgent } from "../../support/harness.ts";
 import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
@@ -50,6 +50,7 @@ const more = {
 };
 const { logs, http } = stack.use(await startAgent({ endpoint, sink: { type: "file", path: out }, more }));
 const [flood, routed, both] = [`${logs}/flood.log`, `${logs}/routed.log`, `${logs}/both.log`];
+const skipping = `${logs}/skipping.log`;
 const pod = `${logs}/var/log/pods/shop_cart-1_uid/app/0.log`;
 const port = await freePort();
 const entries = [
@@ -62,7 +63,8 @@ const entries = [
   },
   { path: both, topic: "both", sinks: ["dr", "default"] },
   { path: `${logs}/var/log/pods/*/*/*.log`, topic: "pods", container: "none", exclude: ["debug"] },
-  { syslog: { listen: `tcp://127.0.0.1:${port}` }, topic: "sys", exclude: ["debug"] },
+  { syslog: { listen: `tcp://127.0.0.1:${port}` }, topic: "sys", sample: [{ oneIn: 2 }] },
+  { path: skipping, topic: "skipping", rateLimit: { bytesPerSecond: 1_024, maxBacklogBytes: 65_536 } },
 ];
 await asRoot("put /logagent/web1/collect_config", JSON.stringify(entries));
 await asRoot("put /logagent/offline/collect_config", "[]");
@@ -85,6 +87,7 @@ mkdirSync(path.dirname(pod), { recursive: true });
 const writer = setInterval(() => {
   appendFileSync(flood, line("flood").repeat(100));
   appendFileSync(routed, line("level=info") + line("level=error"));
+  appendFileSync(skipping, line("skipping").repeat(50));
   appendFileSync(both, line("both"));
   appendFileSync(pod, line("info") + line("debug").repeat(3));
   socket.write(line("<14>app: info") + line("<14>app: debug"));
@@ -122,6 +125,12 @@ suite("logctl top", { concurrency: true }, () => {
       assert.ok(["web", "errors", "both"].every((topic) => row(topic).shippedBytes > 0));
       assert.partialDeepStrictEqual(row("dr/both"), { shippedBytes: 0, shippedLines: 0 });
       assert.ok(row("dr/both").writtenBytes > 0 && row("dr/both").backlogBytes > 0);
+    }));
+
+  test("counts the lines that a limit skips as withheld", () =>
+    measured("--by entry --sort withheld", ({ rows }, row) => {
+      assert.equal(rows[0]?.name, skipping);
+      assert.ok(row(skipping).withheldLines > 10 * row(skipping).shippedLines);
     }));
 
   test("finds a pod by its path, and shows what its rules withhold", () =>

@@ -8,7 +8,7 @@ import {
   type TopQuery,
   type Volume,
 } from "../../../../../conf/fleet/top-query.ts";
-import { type HostVolume, sumHosts, type TopReport } from "../../../../../conf/fleet/top-report.ts";
+import { type HostVolume, sumHosts, type TopReport } from "../../../../../ctl/fleet/top/top-report.ts";
 import { topTable } from "../../../../../ctl/fleet/top/top-text.ts";
 
 type Sources = Readonly<Record<string, Partial<Volume>>>;

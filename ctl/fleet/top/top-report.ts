@@ -1,6 +1,6 @@
 /** The fleet's volume, as `logctl top -w json` prints it and the console shows it. */
 
-import { getOrCompute } from "../../base/memoize.ts";
+import { getOrCompute } from "../../../base/memoize.ts";
 import {
   addVolume,
   largestFirst,
@@ -11,7 +11,7 @@ import {
   type TopResponse,
   unpackVolume,
   type Volume,
-} from "./top-query.ts";
+} from "../../../conf/fleet/top-query.ts";
 
 export const TOP_LIMIT = 20;
 
@@ -39,7 +39,7 @@ export type TopReport = {
 };
 
 /** Only the hosts that responded are in the sums. */
-export type TopHosts = { readonly responded: number } & Readonly<
+type TopHosts = { readonly responded: number } & Readonly<
   Record<"offline" | "tooOld" | "silent" | "denied" | "notAsked", readonly string[]>
 > & { readonly failed: readonly { readonly host: string; readonly reason: string }[] };
 
