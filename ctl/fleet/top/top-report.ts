@@ -15,7 +15,7 @@ import {
 
 export const TOP_LIMIT = 20;
 
-export type TopRow = Volume & {
+type TopRow = Volume & {
   /** Empty for the sources that have no pod, namespace or topic. */
   readonly name: string;
   /** Set for a file or a pod. */

@@ -55,6 +55,7 @@ suite("help", () => {
     ]);
     assert.deepEqual(commandsIn(help.slice(0, help.indexOf("Key commands:"))), [
       "agents",
+      "top",
       "explain",
       "plan",
       "apply",
