@@ -41,6 +41,10 @@ suite("help", () => {
     });
   }
 
+  test("t still stands for txn, as in etcdctl", async () => {
+    assert.match(String((await logctl(["t", "--help"])).stdout), /^Usage: logctl txn/);
+  });
+
   test("lists the fleet commands first, then the etcd commands, examples and options", async () => {
     const help = (await logctl(["--help"])).stdout.toString();
     assert.deepEqual(help.match(/^\S.*:$/gm), [
