@@ -16,7 +16,7 @@ import {
   type Volume,
 } from "../../../conf/fleet/estimate-query.ts";
 import { msOf } from "../../files/times.ts";
-import { podOfLog } from "../../inputs/file/commands/context-without-task.ts";
+import { podOfLog } from "../../inputs/file/public.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import { type Candidate, listCandidates } from "../stored-files.ts";
 import { DraftConfig, type DraftDeps, type DraftEntry } from "./draft-config.ts";

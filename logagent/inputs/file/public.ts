@@ -20,4 +20,4 @@ export { acknowledgedPart, continues } from "./stream/compare.ts";
 export type { StreamEvent } from "./stream/transitions.ts";
 export { SourceContext } from "./task/context.ts";
 export type { ReadyFileSettings } from "./task/file-settings.ts";
-export { volumeSourceOf } from "./task/volume-source.ts";
+export { podOfLog, volumeSourceOf } from "./task/volume-source.ts";

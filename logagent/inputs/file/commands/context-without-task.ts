@@ -1,11 +1,9 @@
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { hasMetadata } from "../../../../conf/collect/metadata-fields.ts";
 import { ChunkPool } from "../../shared/chunk-pool.ts";
-import { parsePodPath } from "../metadata/pod-path.ts";
 import { openMetadataSource } from "../metadata/sources.ts";
 import { FileRegistry } from "../registry/registry.ts";
 import { SourceContext, type TailDeps } from "../task/context.ts";
-import type { FileMetadata } from "../task/file-settings.ts";
 
 /**
  * A context for listing and opening the files of an entry that doesn't run, for `logctl plan --against`. Without
@@ -23,12 +21,4 @@ export function contextWithoutTask(
     chunks: new ChunkPool(),
     ...(hasMetadata(entry) && { openMetadata }),
   });
-}
-
-/** The pod that `rateLimit.per` assigns a log to. */
-export function podOfLog(
-  logPath: string,
-  { metadata }: FileMetadata,
-): Readonly<Record<"namespace" | "pod", string>> | undefined {
-  return metadata?.kubernetes ?? parsePodPath(logPath);
 }

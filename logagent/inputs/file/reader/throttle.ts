@@ -10,9 +10,9 @@ import { type Amount, RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { TaskStatus } from "../../task.ts";
-import { parsePodPath } from "../metadata/pod-path.ts";
 import type { LogPath, Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
+import { podOfLog } from "../task/volume-source.ts";
 import { FairQueue } from "./fair-queue.ts";
 import type { Shipment } from "./read-chunk.ts";
 
@@ -183,11 +183,7 @@ export class Throttle {
   #keyOf({ stream: { logPath }, checkpoint }: Shipment): string {
     const { per = "entry" } = this.#options;
     if (per === "entry") return "";
-    const settings = this.#streams.context.settings.of(checkpoint);
-    const pod =
-      per === "file"
-        ? undefined
-        : (settings.kind === "ready" && settings.metadata?.kubernetes) || parsePodPath(logPath);
+    const pod = per === "file" ? undefined : podOfLog(logPath, this.#streams.context.settings.of(checkpoint));
     if (pod === undefined) return logPath;
     return per === "pod" ? `${pod.namespace}/${pod.pod}` : pod.namespace;
   }

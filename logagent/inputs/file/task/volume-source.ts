@@ -7,21 +7,22 @@ const POD_PATHS = [
   /\/var\/log\/containers\/(?<pod>[^_/]+)_(?<namespace>[^_/]+)_[^_/]+$/,
 ];
 
-/** What a file's volume is counted under. A pod's log needs no `kubernetes` option for that. */
+/** What a file's volume is counted under. */
 export function volumeSourceOf(
   { entry, path }: Pick<Source, "entry" | "path">,
   settings: FileSettings | undefined,
 ): Source {
-  const ready = settings?.kind === "ready" ? settings : undefined;
   return {
     entry,
     path,
-    topic: ready?.texts.topic ?? "",
-    pod: ready?.metadata?.kubernetes ?? podOfPath(path),
+    topic: settings?.kind === "ready" ? settings.texts.topic : "",
+    pod: podOfLog(path, settings),
   };
 }
 
-function podOfPath(path: string): PodName | undefined {
+/** A pod's log needs no `kubernetes` option for this. */
+export function podOfLog(path: string, settings: FileSettings | undefined): PodName | undefined {
+  if (settings?.kind === "ready" && settings.metadata?.kubernetes) return settings.metadata.kubernetes;
   for (const layout of POD_PATHS) {
     const { namespace, pod } = layout.exec(path)?.groups ?? {};
     if (namespace !== undefined && pod !== undefined) return { namespace, pod };

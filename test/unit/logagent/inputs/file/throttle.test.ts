@@ -153,6 +153,21 @@ suite("rateLimit", () => {
     });
 });
 
+test("a limit per namespace also knows the names in /var/log/containers", async () => {
+  await using fixture = await openFixture();
+  for (const pod of ["web", "db"])
+    write(fixture.path(`var/log/containers/${pod}_shop_app-0123456789ab.log`), linesOf("x", 2000));
+  const rateLimit = { linesPerSecond: 100, per: "namespace" } as const;
+  const running = fixture.start({
+    path: fixture.path("var/log/containers/*.log"),
+    container: "none",
+    rateLimit,
+  });
+  await fixture.tick(running, 4000);
+  assert.ok(fixture.sink.lines().length > 400 && fixture.sink.lines().length <= 500);
+  await fixture.stop(running);
+});
+
 suite("rateLimit.maxBacklogBytes", () => {
   const rateLimit = { bytesPerSecond: 50_000, maxBacklogBytes: BOUND };
 
