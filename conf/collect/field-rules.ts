@@ -337,5 +337,5 @@ function reshapedFields({
 }
 
 function hint(name: string, known: readonly string[]): string {
-  return nearestHint(name, known, ` (${known.join(", ")})`);
+  return nearestHint(name, known, known.length === 0 ? "" : ` (${known.join(", ")})`);
 }

@@ -35,8 +35,20 @@ export const sampleField = z
 
 export const rateLimitField = z
   .strictObject({
-    bytesPerSecond: z.int().min(1024).max(BYTES_MAX).optional().describe("Maximum bytes per second."),
-    linesPerSecond: z.int().min(1).max(1_000_000_000).optional().describe("Maximum lines per second."),
+    bytesPerSecond: z
+      .int()
+      .min(1024)
+      .max(BYTES_MAX)
+      .optional()
+      .describe(
+        "Maximum bytes per second, as they are in the files. Those that filters or sampling drop count too, unless the entry has `sample` or `maxBacklogBytes`.",
+      ),
+    linesPerSecond: z
+      .int()
+      .min(1)
+      .max(1_000_000_000)
+      .optional()
+      .describe("Maximum records per second. Those that filters or sampling drop don't count."),
     per: z.enum(["entry", "file", "pod", "namespace"]).optional().meta({
       description:
         "What gets a limit of its own on each host. Files that share a limit share it fairly. A file that belongs to no pod counts as its own pod and namespace. Needs agent 0.4.0 or later.",
@@ -70,6 +82,20 @@ export const replayFilteredField = z.boolean().optional().meta({
     "Let `logctl replay --withheld` also send the lines that `include`, `exclude`, `includeWhen` and `excludeWhen` drop. Otherwise, they never leave the host. Needs agent 0.4.0 or later.",
   default: false,
 });
+
+/**
+ * Whether dropped records count against `bytesPerSecond`. They do where the limit only slows down reading. In an entry that
+ * cuts its volume, they would use up the allowance of the records that are wanted.
+ */
+export function limitsDroppedBytes({
+  sample,
+  rateLimit,
+}: {
+  readonly sample?: unknown;
+  readonly rateLimit?: RateLimitOptions | undefined;
+}): boolean {
+  return sample === undefined && rateLimit?.maxBacklogBytes === undefined;
+}
 
 /** For example "200000 bytes per second for each file". */
 export function rateLimitText({ bytesPerSecond, linesPerSecond, per = "entry" }: RateLimitOptions): string {

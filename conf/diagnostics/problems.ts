@@ -1103,8 +1103,8 @@ const FLEET = {
     summary:
       "Since the agent's tasks started, `sample` or `rateLimit.maxBacklogBytes` has withheld lines. They are not lost while their files are on disk.",
     message: ({ sampled, skipped }: { sampled: number; skipped: number }) =>
-      `lines withheld: ${sampled} by sampling, and ${skipped} by a rate limit`,
-    advice: "to send them, run logctl replay --withheld",
+      `lines withheld since the tasks started: ${sampled} by sampling, and ${skipped} by a rate limit`,
+    advice: "logctl replay --withheld sends those of files; logctl replay history shows if that was done",
   },
   "read-backlog": {
     severity: "warning",

@@ -1,5 +1,6 @@
 /** The unit in which an agent accounts for what it has delivered, and in which `logctl verify` counts Kafka's records. */
 import { z } from "zod";
+import { fmix32 } from "../../base/fmix32.ts";
 
 const count = z.int().min(0);
 
@@ -46,13 +47,10 @@ export function splitRecordKey(key: number): { readonly offset: number; readonly
 
 /**
  * A checksum is the sum of a hash of each record's offset and topic, modulo 2^32. Plain offsets would often give other
- * lines the same sum. The hash is the finalizer of MurmurHash3.
+ * lines the same sum.
  */
 export function addToChecksum(checksum: number, offset: number, topicIndex: number): number {
-  let hash = (offset + Math.imul(topicIndex, 0x9e3779b1)) | 0;
-  hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (checksum + (hash ^ (hash >>> 16))) >>> 0;
+  return (checksum + fmix32((offset + Math.imul(topicIndex, 0x9e3779b1)) | 0)) >>> 0;
 }
 
 export function checksumOfKeys(keys: readonly number[]): number {

@@ -128,6 +128,7 @@ async function start(run: Run, flags: Flags): Promise<void> {
   if (topic !== undefined) await rejectMissingTopic(run, targets, { sink: selection.sink, topic });
   warn("these agents are too old to replay, and are left out", agents("too old"));
   warn("these agents are offline, and join if they return before the deadline", agents("offline"));
+  const earlier = flags.withheld ? await readReplays(context) : [];
   const record = await startReplay(context, {
     ...selection,
     targets,
@@ -138,8 +139,24 @@ async function start(run: Run, flags: Flags): Promise<void> {
   context.report(
     `Replay ${record.id} started on ${counted(record.agents.length, "host")}: ${rangeText(selection)}`,
   );
+  warn(
+    "these replays may have sent the same withheld lines already",
+    earlier.flatMap((one) => (overlaps(one.record, record) ? one.record.id : [])),
+  );
   if (flags.wait || run.session.formatName === "json") await show(run, record, flags);
   else context.report(`To follow it, run logctl replay status ${record.id} --wait`);
+}
+
+function overlaps(earlier: ReplayRecord, next: ReplayRecord): boolean {
+  const agents = new Set(next.agents);
+  return (
+    earlier.isWithheld === true &&
+    earlier.sink === next.sink &&
+    earlier.topic === next.topic &&
+    earlier.sinceMs < next.untilMs &&
+    next.sinceMs < earlier.untilMs &&
+    earlier.agents.some((agent) => agents.has(agent))
+  );
 }
 
 /** Hosts may ship to different clusters, so this fails only if all that are asked agree. Each agent also checks for itself. */

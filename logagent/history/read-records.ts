@@ -2,7 +2,7 @@
 
 import { hostname } from "node:os";
 import type { Abortable } from "../../base/async/abort.ts";
-import { hasOffset } from "../../base/byte-ranges.ts";
+import { type ByteRange, hasOffset } from "../../base/byte-ranges.ts";
 import { CodedError } from "../../base/errors.ts";
 import { invariant } from "../../base/invariant.ts";
 import { containerFormat } from "../../conf/collect/containers.ts";
@@ -159,12 +159,12 @@ export class RecordReader {
 export async function recordKeys(
   file: StoredFile,
   range: { readonly from: number; readonly to: number },
-  options: Abortable & { readonly rulesOf?: RulesOf },
+  options: Abortable & { readonly rulesOf?: RulesOf; readonly skipped?: readonly ByteRange[] },
 ): Promise<number[] | undefined> {
   const keys: number[] = [];
   try {
     const reader = new RecordReader(file, options.rulesOf);
-    const skipped = await file.context.deps.checkpoints.skips.rangesOf(file.id);
+    const skipped = options.skipped ?? (await file.context.deps.checkpoints.skips.rangesOf(file.id));
     const { indexOfRoute } = reader.routing;
     for await (const { spans } of reader.runs(range, options)) {
       for (const [record, position] of (spans.positions ?? spans.starts).subarray(0, spans.count).entries()) {

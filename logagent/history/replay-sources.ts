@@ -118,7 +118,9 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
         using opened = new DisposableStack();
         let source: ReplaySource | undefined;
         try {
-          const isWanted = mayOverlap(dated, files[index + 1], selection);
+          const isWanted =
+            mayOverlap(dated, files[index + 1], selection) ||
+            (!dated.hasLineTimes && history?.hasWithheld(logPath));
           const file = opened.use(isWanted ? await openStored(dated.candidate, search) : undefined);
           if (file !== undefined && !ids.has(file.id) && file.size > 0)
             source = await sourceOf(file, dated, { ...selection, history });
@@ -142,7 +144,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
   for (const { id, path, lines } of history?.withheldLines() ?? [])
     if (!ids.has(id) && !(await isOnDisk({ id, path }, search)))
       findings.problems.push(
-        `${path} (file ${id}) is no longer on disk, so ${counted(lines, "withheld line")} cannot be sent`,
+        `${path} (file ${id}) is no longer on disk or has no entry, so ${counted(lines, "withheld line")} cannot be sent`,
       );
 }
 

@@ -11,7 +11,7 @@ const WAIT_MS = 250;
 /** How often a replay starts over from its cursor, because a file or an entry changed under it. */
 const RESTARTS_MAX = 20;
 const INEXACT =
-  "the rules or metadata under which it was shipped are no longer known, so lines may be repeated or left out";
+  "the records that it was shipped as cannot be reproduced, so lines may be repeated or left out";
 
 /** What a replay would send. Throws CodedError "ETOOMANY". */
 export async function planReplay(
@@ -43,7 +43,7 @@ export async function planReplay(
   const untimed = files.flatMap(({ path, chosenBy }) => (chosenBy === "file times" ? path : []));
   if (untimed.length > 0)
     findings.notes.unshift(
-      `chosen by ${selection.isWithheld ? "the minute in which the agent read them" : "file times and sent whole"}, because their lines have no timestamps: ${someOf(untimed)}`,
+      `chosen by ${selection.isWithheld ? "the minute in which the agent read them, which an adjacent range may share" : "file times and sent whole"}, because their lines have no timestamps: ${someOf(untimed)}`,
     );
   return {
     ...findings,

@@ -182,7 +182,7 @@ class RecordSelector {
     const { base, count, starts, positions = starts, parts = [], routes } = spans;
     const continued = new Set(parts.flatMap(({ record, part }) => (part > 1 ? record : [])));
     const isSelected = (record: number): boolean => {
-      const offset = base + positions[record]!;
+      const offset = offsetOf(record);
       while (offset >= (ranges[this.#range]?.[1] ?? Number.POSITIVE_INFINITY)) this.#range += 1;
       if (offset < Math.max(this.offset, ranges[this.#range]?.[0] ?? Number.POSITIVE_INFINITY)) return false;
       if (this.#isRouteWanted?.[routes?.[record] ?? 0] === false) return false;
@@ -195,12 +195,15 @@ class RecordSelector {
       else if (reader.search.isPlausible(ms)) this.isInRange = false;
       return this.isInRange;
     };
+    const offsetOf = (record: number) => (record < count ? base + positions[record]! : spans.to);
     const selected: LineSpans[] = [];
     let first: number | undefined;
     for (let record = 0; record <= count; record++) {
       if (record % RECORDS_PER_TURN === RECORDS_PER_TURN - 1) await nextTurn();
       const isWanted =
-        record < count && isSelected(record) && (withheld?.has(base + positions[record]!, options) ?? true);
+        record < count &&
+        isSelected(record) &&
+        (withheld?.has(offsetOf(record), offsetOf(record + 1), options) ?? true);
       if (typeof isWanted === "boolean" ? isWanted : await isWanted) first ??= record;
       else if (first !== undefined) {
         selected.push(someLines(spans, first, record));

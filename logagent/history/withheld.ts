@@ -15,7 +15,7 @@ import {
   union,
 } from "../../base/byte-ranges.ts";
 import { getOrCompute } from "../../base/memoize.ts";
-import { counted, withoutFraction } from "../../base/text/format.ts";
+import { withoutFraction } from "../../base/text/format.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { splitRecordKey, withheldOf } from "../../conf/fleet/segment.ts";
@@ -37,16 +37,16 @@ const UNLOGGED_BYTES = 4 * 1024 * 1024;
 interface Stretch {
   readonly range: ByteRange;
   readonly rules: SelectionRules;
-  /** Undefined if the delivery log lacks the stretch. `rules` are then the current ones. */
+  /** Undefined if the delivery log lacks the stretch. `rules` are then a guess. */
   readonly logged: FileSegment | undefined;
 }
 
 interface FileHistory {
   /** The bytes that the checkpoint has passed. */
   readonly passed: ByteRange;
-  /** The segments that have withheld something. */
+  /** The segments that have withheld something, and the gaps, which may have. */
   readonly segments: FileSegment[];
-  /** The bytes that the delivery log has. */
+  /** The bytes from the beginning of the delivery log on. */
   readonly logged: [from: number, to: number][];
 }
 
@@ -62,8 +62,8 @@ export class WithheldHistory {
   readonly #selection: Selection;
   readonly #files = new Map<string, FileHistory>();
   #coveredSinceMs = Number.POSITIVE_INFINITY;
-  /** The lines of the time range that filters keep on the host. */
-  #keptLines = 0;
+  #keepsFiltered = false;
+  #paths: ReadonlySet<string> | undefined;
 
   private constructor(runtime: SinkRuntime, selection: Selection) {
     this.#runtime = runtime;
@@ -89,7 +89,7 @@ export class WithheldHistory {
       return history;
     }
     const log = await eachSegment(runtime, { ...options, isWanted: () => true, snapshot }, (segment) => {
-      if (segment.unknown === "gap" || !isWanted(segment.path)) return;
+      if (!isWanted(segment.path)) return;
       const { segments, logged } = getOrCompute(files, segment.file, () => ({
         passed: [0, 0] as const,
         segments: [],
@@ -98,7 +98,7 @@ export class WithheldHistory {
       const last = logged.at(-1);
       if (last?.[1] === segment.from) last[1] = segment.to;
       else logged.push([segment.from, segment.to]);
-      if (withheldOf(segment) > 0) segments.push(segment);
+      if (withheldOf(segment) > 0 || segment.unknown === "gap") segments.push(segment);
     });
     history.#coveredSinceMs = log.coveredSinceMs;
     return history;
@@ -117,35 +117,51 @@ export class WithheldHistory {
     const current = selectionOf(rules);
     const mayDiffer = rules.sample !== undefined || rules.replayFiltered === true;
     const keepsFiltered = hasFilters(rules) && rules.replayFiltered !== true;
+    const selections = this.#runtime.deliveries?.selections;
+    const mayHaveWithheld =
+      selections?.isEmpty === false ||
+      current !== undefined ||
+      rules.rateLimit?.maxBacklogBytes !== undefined;
     const stretches: Stretch[] = [];
+    const addUnlogged = ([start, end]: ByteRange, shippedBy: SelectionRules) => {
+      for (let from = start; from < end; from += UNLOGGED_BYTES)
+        stretches.push({
+          range: [from, Math.min(end, from + UNLOGGED_BYTES)],
+          rules: shippedBy,
+          logged: undefined,
+        });
+    };
     for (const segment of segments) {
       const { from, to, firstMs, lastMs, filtered, sampled = 0, selection = "" } = segment;
-      if (filtered + sampled === 0 || !(hasLineTimes || isInRange(firstMs, lastMs))) continue;
-      const former = this.#runtime.deliveries?.selections.get(selection);
-      if (keepsFiltered && isInRange(firstMs, lastMs)) this.#keptLines += filtered;
-      if (keepsFiltered && sampled === 0 && isDeepStrictEqual(former ?? current, current)) continue;
-      // Without its rules, the whole segment may have been withheld.
-      stretches.push({
-        range: [from, Math.min(to, passed[1])],
-        rules: former ?? current ?? NOTHING_SHIPPED,
-        logged: segment,
-      });
+      if (!hasLineTimes && !isInRange(firstMs, lastMs)) continue;
+      const range = [from, Math.min(to, passed[1])] as const;
+      // Any record of a gap may have been withheld, by any rules.
+      if (segment.unknown === "gap" && mayHaveWithheld) addUnlogged(range, NOTHING_SHIPPED);
+      const former = selections?.get(selection) ?? current;
+      const isKept = keepsFiltered && sampled === 0 && isDeepStrictEqual(former, current);
+      // A timeout may have ended a record elsewhere than a replay does. Only a stretch is checked for that.
+      if (filtered + sampled === 0 && segment.skipped && rules.multiline !== undefined)
+        stretches.push({ range, rules: NO_FILTERS, logged: segment });
+      else if (filtered + sampled > 0 && !isKept)
+        stretches.push({ range, rules: former ?? NOTHING_SHIPPED, logged: segment });
     }
     if (current !== undefined && mayDiffer)
-      for (const [start, end] of subtract([passed], logged))
-        for (let from = start; from < end; from += UNLOGGED_BYTES)
-          stretches.push({
-            range: [from, Math.min(end, from + UNLOGGED_BYTES)],
-            rules: current,
-            logged: undefined,
-          });
+      for (const range of subtract([passed], logged)) addUnlogged(range, current);
+    this.#keepsFiltered ||= keepsFiltered;
     const skips = await this.#runtime.checkpoints.skips.skipsOf(file.id);
     const isSelected = ({ atMs }: Skip) => hasLineTimes || isInRange(atMs, atMs);
     const skipped = clip(union(skips.filter(isSelected).map(({ range }) => range)), passed);
     return new WithheldRecords(file, {
       skipped,
+      allSkipped: union(skips.map(({ range }) => range)),
       stretches: stretches.filter(({ range }) => range[0] < range[1]).sort((a, b) => a.range[0] - b.range[0]),
     });
+  }
+
+  /** Whether the agent has withheld lines of this log in the time range, whenever they were written. */
+  hasWithheld(logPath: string): boolean {
+    this.#paths ??= new Set(this.withheldLines().map(({ path }) => path));
+    return this.#paths.has(logPath);
   }
 
   /** The lines that sampling or a limit has withheld in the time range, by file. */
@@ -168,10 +184,8 @@ export class WithheldHistory {
       ...(since > this.#selection.sinceMs
         ? [`inexact: ${lacking} are chosen by the current filters and sampling`]
         : []),
-      ...(this.#keptLines > 0
-        ? [
-            `filters keep about ${counted(this.#keptLines, "line")} on the host. To send them, set "replayFiltered" in their entry`,
-          ]
+      ...(this.#keepsFiltered
+        ? ['lines that the filters drop stay on the host. To send them, set "replayFiltered" in their entry']
         : []),
     ];
   }
@@ -184,23 +198,25 @@ export class WithheldRecords {
   /** The delivery log does not confirm the records that were found. */
   isInexact = false;
   readonly #file: StoredFile;
+  /** Those of the time range. */
   readonly #skipped: readonly ByteRange[];
+  readonly #allSkipped: readonly ByteRange[];
   readonly #stretches: readonly Stretch[];
   readonly #ranges: readonly ByteRange[];
-  /** The offsets of the records that were shipped, in the stretch that was loaded last. */
-  #loaded: { readonly index: number; readonly shipped: ReadonlySet<number> } | undefined;
+  /** The offsets of the shipped records in the stretch that was loaded last. Undefined if they can't be reproduced. */
+  #loaded: { readonly index: number; readonly shipped: ReadonlySet<number> | undefined } | undefined;
 
   constructor(
     file: StoredFile,
-    {
-      skipped,
-      stretches,
-    }: { readonly skipped: readonly ByteRange[]; readonly stretches: readonly Stretch[] },
+    found: Readonly<Record<"skipped" | "allSkipped", readonly ByteRange[]>> & {
+      readonly stretches: readonly Stretch[];
+    },
   ) {
     this.#file = file;
-    this.#skipped = skipped;
-    this.#stretches = stretches;
-    this.#ranges = stretches.map(({ range }) => range);
+    this.#skipped = found.skipped;
+    this.#allSkipped = found.allSkipped;
+    this.#stretches = found.stretches;
+    this.#ranges = found.stretches.map(({ range }) => range);
   }
 
   /** The bytes that may have withheld records. */
@@ -218,32 +234,48 @@ export class WithheldRecords {
         filtered = 1,
         sampled = 0,
       } = this.#stretches[indexOfOffset(this.#ranges, from)]?.logged ?? {};
-      bytes += Math.ceil(((to - from) * (filtered + sampled)) / (records + filtered + sampled));
+      bytes += Math.ceil(((to - from) * (filtered + sampled)) / Math.max(1, records + filtered + sampled));
     }
     return bytes;
   }
 
-  /** Returns a promise if it has to run former rules first. */
-  has(offset: number, options: Abortable): boolean | Promise<boolean> {
+  /** Whether to send the record at `offset`. The next one is at `next`. Returns a promise if it has to run former rules first. */
+  has(offset: number, next: number, options: Abortable): boolean | Promise<boolean> {
     if (hasOffset(this.#skipped, offset)) return true;
     const index = indexOfOffset(this.#ranges, offset);
-    if (index === -1) return false;
-    if (this.#loaded?.index === index) return !this.#loaded.shipped.has(offset);
-    return this.#load(index, options).then(() => this.has(offset, options));
+    const isWithheld = () => index !== -1 && this.#loaded?.shipped?.has(offset) !== true;
+    const last = indexOfOffset(this.#ranges, next - 1);
+    const isLoaded = index === -1 || this.#loaded?.index === index;
+    if (isLoaded && (last === index || last === -1)) return isWithheld();
+    return (async () => {
+      await this.#load(index, options);
+      if (isWithheld()) return true;
+      // The record may include a withheld one, which a timeout had made of its last lines.
+      await this.#load(last, options);
+      return last !== -1 && this.#loaded?.shipped === undefined;
+    })();
   }
 
-  async #load(index: number, options: Abortable): Promise<void> {
-    const { range, rules, logged } = this.#stretches[index]!;
-    const [from, to] = range;
-    const rulesOf = (current: ReadyFileSettings) => ({
-      ...withoutRecordRules(current.rules),
-      template: undefined,
-      ...rules,
-    });
-    const keys = await recordKeys(this.#file, { from, to }, { ...options, rulesOf });
-    // If other records were shipped, repeating all is better than leaving some out.
-    const isWrong = keys === undefined || (logged?.to === to && keys.length !== logged.records);
+  async #load(index: number, { signal }: Abortable): Promise<void> {
+    const { range: [from, to] = [0, 0], rules, logged } = this.#stretches[index] ?? {};
+    if (rules === undefined || this.#loaded?.index === index) return;
+    const keysUnder = (selection: SelectionRules, skipped: readonly ByteRange[]) => {
+      const rulesOf = (current: ReadyFileSettings) => ({
+        ...withoutRecordRules(current.rules),
+        template: undefined,
+        ...selection,
+      });
+      return recordKeys(this.#file, { from, to }, { signal, rulesOf, skipped });
+    };
+    const keys = await keysUnder(rules, this.#allSkipped);
+    const matches = async ({ records }: FileSegment, withheld: number) =>
+      keys?.length === records && (await keysUnder(NO_FILTERS, []))?.length === records + withheld;
+    // If other records were made, repeating all is better than leaving some out.
+    const isWrong = keys === undefined || (logged?.to === to && !(await matches(logged, withheldOf(logged))));
     this.isInexact ||= isWrong || logged === undefined;
-    this.#loaded = { index, shipped: new Set(isWrong ? [] : keys.map((key) => splitRecordKey(key).offset)) };
+    this.#loaded = {
+      index,
+      shipped: isWrong ? undefined : new Set(keys.map((key) => splitRecordKey(key).offset)),
+    };
   }
 }

@@ -101,7 +101,7 @@ function withheldLine(place: string, files: readonly FileReport[]): readonly str
   return sampled + skipped === 0
     ? []
     : [
-        `${place}: withheld, not lost: ${counted(sampled, "record")} by sampling, and ${skipped} by a rate limit`,
+        `${place}: withheld, and not verified: ${counted(sampled, "record")} by sampling, and ${skipped} by a rate limit`,
       ];
 }
 

@@ -89,7 +89,7 @@ function withheldText({ rows, totals }: Audit): string {
   const lines = files
     .slice(0, ROWS_SHOWN_MAX)
     .map((row) => `  ${printable(row.path)} (${row.id}): ${counts(row)}\n`);
-  return `Lines withheld, which count as ACKED and not as LOST: ${counts(totals)}\n${lines.join("")}`;
+  return `Lines withheld, which count as ACKED (approximate after a crash): ${counts(totals)}\n${lines.join("")}`;
 }
 
 type RowStats = Omit<AuditRow, "path" | "entry" | "topic" | "state" | "isFinished">;

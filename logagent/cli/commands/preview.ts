@@ -182,7 +182,7 @@ async function previewedEntry(path: string, flags: PreviewFlags, variables: Vari
     ...(flags.maxLineBytes === undefined ? {} : { maxLineBytes: flags.maxLineBytes }),
   });
   if (parsed.kind === "invalid") throw refused(parsed.issues[0]?.sentence);
-  const { entry, refusal } = interpolateEntry(parsed.value, variables);
+  const { entry, refusal } = interpolateEntry({ ...parsed.value, rateLimit: undefined }, variables);
   if (refusal !== undefined) throw refused(refusal);
   for (const warning of grokWarnings(entry)) printNote(`warning: ${warning}`);
   // Only --explain shows the topic.

@@ -1,5 +1,7 @@
 /** Applies `rateLimit` to estimated volumes, as if each log were written at a constant rate. */
+
 import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { limitsDroppedBytes } from "../../../conf/collect/volume-fields.ts";
 import { sumVolumes, type Volume } from "../../../conf/fleet/estimate-query.ts";
 
 /** Enough for a byte in a petabyte. */
@@ -10,7 +12,7 @@ export interface LogVolume {
   readonly volume: Volume;
   /** How many such logs it stands for. */
   readonly weight: number;
-  readonly entry: Pick<FileEntry, "path" | "rateLimit">;
+  readonly entry: Pick<FileEntry, "path" | "rateLimit" | "sample">;
   readonly logPath: string;
   readonly pod: Readonly<Record<"namespace" | "pod", string>> | undefined;
 }
@@ -37,7 +39,7 @@ function limitKey({ entry: { path, rateLimit }, logPath, pod }: LogVolume): stri
   return JSON.stringify([path, pod.namespace, per === "pod" ? pod.pod : ""]);
 }
 
-/** The most that one of the logs of a limit may read, by max-min fairness. A limit counts file bytes, and the lines that rules keep. */
+/** The most that one of the logs of a limit may read, by max-min fairness. */
 function fairShareBytes(sharing: readonly LogVolume[], periodMs: number): number {
   const unlimited = Number.POSITIVE_INFINITY;
   const { bytesPerSecond = unlimited, linesPerSecond = unlimited, per } = sharing[0]?.entry.rateLimit ?? {};
@@ -49,8 +51,10 @@ function fairShareBytes(sharing: readonly LogVolume[], periodMs: number): number
     for (const log of sharing) {
       const perSecond =
         (passedShare(log.volume, bytesMax) * (sharesWithItsKind(log) ? log.weight : 1) * 1000) / periodMs;
-      bytes += perSecond * log.volume.bytesRead;
-      lines += perSecond * (log.volume.lines - log.volume.linesDropped);
+      const { bytesRead, lines: linesRead, linesDropped } = log.volume;
+      const droppedShare = limitsDroppedBytes(log.entry) || linesRead === 0 ? 0 : linesDropped / linesRead;
+      bytes += perSecond * bytesRead * (1 - droppedShare);
+      lines += perSecond * (linesRead - linesDropped);
     }
     return bytes <= bytesPerSecond && lines <= linesPerSecond;
   };

@@ -1,3 +1,4 @@
+import { fmix32 } from "../../../base/fmix32.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../../pipeline/framing/types.ts";
 import type { Delivery, ShippedFile } from "../output.ts";
 import { bookkeepingBytesPerLine } from "./batch-ledger.ts";
@@ -71,7 +72,7 @@ export function partitionOf({ hash, localRacks }: Placement, layout: PartitionLa
   if (localRacks === undefined || !hasLocalPartition(localRacks, layout)) return partition;
   for (let seed = hash; !localRacks.includes(racks?.byPartition[partition] ?? ""); ) {
     seed = (seed + PROBE_STEP) | 0;
-    partition = (avalanche(seed) >>> 0) % partitions;
+    partition = (fmix32(seed) >>> 0) % partitions;
   }
   return partition;
 }
@@ -88,13 +89,6 @@ export function isSameLayout(a: PartitionLayout, b: PartitionLayout): boolean {
     first.length === second.length &&
     first.every((rack, partition) => rack === second[partition])
   );
-}
-
-/** MurmurHash3's finalizer. It is a bijection, so the probes reach every partition. */
-function avalanche(value: number): number {
-  let h = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-  h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
-  return h ^ (h >>> 16);
 }
 
 /** The step of {@link partitionFor} that does not depend on the partition count. */

@@ -62,15 +62,20 @@ export function withoutMetadataFilters<Some extends Entry>(
   const samplesByMetadata = sample?.some(
     ({ when = {}, by = "" }) => testsMetadata(when) || isUnknownMetadata(by),
   );
-  if (!conditions.some(testsMetadata) && !samplesByMetadata) return entry;
+  const unsampled = samplesByMetadata ? { ...entry, sample: undefined } : entry;
+  if (!conditions.some(testsMetadata)) return unsampled;
   return {
-    ...entry,
+    ...unsampled,
     includeWhen: includeWhen?.some(testsMetadata) ? undefined : includeWhen,
     excludeWhen: excludeWhen?.filter((when) => !testsMetadata(when)),
-    sample: samplesByMetadata ? undefined : sample,
     // Records refer to routes by index, so none is removed.
     routes: routes?.map((route) => ({ ...route, when: requiringFields(route.when, isUnknownMetadata) })),
   };
+}
+
+/** Whether {@link withoutMetadataFilters} has changed more than the sampling. */
+export function lacksFilters(rules: Entry, entry: Entry): boolean {
+  return (["includeWhen", "excludeWhen", "routes"] as const).some((name) => rules[name] !== entry[name]);
 }
 
 /** `notPattern` alone passes a missing field, but an unknown one may have the forbidden value. */

@@ -19,7 +19,6 @@ const ROW_BYTES_MAX = 512 * 1024;
 
 interface PipelineContext {
   readonly framing: FramingRules;
-  readonly rules: RecordRules | undefined;
   readonly recordKeys: RecordKeys;
 }
 
@@ -29,7 +28,6 @@ export class ContainerPipeline {
   readonly capacityMin: number;
   readonly #field: Entry["container"];
   readonly #log: LogRules;
-  readonly #rules: RecordRules | undefined;
   readonly #recordKeys: RecordKeys;
 
   private constructor(entry: Entry, context: PipelineContext) {
@@ -45,7 +43,6 @@ export class ContainerPipeline {
       spreadBytesMax,
       linesOfRowMax,
     };
-    this.#rules = context.rules;
     this.#recordKeys = context.recordKeys;
     this.chunkBytesMin = spreadBytesMax + ROW_BYTES_MAX + 1;
     this.capacityMin = linesOfRowMax;
@@ -62,13 +59,20 @@ export class ContainerPipeline {
   }
 
   /** `input.from` is already past a BOM of `bomBytes` bytes. */
-  run(input: PipelineInput, format: RowFormat, bomBytes: number): PipelineOutput {
+  run(
+    input: PipelineInput,
+    {
+      format,
+      bomBytes,
+      rules,
+    }: { readonly format: RowFormat; readonly bomBytes: number; readonly rules: RecordRules | undefined },
+  ): PipelineOutput {
     const { base, from, origin } = input;
     const log = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);
     const { rows, records } = log;
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
-    const result = this.#rules?.apply(found, {
+    const result = rules?.apply(found, {
       truncated: new Set(records.truncated.keys()),
       parts: records.parts,
       origin,

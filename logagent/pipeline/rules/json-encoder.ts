@@ -247,7 +247,7 @@ export class JsonEncoder {
     const rate =
       sampleRateField === undefined
         ? []
-        : [member(sampleRateField, variant & IS_SAMPLED ? SAMPLE_RATE : undefined)];
+        : [{ ...member(sampleRateField, variant & IS_SAMPLED ? SAMPLE_RATE : undefined), isRequired: true }];
     const rules = this.#entry;
     // A line's objects are not merged with the metadata, so that it can't add labels.
     const reserved = new Set(contents.metadata.map(({ path }) => path[0]));

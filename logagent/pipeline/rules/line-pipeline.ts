@@ -41,6 +41,8 @@ export class LinePipeline {
   readonly #hashKey: Uint8Array | undefined;
   readonly #framing: FramingRules;
   readonly #rules: RecordRules | undefined;
+  /** For a run with `skips`, which an entry without record rules can have too. */
+  readonly #skippingRules: RecordRules;
   readonly #recordKeys: RecordKeys;
   readonly #containers: ContainerPipeline | undefined;
 
@@ -58,11 +60,11 @@ export class LinePipeline {
     const rules = hasRules ? new RecordRules(entry, pipeline, budget) : undefined;
     this.#recordKeys = pipeline.keys;
     this.#rules = rules;
+    this.#skippingRules = rules ?? new RecordRules(entry, pipeline, UNLIMITED);
     this.#framing = framingRules(entry, pipeline, budget);
     const { coding, lineBytesMax, multiline } = this.#framing;
     this.#containers = ContainerPipeline.for(entry, {
       framing: this.#framing,
-      rules,
       recordKeys: this.#recordKeys,
     });
     this.isCostly = rules !== undefined || multiline !== undefined;
@@ -89,16 +91,21 @@ export class LinePipeline {
 
   run(input: PipelineInput): PipelineOutput {
     const bomBytes = this.#bomBytes(input);
+    const rules = input.skips === undefined ? this.#rules : this.#skippingRules;
     const format = this.#containers?.formatOf(input.origin.path) ?? "none";
     if (this.#containers !== undefined && format !== "none") {
-      return this.#containers.run(bomBytes > 0 ? { ...input, from: bomBytes } : input, format, bomBytes);
+      return this.#containers.run(bomBytes > 0 ? { ...input, from: bomBytes } : input, {
+        format,
+        bomBytes,
+        rules,
+      });
     }
     const found = recordsOf(input, this.#framing, this.#find(input, bomBytes));
     // Nothing follows the BOM yet.
     if (bomBytes > 0 && found.to === bomBytes && !input.flush.final) return emptyOutput(input);
-    return this.#rules === undefined
+    return rules === undefined
       ? this.#passThrough(input, found, bomBytes)
-      : this.#applyRules(input, this.#rules, found, bomBytes);
+      : this.#applyRules(input, rules, found, bomBytes);
   }
 
   /** The recommended maximum of lines per run for this file. */

@@ -65,7 +65,8 @@ export class RateLimit {
   #waitsUntilMs = Number.NEGATIVE_INFINITY;
   #usedAtMs = Number.NEGATIVE_INFINITY;
   readonly #options: RateLimitOptions;
-  readonly #settled = { bytes: 0, lines: 0 };
+  readonly #read = { bytes: 0, lines: 0 };
+  readonly #charged = { bytes: 0, lines: 0 };
 
   constructor(options: RateLimitOptions) {
     const { bytesPerSecond, linesPerSecond } = options;
@@ -88,29 +89,33 @@ export class RateLimit {
     return nowMs < this.#waitsUntilMs + GRANT_MIN_MS;
   }
 
-  /** A line that exceeds the allowance is still read whole, and later reads wait longer. */
+  /** A line that exceeds the allowance is still read whole, and later reads wait longer. A negative amount is a refund. */
   consume(read: Amount, nowMs: number): void {
     this.#bytes?.take(read.bytes, nowMs);
     this.#lines?.take(read.lines, nowMs);
     this.#usedAtMs = nowMs;
   }
 
-  /** Corrects an amount that was consumed in advance. */
-  settle(share: Amount, used: Amount, nowMs: number): void {
-    this.consume({ bytes: used.bytes - share.bytes, lines: used.lines - share.lines }, nowMs);
-    this.#settled.bytes += used.bytes;
-    this.#settled.lines += used.lines;
+  /** Learns what files are like from a delivery: what it has read, and what that has cost. */
+  observe({ read, charged }: Readonly<Record<"read" | "charged", Amount>>): void {
+    for (const unit of ["bytes", "lines"] as const) {
+      this.#read[unit] += read[unit];
+      this.#charged[unit] += charged[unit];
+    }
   }
 
-  /** The stricter of the two rates. A limit on lines is converted by the lines that have been settled. */
-  get bytesPerSecond(): number {
+  /** How fast such files can be read. */
+  get fileBytesPerSecond(): number {
     const { bytesPerSecond = Number.POSITIVE_INFINITY, linesPerSecond = Number.POSITIVE_INFINITY } =
       this.#options;
-    const { bytes, lines } = this.#settled;
-    return Math.min(
-      bytesPerSecond,
-      lines === 0 ? Number.POSITIVE_INFINITY : (linesPerSecond * bytes) / lines,
-    );
+    const seconds = Math.max(this.#charged.bytes / bytesPerSecond, this.#charged.lines / linesPerSecond);
+    return this.#read.bytes === 0 ? bytesPerSecond : this.#read.bytes / seconds;
+  }
+
+  /** What reading this many bytes will probably need at most. */
+  needOf(bytes: number): Amount {
+    const linesPerByte = this.#read.lines === 0 ? 1 : (2 * this.#read.lines) / this.#read.bytes;
+    return { bytes: Math.max(1, bytes), lines: Math.max(1, Math.ceil(bytes * linesPerByte)) };
   }
 
   /** Whether a new limit would allow the same. */
@@ -124,19 +129,21 @@ export class RateLimit {
 const UNLIMITED = { tokens: Number.POSITIVE_INFINITY, waitMs: 0 };
 
 /**
- * Divides an allowance among readers with these numbers of unread bytes, by max-min fairness: a reader that needs less than
+ * Divides an allowance among readers by max-min fairness: a reader that needs less than
  * an equal share gets what it needs, and the others share the rest. If the allowance is too small for all, only the first
  * readers get a share.
  */
-export function fairShares(allowance: Amount, unreadBytes: readonly number[]): readonly Amount[] {
+export function fairShares(allowance: Amount, needs: readonly Amount[]): readonly Amount[] {
   const count = Math.max(1, Math.min(allowance.lines, Math.floor(allowance.bytes / SHARE_BYTES_MIN)));
-  const needs = unreadBytes.slice(0, count).map((bytes, index) => ({ index, need: Math.max(1, bytes) }));
+  const smallestFirst = [...needs.slice(0, count).entries()].sort(([, a], [, b]) => a.bytes - b.bytes);
   const shares: Amount[] = [];
   let { bytes, lines } = allowance;
-  for (const [served, { index, need }] of needs.sort((a, b) => a.need - b.need).entries()) {
-    // A line has at least one byte.
-    const shareOf = (left: number) => Math.min(need, Math.floor(left / (needs.length - served)));
-    const share = { bytes: shareOf(bytes), lines: shareOf(lines) };
+  for (const [served, [index, need]] of smallestFirst.entries()) {
+    const equalShare = (left: number) => Math.floor(left / (smallestFirst.length - served));
+    const share = {
+      bytes: Math.min(need.bytes, equalShare(bytes)),
+      lines: Math.min(need.lines, equalShare(lines)),
+    };
     shares[index] = share;
     bytes -= share.bytes;
     lines -= share.lines;

@@ -109,8 +109,7 @@ export class RecordPipeline {
     this.hasRoutes = routes.length > 0;
     this.inspectsText = decodes || include.length + exclude.length + redact.length > 0;
     this.inspectsFields = parse !== undefined || tested.length + ofKey.length > 0;
-    this.drops =
-      hasFilters(entry) || entry.sample !== undefined || entry.rateLimit?.maxBacklogBytes !== undefined;
+    this.drops = hasFilters(entry) || entry.sample !== undefined;
     this.changes = decodes || redact.length > 0 || this.isJson;
   }
 

@@ -85,7 +85,8 @@ export class RecordRules {
     const out =
       this.#copies || bomBytes > 0 ? new ByteWriter(capacityFor(records), starts.buffer) : undefined;
     const positions = records.positions ?? (out && starts.slice(0, count));
-    const outputIndexes = pipeline.drops ? new Int32Array(count).fill(DROPPED) : undefined;
+    const outputIndexes =
+      pipeline.drops || skips !== undefined ? new Int32Array(count).fill(DROPPED) : undefined;
     const routes = pipeline.hasRoutes ? new Uint8Array(count) : undefined;
     const keys: (Buffer | undefined)[] | undefined = pipeline.keys.kind === "of each" ? [] : undefined;
     const record = new LogRecord(origin);

@@ -1,3 +1,4 @@
+import { fmix32 } from "../../../base/fmix32.ts";
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { compileCondition, compileField } from "./conditions.ts";
@@ -27,7 +28,7 @@ export function compileSampler(entry: Entry, meter: Meter): Sampler | undefined 
   let file = { id: "", hash: 0 };
   const positionHash = ({ origin: { fileId }, offset }: LogRecord): number => {
     if (file.id !== fileId) file = { id: fileId, hash: textHash(fileId) };
-    return mixed(mixed(file.hash ^ offset) + Math.floor(offset / HASHES));
+    return fmix32(fmix32(file.hash ^ offset) + Math.floor(offset / HASHES)) >>> 0;
   };
   return (record) => {
     record.sampleRate = 1;
@@ -47,12 +48,5 @@ export function compileSampler(entry: Entry, meter: Meter): Sampler | undefined 
 function textHash(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
-  return mixed(hash);
-}
-
-/** The finalizer of MurmurHash3. */
-function mixed(value: number): number {
-  let hash = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);
-  return (hash ^ (hash >>> 16)) >>> 0;
+  return fmix32(hash) >>> 0;
 }

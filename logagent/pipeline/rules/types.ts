@@ -23,7 +23,7 @@ export interface PipelineInput {
   readonly starts: Uint32Array;
   readonly ends: Uint32Array;
   readonly origin: RecordOrigin;
-  /** File offsets. Records that start in these ranges are dropped. Only for an entry with `rateLimit.maxBacklogBytes`. */
+  /** File offsets. Records that start in these ranges are dropped. */
   readonly skips?: readonly ByteRange[] | undefined;
 }
 

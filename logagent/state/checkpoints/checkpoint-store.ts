@@ -67,7 +67,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#losses = losses;
     this.#removed = { ...content.removed };
     this.tombstones = new Tombstones(content.tombstones ?? [], this.#removed);
-    this.skips = new SkipJournal({ ...options, hasCheckpoint: (id) => this.get(id) !== undefined });
+    this.skips = new SkipJournal({ ...options, offsetOf: (id) => this.get(id)?.offset });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);
@@ -91,7 +91,9 @@ export class CheckpointStore implements AsyncDisposable {
     await options.disk.makeFolder(options.folder).catch(ignoreDiskFull);
     const { content, isLost } = await readNewest(options);
     const losses = await LossJournal.open(options, content);
-    return new CheckpointStore(options, { content, isLost, losses });
+    const store = new CheckpointStore(options, { content, isLost, losses });
+    await store.skips.load();
+    return store;
   }
 
   /** Other modules may keep their files in this folder too. */

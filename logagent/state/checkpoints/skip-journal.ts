@@ -1,17 +1,15 @@
 import { join } from "node:path";
-import { z } from "zod";
 import { type ByteRange, union } from "../../../base/byte-ranges.ts";
-import { errorCode } from "../../../base/errors.ts";
+import { CodedError, errorCode } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { tryParseJson } from "../../../base/text/json.ts";
 
 const FOLDER = "skipped";
 const HEADER = JSON.stringify({ version: 1 });
 /** File IDs can come from Kafka, and become file names. */
 const FILE_ID = /^[\w-]+$/;
 
-const lineSchema = z.tuple([z.int().min(0), z.int().min(0), z.number()]);
+const LINE = /^\[(\d+),(\d+),(\d+)\]$/gm;
 
 export interface Skip {
   /** The records that start in it are skipped. */
@@ -24,29 +22,54 @@ export interface SkipJournalOptions {
   /** The folder of the checkpoints. */
   readonly folder: string;
   readonly disk: Disk;
-  readonly hasCheckpoint: (file: string) => boolean;
+  /** The offset of a stream's checkpoint, if it has one. */
+  readonly offsetOf: (file: string) => number | undefined;
 }
 
 /**
  * The byte ranges that rate limits have skipped, in one file for each stream. A range is durable before its first record is
- * skipped, so no checkpoint and no transaction can pass an unrecorded one. See docs/internals/file-formats.md.
+ * skipped, so no checkpoint and no transaction can pass an unrecorded one. A stored range is always skipped, also after a crash
+ * or a change of the config. Each has at least half of `maxBacklogBytes`, so a journal is under a thousandth of its stream's size.
  */
 export class SkipJournal {
   readonly #options: SkipJournalOptions;
   readonly #folder: string;
+  /** By file ID: the ranges that the checkpoint has not passed yet. */
+  readonly #ahead = new Map<string, readonly ByteRange[]>();
 
   constructor(options: SkipJournalOptions) {
     this.#options = options;
     this.#folder = join(options.folder, FOLDER);
   }
 
+  /** Call this before anything is shipped. If a journal is unreadable, its lines are shipped, and a replay repeats them. */
+  async load(): Promise<void> {
+    const unlessUnreadable = (error: unknown) =>
+      errorCode(error) === undefined ? Promise.reject(error) : [];
+    for (const file of await this.#options.disk.list(this.#folder).catch(unlessUnreadable)) {
+      this.#ahead.set(file, await this.rangesOf(file).catch(unlessUnreadable));
+      this.aheadOf(file);
+    }
+  }
+
+  /** The ranges that are still to be skipped or acknowledged. Undefined if there are none. */
+  aheadOf(file: string): readonly ByteRange[] | undefined {
+    const known = this.#ahead.get(file);
+    if (known === undefined) return undefined;
+    const offset = this.#options.offsetOf(file) ?? 0;
+    const ahead = known.filter(([, to]) => to > offset);
+    if (ahead.length === 0) this.#ahead.delete(file);
+    else this.#ahead.set(file, ahead);
+    return this.#ahead.get(file);
+  }
+
   /** Oldest first. A torn line is left out: its range was not skipped. Throws disk errors. */
   async skipsOf(file: string): Promise<readonly Skip[]> {
     const bytes = await readWholeFile(this.#options.disk, this.#pathOf(file)).catch(unlessMissing);
-    return (bytes?.toString().split("\n") ?? []).flatMap((line) => {
-      const { data } = lineSchema.safeParse(tryParseJson(line));
-      return data === undefined ? [] : { range: [data[0], data[1]] as const, atMs: data[2] };
-    });
+    return Array.from((bytes?.toString("latin1") ?? "").matchAll(LINE), ([, from, to, atMs]) => ({
+      range: [Number(from), Number(to)],
+      atMs: Number(atMs),
+    }));
   }
 
   /** Throws disk errors. */
@@ -70,6 +93,7 @@ export class SkipJournal {
       const text = `${size === 0 ? HEADER : ""}\n${JSON.stringify([...range, Math.floor(atMs)])}`;
       await journal.write([Buffer.from(text)], size);
       await journal.sync();
+      this.#ahead.set(file, union([...(this.#ahead.get(file) ?? []), range]));
     } finally {
       await journal.close();
     }
@@ -77,14 +101,17 @@ export class SkipJournal {
 
   /** Without its checkpoint, a stream's ID is no longer in use. */
   async #prune(): Promise<void> {
-    const { disk, hasCheckpoint } = this.#options;
-    for (const name of await disk.list(this.#folder))
-      if (FILE_ID.test(name) && !hasCheckpoint(name))
-        await disk.remove(this.#pathOf(name)).catch(unlessMissing);
+    const { disk, offsetOf } = this.#options;
+    for (const name of await disk.list(this.#folder)) {
+      if (offsetOf(name) !== undefined) continue;
+      this.#ahead.delete(name);
+      await disk.remove(join(this.#folder, name)).catch(unlessMissing);
+    }
   }
 
   #pathOf(file: string): string {
-    return join(this.#folder, FILE_ID.test(file) ? file : Buffer.from(file).toString("base64url"));
+    if (!FILE_ID.test(file)) throw new CodedError("EBADID", `${JSON.stringify(file)} is not a file ID`);
+    return join(this.#folder, file);
   }
 }
 

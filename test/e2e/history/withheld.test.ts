@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, suite, test } from "node:test";
 import { consumeAll } from "../../support/kafka/consume.ts";
@@ -82,7 +82,7 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     writeLines(log, numbered(0, 400, lineAt));
     await host.drained();
     const live = await everything(topic);
-    assert.match((await replay(host.ip)).hosts[0].notes.join(), /200 lines on the host.*replayFiltered/);
+    assert.match((await replay(host.ip)).hosts[0].notes.join(), /stay on the host.*replayFiltered/);
     assert.deepEqual((await everything(topic)).sort(), masked.filter((line) => line.includes("info")).sort());
     assert.partialDeepStrictEqual(await host.verify(), {
       result: "complete",
@@ -94,11 +94,57 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     assert.deepEqual([...live, ...(await everything(again))].sort(), masked.sort());
 
     rmSync(log);
+    assert.match(
+      (await fleet.ctl("replay", "--withheld", "--host", host.ip, "--since", "1h")).stderr,
+      /same withheld lines already/,
+    );
     const gone = await replay(host.ip);
     assert.equal(gone.code, 1);
     assert.match(
       gone.hosts[0].problems[0],
-      new RegExp(`no longer on disk, so ${200 - live.length} withheld lines`),
+      new RegExp(`no longer on disk or has no entry, so ${200 - live.length} withheld lines`),
+    );
+  });
+
+  test("sends all of a range that the delivery log lacks, and says so, although the sampling is removed", async () => {
+    await using host = await fleet.host();
+    const [topic, log] = [await fleet.topic(), path.join(host.logs, "app.log")];
+    await host.collect({ path: log, topic, sample: [{ oneIn: 3 }] });
+    writeLines(log, numbered(0, 300));
+    await host.drained();
+    await host.collect({ path: log, topic });
+    await host.running().stop();
+    // A power failure can lose what was not synced.
+    const file = path.join(path.dirname(host.configFile), "data/checkpoints/deliveries");
+    writeFileSync(`${file}.jsonl`, readFileSync(`${file}.jsonl`, "utf8").split("\n")[0]!);
+    rmSync(`${file}.recent.jsonl`);
+    await host.restart();
+    assert.match((await replay(host.ip)).hosts[0].notes.join(), /inexact/);
+    assert.deepEqual(new Set(await everything(topic)), new Set(numbered(0, 300)));
+  });
+
+  test("sends the late end of a stack trace, and the lines of an old file that were read in the range", async () => {
+    await using host = await fleet.host();
+    const [topic, traces, old] = [
+      await fleet.topic(),
+      path.join(host.logs, "traces.log"),
+      path.join(host.logs, "old.log"),
+    ];
+    writeLines(old, numbered(0, 20));
+    utimesSync(old, new Date(Date.now() - 7_200_000), new Date(Date.now() - 7_200_000));
+    writeLines(traces, ["ERROR boom"]);
+    const sample = [{ when: { "@line": { pattern: "ERROR" } }, oneIn: 1 }, { oneIn: 1_000_000 }];
+    const entry = { path: traces, topic, sample, multiline: { start: "^\\S", timeoutMs: 100 } };
+    await host.collect(entry, { path: old, topic, sample });
+    await host.drained();
+    // A changed entry starts a new segment, so the trace spans two.
+    await host.collect({ ...entry, maxLineBytes: 100_000 }, { path: old, topic, sample });
+    writeLines(traces, ["  at late.frame"]);
+    await host.drained();
+    assert.match((await replay(host.ip)).hosts[0].notes.join(), /inexact: \S+traces.log/);
+    assert.deepEqual(
+      (await everything(topic)).sort(),
+      ["ERROR boom", "ERROR boom\n  at late.frame", ...numbered(0, 20)].sort(),
     );
   });
 });

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { setNewest } from "../../../../base/memoize.ts";
 import { tryParseJson } from "../../../../base/text/json.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
+import { lacksFilters, withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
 
@@ -33,7 +33,7 @@ export class DockerSource implements MetadataSource {
   constructor(context: Pick<SourceContext, "entry" | "deps" | "peek">) {
     this.#context = context;
     const rules = withoutMetadataFilters(context.entry);
-    this.#unknown = rules === context.entry ? { rules } : { rules, isUnfiltered: true };
+    this.#unknown = lacksFilters(rules, context.entry) ? { rules, isUnfiltered: true } : { rules };
   }
 
   get problems(): readonly Problem[] {

@@ -9,7 +9,7 @@ import {
   relatedLabels,
 } from "../../../../conf/collect/metadata-fields.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
+import { lacksFilters, withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
 import { instanceOf, type Pod } from "./pod.ts";
 import type { CachedPod, PodCache } from "./pod-cache.ts";
@@ -97,7 +97,7 @@ export class PodSource implements MetadataSource {
       if (cache !== undefined)
         this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${name}`, node: cache.nodeName }));
       const { selector, hints } = this.#options;
-      const isUnfiltered = Boolean(selector || hints) || this.#unfiltered !== this.#entry;
+      const isUnfiltered = Boolean(selector || hints) || lacksFilters(this.#unfiltered, this.#entry);
       const metadata = { kubernetes: { namespace, pod: name, container } };
       return { rules: this.#unfiltered, metadata, ...(isUnfiltered && { isUnfiltered }) };
     }
@@ -164,7 +164,7 @@ export class PodSource implements MetadataSource {
     const { namespaceMetadata, nodeMetadata } = this.#options;
     return {
       rules,
-      ...(rules !== filtered && { isUnfiltered: true }),
+      ...(lacksFilters(rules, filtered) && { isUnfiltered: true }),
       metadata: {
         kubernetes: {
           namespace,

@@ -44,7 +44,7 @@ export class FairQueue {
     const waiters = [...this.#waiters];
     const shares = fairShares(
       allowance,
-      waiters.map(({ unreadBytes }) => unreadBytes),
+      waiters.map(({ unreadBytes }) => this.limit.needOf(unreadBytes)),
     );
     for (const [index, share] of shares.entries()) {
       const waiter = waiters[index]!;

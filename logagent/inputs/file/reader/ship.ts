@@ -222,7 +222,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       starts,
       ends,
       origin,
-      skips: permit?.skips,
+      skips: shipping.context.deps.checkpoints.skips.aheadOf(origin.fileId),
     };
     const output = pipeline.isCostly
       ? await scheduler.run(
@@ -237,8 +237,8 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       shipment.chunkTo = to;
       countRead(shipment, to, shipping);
     }
-    await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
     permit?.use(output);
+    await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
     shipping.report.ruled(shipment, from, output);
   } while (permit === undefined && shipment.cursor.offset < base + end);
 }

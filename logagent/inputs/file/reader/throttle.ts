@@ -1,7 +1,11 @@
-import { type ByteRange, hasOffset, union } from "../../../../base/byte-ranges.ts";
+import { hasOffset } from "../../../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { type RateLimitOptions, rateLimitText } from "../../../../conf/collect/volume-fields.ts";
+import {
+  limitsDroppedBytes,
+  type RateLimitOptions,
+  rateLimitText,
+} from "../../../../conf/collect/volume-fields.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
@@ -9,6 +13,7 @@ import { BacklogBound } from "../../../pipeline/rules/backlog-bound.ts";
 import { type Amount, RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import type { TaskStatus } from "../../task.ts";
 import type { LogPath, Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
@@ -24,14 +29,14 @@ const EVERYTHING: Amount = { bytes: Number.POSITIVE_INFINITY, lines: Number.POSI
 /** A stream keeps its log's state when a new config or a new exactly-once session replaces the task. */
 const boundsOfStreams = new WeakMap<Checkpoint, BacklogBound>();
 
-/** The permission for one delivery. Disposing it refunds what is unused. */
+/** The permission for one delivery. Disposing it refunds everything if no delivery was accepted. */
 export interface Permit extends Disposable {
   readonly share: Amount;
-  /** See `PipelineInput`. */
-  readonly skips: readonly ByteRange[] | undefined;
-  /** Charges the limit for the delivery. */
+  /** Refunds the rest of the share. Call this before the delivery, which may wait for the sink. */
   use(output: PipelineOutput): void;
 }
+
+const FREE: Permit = { share: EVERYTHING, use: () => undefined, [Symbol.dispose]: () => undefined };
 
 /** Applies an entry's `rateLimit` to its files: each waits for its share, or skips lines if its log is too far behind. */
 export class Throttle {
@@ -41,10 +46,9 @@ export class Throttle {
   readonly #queues = new Map<string, FairQueue>();
   #sweepAtSize = QUEUES_KEPT;
   readonly #bounds = new WeakMap<LogPath, BacklogBound>();
-  /** The stored ranges that a cursor has not passed yet. After a crash, the same lines are skipped again. */
-  readonly #skips = new WeakMap<Shipment["cursor"], readonly ByteRange[]>();
   /** The shipments that a limit has made wait or skip, and that are still running. */
   readonly #held = new Set<Shipment>();
+  readonly #warned = new WeakSet<Stream>();
 
   constructor(options: RateLimitOptions, streams: Streams) {
     this.#options = options;
@@ -68,29 +72,46 @@ export class Throttle {
   /** Resolves when the file may make its next delivery. Rejects with the reason of the shipment's signal. */
   async permit(shipment: Shipment): Promise<Permit> {
     const { stream, checkpoint, cursor, abort } = shipment;
+    const { settings, deps } = this.#streams.context;
     // The lines of a container that the entry doesn't select are only read to move the checkpoint.
-    if (this.#streams.context.settings.topicOf(checkpoint) === NO_TOPIC) return freePermit(undefined);
+    if (settings.topicOf(checkpoint) === NO_TOPIC) return FREE;
     const queue = this.#queueOf(shipment);
     const bound = this.#boundOf(shipment);
-    let skips = this.#options.maxBacklogBytes === undefined ? undefined : await this.#skipsAhead(shipment);
-    const isSkipping = () => skips !== undefined && hasOffset(skips, cursor.offset);
+    const isSkipping = () => hasOffset(deps.checkpoints.skips.aheadOf(checkpoint.id) ?? [], cursor.offset);
     const isHeld = !isSkipping() && queue.isHolding;
-    if (isHeld) this.#held.add(shipment);
-    if (isHeld) skips = (await this.#skipExcess(shipment, queue, bound)) ?? skips;
-    const share = isSkipping() ? undefined : await queue.take(this.#unreadBytes(stream), abort);
+    if (isHeld) {
+      this.#held.add(shipment);
+      await this.#skipExcess(shipment, queue, bound);
+    }
+    // A larger share would be missing for the other files until this one has read its chunk.
+    const wantedBytes = Math.min(this.#unreadBytes(stream), SMALL_CHUNK_BYTES);
+    const share = isSkipping() ? undefined : await queue.take(wantedBytes, abort);
     if (isHeld || share === undefined) bound.held(this.#clock.monotonicMs());
-    if (share === undefined) return freePermit(skips);
-    let used: Amount = { bytes: 0, lines: 0 };
+    return share === undefined ? FREE : this.#permitFor(shipment, queue.limit, share);
+  }
+
+  #permitFor({ cursor }: Shipment, limit: RateLimit, share: Amount): Permit {
+    const countsDropped = limitsDroppedBytes(this.#streams.context.entry);
+    const { offset } = cursor;
+    let charged = share;
+    const charge = ({ bytes, lines }: Amount) => {
+      limit.consume(
+        { bytes: bytes - charged.bytes, lines: lines - charged.lines },
+        this.#clock.monotonicMs(),
+      );
+      charged = { bytes, lines };
+    };
+    let isUsed = false;
     return {
       share,
-      skips,
-      use({ spans, skippedRecords = 0, droppedBytes = 0 }) {
-        used = {
-          bytes: Math.max(0, spans.to - spans.from - (skippedRecords > 0 ? droppedBytes : 0)),
-          lines: spans.count,
-        };
+      use({ spans: { from, to, count }, droppedRecords, droppedBytes = 0 }) {
+        charge({ bytes: Math.max(0, to - from - (countsDropped ? 0 : droppedBytes)), lines: count });
+        limit.observe({ read: { bytes: to - from, lines: count + droppedRecords }, charged });
+        isUsed = true;
       },
-      [Symbol.dispose]: () => queue.limit.settle(share, used, this.#clock.monotonicMs()),
+      [Symbol.dispose]() {
+        if (!isUsed || cursor.offset === offset) charge({ bytes: 0, lines: 0 });
+      },
     };
   }
 
@@ -98,45 +119,34 @@ export class Throttle {
     return this.#streams.context.deps.clock;
   }
 
-  /** Stores a skip if the log is too far behind. Returns the ranges to skip then. If that fails, the lines wait. */
-  async #skipExcess(
-    shipment: Shipment,
-    queue: FairQueue,
-    bound: BacklogBound,
-  ): Promise<readonly ByteRange[] | undefined> {
+  /** Stores a skip if the log is too far behind. If that fails, the lines wait. */
+  async #skipExcess(shipment: Shipment, queue: FairQueue, bound: BacklogBound): Promise<void> {
     const { stream, checkpoint, cursor } = shipment;
     const { deps, problems, logger } = this.#streams.context;
     const log = {
       backlogBytes: this.#backlogBytes(stream),
       fileBytes: this.#unreadBytes(stream),
       behindSinceMs: this.#behindSinceMs(shipment),
-      limitBytesPerSecond: queue.limit.bytesPerSecond,
+      limitBytesPerSecond: queue.limit.fileBytesPerSecond,
       nowMs: this.#clock.monotonicMs(),
     };
     const bytes = bound.bytesToSkip(log, this.#options.maxBacklogBytes);
-    if (bytes === 0) return undefined;
+    if (bytes === 0) return;
     const range = [cursor.offset, cursor.offset + bytes] as const;
     try {
       await deps.checkpoints.skips.append(checkpoint.id, { range, atMs: this.#clock.wallMs() });
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
       problems.set(ABOUT_SKIPS, problem("skip-not-stored", { reason: errorMessage(error) }));
-      return undefined;
+      return;
     }
     problems.clear(ABOUT_SKIPS);
-    logger.debug({ path: checkpoint.path, file: checkpoint.id, range }, "skipping lines for the rate limit");
-    const skips = union([...(this.#skips.get(cursor) ?? []), range]);
-    this.#skips.set(cursor, skips);
-    return skips;
-  }
-
-  async #skipsAhead({ checkpoint, cursor }: Shipment): Promise<readonly ByteRange[]> {
-    const { checkpoints } = this.#streams.context.deps;
-    const known =
-      this.#skips.get(cursor) ?? (await checkpoints.skips.rangesOf(checkpoint.id).catch(withoutSkips));
-    const ahead = known.filter(([, to]) => to > cursor.offset);
-    this.#skips.set(cursor, ahead);
-    return ahead;
+    if (!this.#warned.has(stream))
+      logger.warn(
+        { path: checkpoint.path, file: checkpoint.id, range },
+        "backlog exceeds rateLimit.maxBacklogBytes, so lines are skipped (logged once per file)",
+      );
+    this.#warned.add(stream);
   }
 
   #backlogBytes({ path }: Stream): number {
@@ -187,14 +197,4 @@ export class Throttle {
     if (pod === undefined) return logPath;
     return per === "pod" ? `${pod.namespace}/${pod.pod}` : pod.namespace;
   }
-}
-
-function freePermit(skips: Permit["skips"]): Permit {
-  return { share: EVERYTHING, skips, use: () => undefined, [Symbol.dispose]: () => undefined };
-}
-
-/** If earlier skips are unreadable, their lines are shipped. A replay then repeats them. */
-function withoutSkips(error: unknown): readonly ByteRange[] {
-  if (errorCode(error) === undefined) throw error;
-  return [];
 }

@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { hasOffset } from "../../../../../base/byte-ranges.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { BacklogBound } from "../../../../../logagent/pipeline/rules/backlog-bound.ts";
-import { fairShares } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
+import { fairShares, RateLimit } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
 const LINE_BYTES = 100;
@@ -54,8 +54,13 @@ async function openFixture(fails: (path: string) => boolean = () => false) {
 }
 
 suite("fairShares()", () => {
+  const needOf = (bytes: number) => new RateLimit({ linesPerSecond: 1 }).needOf(bytes);
+
   test("gives a small need all of it, and divides the rest equally", () => {
-    const shares = fairShares({ bytes: 10_000, lines: Number.POSITIVE_INFINITY }, [1e9, 200, 1e6]);
+    const shares = fairShares(
+      { bytes: 10_000, lines: Number.POSITIVE_INFINITY },
+      [1e9, 200, 1e6].map(needOf),
+    );
     assert.deepEqual(
       shares.map(({ bytes }) => bytes),
       [4900, 200, 4900],
@@ -69,7 +74,7 @@ suite("fairShares()", () => {
     });
     fc.assert(
       fc.property(amount, fc.array(fc.nat(1e6), { minLength: 1 }), (allowance, needs) => {
-        const shares = fairShares(allowance, needs);
+        const shares = fairShares(allowance, needs.map(needOf));
         assert.ok(shares.length > 0 && shares.every(({ bytes, lines }) => bytes >= 1 && lines >= 1));
         for (const unit of ["bytes", "lines"] as const)
           assert.ok(shares.reduce((sum, share) => sum + share[unit], 0) <= allowance[unit]);
@@ -212,6 +217,42 @@ suite("rateLimit.maxBacklogBytes", () => {
     await fixture.stop(running);
   });
 
+  test("skips nothing if the lines that pass the filters are within the limit", async () => {
+    await using fixture = await openFixture();
+    const path = fixture.path("a.log");
+    write(path, []);
+    const running = fixture.start({ path, rateLimit, exclude: ["^debug"] });
+    let count = 0;
+    await fixture.tick(running, 3000, () =>
+      write(path, [...linesOf("debug", 2000), ...linesOf("error", 20, 20 * count++)]),
+    );
+    await fixture.tick(running, 1000);
+    assert.deepEqual(fixture.shipped("error"), linesOf("error", 240));
+    await fixture.stop(running);
+  });
+
+  for (const rate of [{ bytesPerSecond: 1_000_000 }, { linesPerSecond: 10_000 }])
+    test(`skips nothing below ${JSON.stringify(rate)} while files wait for a slow sink`, async () => {
+      await using fixture = await openFixture();
+      const deliver = fixture.sink.deliver.bind(fixture.sink);
+      fixture.sink.deliver = async (delivery, options) => {
+        await fixture.clock.sleep(delivery.file.path.endsWith("a.log") ? 500 : 250, options);
+        return deliver(delivery, options);
+      };
+      for (const name of ["a", "b"]) write(fixture.path(`${name}.log`), linesOf(name, 1));
+      const running = fixture.start({
+        path: fixture.path("*.log"),
+        rateLimit: { ...rate, maxBacklogBytes: 500_000 },
+      });
+      await fixture.tick(running, 1000);
+      await fixture.tick(running, 10_000, () => {
+        for (const name of ["a", "b"]) write(fixture.path(`${name}.log`), linesOf(name, 1000));
+      });
+      assert.equal(running.context.totals.linesSkipped, 0);
+      assert.ok(fixture.shipped("b").length > 20_000);
+      await fixture.stop(running);
+    });
+
   test("counts the rotated files of a log, each of which is below the bound", async () => {
     await using fixture = await openFixture();
     const path = fixture.path("a.log");
@@ -244,7 +285,7 @@ suite("rateLimit.maxBacklogBytes", () => {
     await fixture.stop(second);
   });
 
-  test("skips a stored range again after a crash, although the backlog is now excused", async () => {
+  test("skips a stored range again after a crash, although the limit is removed", async () => {
     await using fixture = await openFixture();
     const path = fixture.path("a.log");
     write(path, linesOf("a", 10));
@@ -257,7 +298,7 @@ suite("rateLimit.maxBacklogBytes", () => {
     await fixture.checkpoints.close();
     write(path, linesOf("a", 90, 10));
     await fixture.openCheckpoints();
-    const second = fixture.start({ path, rateLimit });
+    const second = fixture.start({ path });
     await fixture.tick(second, 1000);
     assert.deepEqual(fixture.shipped("a"), [...linesOf("a", 16), ...linesOf("a", 74, 26)]);
     await fixture.stop(second);

@@ -3,7 +3,10 @@ import { suite, test } from "node:test";
 import { entrySchema, unsupportedValue } from "../../../../../conf/collect/entry.ts";
 import { INPUT_SCHEMAS } from "../../../../../conf/collect/inputs/kinds.ts";
 import { MessageRules } from "../../../../../logagent/pipeline/messages/message-rules.ts";
-import { withoutMetadataFilters } from "../../../../../logagent/pipeline/rules/container-metadata.ts";
+import {
+  lacksFilters,
+  withoutMetadataFilters,
+} from "../../../../../logagent/pipeline/rules/container-metadata.ts";
 import { entryOf, ORIGIN, type Reading, ship, values } from "./pipeline-fixture.ts";
 
 const linesOf = (count: number, line: (n: number) => string) =>
@@ -104,10 +107,25 @@ suite("sample", () => {
     assert.deepEqual([debug.rate, debug._rate].sort(), [2, "own"]);
   });
 
+  test("keeps the rate although keepFields lacks it", () => {
+    const entry = { format: "json", keepFields: ["line"], sample: [{ oneIn: 2 }], sampleRateField: "rate" };
+    assert.deepEqual(
+      JSON.parse(
+        kept(
+          entry,
+          linesOf(40, () => "x"),
+        )[0]!,
+      ),
+      { line: "x", rate: 2 },
+    );
+  });
+
   test("is off for a container whose labels it tests are unknown", () => {
     const pods = { path: "/var/log/pods/*/*/*.log", kubernetes: {} };
     const exempting = [{ when: { "kubernetes.labels.tier": "audit" }, oneIn: 1 }, { oneIn: 10 }];
-    assert.equal(withoutMetadataFilters(entryOf({ ...pods, sample: exempting })).sample, undefined);
+    const entry = entryOf({ ...pods, sample: exempting, excludeWhen: [{ stream: "stderr" }] });
+    assert.equal(withoutMetadataFilters(entry).sample, undefined);
+    assert.equal(lacksFilters(withoutMetadataFilters(entry), entry), false, "it can be replayed");
     assert.ok(withoutMetadataFilters(entryOf({ ...pods, sample: [{ oneIn: 10 }] })).sample);
   });
 
