@@ -1,20 +1,22 @@
 // Reads the cloud variables from the files on this host.
+
 import { readFile, stat } from "node:fs/promises";
 import { hostname } from "node:os";
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { errorCode, fileProblem } from "../../base/errors.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
 import { type VersionedFile, versionedFile } from "../../base/fs/versioned-file.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { isSection } from "../schema/coerce.ts";
-import { CLOUD_VARIABLES, UNKNOWN_VALUE } from "./cloud.ts";
+import { CLOUD_VARIABLES, INSTANCE_DATA_FILE, UNKNOWN_VALUE } from "./cloud.ts";
 import type { AgentConfig } from "./config.ts";
 
-/** The file in `dataDir` that keeps the variables of the Kubernetes node. */
-export const NODE_LABELS_FILE = "node-labels.json";
+/** The file in `dataDir` that keeps the variables for a start at which their source is unavailable. */
+export const CLOUD_VARIABLES_FILE = "cloud-variables.json";
 
-const NODE_LABELS_VERSION = 1;
+const SAVED_VERSION = 1;
 const INSTANCE_DATA_BYTES_MAX = 4 * 1024 * 1024;
 /** A value may become part of a path. This also rejects cloud-init's "redacted for non-root user". */
 const VALUE = /^\w[\w.:-]{0,127}$/;
@@ -24,31 +26,48 @@ const PLACEHOLDER = /^(?:unknown|none|nocloud|iid-(?:datasource.*|ds\w+|AZURE-NO
 /** Unvalidated values. */
 export type CloudFacts = { readonly [Name in (typeof CLOUD_VARIABLES)[number]]?: unknown };
 
+type SavingConfig = Pick<AgentConfig, "kubernetes" | "machineName" | "dataDir">;
+
 interface SavedNode {
   readonly nodeName: string;
   readonly variables: CloudFacts;
 }
 
-/** Never rejects. A missing file is normal, and any other problem is a warning. */
+/** Never rejects. A host that has never had cloud-init is normal, and any other problem is a warning. */
 export async function readCloudVariables(
   config: AgentConfig,
 ): Promise<{ readonly variables: Map<string, string>; readonly warnings: readonly string[] }> {
   const { source, instanceDataFile } = config.cloud;
   if (source === "none") return { variables: new Map(), warnings: [] };
-  if (source === "kubernetes") {
-    // The agent asks the API server in any case, and then replaces a damaged file.
-    const saved = await nodeLabelsFile(config)
-      .read()
-      .catch(() => undefined);
-    const facts = saved?.nodeName === nodeNameOf(config) ? saved.variables : {};
-    return { variables: nodeVariables(facts), warnings: [] };
-  }
+  // The agent asks the API server in any case.
+  if (source === "kubernetes") return { variables: nodeVariables(await savedFacts(config)), warnings: [] };
   try {
     return { variables: knownValues(cloudInitFacts(await readInstanceData(instanceDataFile))), warnings: [] };
   } catch (error) {
-    const warning = `Cannot read the cloud variables from ${instanceDataFile}: ${fileProblem(error)}`;
-    return { variables: new Map(), warnings: errorCode(error) === "ENOENT" ? [] : [warning] };
+    const variables = knownValues(await savedFacts(config));
+    const isNormal =
+      errorCode(error) === "ENOENT" && instanceDataFile === INSTANCE_DATA_FILE && variables.size === 0;
+    const warning = `Cannot read the cloud variables from ${instanceDataFile}: ${fileProblem(error)}${variables.size === 0 ? "" : "; using those of the last start"}`;
+    return { variables, warnings: isNormal ? [] : [warning] };
   }
+}
+
+/** Writes the file only if it differs. Throws disk errors. */
+export async function saveCloudVariables(
+  config: SavingConfig,
+  variables: ReadonlyMap<string, string>,
+): Promise<void> {
+  const facts = Object.fromEntries(variables);
+  if (isDeepStrictEqual(facts, await savedFacts(config))) return;
+  await savedVariablesFile(config).write({ nodeName: nodeNameOf(config), variables: facts });
+}
+
+/** Empty if the file is damaged, or is from another machine. */
+async function savedFacts(config: SavingConfig): Promise<CloudFacts> {
+  const saved = await savedVariablesFile(config)
+    .read()
+    .catch(() => undefined);
+  return saved?.nodeName === nodeNameOf(config) ? saved.variables : {};
 }
 
 /** Defines every variable, so that a collect config is valid before the API server has responded. */
@@ -57,11 +76,11 @@ export function nodeVariables(facts: CloudFacts): Map<string, string> {
   return new Map(CLOUD_VARIABLES.map((name) => [name, known.get(name) ?? UNKNOWN_VALUE]));
 }
 
-export function nodeLabelsFile({ dataDir }: Pick<AgentConfig, "dataDir">): VersionedFile<SavedNode> {
+function savedVariablesFile({ dataDir }: Pick<AgentConfig, "dataDir">): VersionedFile<SavedNode> {
   return versionedFile({
     disk: nodeDisk,
-    path: join(dataDir, NODE_LABELS_FILE),
-    version: NODE_LABELS_VERSION,
+    path: join(dataDir, CLOUD_VARIABLES_FILE),
+    version: SAVED_VERSION,
     parse: z.object({ nodeName: z.string(), variables: z.record(z.string(), z.string()) }).parse,
   });
 }

@@ -7,6 +7,8 @@ export const CLOUD_VARIABLES = ["cloud", "region", "zone", "zone_id", "instance"
 /** With the source `kubernetes`, the value of a cloud variable that the node has not provided. */
 export const UNKNOWN_VALUE = "unknown";
 
+export const INSTANCE_DATA_FILE = "/run/cloud-init/instance-data.json";
+
 export const cloudSection = z.strictObject({
   source: z
     .enum(["cloud-init", "kubernetes", "none"])
@@ -14,7 +16,5 @@ export const cloudSection = z.strictObject({
     .describe(
       "`cloud-init` reads `instanceDataFile` at startup, if it exists. `kubernetes` gets the agent's Node from the API server. The agent never calls a metadata service.",
     ),
-  instanceDataFile: ownPath
-    .default("/run/cloud-init/instance-data.json")
-    .describe("cloud-init's instance data file."),
+  instanceDataFile: ownPath.default(INSTANCE_DATA_FILE).describe("cloud-init's instance data file."),
 });

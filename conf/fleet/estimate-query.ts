@@ -25,6 +25,8 @@ export const ESTIMATE_NOTES = {
   unreadable: "some files are left out, because they cannot be read, have no topic or have no known age",
   metadata:
     "pod or container metadata is unknown, so records may be larger, and files that are selected by it are left out",
+  bursts:
+    "rateLimit is compared with the average rate of the period, so a burst can be skipped although the table includes it",
   existing: 'newly collected files are first shipped from their beginning, which is not included: see "from"',
 } as const;
 

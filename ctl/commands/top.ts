@@ -36,8 +36,8 @@ export function addTop(program: Command, session: Session): void {
         .choices(TOP_ORDERS)
         .default("volume"),
     )
-    .option("--group <names>", "only the hosts of these groups (default: all hosts)", namesOption)
-    .option("--host <agent-ids>", "only these hosts", namesOption)
+    .option("--group <names>", "select the hosts of these groups (default: all hosts)", namesOption)
+    .option("--host <agent-ids>", "select these hosts, besides those of --group", namesOption)
     .option("--limit <rows>", "number of rows; the rest is summed up in one", limitOption, TOP_LIMIT)
     .option(
       "--window <duration>",

@@ -20,7 +20,8 @@ import {
   readHead,
   type StoredFile,
 } from "./stored-files.ts";
-import { releasingRules, WithheldHistory, type WithheldRecords } from "./withheld.ts";
+import { releasingRules, WithheldHistory } from "./withheld.ts";
+import type { WithheldRecords } from "./withheld-records.ts";
 
 /** A file up to this size is read whole, so its order doesn't matter. */
 const WHOLE_BYTES_MAX = 1024 * 1024;

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { NODE_LABELS_FILE } from "../../conf/agent/cloud-variables.ts";
+import { CLOUD_VARIABLES_FILE } from "../../conf/agent/cloud-variables.ts";
 import { SINKS_FOLDER } from "../../conf/agent/sinks.ts";
 import { POD_VOLUMES_FOLDER } from "../../conf/collect/pod-volumes.ts";
 import { RACKS_FILE } from "../../kafka/cluster/broker-racks.ts";
@@ -13,7 +13,7 @@ export const DATA_FILES = {
   storeLogin: "store-login.json",
   kafkaCluster: "kafka-cluster.json",
   kafkaRacks: RACKS_FILE,
-  nodeLabels: NODE_LABELS_FILE,
+  cloudVariables: CLOUD_VARIABLES_FILE,
   pods: "pods.json",
   podVolumes: POD_VOLUMES_FOLDER,
   checkpoints: "checkpoints",

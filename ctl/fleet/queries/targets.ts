@@ -75,6 +75,8 @@ export interface Targets {
   readonly targets: readonly Target[];
   /** Only an agent's status has the groups in its `agent.yaml`, so any offline host may be in a selected group. */
   readonly mayBeMember: (agent: string) => boolean;
+  /** The online hosts that have rejected their newest config. */
+  readonly rejecting: ReadonlySet<string>;
   /** A group is selected by reading the statuses of the whole fleet. */
   readonly statusesRead: number;
 }
@@ -104,6 +106,9 @@ export async function readTargets(
   return {
     targets: [...ids].sort(byName).map((agent) => ({ agent, ...stateOf(byId.get(agent) ?? [], feature) })),
     mayBeMember: (agent) => groups.length > 0 && !ids.has(agent) && isOffline(agent),
+    rejecting: new Set(
+      reports.flatMap(({ id, state, status }) => (state === "alive" && status?.config.failed ? id : [])),
+    ),
     statusesRead: reports.length,
   };
 }

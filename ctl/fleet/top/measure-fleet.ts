@@ -42,7 +42,7 @@ export interface Measured {
 /** Throws ClientError, or CommandFailed if the selection is empty or the user may ask none of its hosts. */
 export async function measureFleet(context: TopContext, request: TopRequest): Promise<Measured> {
   const { by, sort, limit } = request;
-  const { targets, statusesRead } = await selectHosts(context, request);
+  const { targets, rejecting, statusesRead } = await selectHosts(context, request);
   const inState = (wanted: Target["state"]) =>
     targets.flatMap(({ agent, state }) => (state === wanted ? agent : []));
   const online = inState("online");
@@ -74,6 +74,7 @@ export async function measureFleet(context: TopContext, request: TopRequest): Pr
     silent: having("silent"),
     denied,
     notAsked,
+    configRejected: online.filter((host) => rejecting.has(host)),
     failed,
   };
   const seconds = Math.max(

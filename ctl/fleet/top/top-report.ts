@@ -40,7 +40,7 @@ export type TopReport = {
 
 /** Only the hosts that responded are in the sums. */
 type TopHosts = { readonly responded: number } & Readonly<
-  Record<"offline" | "tooOld" | "silent" | "denied" | "notAsked", readonly string[]>
+  Record<"offline" | "tooOld" | "silent" | "denied" | "notAsked" | "configRejected", readonly string[]>
 > & { readonly failed: readonly { readonly host: string; readonly reason: string }[] };
 
 export type HostVolume = Extract<TopResponse, { rows: unknown }>;

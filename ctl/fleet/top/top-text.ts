@@ -52,10 +52,10 @@ export function topTable(report: TopReport, columns = Number.POSITIVE_INFINITY):
 
 /** What the sums lack. The notes contain untrusted text. */
 export function topNotes({ hosts, areRowsPartial, by }: TopReport): string[] {
-  const { offline, tooOld, silent, denied, notAsked, failed } = hosts;
+  const { offline, tooOld, silent, denied, notAsked, failed, configRejected } = hosts;
   const failures = [...Map.groupBy(failed, ({ reason }) => reason)].slice(0, REASONS_MAX);
   const missing: readonly (readonly [string, readonly string[]])[] = [
-    ["offline", offline],
+    ["offline, or not an agent ID", offline],
     ["the agent is too old; upgrade it", tooOld],
     ["no response in time", silent],
     ["this user has no write permission on the host's questions/ keys", denied],
@@ -66,6 +66,9 @@ export function topNotes({ hosts, areRowsPartial, by }: TopReport): string[] {
     ...missing.flatMap(([why, some]) =>
       some.length === 0 ? [] : `Not counted: ${namedHosts(some)}: ${why}`,
     ),
+    ...(configRejected.length > 0
+      ? [`Logs may be missing: ${namedHosts(configRejected)}: the config is rejected; see logctl agents`]
+      : []),
     ...(areRowsPartial
       ? [
           `Some hosts could not list every ${by}, so (other) may hide a row or a part of one; select fewer hosts`,

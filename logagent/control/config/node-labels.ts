@@ -11,9 +11,9 @@ import type { Random } from "../../../base/random.ts";
 import { CLOUD_VARIABLES, UNKNOWN_VALUE } from "../../../conf/agent/cloud.ts";
 import {
   type CloudFacts,
-  nodeLabelsFile,
   nodeNameOf,
   nodeVariables,
+  saveCloudVariables,
 } from "../../../conf/agent/cloud-variables.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { Variables } from "../../../conf/collect/variables.ts";
@@ -124,13 +124,12 @@ export class NodeLabels {
   async #update(found: Variables, changed: () => void): Promise<void> {
     const { config, variables, log } = this.#deps;
     if (isDeepStrictEqual(found, variables)) return;
-    const saved = { nodeName: nodeNameOf(config), variables: Object.fromEntries(found) };
     // Saved first, so that a restart can't return to other values and move files to other partitions.
-    await nodeLabelsFile(config)
-      .write(saved)
-      .catch((error) => log.warn({ reason: errorMessage(error) }, "cannot save the node's labels"));
+    await saveCloudVariables(config, found).catch((error) =>
+      log.warn({ reason: errorMessage(error) }, "cannot save the node's labels"),
+    );
     for (const [name, value] of found) variables.set(name, value);
-    log.info(saved.variables, "cloud variables read from the Kubernetes node");
+    log.info(Object.fromEntries(found), "cloud variables read from the Kubernetes node");
     changed();
   }
 }

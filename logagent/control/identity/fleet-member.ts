@@ -3,6 +3,7 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { untilGridMs } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
+import { saveCloudVariables } from "../../../conf/agent/cloud-variables.ts";
 import { isStandalone } from "../../../conf/agent/config.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
@@ -248,10 +249,16 @@ export class FleetMember {
   }
 }
 
-/** Undefined unless `cloud.source` is `kubernetes`. */
+/** Undefined unless `cloud.source` is `kubernetes`. cloud-init's variables are final, and are only saved. */
 async function openNodeLabels({ config, ...deps }: MemberDeps): Promise<MemberDeps["nodeLabels"]> {
   const { cloud, cloudVariables: variables, kubernetes } = config;
-  if (cloud?.source !== "kubernetes" || variables === undefined || kubernetes === undefined) return undefined;
+  if (variables === undefined || kubernetes === undefined) return undefined;
+  if (cloud?.source !== "kubernetes") {
+    await saveCloudVariables({ ...config, kubernetes }, variables).catch((error) =>
+      deps.log.warn({ reason: errorMessage(error) }, "cannot save the cloud variables"),
+    );
+    return undefined;
+  }
   const { NodeLabels } = await import("../config/node-labels.ts");
   return new NodeLabels({ ...deps, config: { ...config, kubernetes }, variables });
 }

@@ -164,6 +164,7 @@ function shippingOf(entry: DraftEntry, logPath: string, { notes }: Run): Shippin
   const settings = entry.context.settings.ofPath(logPath);
   if (settings.kind !== "ready") return void notes.add("unreadable");
   if (settings.texts.topic === NO_TOPIC) return undefined;
+  if (settings.rules.rateLimit?.maxBacklogBytes !== undefined) notes.add("bursts");
   if (!entry.hasMetadata || settings.isUnfiltered) notes.add("metadata");
   return settings.isUnfiltered ? undefined : { entry, settings };
 }

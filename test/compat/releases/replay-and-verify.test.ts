@@ -54,8 +54,23 @@ test("replay and verify work with 0.3.0 and report earlier agents as too old, al
   // An agent that is offline gets a request, whatever its version.
   for (const server of servers.slice(0, -1)) await server.stop();
   assert.equal((await ctl("replay", ...selection, "--topic", await fleet.topic())).code, 0);
+  const { id } = await json("replay", "--withheld", "--host", "old3", "--since", "1h");
   await Promise.all(folders.map((folder, index) => servers[index]?.start(folder)));
+  // 0.3.0 must not take it for a replay of every line.
+  assert.partialDeepStrictEqual(await json("replay", "status", id, "--wait"), {
+    code: 1,
+    hosts: [{ state: "failed", records: 0 }],
+  });
   await ship("after");
+  const withheld = await json("replay", "--withheld", ...selection, "--wait");
+  assert.deepEqual(
+    withheld.hosts.map(({ state }: { state: string }) => state),
+    ["done", "too old", "too old", "too old"],
+  );
+  assert.partialDeepStrictEqual(await json("top"), {
+    code: 0,
+    hosts: { responded: 1, tooOld: ids.slice(0, 3) },
+  });
 
   const keys = (await ctl("get", "/logagent/", "--prefix", "--keys-only")).stdout;
   assert.match(keys, /today\/collect_config\.replays\//);

@@ -25,7 +25,7 @@ test("an operator estimates a draft's volume, and the estimate goes away when th
   await page.locator("textarea").fill(draft);
 
   await page.getByRole("button", { name: "Estimate" }).click();
-  await page.getByRole("row", { name: "lines dropped 0% 50%" }).waitFor();
+  await page.getByRole("row", { name: "lines filtered or sampled 0% 50%" }).waitFor();
   await page.getByRole("row", { name: /^topic errors 0 B \d+ kB/ }).waitFor();
   await page.getByText("Uncertain: some logs on disk cover only a part of the period.").waitFor();
   await tab.assertAccessible();

@@ -240,7 +240,7 @@ test("it prints a table without the values of variables, and leaves no key behin
     fleetFile([{ path, topic: "app-${token}", exclude: ["DEBUG"] }]),
   );
   assert.match(text, /topic app +3\d\d kB +0 B +-100%\n +topic app-\$\{token\} +0 B +\d\d kB\n/);
-  assert.match(text, /lines dropped +0% +75%\n/);
+  assert.match(text, /lines filtered or sampled +0% +75%\n/);
   assert.match(text, /Based on 3\d\d kB sampled from 1 file on 1 host \(web1\)\./);
   assert.doesNotMatch(text, /hunter2|xxx/);
   assert.doesNotMatch(await ok("root", "get /logagent/ --prefix --keys-only"), /drafts|questions/);

@@ -50,7 +50,14 @@ suite("docs/reference/", () => {
       ...taskStatus(),
       inputStats: inputStatsOf({ entriesBehind: 0, entriesLost: 0, losses: [] }),
     };
-    const metrics = createMetrics(agentView({ tasks: () => [ofJournal] }));
+    const metrics = createMetrics(
+      agentView({
+        tasks: () => [ofJournal],
+        namespaces: () => [
+          { sink: "default", namespace: "shop", bytes: { readBytes: 1, withheldBytes: 0, shippedBytes: 1 } },
+        ],
+      }),
+    );
     const served = [...(await metrics.text()).matchAll(/^# TYPE (logagent_\w+)/gm)].map(
       ([, name = ""]) => name,
     );

@@ -7,7 +7,7 @@ import type { EntryEstimate, VolumeEstimate } from "./extrapolate.ts";
 
 const ACTIONS = { add: "added", change: "changed", remove: "removed", move: "reordered" } as const;
 const SHARES = [
-  ["lines dropped", "linesDropped"],
+  ["lines filtered or sampled", "linesDropped"],
   ["lines that fail to parse", "parseFailures"],
   ["lines redacted", "linesRedacted"],
 ] as const;

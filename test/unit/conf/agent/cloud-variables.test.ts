@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { NODE_LABELS_FILE } from "../../../../conf/agent/cloud-variables.ts";
+import { CLOUD_VARIABLES_FILE, saveCloudVariables } from "../../../../conf/agent/cloud-variables.ts";
 import { loadAgentConfig } from "../../../../conf/agent/load.ts";
 import { variablesOf } from "../../../../logagent/control/config/entry-checks.ts";
 import { temporaryFolder } from "../../../support/process.ts";
@@ -80,13 +80,22 @@ suite("loadAgentConfig() with cloud-init's instance data", () => {
     );
   });
 
-  test("is silent about a missing file, and warns about an unusable one", async () => {
-    assert.deepEqual((await load({})).warnings, []);
+  test("is silent without cloud-init, and warns about a named file that is missing or unusable", async () => {
+    assert.deepEqual((await load({}, { cloud: {} })).warnings, []);
+    assert.match((await load({})).warnings.join(), /instance-data.json/);
     for (const content of ["", '{"v1": {', "[]", null]) {
       const { found, warnings } = await load({ "instance-data.json": content });
       assert.deepEqual(found, {});
       assert.match(warnings.join(), /^Cannot read the cloud variables from .*instance-data.json: expected/);
     }
+  });
+
+  test("uses the values of the last start if the file is gone", async () => {
+    const first = await load({ "instance-data.json": EC2 });
+    await saveCloudVariables(first.config, first.config.cloudVariables!);
+    const { found, warnings } = await load({}, { dataDir: first.config.dataDir });
+    assert.deepEqual(found, first.found);
+    assert.match(warnings.join(), /instance-data.json.*last start/);
   });
 
   test("reads nothing with the source none", async () => {
@@ -96,12 +105,12 @@ suite("loadAgentConfig() with cloud-init's instance data", () => {
 });
 
 test("loadAgentConfig() uses saved node labels only on the same node", async () => {
-  const files = { [NODE_LABELS_FILE]: { version: 1, nodeName: "node-1", variables: { zone: "a" } } };
+  const files = { [CLOUD_VARIABLES_FILE]: { version: 1, nodeName: "node-1", variables: { zone: "a" } } };
   const zoneOn = async (machineName: string, saved: Record<string, unknown> = files) =>
     (await load(saved, { machineName, cloud: { source: "kubernetes" } })).found.zone;
   assert.equal(await zoneOn("Node-1"), "a");
   assert.equal(await zoneOn("node-2"), "unknown");
-  assert.equal(await zoneOn("node-1", { [NODE_LABELS_FILE]: "{" }), "unknown");
+  assert.equal(await zoneOn("node-1", { [CLOUD_VARIABLES_FILE]: "{" }), "unknown");
 });
 
 test("loadAgentConfig() rejects an unknown variable in sink.rack", async () => {

@@ -40,6 +40,7 @@ function reportOf(
     silent: [],
     denied: [],
     notAsked: [],
+    configRejected: [],
     failed: [],
   };
   return { time: "", ...query, ...sumHosts(responses, { ...query, limit }), hosts };

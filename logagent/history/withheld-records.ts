@@ -1,0 +1,112 @@
+import type { Abortable } from "../../base/async/abort.ts";
+import {
+  type ByteRange,
+  bytesIn,
+  clip,
+  hasOffset,
+  indexOfOffset,
+  subtract,
+  union,
+} from "../../base/byte-ranges.ts";
+import { splitRecordKey, withheldOf } from "../../conf/fleet/segment.ts";
+import type { ReadyFileSettings } from "../inputs/file/public.ts";
+import { withoutRecordRules } from "../pipeline/rules/explain.ts";
+import { NO_FILTERS, type SelectionRules } from "../pipeline/rules/selection.ts";
+import type { FileSegment } from "../state/deliveries/segment-codec.ts";
+import { recordKeys } from "./read-records.ts";
+import type { StoredFile } from "./stored-files.ts";
+
+/** Bytes of one file that were shipped under the same rules. */
+export interface Stretch {
+  readonly range: ByteRange;
+  readonly rules: SelectionRules;
+  /** Undefined if the delivery log lacks the stretch. `rules` are then a guess. */
+  readonly logged: FileSegment | undefined;
+}
+
+/** The withheld records of one file. Ask for ascending offsets. */
+export class WithheldRecords {
+  /** The delivery log does not confirm the records that were found. */
+  isInexact = false;
+  readonly #file: StoredFile;
+  /** Those of the time range. */
+  readonly #skipped: readonly ByteRange[];
+  readonly #allSkipped: readonly ByteRange[];
+  readonly #stretches: readonly Stretch[];
+  readonly #ranges: readonly ByteRange[];
+  /** The offsets of the shipped records in the stretch that was loaded last. Undefined if they can't be reproduced. */
+  #loaded: { readonly index: number; readonly shipped: ReadonlySet<number> | undefined } | undefined;
+
+  constructor(
+    file: StoredFile,
+    found: Readonly<Record<"skipped" | "allSkipped", readonly ByteRange[]>> & {
+      readonly stretches: readonly Stretch[];
+    },
+  ) {
+    this.#file = file;
+    this.#skipped = found.skipped;
+    this.#allSkipped = found.allSkipped;
+    this.#stretches = found.stretches;
+    this.#ranges = found.stretches.map(({ range }) => range);
+  }
+
+  /** The bytes that may have withheld records. */
+  get ranges(): readonly ByteRange[] {
+    return union([...this.#skipped, ...this.#ranges]);
+  }
+
+  /** An estimate. */
+  bytesIn(range: ByteRange): number {
+    let bytes = bytesIn(clip(this.#skipped, range));
+    const rest = subtract(clip(this.#ranges, range), this.#skipped);
+    for (const [from, to] of rest) {
+      const {
+        records = 0,
+        filtered = 1,
+        sampled = 0,
+      } = this.#stretches[indexOfOffset(this.#ranges, from)]?.logged ?? {};
+      bytes += Math.ceil(((to - from) * (filtered + sampled)) / Math.max(1, records + filtered + sampled));
+    }
+    return bytes;
+  }
+
+  /** Whether to send the record at `offset`. The next one is at `next`. Returns a promise if it has to run former rules first. */
+  has(offset: number, next: number, options: Abortable): boolean | Promise<boolean> {
+    if (hasOffset(this.#skipped, offset)) return true;
+    const index = indexOfOffset(this.#ranges, offset);
+    const isWithheld = () => index !== -1 && this.#loaded?.shipped?.has(offset) !== true;
+    const last = indexOfOffset(this.#ranges, next - 1);
+    const isLoaded = index === -1 || this.#loaded?.index === index;
+    if (isLoaded && (last === index || last === -1)) return isWithheld();
+    return (async () => {
+      await this.#load(index, options);
+      if (isWithheld()) return true;
+      // The record may include a withheld one, which a timeout had made of its last lines.
+      await this.#load(last, options);
+      return last !== -1 && this.#loaded?.shipped === undefined;
+    })();
+  }
+
+  async #load(index: number, { signal }: Abortable): Promise<void> {
+    const { range: [from, to] = [0, 0], rules, logged } = this.#stretches[index] ?? {};
+    if (rules === undefined || this.#loaded?.index === index) return;
+    const keysUnder = (selection: SelectionRules, skipped: readonly ByteRange[]) => {
+      const rulesOf = (current: ReadyFileSettings) => ({
+        ...withoutRecordRules(current.rules),
+        template: undefined,
+        ...selection,
+      });
+      return recordKeys(this.#file, { from, to }, { signal, rulesOf, skipped });
+    };
+    const keys = await keysUnder(rules, this.#allSkipped);
+    const matches = async ({ records }: FileSegment, withheld: number) =>
+      keys?.length === records && (await keysUnder(NO_FILTERS, []))?.length === records + withheld;
+    // If other records were made, repeating all is better than leaving some out.
+    const isWrong = keys === undefined || (logged?.to === to && !(await matches(logged, withheldOf(logged))));
+    this.isInexact ||= isWrong || logged === undefined;
+    this.#loaded = {
+      index,
+      shipped: isWrong ? undefined : new Set(keys.map((key) => splitRecordKey(key).offset)),
+    };
+  }
+}
