@@ -18,7 +18,7 @@ test("an operator finds the file that floods, and the agents stop measuring when
   const { page } = tab;
 
   await page.locator(".sources tbody tr").first().getByText(flood).waitFor();
-  await page.getByText("1 host (web-8): offline").waitFor();
+  await page.getByText("1 host (web-8): offline, or not an agent ID").waitFor();
   await page.getByRole("img", { name: /^Backlog, recent trend: peak 2.0 MB/ }).waitFor();
   await tab.assertAccessible();
   await tab.screenshots("top");

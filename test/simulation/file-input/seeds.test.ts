@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seedCount } from "../shared/seed-count.ts";
+import { seedCount } from "../../support/seed-count.ts";
 import { ordinaryScenarioOf, scenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
 const SEEDS = {
-  "at-least-once": seedCount({ quick: 200, all: 600 }),
+  "at-least-once": seedCount({ quick: 100, all: 600 }),
   "exactly-once": seedCount({ quick: 100, all: 300 }),
 };
 /** Keeps each test within its timeout on a busy machine. */

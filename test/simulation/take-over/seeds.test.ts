@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seedCount } from "../shared/seed-count.ts";
+import { seedCount } from "../../support/seed-count.ts";
 import { type Outcome, simulate } from "./simulation.ts";
 import { describeSkip, isSilentSkip, sharesOf } from "./tally.ts";
 
-const SEEDS = seedCount({ quick: 300, all: 1_000 });
+const SEEDS = seedCount({ quick: 200, all: 1_000 });
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
 /** Otherwise a take-over could pass by starting every file at 0, or by always warning. */

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
+import { seedCount } from "../../../support/seed-count.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import { changeEvents } from "../faults.ts";
 import { runRace } from "./run-race.ts";
 
-const RACES = 150;
+const RACES = seedCount({ quick: 75, all: 150 });
 
 suite("an agent that races logrotate", () => {
   test(`ships each line once and in order in ${RACES} races`, async () => {

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import { KeyFollower } from "../../../../logagent/control/config/key-follower.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { seedCount } from "../../shared/seed-count.ts";
+import { seedCount } from "../../../support/seed-count.ts";
 import { configKey } from "./events.ts";
 import { Fleet } from "./fleet.ts";
 import { runningOf } from "./invariants.ts";

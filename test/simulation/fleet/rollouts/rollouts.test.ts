@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { seedCount } from "../../shared/seed-count.ts";
+import { seedCount } from "../../../support/seed-count.ts";
 import { goodAndBadRollout } from "./large-fleet.ts";
 import { runWorld, type WorldOutcome } from "./run-world.ts";
 

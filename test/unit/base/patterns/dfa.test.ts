@@ -3,9 +3,10 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { RE2JS } from "re2js";
 import { compilePattern, patternProblem, rangeOf } from "../../../../base/patterns/linear-pattern.ts";
+import { seedCount } from "../../../support/seed-count.ts";
 import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
-const RUNS = 3000 * Number(process.env.FUZZ_TIMES ?? 1);
+const RUNS = seedCount({ quick: 1000, all: 3000 }) * Number(process.env.FUZZ_TIMES ?? 1);
 const ATOMS = [
   "a",
   "b",

@@ -4,6 +4,7 @@ import fc from "fast-check";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
+import { seedCount } from "../../../../support/seed-count.ts";
 import { runtimeLog } from "../container/runtime-log.ts";
 import { type Reading, type ShippedRecord, ship, smallEntry, utf8, values } from "./pipeline-fixture.ts";
 
@@ -100,7 +101,7 @@ suite("LinePipeline, for any file and entry", () => {
       const flush = isFinal ? { flush: FINAL_FLUSH } : {};
       assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
     });
-    fc.assert(property, { numRuns: 3000 });
+    fc.assert(property, { numRuns: seedCount({ quick: 1000, all: 3000 }) });
   });
 
   test("finds the same records in a container's log if its time slice ends after each record", () => {
@@ -121,7 +122,7 @@ suite("LinePipeline, for any file and entry", () => {
         assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
       },
     );
-    fc.assert(property, { numRuns: 2000 });
+    fc.assert(property, { numRuns: seedCount({ quick: 600, all: 2000 }) });
   });
 
   test("finds the same records however the reads are split", () => {
@@ -138,7 +139,7 @@ suite("LinePipeline, for any file and entry", () => {
         if (isFinal) assert.equal(whole.to, bytes.length);
       },
     );
-    fc.assert(property, { numRuns: 3000 });
+    fc.assert(property, { numRuns: seedCount({ quick: 1000, all: 3000 }) });
   });
 
   test("finds the same records when restarted at any record", () => {
@@ -275,7 +276,7 @@ suite("LinePipeline, for any file and entry", () => {
         assert.deepEqual(lines, expected);
       },
     );
-    fc.assert(property, { numRuns: 3000 });
+    fc.assert(property, { numRuns: seedCount({ quick: 1000, all: 3000 }) });
   });
 });
 
@@ -321,7 +322,7 @@ suite("LinePipeline, multiline", () => {
         assert.deepEqual(values(shipped), expected);
       },
     );
-    fc.assert(property, { numRuns: 2000 });
+    fc.assert(property, { numRuns: seedCount({ quick: 600, all: 2000 }) });
   });
 
   function group(
