@@ -1,5 +1,6 @@
 // A flood on one of 20 agents, handled as an operator would: top, one change, verify, and a replay of the withheld lines.
-// The exit code is 1 unless Kafka then has every line once and both verifications are complete.
+// The exit code is 1 unless Kafka then has every line once and both verifications are complete. The programs start
+// from source, unless TEST_PROGRAMS names a built package.
 //
 //     node bench/flood.ts [--agents 20] [--seconds 45] [--delivery at-least-once|exactly-once]
 import assert from "node:assert/strict";
@@ -7,11 +8,10 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { builtPackage } from "../test/support/built-package.ts";
 import { type HarnessAgent, startAgent, startLogstore } from "../test/support/harness.ts";
 import { createTopic, startKafka } from "../test/support/kafka/broker.ts";
 import { consumeAll } from "../test/support/kafka/consume.ts";
-import { PROGRAMS_VARIABLE, runBin, temporaryFolder } from "../test/support/process.ts";
+import { runBin, temporaryFolder } from "../test/support/process.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
 
 const TOPIC = "flood";
@@ -30,7 +30,6 @@ const { values: flags } = parseArgs({
   },
 });
 cleanUpOnSignals();
-process.env[PROGRAMS_VARIABLE] ??= await builtPackage();
 await using stack = new AsyncDisposableStack();
 const { brokers } = stack.use(await startKafka());
 const { endpoint } = stack.use(await startLogstore());
