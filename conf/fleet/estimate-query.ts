@@ -45,15 +45,15 @@ const draftSchema = z.object({
 
 /** The amounts of one period. A line is what the rules see, so a multiline group counts once. */
 const volumeSchema = z.object({
-  bytesRead: amount,
-  lines: amount,
-  linesDropped: amount,
+  readBytes: amount,
+  readLines: amount,
+  droppedLines: amount,
   parseFailures: amount,
-  linesRedacted: amount,
+  redactedLines: amount,
   /** File bytes above a `rateLimit` that are skipped. They are not in `topics`. */
-  bytesSkipped: amount,
+  skippedBytes: amount,
   /** File bytes above a `rateLimit` that wait. They are in `topics`. */
-  bytesDelayed: amount,
+  delayedBytes: amount,
   /** `bytes` are those of the records' values. */
   topics: z.array(z.object({ topic: z.string(), bytes: amount, records: amount })),
 });
@@ -61,7 +61,7 @@ const volumeSchema = z.object({
 const entrySchema = z.object({
   /** The logs that were written in the period. */
   files: amount,
-  bytesSampled: amount,
+  sampledBytes: amount,
   before: volumeSchema,
   after: volumeSchema,
   /** Keys of ESTIMATE_NOTES. Newer agents may have more. */
@@ -73,7 +73,7 @@ const responseSchema = z.union([z.object({ result: z.array(entrySchema) }), z.ob
 
 export type EstimateNote = keyof typeof ESTIMATE_NOTES;
 export type EstimateDraft = Readonly<z.output<typeof draftSchema>>;
-export type Volume = z.output<typeof volumeSchema>;
+export type PeriodVolume = z.output<typeof volumeSchema>;
 export type HostEstimate = Readonly<z.output<typeof entrySchema>>;
 export type EstimateResponse = Readonly<z.output<typeof responseSchema>>;
 
@@ -97,34 +97,34 @@ export function readEstimateResponse(value: Uint8Array): EstimateResponse | unde
   return untrustedValue(responseSchema, value);
 }
 
-export const NO_VOLUME: Readonly<Volume> = {
-  bytesRead: 0,
-  lines: 0,
-  linesDropped: 0,
+export const NO_VOLUME: Readonly<PeriodVolume> = {
+  readBytes: 0,
+  readLines: 0,
+  droppedLines: 0,
   parseFailures: 0,
-  linesRedacted: 0,
-  bytesSkipped: 0,
-  bytesDelayed: 0,
+  redactedLines: 0,
+  skippedBytes: 0,
+  delayedBytes: 0,
   topics: [],
 };
 
 /** The sum of the volumes, times a factor. Its topics are distinct, and the largest comes first. */
-export function sumVolumes(volumes: readonly Volume[], factor = 1): Volume {
+export function sumVolumes(volumes: readonly PeriodVolume[], factor = 1): PeriodVolume {
   const sum = <Item>(items: readonly Item[], of: (item: Item) => number) =>
     factor * items.reduce((total, item) => total + of(item), 0);
-  const total = (name: Exclude<keyof Volume, "topics">) => sum(volumes, (volume) => volume[name]);
+  const total = (name: Exclude<keyof PeriodVolume, "topics">) => sum(volumes, (volume) => volume[name]);
   const byTopic = Map.groupBy(
     volumes.flatMap(({ topics }) => topics),
     ({ topic }) => topic,
   );
   return {
-    bytesRead: total("bytesRead"),
-    lines: total("lines"),
-    linesDropped: total("linesDropped"),
+    readBytes: total("readBytes"),
+    readLines: total("readLines"),
+    droppedLines: total("droppedLines"),
     parseFailures: total("parseFailures"),
-    linesRedacted: total("linesRedacted"),
-    bytesSkipped: total("bytesSkipped"),
-    bytesDelayed: total("bytesDelayed"),
+    redactedLines: total("redactedLines"),
+    skippedBytes: total("skippedBytes"),
+    delayedBytes: total("delayedBytes"),
     topics: [...byTopic]
       .map(([topic, same]) => ({
         topic,
@@ -136,7 +136,7 @@ export function sumVolumes(volumes: readonly Volume[], factor = 1): Volume {
 }
 
 /** The bytes of all topics. */
-export function shippedBytes({ topics }: Volume): number {
+export function shippedBytes({ topics }: PeriodVolume): number {
   return topics.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 

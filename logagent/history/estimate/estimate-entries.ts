@@ -12,8 +12,8 @@ import {
   type EstimateDraft,
   type EstimateNote,
   type HostEstimate,
+  type PeriodVolume,
   sumVolumes,
-  type Volume,
 } from "../../../conf/fleet/estimate-query.ts";
 import { msOf } from "../../files/times.ts";
 import { podOfLog } from "../../inputs/file/public.ts";
@@ -206,10 +206,10 @@ async function estimateLogs(logs: readonly Log[], run: Run): Promise<HostEstimat
     });
     return limitedVolume(volumes, run.periodMs);
   };
-  const bytesSampled = sampled.values().reduce((sum, sample) => sum + (sample?.bytesSampled ?? 0), 0);
+  const sampledBytes = sampled.values().reduce((sum, sample) => sum + (sample?.sampledBytes ?? 0), 0);
   return {
     files: logs.length,
-    bytesSampled,
+    sampledBytes,
     before: volumeOf("before"),
     after: volumeOf("after"),
     notes: [...run.notes],
@@ -217,7 +217,7 @@ async function estimateLogs(logs: readonly Log[], run: Run): Promise<HostEstimat
 }
 
 /** The volumes of a whole period. */
-type LogSample = Sides<Volume> & { readonly bytesSampled: number };
+type LogSample = Sides<PeriodVolume> & { readonly sampledBytes: number };
 
 /** Undefined if the log cannot be read. */
 async function sampleLog(log: Log, all: readonly Log[], run: Run): Promise<LogSample | undefined> {
@@ -263,10 +263,10 @@ async function sampleRanges(
   run: Run,
 ): Promise<LogSample> {
   const counts = { before: [] as WindowCounts[], after: [] as WindowCounts[] };
-  let bytesSampled = 0;
+  let sampledBytes = 0;
   for (const window of spreadWindows(ranges)) {
-    if (bytesSampled >= run.sampleBytes) break;
-    if (bytesSampled > 0 && run.clock.monotonicMs() >= run.deadlineMs) {
+    if (sampledBytes >= run.sampleBytes) break;
+    if (sampledBytes > 0 && run.clock.monotonicMs() >= run.deadlineMs) {
       run.notes.add("bound");
       break;
     }
@@ -276,17 +276,17 @@ async function sampleRanges(
       await run.pause();
     }
     window.file.checkUnchanged();
-    bytesSampled += window.to - window.from;
+    sampledBytes += window.to - window.from;
   }
   const bytes = ranges.reduce((sum, { file, from }) => sum + file.size - from, 0);
   const scaled = (windows: readonly WindowCounts[]) => {
-    const framed = windows.reduce((sum, { volume, holeBytes }) => sum + volume.bytesRead + holeBytes, 0);
+    const framed = windows.reduce((sum, { volume, holeBytes }) => sum + volume.readBytes + holeBytes, 0);
     return sumVolumes(
       windows.map(({ volume }) => volume),
       framed === 0 ? 0 : bytes / framed,
     );
   };
-  return { before: scaled(counts.before), after: scaled(counts.after), bytesSampled };
+  return { before: scaled(counts.before), after: scaled(counts.after), sampledBytes };
 }
 
 /** Every window of the ranges once. */

@@ -2,14 +2,14 @@
 
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { limitsDroppedBytes } from "../../../conf/collect/volume-fields.ts";
-import { sumVolumes, type Volume } from "../../../conf/fleet/estimate-query.ts";
+import { type PeriodVolume, sumVolumes } from "../../../conf/fleet/estimate-query.ts";
 
 /** Enough for a byte in a petabyte. */
 const BISECTIONS = 50;
 
 /** One log's volume in a period, under one config. */
 export interface LogVolume {
-  readonly volume: Volume;
+  readonly volume: PeriodVolume;
   /** How many such logs it stands for. */
   readonly weight: number;
   readonly entry: Pick<FileEntry, "path" | "rateLimit" | "sample">;
@@ -18,15 +18,15 @@ export interface LogVolume {
 }
 
 /** The sum of the volumes. What exceeds a limit is skipped if the entry has `maxBacklogBytes`, and is only late otherwise. */
-export function limitedVolume(logs: readonly LogVolume[], periodMs: number): Volume {
+export function limitedVolume(logs: readonly LogVolume[], periodMs: number): PeriodVolume {
   const limited = [...Map.groupBy(logs, limitKey).values()].flatMap((sharing) => {
     const bytesMax = fairShareBytes(sharing, periodMs);
     return sharing.map(({ volume, weight, entry }) => {
-      const excess = Math.max(0, volume.bytesRead - bytesMax);
+      const excess = Math.max(0, volume.readBytes - bytesMax);
       if (entry.rateLimit?.maxBacklogBytes === undefined)
-        return sumVolumes([{ ...volume, bytesDelayed: excess }], weight);
+        return sumVolumes([{ ...volume, delayedBytes: excess }], weight);
       const { topics } = sumVolumes([volume], passedShare(volume, bytesMax));
-      return sumVolumes([{ ...volume, topics, bytesSkipped: excess }], weight);
+      return sumVolumes([{ ...volume, topics, skippedBytes: excess }], weight);
     });
   });
   return sumVolumes(limited);
@@ -51,15 +51,15 @@ function fairShareBytes(sharing: readonly LogVolume[], periodMs: number): number
     for (const log of sharing) {
       const perSecond =
         (passedShare(log.volume, bytesMax) * (sharesWithItsKind(log) ? log.weight : 1) * 1000) / periodMs;
-      const { bytesRead, lines: linesRead, linesDropped } = log.volume;
-      const droppedShare = limitsDroppedBytes(log.entry) || linesRead === 0 ? 0 : linesDropped / linesRead;
-      bytes += perSecond * bytesRead * (1 - droppedShare);
-      lines += perSecond * (linesRead - linesDropped);
+      const { readBytes, readLines, droppedLines } = log.volume;
+      const droppedShare = limitsDroppedBytes(log.entry) || readLines === 0 ? 0 : droppedLines / readLines;
+      bytes += perSecond * readBytes * (1 - droppedShare);
+      lines += perSecond * (readLines - droppedLines);
     }
     return bytes <= bytesPerSecond && lines <= linesPerSecond;
   };
   if (fits(unlimited)) return unlimited;
-  let [low, high] = [0, Math.max(...sharing.map(({ volume }) => volume.bytesRead))];
+  let [low, high] = [0, Math.max(...sharing.map(({ volume }) => volume.readBytes))];
   for (let step = 0; step < BISECTIONS; step++) {
     const middle = (low + high) / 2;
     if (fits(middle)) low = middle;
@@ -68,6 +68,6 @@ function fairShareBytes(sharing: readonly LogVolume[], periodMs: number): number
   return low;
 }
 
-function passedShare({ bytesRead }: Volume, bytesMax: number): number {
-  return bytesRead <= bytesMax ? 1 : bytesMax / bytesRead;
+function passedShare({ readBytes }: PeriodVolume, bytesMax: number): number {
+  return readBytes <= bytesMax ? 1 : bytesMax / readBytes;
 }

@@ -4,10 +4,10 @@ import { errorCode } from "../../../base/errors.ts";
 import {
   type EstimateDraft,
   type HostEstimate,
+  type PeriodVolume,
   readEstimateDraft,
   roundedJson,
   sumVolumes,
-  type Volume,
 } from "../../../conf/fleet/estimate-query.ts";
 import { PAGE_BYTES, WORKING } from "../../../conf/fleet/history-query.ts";
 import { draftKey } from "../../../conf/fleet/keys.ts";
@@ -84,7 +84,7 @@ function errorText(name: keyof typeof ERRORS): string {
 
 /** Merges the smallest topics until the response fits. */
 function resultText(estimates: readonly HostEstimate[], topicsMax = TOPICS_MAX): string {
-  const shortened = (volume: Volume) => {
+  const shortened = (volume: PeriodVolume) => {
     const topics = volume.topics.map((one, index) =>
       index < topicsMax ? one : { ...one, topic: OTHER_TOPICS },
     );

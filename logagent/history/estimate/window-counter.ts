@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import type { Abortable } from "../../../base/async/abort.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { NO_VOLUME, type Volume } from "../../../conf/fleet/estimate-query.ts";
+import { NO_VOLUME, type PeriodVolume } from "../../../conf/fleet/estimate-query.ts";
 import { findAlignedHole } from "../../files/holes.ts";
 import { bytesAt } from "../../files/probe.ts";
 import { frameChunk } from "../../inputs/file/generations.ts";
@@ -39,7 +39,7 @@ export interface Shipping {
 }
 
 export interface WindowCounts {
-  readonly volume: Volume;
+  readonly volume: PeriodVolume;
   /** The NUL bytes of holes, which are not read as lines. */
   readonly holeBytes: number;
 }
@@ -68,9 +68,9 @@ export class WindowCounter {
     const checksums = new Map<number, number>();
     const holeBytes = await this.#frame({ ...reading, pipeline: masked }, (output) => {
       const { spans, droppedRecords, parseFailures = 0, redactions } = output;
-      volume.bytesRead += spans.to - spans.from;
-      volume.lines += spans.count + droppedRecords;
-      volume.linesDropped += droppedRecords;
+      volume.readBytes += spans.to - spans.from;
+      volume.readLines += spans.count + droppedRecords;
+      volume.droppedLines += droppedRecords;
       volume.parseFailures += parseFailures;
       for (let record = 0; record < spans.count; record++) {
         const route = routes[spans.routes?.[record] ?? 0] ?? { bytes: 0, records: 0 };
@@ -86,7 +86,7 @@ export class WindowCounter {
         for (let record = 0; record < spans.count; record++) {
           const checksum = checksums.get(offsetOf(spans, record));
           if (checksum !== undefined && checksum !== crc32(recordValue(spans, record)))
-            volume.linesRedacted += 1;
+            volume.redactedLines += 1;
         }
       });
     volume.topics = routes.flatMap((counts, route) =>

@@ -114,12 +114,12 @@ test("it counts each topic's bytes, and the lines that are dropped, unparsed or 
   assert.partialDeepStrictEqual(entry, {
     action: "change",
     hosts: 1,
-    before: { linesDropped: 0, linesRedacted: 0 },
+    before: { droppedLines: 0, redactedLines: 0 },
   });
-  assertNear(entry?.after?.lines, HOUR);
-  assertNear(entry?.after?.linesDropped, HOUR / 2);
+  assertNear(entry?.after?.readLines, HOUR);
+  assertNear(entry?.after?.droppedLines, HOUR / 2);
   assertNear(entry?.after?.parseFailures, HOUR / 10);
-  assertNear(entry?.after?.linesRedacted, HOUR / 10);
+  assertNear(entry?.after?.redactedLines, HOUR / 10);
   assertNear(entry?.after?.topics.find(({ topic }) => topic === "errors")?.records, HOUR / 10);
   assert.deepEqual(codesOf(entry), []);
 });
@@ -165,7 +165,7 @@ test("it shows the files that an added entry takes from an unchanged one, and a 
   assertNear(bytesOf(added?.before, "all"), 100 * HOUR);
   assertNear(bytesOf(added?.after, "a"), 25 * HOUR);
   assertNear(bytesOf(removed?.before, "gone"), 100 * HOUR);
-  assert.partialDeepStrictEqual(removed, { action: "remove", after: { lines: 0 } });
+  assert.partialDeepStrictEqual(removed, { action: "remove", after: { readLines: 0 } });
 });
 
 test("it counts multiline groups whole, although they are longer than its windows", async () => {
@@ -186,7 +186,10 @@ test("it reads a sample of many files, and doesn't miss the one that floods", as
   assert.equal(entry?.sample.files, 151);
   assert.ok(codesOf(entry)?.includes("files"));
   // The logs are young, so their rate falls while the test runs. Their average line stays the same.
-  assertNear((bytesOf(entry?.after, "many") ?? 0) / (entry?.after?.lines ?? 0), (150 * 174.5 + 30_000) / 151);
+  assertNear(
+    (bytesOf(entry?.after, "many") ?? 0) / (entry?.after?.readLines ?? 0),
+    (150 * 174.5 + 30_000) / 151,
+  );
 });
 
 test("it reads nothing outside of allow, and nothing that the entry excludes", async () => {

@@ -1,15 +1,15 @@
 /** Puts an estimate into words, for the terminal and the console. */
 import { alignedRows, counted } from "../../../../base/text/format.ts";
-import { shippedBytes, sumVolumes, type Volume } from "../../../../conf/fleet/estimate-query.ts";
+import { type PeriodVolume, shippedBytes, sumVolumes } from "../../../../conf/fleet/estimate-query.ts";
 import { formatBytes, formatDuration } from "../../../format/go-text.ts";
 import { namedHosts } from "../../../format/text.ts";
 import type { EntryEstimate, VolumeEstimate } from "./extrapolate.ts";
 
 const ACTIONS = { add: "added", change: "changed", remove: "removed", move: "reordered" } as const;
 const SHARES = [
-  ["lines filtered or sampled", "linesDropped"],
+  ["lines filtered or sampled", "droppedLines"],
   ["lines that fail to parse", "parseFailures"],
-  ["lines redacted", "linesRedacted"],
+  ["lines redacted", "redactedLines"],
 ] as const;
 /** Notes that describe what will happen, and don't make the numbers less certain. */
 const REMARKS: readonly string[] = ["existing"];
@@ -89,25 +89,25 @@ function entryReport(
   const title = `${group === undefined ? "own collect config" : `group ${group}`}, ${path}, ${ACTIONS[action]} on ${counted(hosts, "host")}`;
   if (before === undefined || after === undefined)
     return { title, rows: [], remarks: [], warnings: notes.map(({ text }) => `Not estimated: ${text}.`) };
-  const skipped = `rateLimit would skip ${percent(after.bytesSkipped, after.bytesRead)} of the bytes in the files.`;
-  const delayed = `rateLimit is too low for this volume, so the backlog would grow by ${bytesText(after.bytesDelayed)} per ${period}. The table includes those lines.`;
+  const skipped = `rateLimit would skip ${percent(after.skippedBytes, after.readBytes)} of the bytes in the files.`;
+  const delayed = `rateLimit is too low for this volume, so the backlog would grow by ${bytesText(after.delayedBytes)} per ${period}. The table includes those lines.`;
   return {
     title,
     rows: [...topicRows(before, after), ...shareRows(before, after)],
     remarks: [
       `Based on ${bytesText(sample.bytes)} sampled from ${counted(sample.files, "file")} on ${namedHosts(sample.hosts)}.`,
-      ...(after.bytesSkipped > 0 ? [skipped] : []),
+      ...(after.skippedBytes > 0 ? [skipped] : []),
       ...notes.flatMap(({ code, text }) => (REMARKS.includes(code) ? `Note: ${text}.` : [])),
     ],
     warnings: [
-      ...(after.bytesDelayed > 0 ? [`Warning: ${delayed}`] : []),
+      ...(after.delayedBytes > 0 ? [`Warning: ${delayed}`] : []),
       ...notes.flatMap(({ code, text }) => (REMARKS.includes(code) ? [] : `Uncertain: ${text}.`)),
     ],
   };
 }
 
-function topicRows(before: Volume, after: Volume): readonly (readonly string[])[] {
-  const bytesOf = ({ topics }: Volume, name: string) =>
+function topicRows(before: PeriodVolume, after: PeriodVolume): readonly (readonly string[])[] {
+  const bytesOf = ({ topics }: PeriodVolume, name: string) =>
     topics.find(({ topic }) => topic === name)?.bytes ?? 0;
   const rows = sumVolumes([before, after]).topics.map(({ topic }) => [
     `topic ${topic}`,
@@ -118,11 +118,11 @@ function topicRows(before: Volume, after: Volume): readonly (readonly string[])[
     : rows;
 }
 
-function shareRows(before: Volume, after: Volume): readonly (readonly string[])[] {
-  if (before.lines + after.lines === 0) return [];
+function shareRows(before: PeriodVolume, after: PeriodVolume): readonly (readonly string[])[] {
+  if (before.readLines + after.readLines === 0) return [];
   return SHARES.map(([label, name]) => [
     label,
-    ...[before, after].map((one) => percent(one[name], one.lines)),
+    ...[before, after].map((one) => percent(one[name], one.readLines)),
     "",
   ]);
 }

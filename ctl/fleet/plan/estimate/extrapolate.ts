@@ -5,9 +5,9 @@ import {
   ESTIMATED_ENTRIES_MAX,
   type EstimateResponse,
   type HostEstimate,
+  type PeriodVolume,
   shippedBytes,
   sumVolumes,
-  type Volume,
 } from "../../../../conf/fleet/estimate-query.ts";
 import { formatBytes } from "../../../format/go-text.ts";
 import { byName, namedHosts } from "../../../format/text.ts";
@@ -36,8 +36,8 @@ export interface EntryEstimate extends Pick<ChangedEntry, "group" | "path" | "ac
   /** What the estimate rests on. `files` are those written in the period. */
   readonly sample: { readonly hosts: readonly string[]; readonly files: number; readonly bytes: number };
   /** For all hosts, in one period. Absent if no host gave an estimate. */
-  readonly before?: Volume;
-  readonly after?: Volume;
+  readonly before?: PeriodVolume;
+  readonly after?: PeriodVolume;
   /** Why the estimate is uncertain or absent. `text` is a clause. */
   readonly notes: readonly Note[];
 }
@@ -87,8 +87,8 @@ export function extrapolate(
 
 function entryEstimate(entry: ChangedEntry, sampled: readonly Sampled[]): EntryEstimate {
   const { group, path, action, hosts } = entry;
-  const sum = (name: "files" | "bytesSampled") => sampled.reduce((total, one) => total + one[name], 0);
-  const sample = { hosts: sampled.map(({ ip }) => ip), files: sum("files"), bytes: sum("bytesSampled") };
+  const sum = (name: "files" | "sampledBytes") => sampled.reduce((total, one) => total + one[name], 0);
+  const sample = { hosts: sampled.map(({ ip }) => ip), files: sum("files"), bytes: sum("sampledBytes") };
   const common = { group, path, action, hosts: hosts.length, sample };
   if (sampled.length === 0) return { ...common, notes: [whyAbsent(entry)] };
   const scaled = (side: "before" | "after") =>
@@ -121,7 +121,10 @@ function fleetNotes({ hosts }: ChangedEntry, sampled: readonly Sampled[]): reado
     sampled.map(({ before }) => shippedBytes(before)),
   ];
   const uneven = amounts.find((bytes) => relativeError(bytes, hosts.length) > ERROR_MAX);
-  const lines = sampled.reduce((sum, { before, after }) => sum + Math.max(before.lines, after.lines), 0);
+  const lines = sampled.reduce(
+    (sum, { before, after }) => sum + Math.max(before.readLines, after.readLines),
+    0,
+  );
   if (sampled.length === 1 && hosts.length > 1)
     notes.push({ code: "one-host", text: "it rests on one host, and the others may differ" });
   if (uneven !== undefined) {

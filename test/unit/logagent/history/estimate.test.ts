@@ -21,15 +21,15 @@ suite("limitedVolume()", () => {
         ...log,
         weight,
         entry: { path: "/*", rateLimit },
-        volume: { ...NO_VOLUME, bytesRead: bytes, lines: bytes / 100, topics },
+        volume: { ...NO_VOLUME, readBytes: bytes, readLines: bytes / 100, topics },
       };
     });
-    const { topics, bytesSkipped, bytesDelayed } = limitedVolume(logs, 1000);
+    const { topics, skippedBytes, delayedBytes } = limitedVolume(logs, 1000);
     const shipped = LOGS.map(({ logPath }) => topics.find(({ topic }) => topic === logPath)?.bytes ?? 0);
     return {
       shipped: shipped.map(Math.round),
-      skipped: Math.round(bytesSkipped),
-      delayed: Math.round(bytesDelayed),
+      skipped: Math.round(skippedBytes),
+      delayed: Math.round(delayedBytes),
     };
   }
 

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VOLUME_FEATURE } from "../../../../../conf/diagnostics/agent-status.ts";
-import { type EstimateResponse, NO_VOLUME, type Volume } from "../../../../../conf/fleet/estimate-query.ts";
+import {
+  type EstimateResponse,
+  NO_VOLUME,
+  type PeriodVolume,
+} from "../../../../../conf/fleet/estimate-query.ts";
 import { DEFAULT_SAMPLE } from "../../../../../ctl/fleet/plan/choose-queries.ts";
 import { chooseEstimates } from "../../../../../ctl/fleet/plan/estimate/changed-entries.ts";
 import { estimateLines } from "../../../../../ctl/fleet/plan/estimate/estimate-text.ts";
@@ -22,15 +26,15 @@ function chosen(before: readonly object[], collect: readonly object[], keys: Key
   return chooseEstimates(plan.affected, DEFAULT_SAMPLE);
 }
 
-function result(bytes: number, more: Partial<Volume> = {}): EstimateResponse {
+function result(bytes: number, more: Partial<PeriodVolume> = {}): EstimateResponse {
   const after = {
     ...NO_VOLUME,
-    bytesRead: bytes,
-    lines: 1000,
+    readBytes: bytes,
+    readLines: 1000,
     topics: [{ topic: "a", bytes, records: 1000 }],
     ...more,
   };
-  return { result: [{ files: 1, bytesSampled: 10, before: NO_VOLUME, after, notes: [] }] };
+  return { result: [{ files: 1, sampledBytes: 10, before: NO_VOLUME, after, notes: [] }] };
 }
 
 /** Adds one entry. The hosts that are asked respond in order. */
@@ -103,7 +107,7 @@ suite("extrapolate()", () => {
 
   test("doesn't count a host that fails or is silent as one without logs", () => {
     const { first, codes, failed } = estimateOf(hosts(10), result(1000), { error: "it is busy" });
-    assert.equal(first?.after?.bytesRead, 10_000);
+    assert.equal(first?.after?.readBytes, 10_000);
     assert.deepEqual(codes, ["one-host"]);
     assert.deepEqual(failed.map(({ reason }) => reason).sort(), ["it did not respond in time", "it is busy"]);
   });
@@ -112,7 +116,7 @@ suite("extrapolate()", () => {
     const keys = { ...hosts(1), ...alive("old"), "offline/collect_config": [] };
     const { asked, first, tooOld, codes } = estimateOf(keys, result(1000));
     assert.deepEqual([asked.map(({ ip }) => ip), tooOld, codes], [["h0"], ["old"], ["one-host", "offline"]]);
-    assert.equal(first?.after?.bytesRead, 3000);
+    assert.equal(first?.after?.readBytes, 3000);
     assert.match(
       estimateOf(alive("old")).text,
       /Not estimated: its hosts are offline or too old.*Too old.*\(old\)/s,
@@ -121,7 +125,7 @@ suite("extrapolate()", () => {
 
   test("says that the backlog would grow under a limit that only delays", () => {
     assert.match(
-      estimateOf(hosts(1), result(9000, { bytesDelayed: 4000 })).text,
+      estimateOf(hosts(1), result(9000, { delayedBytes: 4000 })).text,
       /backlog would grow by 4\.0 kB per 1h/,
     );
   });
