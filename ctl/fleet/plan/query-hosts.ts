@@ -6,10 +6,9 @@ import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import { printedError } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
+import { inBatches } from "../batches.ts";
 import { type QueriedEntry, type Queries, queryText } from "./choose-queries.ts";
 
-/** Limits per transaction, below the server's defaults of 128 operations and 1.5 MiB. */
-const BATCH = { operationsMax: 100, bytesMax: 512 * 1024 } as const;
 /** If logctl is killed, its queries expire this long after the timeout. */
 const LEASE_SPARE_SECONDS = 10;
 /** Timeout for revoking the lease, which deletes the queries. */
@@ -107,11 +106,12 @@ async function collect<Response>(
   const signal = AbortSignal.any([options.signal, over.signal]);
   const timer = sleepUnlessAborted(clock, timeoutMs, { signal }).then(() => over.abort());
   const put = async () => {
-    const puts = byHost.entries().map(([ip, queryOf]) => {
+    const writes = [...byHost].map(([ip, queryOf]) => {
       const { query, attachment } = queryOf(id);
-      return [attachment ?? [], { key: keyOf(ip), value: query }].flat();
+      const puts = [attachment ?? [], { key: keyOf(ip), value: query }].flat();
+      return { compare: [], success: puts.map((one): Operation => ({ kind: "put", ...one, lease })) };
     });
-    for (const success of batchesOf(puts, lease)) await client.txn({ success }, { signal });
+    for (const { success } of inBatches(writes)) await client.txn({ success }, { signal });
   };
   const listen = async () => {
     const range = { key: `${prefix}/`, prefix: true, startRevision: header.revision + 1 };
@@ -139,24 +139,4 @@ async function collect<Response>(
       client.leaseRevoke(lease, { signal: AbortSignal.timeout(REVOKE_MS) }),
     ]);
   }
-}
-
-/** The puts of one host stay together. */
-function* batchesOf(hosts: Iterable<readonly Put[]>, lease: bigint): Generator<readonly Operation[]> {
-  let batch: Operation[] = [];
-  let bytes = 0;
-  for (const puts of hosts) {
-    const more = puts.reduce((sum, { value }) => sum + Buffer.byteLength(value), 0);
-    if (
-      batch.length > 0 &&
-      (batch.length + puts.length > BATCH.operationsMax || bytes + more > BATCH.bytesMax)
-    ) {
-      yield batch;
-      batch = [];
-      bytes = 0;
-    }
-    for (const put of puts) batch.push({ kind: "put", ...put, lease });
-    bytes += more;
-  }
-  if (batch.length > 0) yield batch;
 }
