@@ -1,10 +1,10 @@
 // The entry point of this folder, which is loaded only for an entry with `kubernetes` or `docker`.
 
-import { hostname } from "node:os";
 import process from "node:process";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { apiClient } from "../../../../base/kubernetes/api-client.ts";
 import { systemRandom } from "../../../../base/random.ts";
+import { nodeNameOf } from "../../../../conf/agent/cloud-variables.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { dataPath } from "../../../state/data-files.ts";
 import type { SourceContext, TailDeps } from "../task/context.ts";
@@ -20,11 +20,10 @@ export function openPodCache(
   config: AgentConfig,
 ): Promise<PodCache> {
   const { checkpoints, clock, logger } = deps;
-  const { kubernetes, machineName = hostname(), dataDir } = config;
+  const { kubernetes, dataDir } = config;
   return PodCache.open({
     client: apiClient(kubernetes, process.env),
-    // The kubelet also converts the host name to lower case.
-    nodeName: kubernetes.nodeName ?? machineName.toLowerCase(),
+    nodeName: nodeNameOf(config),
     keepsStorage: kubernetes.kubeletDir !== undefined,
     disk: nodeDisk,
     path: dataPath(dataDir, "pods"),
