@@ -53,14 +53,6 @@ export function chargeOf(slices: readonly PartitionSlice[]): number {
 }
 
 /**
- * The partition that the Java producer's default partitioner would choose for the key. Lines without a key are hashed
- * by `ip` and `path`, so the lines of a path stay in order across rotations.
- */
-export function partitionFor(file: ShippedFile, key: Uint8Array | undefined, partitions: number): number {
-  return partitionOf({ hash: partitionHash(file, key) }, { partitions });
-}
-
-/**
  * `hash % partitions`. For a rack-aware record, the hash also seeds an endless sequence of further partitions, and the
  * first local one is chosen. So files spread evenly, and when a reassignment makes a partition local or remote, only
  * the files that enter or leave that partition move. KIP-1123 follows the current leaders instead, which would move a
@@ -91,7 +83,10 @@ export function isSameLayout(a: PartitionLayout, b: PartitionLayout): boolean {
   );
 }
 
-/** The step of {@link partitionFor} that does not depend on the partition count. */
+/**
+ * The hash that the Java producer's default partitioner computes for the key. Lines without a key are hashed by `ip`
+ * and `path`, so the lines of a path stay in order across rotations.
+ */
 export function partitionHash(file: ShippedFile, key: Uint8Array | undefined): number {
   if (key !== undefined) return murmur2(key) & 0x7fffffff;
   let hash = fileHashes.get(file);

@@ -3,9 +3,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CODES } from "../../../kafka/error-codes.ts";
-import { partitionFor } from "../../../logagent/outputs/batching/partitioner.ts";
 import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually } from "../../support/process.ts";
+import { partitionFor } from "../../unit/logagent/outputs/batching/partition-for.ts";
 import { FakeCluster } from "../../unit/logagent/outputs/kafka/fake-cluster.ts";
 import { RecordedFile } from "../../unit/logagent/outputs/recorded-file.ts";
 

@@ -3,9 +3,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { CODES } from "../../../kafka/error-codes.ts";
-import { partitionFor } from "../../../logagent/outputs/batching/partitioner.ts";
 import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { temporaryFolder, until } from "../../support/process.ts";
+import { partitionFor } from "../logagent/outputs/batching/partition-for.ts";
 import { fileFor, SinkFixture, within } from "../logagent/outputs/kafka/sink-fixture.ts";
 
 /** The expected handling of each code while a broker keeps returning it. All other codes wait and report the cause. */

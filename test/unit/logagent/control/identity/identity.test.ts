@@ -14,9 +14,9 @@ import {
   mergeFingerprints,
 } from "../../../../../logagent/control/identity/machine.ts";
 import { StoredIdentity } from "../../../../../logagent/control/identity/stored-identity.ts";
-import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { temporaryFolder } from "../../../../support/process.ts";
+import { partitionFor } from "../../outputs/batching/partition-for.ts";
 
 suite("chooseIdentity()", () => {
   const valid = { kind: "valid", config: { key: "", revision: 1, value: "[]" } } as const;

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it, test } from "node:test";
 import fc from "fast-check";
 import kafkajs from "kafkajs";
-import { partitionFor, partitionRuns } from "../../../../../logagent/outputs/batching/partitioner.ts";
+import { partitionRuns } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import type { LineSpans, PartMark } from "../../../../../logagent/pipeline/framing/types.ts";
 import { RecordedFile, spansOf } from "../recorded-file.ts";
+import { partitionFor } from "./partition-for.ts";
 
 interface Line {
   readonly text: string;
@@ -120,7 +121,7 @@ test("partitionRuns() preserves each record's container stream and timestamp", (
   ]);
 });
 
-describe("partitionFor()", () => {
+describe("partitionHash()", () => {
   it("matches the default partitioner for the key, or for ip + path without one", () => {
     const partitioner = kafkajs.Partitioners.DefaultPartitioner();
     const used = new Set<number>();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { partitionFor } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { until } from "../../../../support/process.ts";
+import { partitionFor } from "../batching/partition-for.ts";
 import { fileFor, SinkFixture, within } from "./sink-fixture.ts";
 
 test("small batches for all partitions share one request", async () => {

@@ -4,14 +4,11 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { CODES } from "../../../../../kafka/error-codes.ts";
 import { AgentRack } from "../../../../../logagent/outputs/batching/agent-rack.ts";
-import {
-  partitionFor,
-  partitionHash,
-  partitionOf,
-} from "../../../../../logagent/outputs/batching/partitioner.ts";
+import { partitionHash, partitionOf } from "../../../../../logagent/outputs/batching/partitioner.ts";
 import { openSink } from "../../../../../logagent/outputs/open-sink.ts";
 import type { SinkOptions } from "../../../../../logagent/outputs/options.ts";
 import { eventually, temporaryFolder } from "../../../../support/process.ts";
+import { partitionFor } from "../batching/partition-for.ts";
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
 import { FakePositionedFile, Fixture, NEVER } from "../transactions/fixture.ts";
