@@ -6,7 +6,7 @@ import { type Outcome, report, runSeed } from "./run-seed.ts";
 import { outsideOfMicrotasks } from "./runtime/microtasks.ts";
 
 /** Every bug in mutations.ts is detected within the first 30 seeds. `npm run soak -- raft` runs many more. */
-const SEEDS = seedCount({ quick: 20, all: 100 });
+const SEEDS = seedCount({ quick: 30, all: 100 });
 /** The seeds are split across tests so that none times out on a busy machine. */
 const SEEDS_PER_TEST = Math.min(SEEDS, 50);
 const CORE_SEEDS = seedCount({ quick: 25, all: 100 });
