@@ -20,9 +20,14 @@ export interface HeldLog {
  *
  * The bound is for the backlog that the limit causes. While the sink or the agent is down, a log also falls behind by the
  * bytes that the limit would have allowed. Those are excused, so a log that stays within its limit is never skipped.
+ *
+ * Each skip also takes as many excused bytes as the earlier skips together. So a burst during the catch-up costs no more than
+ * at other times, and a lasting flood doesn't stay as late as the outage was long.
  */
 export class BacklogBound {
   #excusedBytes = 0;
+  /** Since the last outage. */
+  #skippedBytes = 0;
   /** When the limit last held the log. */
   #heldAtMs = Number.NEGATIVE_INFINITY;
   #skippedAtMs = Number.NEGATIVE_INFINITY;
@@ -33,16 +38,22 @@ export class BacklogBound {
   bytesToSkip(log: HeldLog, maxBytes = Number.POSITIVE_INFINITY): number {
     const { backlogBytes, fileBytes, behindSinceMs, limitBytesPerSecond, nowMs } = log;
     const absentMs = nowMs - Math.max(this.#heldAtMs, behindSinceMs);
-    if (behindSinceMs > this.#heldAtMs) this.#excusedBytes = 0;
-    if (absentMs > ABSENCE_MS_MAX) this.#excusedBytes += (absentMs / 1000) * limitBytesPerSecond;
+    if (behindSinceMs > this.#heldAtMs) [this.#excusedBytes, this.#isUnfinished] = [0, false];
+    if (absentMs > ABSENCE_MS_MAX) {
+      this.#excusedBytes += (absentMs / 1000) * limitBytesPerSecond;
+      [this.#skippedBytes, this.#isUnfinished] = [0, false];
+    }
     this.#excusedBytes = Math.min(this.#excusedBytes, backlogBytes);
     this.#heldAtMs = nowMs;
     const isOver =
       backlogBytes > maxBytes + this.#excusedBytes && nowMs - this.#skippedAtMs >= SKIP_INTERVAL_MS;
     if (!isOver && !this.#isUnfinished) return 0;
-    const excess = Math.max(0, backlogBytes - Math.floor(maxBytes / 2));
-    [this.#excusedBytes, this.#skippedAtMs, this.#isUnfinished] = [0, nowMs, excess > fileBytes];
-    return Math.min(excess, fileBytes);
+    if (!this.#isUnfinished) this.#excusedBytes = Math.max(0, this.#excusedBytes - this.#skippedBytes);
+    const excess = Math.max(0, backlogBytes - Math.floor(this.#excusedBytes + maxBytes / 2));
+    const bytes = Math.min(excess, fileBytes);
+    [this.#skippedAtMs, this.#isUnfinished] = [nowMs, excess > bytes];
+    this.#skippedBytes += bytes;
+    return bytes;
   }
 
   /** Call this after a wait for the limit, which is no absence. */

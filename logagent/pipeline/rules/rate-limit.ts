@@ -112,9 +112,9 @@ export class RateLimit {
     return this.#read.bytes === 0 ? bytesPerSecond : this.#read.bytes / seconds;
   }
 
-  /** What reading this many bytes will probably need at most. */
-  needOf(bytes: number): Amount {
-    const linesPerByte = this.#read.lines === 0 ? 1 : (2 * this.#read.lines) / this.#read.bytes;
+  /** What reading this many bytes will probably need at most, if their lines are as long as those of `sample`. */
+  needOf(bytes: number, sample: Amount = this.#read): Amount {
+    const linesPerByte = sample.lines === 0 ? 1 : (2 * sample.lines) / sample.bytes;
     return { bytes: Math.max(1, bytes), lines: Math.max(1, Math.ceil(bytes * linesPerByte)) };
   }
 

@@ -3,7 +3,7 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import { type Amount, fairShares, type RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 
 interface Waiter {
-  readonly unreadBytes: number;
+  readonly need: Amount;
   share?: Amount;
 }
 
@@ -25,8 +25,8 @@ export class FairQueue {
   }
 
   /** The share is taken from the limit. The caller refunds what it doesn't use. */
-  async take(unreadBytes: number, options: Abortable): Promise<Amount> {
-    const waiter: Waiter = { unreadBytes };
+  async take(need: Amount, options: Abortable): Promise<Amount> {
+    const waiter: Waiter = { need };
     this.#waiters.add(waiter);
     try {
       while (waiter.share === undefined) {
@@ -44,7 +44,7 @@ export class FairQueue {
     const waiters = [...this.#waiters];
     const shares = fairShares(
       allowance,
-      waiters.map(({ unreadBytes }) => this.limit.needOf(unreadBytes)),
+      waiters.map(({ need }) => need),
     );
     for (const [index, share] of shares.entries()) {
       const waiter = waiters[index]!;

@@ -46,6 +46,8 @@ export class Throttle {
   readonly #queues = new Map<string, FairQueue>();
   #sweepAtSize = QUEUES_KEPT;
   readonly #bounds = new WeakMap<LogPath, BacklogBound>();
+  /** What each log's last delivery read. Logs that share a limit can have lines of very different lengths. */
+  readonly #lastReads = new WeakMap<LogPath, Amount>();
   /** The shipments that a limit has made wait or skip, and that are still running. */
   readonly #held = new Set<Shipment>();
   readonly #warned = new WeakSet<Stream>();
@@ -85,12 +87,13 @@ export class Throttle {
     }
     // A larger share would be missing for the other files until this one has read its chunk.
     const wantedBytes = Math.min(this.#unreadBytes(stream), SMALL_CHUNK_BYTES);
-    const share = isSkipping() ? undefined : await queue.take(wantedBytes, abort);
+    const need = queue.limit.needOf(wantedBytes, this.#lastReads.get(stream.path));
+    const share = isSkipping() ? undefined : await queue.take(need, abort);
     if (isHeld || share === undefined) bound.held(this.#clock.monotonicMs());
     return share === undefined ? FREE : this.#permitFor(shipment, queue.limit, share);
   }
 
-  #permitFor({ cursor }: Shipment, limit: RateLimit, share: Amount): Permit {
+  #permitFor({ cursor, stream }: Shipment, limit: RateLimit, share: Amount): Permit {
     const countsDropped = limitsDroppedBytes(this.#streams.context.entry);
     const { offset } = cursor;
     let charged = share;
@@ -104,9 +107,11 @@ export class Throttle {
     let isUsed = false;
     return {
       share,
-      use({ spans: { from, to, count }, droppedRecords, droppedBytes = 0 }) {
+      use: ({ spans: { from, to, count }, droppedRecords, droppedBytes = 0 }) => {
         charge({ bytes: Math.max(0, to - from - (countsDropped ? 0 : droppedBytes)), lines: count });
-        limit.observe({ read: { bytes: to - from, lines: count + droppedRecords }, charged });
+        const read = { bytes: to - from, lines: count + droppedRecords };
+        limit.observe({ read, charged });
+        this.#lastReads.set(stream.path, read);
         isUsed = true;
       },
       [Symbol.dispose]() {
@@ -123,6 +128,7 @@ export class Throttle {
   async #skipExcess(shipment: Shipment, queue: FairQueue, bound: BacklogBound): Promise<void> {
     const { stream, checkpoint, cursor } = shipment;
     const { deps, problems, logger } = this.#streams.context;
+    if (this.#isLastCopyOfEndedLog(shipment)) return;
     const log = {
       backlogBytes: this.#backlogBytes(stream),
       fileBytes: this.#unreadBytes(stream),
@@ -149,6 +155,15 @@ export class Throttle {
     this.#warned.add(stream);
   }
 
+  /** No replay could send what is skipped of a deleted file. That is worth it only to reach the lines of a newer file. */
+  #isLastCopyOfEndedLog({ stream }: Shipment): boolean {
+    const isDeleted = (one: Stream) => {
+      const file = this.#streams.files.get(one);
+      return file !== undefined && (file.isDeleted || file.isBuffered);
+    };
+    return isDeleted(stream) && stream.path.streams.every((one) => !one.isActive || isDeleted(one));
+  }
+
   #backlogBytes({ path }: Stream): number {
     return path.streams.reduce((sum, stream) => sum + this.#unreadBytes(stream), 0);
   }
@@ -161,7 +176,9 @@ export class Throttle {
   }
 
   /** If this task has never been at the file's end, only the file's creation limits the age of its backlog. */
-  #behindSinceMs({ file, checkpoint: { birthtimeNs, cameRoundAtMs = 0 } }: Shipment): number {
+  #behindSinceMs({ file, stream, checkpoint: { birthtimeNs, cameRoundAtMs = 0 } }: Shipment): number {
+    // A copy or an archive is younger than its lines.
+    if (!stream.isActive) return file.unreadSinceMs;
     const ageMs = this.#clock.wallMs() - Math.max(msOf(birthtimeNs), cameRoundAtMs);
     return Math.max(file.unreadSinceMs, this.#clock.monotonicMs() - ageMs);
   }

@@ -1,14 +1,22 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdirSync, readdirSync, renameSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { suite, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
 import fc from "fast-check";
 import { hasOffset } from "../../../../../base/byte-ranges.ts";
-import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { BacklogBound } from "../../../../../logagent/pipeline/rules/backlog-bound.ts";
 import { fairShares, RateLimit } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
-import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
+import type { SourceFixture } from "../../../../support/source-fixture.ts";
+import { openFixture } from "../../../../support/ticking-fixture.ts";
 
 const LINE_BYTES = 100;
 const BOUND = 64 * 1024;
@@ -19,38 +27,6 @@ const linesOf = (name: string, count: number, from = 0) =>
 function write(path: string, lines: readonly string[]): void {
   mkdirSync(dirname(path), { recursive: true });
   appendFileSync(path, lines.map((line) => `${line}\n`).join(""));
-}
-
-/** Counts the disk's pending operations, so that a test can wait until only timers are left. */
-async function openFixture(fails: (path: string) => boolean = () => false) {
-  let pending = 0;
-  const tracked = <T extends object>(target: T): T =>
-    new Proxy(target, {
-      get(_, name) {
-        const member: unknown = Reflect.get(target, name);
-        if (typeof member !== "function" || name === "writeNow") return undefined;
-        return async (...args: unknown[]) => {
-          if (name === "makeFolder" && fails(String(args[0])))
-            throw Object.assign(new Error("no space"), { code: "ENOSPC" });
-          pending += 1;
-          const result = await member.apply(target, args).finally(() => pending--);
-          return name === "open" ? tracked(result) : result;
-        };
-      },
-    });
-  const fixture = await SourceFixture.open({ disk: tracked(nodeDisk) });
-  /** Runs for `ms` without waiting for shipments to end, and calls `each` every 250 ms. */
-  const run = async ({ source, context }: Running, ms: number, each?: () => void) => {
-    for (let passed = 0; passed < ms; passed += 250) {
-      each?.();
-      fixture.clock.advance(250);
-      await source.poll();
-      for (let read = -1, calm = 0; calm < 2; read = context.totals.bytesRead, await setTimeout(1))
-        calm = pending === 0 && read === context.totals.bytesRead ? calm + 1 : 0;
-    }
-  };
-  const shipped = (name: string) => fixture.sink.lines().filter((line) => line.startsWith(`${name} `));
-  return Object.assign(fixture, { tick: run, shipped });
 }
 
 suite("fairShares()", () => {
@@ -98,13 +74,29 @@ suite("BacklogBound", () => {
     );
   });
 
-  test("excuses what the limit would have allowed during an outage, until the backlog grows again", () => {
+  test("excuses what the limit would have allowed during an outage, and skips only the excess of a burst after it", () => {
     const bound = new BacklogBound();
     assert.deepEqual(
       [held(bound, 55_000, 60_000), held(bound, 30_000, 61_000), held(bound, 41_000, 62_000)],
-      [0, 0, 36_000],
+      [0, 0, 6000],
     );
-    assert.equal(held(new BacklogBound(), 71_000, 60_000), 66_000);
+    assert.equal(held(new BacklogBound(), 71_000, 60_000), 6000);
+  });
+
+  test("doubles its skips while a flood lasts, until nothing is excused", () => {
+    const bound = new BacklogBound();
+    let backlog = 600_000;
+    const skips = Array.from({ length: 8 }, (_, second) => {
+      const bytes = held(bound, backlog, 600_000 + 1000 * second);
+      backlog += 20_000 - bytes;
+      return bytes;
+    });
+    assert.deepEqual(skips, [0, 15_000, 35_000, 70_000, 140_000, 280_000, 175_000, 20_000]);
+  });
+
+  test("does not continue a skip after an outage", () => {
+    const bound = new BacklogBound();
+    assert.deepEqual([held(bound, 12_000, 0, { fileBytes: 4000 }), held(bound, 68_000, 60_000)], [4000, 0]);
   });
 
   test("continues a skip in the log's next file", () => {
@@ -135,6 +127,19 @@ suite("rateLimit", () => {
       assert.equal(running.source.shipping.throttle?.status.heldBy?.path, fixture.path("b.log"));
       await fixture.stop(running);
     });
+
+  test("keeps up with a file of short lines beside a backlog of long lines", async () => {
+    await using fixture = await openFixture();
+    write(
+      fixture.path("b.log"),
+      linesOf("b", 2000).map((line) => line.padEnd(4000, ".")),
+    );
+    const running = fixture.start({ path: fixture.path("*.log"), rateLimit: { linesPerSecond: 100 } });
+    let count = 0;
+    await fixture.tick(running, 10_000, () => write(fixture.path("a.log"), linesOf("a", 5, 5 * count++)));
+    assert.ok(fixture.shipped("a").length >= 185, `${fixture.shipped("a").length} of 200 lines`);
+    await fixture.stop(running);
+  });
 
   for (const [per, expected] of [
     ["entry", 1],
@@ -284,6 +289,38 @@ suite("rateLimit.maxBacklogBytes", () => {
     assert.deepEqual(fixture.shipped("a"), linesOf("a", 3010));
     await fixture.stop(second);
   });
+
+  test("skips nothing of a copy that copytruncate made at the end of an outage", async () => {
+    await using fixture = await openFixture();
+    const path = fixture.path("a.log");
+    fixture.clock.wallOffsetMs -= 60_000;
+    write(path, linesOf("a", 100));
+    const first = fixture.start({ path, rateLimit });
+    await fixture.tick(first, 500);
+    await fixture.stop(first);
+    await fixture.checkpoints.close();
+    fixture.clock.advance(60_000);
+    write(path, linesOf("a", 3000, 100));
+    copyFileSync(path, `${path}.1`);
+    truncateSync(path);
+    await fixture.openCheckpoints();
+    const second = fixture.start({ path, rateLimit });
+    await fixture.tick(second, 10_000);
+    assert.deepEqual(fixture.shipped("a"), linesOf("a", 3100));
+    await fixture.stop(second);
+  });
+
+  for (const hasNext of [false, true])
+    test(`skips ${hasNext ? "a deleted file that holds up a newer one" : "nothing of a deleted log"}`, async () => {
+      await using fixture = await openFixture();
+      const running = await startFlood(fixture);
+      rmSync(fixture.path("a.log"));
+      if (hasNext) write(fixture.path("a.log"), linesOf("next", 1));
+      await fixture.tick(running, 22_000);
+      const { linesSkipped } = running.context.totals;
+      assert.deepEqual([linesSkipped > 0, fixture.shipped("a").length], [hasNext, 10_000 - linesSkipped]);
+      await fixture.stop(running);
+    });
 
   test("skips a stored range again after a crash, although the limit is removed", async () => {
     await using fixture = await openFixture();
