@@ -100,7 +100,7 @@ export class RecordReader {
       );
     };
     const lastFlush = isLive ? { ...NO_FLUSH, group: true } : FINAL_FLUSH;
-    let offset = this.search.lineStart(Math.max(0, from - this.#leadBytes));
+    let offset = this.search.lineStart(Math.max(0, from - this.leadBytes));
     let position = LINE_START;
     while (offset < Math.min(to, size)) {
       this.#file.checkOpen();
@@ -145,7 +145,8 @@ export class RecordReader {
     return { topics, indexOfRoute: all.map((topic) => topics.indexOf(topic)) };
   }
 
-  get #leadBytes(): number {
+  /** How far before a line its record can start. */
+  get leadBytes(): number {
     const { multiline, container } = this.settings.rules;
     const rowBytes = containerFormat(container, this.#file.logPath) === "none" ? 0 : ROWS_LEAD_BYTES;
     return rowBytes + (multiline === undefined ? 0 : this.#pipeline.chunkBytesMin);
@@ -154,13 +155,14 @@ export class RecordReader {
 
 /**
  * The {@link recordKey} of each record that starts in a range, and that no rate limit has skipped. Undefined if there are
- * too many, or the file cannot be framed.
+ * too many, or the file ends sooner or cannot be framed.
  */
 export async function recordKeys(
   file: StoredFile,
   range: { readonly from: number; readonly to: number },
   options: Abortable & { readonly rulesOf?: RulesOf; readonly skipped?: readonly ByteRange[] },
 ): Promise<number[] | undefined> {
+  if (range.to > file.size) return undefined;
   const keys: number[] = [];
   try {
     const reader = new RecordReader(file, options.rulesOf);

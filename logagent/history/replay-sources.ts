@@ -3,7 +3,7 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { counted, withoutFraction } from "../../base/text/format.ts";
+import { counted, someOf, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { fileKeyOf, msOf } from "../files/times.ts";
@@ -19,6 +19,7 @@ import {
   openStored,
   readHead,
   type StoredFile,
+  startsLike,
 } from "./stored-files.ts";
 import { releasingRules, WithheldHistory } from "./withheld.ts";
 import type { WithheldRecords } from "./withheld-records.ts";
@@ -28,8 +29,6 @@ const WHOLE_BYTES_MAX = 1024 * 1024;
 /** The files are listed again until nothing new appears, because rotation may rename them in between. */
 const LISTINGS_MAX = 20;
 const RELIST_MS = 500;
-/** A line without a timestamp has that of an earlier line, which may not have been withheld. */
-const TIME_LEAD_BYTES = 64 * 1024;
 
 /** The part of one file that a replay sends. It is valid until the next one is requested. */
 export interface ReplaySource extends PlannedFile {
@@ -71,6 +70,11 @@ export async function* rangeSources(
     using file = await findStored(search.runtime.scanned, { id, path }, search);
     // A range of missing records can span skipped ones.
     const shipped = subtract(ranges, await search.runtime.checkpoints.skips.rangesOf(id));
+    const goneBytes = bytes - bytesIn(clip(ranges, [0, file?.size ?? 0]));
+    if (goneBytes > 0)
+      search.findings.problems.push(
+        `${goneText({ id, path }, file?.size)}, so ${counted(goneBytes, "byte")} cannot be sent`,
+      );
     if (file !== undefined)
       yield {
         key,
@@ -82,10 +86,6 @@ export async function* rangeSources(
         topic,
         chosenBy: "file times",
       };
-    else
-      search.findings.problems.push(
-        `${path} (file ${id}) is no longer on disk, so ${counted(bytes, "byte")} cannot be sent`,
-      );
   }
 }
 
@@ -93,10 +93,17 @@ export async function* rangeSources(
 export async function* timeSources(selection: Selection, search: Search): AsyncGenerator<ReplaySource> {
   const { runtime, findings } = search;
   const ids = new Set(search.finished);
+  const sizes = new Map<string, number>();
   /** By {@link fileKeyOf}: the files that have been dealt with, and the time at which each begins. */
   const handled = new Map<string, number>();
   const oldestMs = new Map<string, number>();
   const history = selection.isWithheld ? await WithheldHistory.read(runtime, selection, search) : undefined;
+  const mayHaveWithheld = (candidate: Candidate) =>
+    startsLike(
+      candidate,
+      candidate.checkpoints.filter((one) => history?.hasWithheld(one)),
+      search,
+    );
   let errors: string[] = [];
   for (let listings = 1, isSettled = false; !isSettled; listings += 1) {
     const before = handled.size;
@@ -121,7 +128,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
         try {
           const isWanted =
             mayOverlap(dated, files[index + 1], selection) ||
-            (!dated.hasLineTimes && history?.hasWithheld(logPath));
+            (!dated.hasLineTimes && (await mayHaveWithheld(dated.candidate)));
           const file = opened.use(isWanted ? await openStored(dated.candidate, search) : undefined);
           if (file !== undefined && !ids.has(file.id) && file.size > 0)
             source = await sourceOf(file, dated, { ...selection, history });
@@ -132,6 +139,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
         handled.set(key, dated.firstMs);
         if (source === undefined) continue;
         ids.add(source.file.id);
+        sizes.set(source.file.id, source.file.size);
         yield source;
       }
     }
@@ -142,11 +150,36 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
   findings.problems.push(...errors);
   findings.notes.push(...beginnings(selection, oldestMs), ...(history?.notes ?? []));
   if (history === undefined) findings.notes.push(...(await goneFiles(selection, { ...search, ids })));
-  for (const { id, path, lines } of history?.withheldLines() ?? [])
-    if (!ids.has(id) && !(await isOnDisk({ id, path }, search)))
+  else await reportGoneWithheld(history, { ...search, sizes, logs: oldestMs });
+}
+
+/** `sizes` has the files that were opened, by ID, and `logs` the paths that have any file. */
+async function reportGoneWithheld(
+  history: WithheldHistory,
+  search: Search & Readonly<Record<"sizes" | "logs", ReadonlyMap<string, number>>>,
+): Promise<void> {
+  const { findings, finished, sizes, logs } = search;
+  for (const { lines, to, ...file } of history.withheldLines()) {
+    const size = sizes.get(file.id);
+    if (size !== undefined && size < to)
       findings.problems.push(
-        `${path} (file ${id}) is no longer on disk or has no entry, so ${counted(lines, "withheld line")} cannot be sent`,
+        `${goneText(file, size)}, so the withheld lines in the next ${counted(to - size, "byte")} cannot be sent`,
       );
+    else if (size === undefined && !finished.has(file.id) && !(await isOnDisk(file, search)))
+      findings.problems.push(
+        `${goneText(file)} or has no entry, so ${counted(lines, "withheld line")} cannot be sent`,
+      );
+  }
+  const late = [...history.logsWithheldLater().difference(logs)];
+  if (late.length > 0)
+    findings.notes.push(
+      `if the agent was behind, the range may have had withheld lines in logs that it read later and that are gone: ${someOf(late)}`,
+    );
+}
+
+/** `size` is that of a copy that was made before the file's last lines were written. */
+function goneText({ id, path }: { readonly id: string; readonly path: string }, size?: number): string {
+  return `${path} (file ${id}) ${size === undefined ? "is no longer on disk" : `has only a copy of its first ${counted(size, "byte")}`}`;
 }
 
 /** A file, and when its first line was written. */
@@ -236,10 +269,12 @@ async function sourceOf(
   const searched = hasLineTimes && file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
   const expected = hasLineTimes ? within(0) : whole;
   const withheld = await history?.recordsOf(file, { rules: settings.rules, hasLineTimes });
+  // A line without a timestamp has that of an earlier line, however far back.
+  const leadBytes = hasLineTimes ? Number.POSITIVE_INFINITY : reader.leadBytes;
   const ranges =
     withheld === undefined
       ? [searched]
-      : clip(union(withheld.ranges.map(([from, to]) => [from - TIME_LEAD_BYTES, to])), searched);
+      : clip(union(clip(withheld.ranges, searched).map(([from, to]) => [from - leadBytes, to])), searched);
   const startsInRange = ranges[0]?.[0] === 0 && firstMs >= sinceMs && firstMs < untilMs;
   return {
     key: file.id,

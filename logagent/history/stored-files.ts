@@ -14,6 +14,7 @@ import {
   type Checkpoint,
   hasSeenPastHeader,
   isDetached,
+  shippedIdOf,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
 
@@ -68,6 +69,19 @@ export async function readHead(candidate: Candidate, options: Abortable): Promis
   return await file.head(HEAD_BYTES, options);
 }
 
+/** Whether a file starts like that of one of the checkpoints. Unlike opening it, this is cheap for an archive too. */
+export async function startsLike(
+  candidate: Candidate,
+  checkpoints: readonly Checkpoint[],
+  options: Abortable,
+): Promise<boolean> {
+  if (checkpoints.length === 0) return false;
+  const head = await readHead(candidate, options);
+  return checkpoints.some(({ fingerprint }) =>
+    isSameBytes(fingerprint, head.subarray(0, fingerprint.length)),
+  );
+}
+
 /**
  * Undefined if the file is not known to belong to the entry. Throws CodedError "EMOVED" if it was renamed or deleted
  * since it was listed, "EUNREADABLE" if it is damaged or not allowed, and disk errors.
@@ -85,7 +99,7 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   if (checkpoint === undefined && isForeign) return undefined;
   const opened = files.move();
   return {
-    id: checkpoint?.id ?? derivedId(candidate, fd),
+    id: checkpoint === undefined ? derivedId(candidate, fd) : shippedIdOf(checkpoint),
     logPath: checkpoint?.path ?? candidate.logPath,
     fd,
     size,
@@ -111,16 +125,19 @@ export function contextOf(
   return contexts.values().find((one) => one.matches(path));
 }
 
-/** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. */
+/** Opens the file that has this ID, wherever it is now. Undefined if no running entry has it on disk. A copy can lack its end. */
 export async function findStored(
   contexts: ReadonlyMap<string, SourceContext>,
   wanted: { readonly id: string; readonly path: string },
   options: Abortable,
 ): Promise<StoredFile | undefined> {
   const context = contextOf(contexts, wanted.path);
-  const checkpoint = context?.deps.checkpoints.get(wanted.id);
-  if (context === undefined || checkpoint === undefined) return undefined;
-  const { fingerprint } = checkpoint;
+  if (context === undefined) return undefined;
+  const { checkpoints } = context.deps;
+  const checkpoint =
+    checkpoints.get(wanted.id) ??
+    Iterator.from(checkpoints.ofEntry(context.entry.path)).find(({ copyOf }) => copyOf === wanted.id);
+  if (checkpoint === undefined) return undefined;
   // A file that is renamed during a listing can be missing from it, so the first miss proves nothing.
   for (let listings = 1, misses = 0; misses < 2 && listings <= LISTINGS_MAX; listings += 1) {
     const candidates = await listCandidates(context, (path) => path === checkpoint.path, options);
@@ -128,8 +145,7 @@ export async function findStored(
     let isComplete = true;
     for (const candidate of candidates.toSorted((a, b) => isLikely(b) - isLikely(a))) {
       try {
-        const head = await readHead(candidate, options);
-        if (!isSameBytes(fingerprint, head.subarray(0, fingerprint.length))) continue;
+        if (!(await startsLike(candidate, [checkpoint], options))) continue;
         const file = await openStored(candidate, options);
         if (file?.id === wanted.id) return file;
         file?.[Symbol.dispose]();
@@ -149,8 +165,10 @@ function checkpointOf(
   { fd, size }: { readonly fd: number; readonly size: number },
 ): Checkpoint | undefined {
   const fitting = candidate.checkpoints.filter(
-    ({ fingerprint, tail, offset }) =>
-      offset <= size && holdsBefore(fd, fingerprint, fingerprint.length) && holdsBefore(fd, tail, offset),
+    ({ fingerprint, tail, offset, packedAs }) =>
+      holdsBefore(fd, fingerprint, fingerprint.length) &&
+      // An archive lacks the lines that were written after it was made.
+      (offset <= size ? holdsBefore(fd, tail, offset) : packedAs === stableKeyOf(candidate.stats)),
   );
   const isCopy = (one: Checkpoint) =>
     one.fingerprint.length > 0 && (hasSeenPastHeader(one) || one.seen === size);

@@ -15,10 +15,11 @@ import type { ReadyFileSettings } from "../inputs/file/public.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
 import { hasFilters, NO_FILTERS, type SelectionRules, selectionOf } from "../pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import { type Checkpoint, shippedIdOf } from "../state/checkpoints/checkpoint.ts";
 import type { Skip } from "../state/checkpoints/skip-journal.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { eachSegment } from "./delivered.ts";
-import type { StoredFile } from "./stored-files.ts";
+import { contextOf, type StoredFile } from "./stored-files.ts";
 import { type Stretch, WithheldRecords } from "./withheld-records.ts";
 
 /** Where the delivery log is missing, a file is examined in stretches of this size. */
@@ -27,6 +28,8 @@ const UNLOGGED_BYTES = 4 * 1024 * 1024;
 interface FileHistory {
   /** The bytes that the checkpoint has passed. */
   readonly passed: ByteRange;
+  /** Whether filters or sampling are known to have applied to it. */
+  hadSelection: boolean;
   /** The segments that have withheld something, and the gaps, which may have. */
   readonly segments: FileSegment[];
   /** The bytes from the beginning of the delivery log on. */
@@ -46,7 +49,6 @@ export class WithheldHistory {
   readonly #files = new Map<string, FileHistory>();
   #coveredSinceMs = Number.POSITIVE_INFINITY;
   #keepsFiltered = false;
-  #paths: ReadonlySet<string> | undefined;
 
   private constructor(runtime: SinkRuntime, selection: Selection) {
     this.#runtime = runtime;
@@ -63,9 +65,13 @@ export class WithheldHistory {
     const isWanted = pathMatcher(selection.path);
     const snapshot = () => {
       runtime.deliveries?.closeSegments();
-      for (const { id, path, offset, account } of runtime.checkpoints.all())
-        if (isWanted(path))
-          files.set(id, { passed: [offset - account.acked, offset], segments: [], logged: [] });
+      for (const checkpoint of runtime.checkpoints.all()) {
+        const { path, offset, account } = checkpoint;
+        const id = shippedIdOf(checkpoint);
+        const passed = [id === checkpoint.id ? offset - account.acked : 0, offset] as const;
+        const hadSelection = account.linesDropped + account.linesSampled > 0;
+        if (isWanted(path)) files.set(id, { passed, hadSelection, segments: [], logged: [] });
+      }
     };
     if (runtime.deliveries === undefined) {
       snapshot();
@@ -73,11 +79,9 @@ export class WithheldHistory {
     }
     const log = await eachSegment(runtime, { ...options, isWanted: () => true, snapshot }, (segment) => {
       if (!isWanted(segment.path)) return;
-      const { segments, logged } = getOrCompute(files, segment.file, () => ({
-        passed: [0, 0] as const,
-        segments: [],
-        logged: [],
-      }));
+      const file = getOrCompute(files, segment.file, emptyHistory);
+      const { segments, logged } = file;
+      file.hadSelection ||= segment.selection !== undefined;
       const last = logged.at(-1);
       if (last?.[1] === segment.from) last[1] = segment.to;
       else logged.push([segment.from, segment.to]);
@@ -92,69 +96,92 @@ export class WithheldHistory {
     file: StoredFile,
     { rules, hasLineTimes }: { readonly rules: FileEntry; readonly hasLineTimes: boolean },
   ): Promise<WithheldRecords> {
-    const { passed = [0, 0], segments = [], logged = [] } = this.#files.get(file.id) ?? {};
+    const { passed, hadSelection, segments, logged } = this.#files.get(file.id) ?? emptyHistory();
+    const end = Math.min(passed[1], file.size);
     const { sinceMs, untilMs } = this.#selection;
     // A line can be read long after it was written.
     const isInRange = (firstMs: number, lastMs: number) =>
-      lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs;
+      hasLineTimes || (lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs);
     const current = selectionOf(rules);
     const mayDiffer = rules.sample !== undefined || rules.replayFiltered === true;
     const keepsFiltered = hasFilters(rules) && rules.replayFiltered !== true;
     const selections = this.#runtime.deliveries?.selections;
-    const mayHaveWithheld =
-      selections?.isEmpty === false ||
-      current !== undefined ||
-      rules.rateLimit?.maxBacklogBytes !== undefined;
+    const skips = await this.#runtime.checkpoints.skips.skipsOf(file.id);
+    const allSkipped = union(skips.map(({ range }) => range));
     const stretches: Stretch[] = [];
-    const addUnlogged = ([start, end]: ByteRange, shippedBy: SelectionRules) => {
-      for (let from = start; from < end; from += UNLOGGED_BYTES)
+    const addUnlogged = ([start, to]: ByteRange, shippedBy: SelectionRules) => {
+      for (let from = start; from < to; from += UNLOGGED_BYTES)
         stretches.push({
-          range: [from, Math.min(end, from + UNLOGGED_BYTES)],
+          range: [from, Math.min(to, from + UNLOGGED_BYTES)],
           rules: shippedBy,
           logged: undefined,
         });
     };
     for (const segment of segments) {
       const { from, to, firstMs, lastMs, filtered, sampled = 0, selection = "" } = segment;
-      if (!hasLineTimes && !isInRange(firstMs, lastMs)) continue;
-      const range = [from, Math.min(to, passed[1])] as const;
+      if (!isInRange(firstMs, lastMs)) continue;
+      const range = [from, Math.min(to, end)] as const;
       // Any record of a gap may have been withheld, by any rules.
-      if (segment.unknown === "gap" && mayHaveWithheld) addUnlogged(range, NOTHING_SHIPPED);
+      if (segment.unknown === "gap" && (hadSelection || current !== undefined))
+        addUnlogged(range, NOTHING_SHIPPED);
       const former = selections?.get(selection) ?? current;
       const isKept = keepsFiltered && sampled === 0 && isDeepStrictEqual(former, current);
-      // A timeout may have ended a record elsewhere than a replay does. Only a stretch is checked for that.
-      if (filtered + sampled === 0 && segment.skipped && rules.multiline !== undefined)
-        stretches.push({ range, rules: NO_FILTERS, logged: segment });
-      else if (filtered + sampled > 0 && !isKept)
-        stretches.push({ range, rules: former ?? NOTHING_SHIPPED, logged: segment });
+      // A timeout may have ended a record elsewhere than a replay does, or the journal is lost. Only a stretch is checked for that.
+      const isUnsure =
+        segment.skipped !== undefined &&
+        (rules.multiline !== undefined || clip(allSkipped, [from, to]).length === 0);
+      const shippedBy = filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED);
+      if (isUnsure || (filtered + sampled > 0 && !isKept))
+        stretches.push({ range, rules: shippedBy, logged: segment });
     }
-    if (current !== undefined && mayDiffer)
-      for (const range of subtract([passed], logged)) addUnlogged(range, current);
+    if (current !== undefined && mayDiffer && isInRange(0, Math.min(file.mtimeMs, this.#coveredSinceMs)))
+      for (const range of subtract([[passed[0], end]], logged)) addUnlogged(range, current);
     this.#keepsFiltered ||= keepsFiltered;
-    const skips = await this.#runtime.checkpoints.skips.skipsOf(file.id);
-    const isSelected = ({ atMs }: Skip) => hasLineTimes || isInRange(atMs, atMs);
-    const skipped = clip(union(skips.filter(isSelected).map(({ range }) => range)), [0, passed[1]]);
+    const isSelected = ({ atMs }: Skip) => isInRange(atMs, atMs);
+    const skipped = clip(union(skips.filter(isSelected).map(({ range }) => range)), [0, end]);
     return new WithheldRecords(file, {
       skipped,
-      allSkipped: union(skips.map(({ range }) => range)),
+      allSkipped,
       stretches: stretches.filter(({ range }) => range[0] < range[1]).sort((a, b) => a.range[0] - b.range[0]),
     });
   }
 
-  /** Whether the agent has withheld lines of this log in the time range, whenever they were written. */
-  hasWithheld(logPath: string): boolean {
-    this.#paths ??= new Set(this.withheldLines().map(({ path }) => path));
-    return this.#paths.has(logPath);
+  /** Whether the agent has withheld lines of this file in the time range, whenever they were written. */
+  hasWithheld(checkpoint: Checkpoint): boolean {
+    return this.#withheldInRange(shippedIdOf(checkpoint)).length > 0;
   }
 
-  /** The lines that sampling or a limit has withheld in the time range, by file. */
-  *withheldLines(): Generator<{ readonly id: string; readonly path: string; readonly lines: number }> {
-    const { sinceMs, untilMs } = this.#selection;
-    for (const [id, { segments }] of this.#files) {
-      const inRange = segments.filter(({ firstMs, lastMs }) => lastMs >= sinceMs && firstMs < untilMs);
-      const lines = inRange.reduce((sum, { sampled = 0, skipped = 0 }) => sum + sampled + skipped, 0);
-      if (lines > 0) yield { id, path: inRange[0]!.path, lines };
+  /** By file: the lines that were withheld in the time range and may be sent, and the offset before which they are. */
+  *withheldLines(): Generator<Readonly<{ id: string; path: string; lines: number; to: number }>> {
+    for (const id of this.#files.keys()) {
+      const segments = this.#withheldInRange(id);
+      const lines = segments.reduce((sum, segment) => sum + this.#sendableLines(segment), 0);
+      const last = segments.at(-1);
+      if (last !== undefined) yield { id, path: last.path, lines, to: last.to };
     }
+  }
+
+  /** The paths of the logs with such lines that were read after the time range. */
+  logsWithheldLater(): Set<string> {
+    const isLater = (one: FileSegment) =>
+      one.firstMs >= this.#selection.untilMs && this.#sendableLines(one) > 0;
+    return new Set([...this.#files.values()].flatMap(({ segments }) => segments.find(isLater)?.path ?? []));
+  }
+
+  #withheldInRange(id: string): readonly FileSegment[] {
+    const { sinceMs, untilMs } = this.#selection;
+    const { segments = [] } = this.#files.get(id) ?? {};
+    return segments.filter(
+      (one) => one.lastMs >= sinceMs && one.firstMs < untilMs && this.#sendableLines(one) > 0,
+    );
+  }
+
+  #sendableLines({ path, topics, filtered, sampled = 0, skipped = 0 }: FileSegment): number {
+    const isReleased =
+      filtered > 0 &&
+      !topics.includes(NO_TOPIC) &&
+      contextOf(this.#runtime.scanned, path)?.entry.replayFiltered === true;
+    return sampled + skipped + (isReleased ? filtered : 0);
   }
 
   /** Call this after {@link recordsOf}. */
@@ -172,6 +199,10 @@ export class WithheldHistory {
         : []),
     ];
   }
+}
+
+function emptyHistory(): FileHistory {
+  return { passed: [0, 0], hadSelection: false, segments: [], logged: [] };
 }
 
 const NOTHING_SHIPPED: SelectionRules = { ...NO_FILTERS, exclude: ["^"] };

@@ -103,8 +103,8 @@ export class SourceFixture implements AsyncDisposable {
     return entrySchema.parse({ topic: "t", ...fields });
   }
 
-  start(fields: Partial<FileEntry> & { readonly path: string }): Running {
-    const context = new SourceContext(this.entry(fields), this.deps);
+  start(fields: Partial<FileEntry> & { readonly path: string }, more: Partial<TailDeps> = {}): Running {
+    const context = new SourceContext(this.entry(fields), { ...this.deps, ...more });
     this.owners.add(context.entry.path);
     return { source: new TailSource(context), context };
   }

@@ -16,6 +16,7 @@ import {
   type FileIdentity,
   isDetached,
   newFileId,
+  shippedIdOf,
 } from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
@@ -67,7 +68,11 @@ export class CheckpointStore implements AsyncDisposable {
     this.#losses = losses;
     this.#removed = { ...content.removed };
     this.tombstones = new Tombstones(content.tombstones ?? [], this.#removed);
-    this.skips = new SkipJournal({ ...options, offsetOf: (id) => this.get(id)?.offset });
+    this.skips = new SkipJournal({
+      ...options,
+      offsetOf: (id) => this.get(id)?.offset,
+      idsInUse: () => new Set(Array.from(this.all(), shippedIdOf)),
+    });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
     this.#applied = new AppliedEntries(content.entries);

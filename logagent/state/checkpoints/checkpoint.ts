@@ -89,6 +89,8 @@ export interface Checkpoint extends FileIdentity {
   readonly isPacked?: boolean;
   /** The {@link stableKeyOf} of the compressed copy of this content. */
   readonly packedAs?: string;
+  /** The file is a copy of the start of the stream with this ID, which was shipped further before its truncation. */
+  readonly copyOf?: string;
   /** The file was truncated or rewritten. This is the loss reason to report if no copy of the old content is found. */
   readonly cutBy?: LossReason;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
@@ -137,6 +139,11 @@ export type LossReason =
   | "damaged in the disk buffer"
   | "compressed, and damaged"
   | `compressed as ${string}, which is not read`;
+
+/** The file ID in the records of a checkpoint's bytes. */
+export function shippedIdOf({ id, copyOf = id, account }: Checkpoint): string {
+  return account.acked === 0 ? copyOf : id;
+}
 
 /** Drops the other fields of a stat result or a checkpoint. */
 export function identityOf({ dev, ino, birthtimeNs }: FileIdentity): FileIdentity {

@@ -24,6 +24,8 @@ export interface SkipJournalOptions {
   readonly disk: Disk;
   /** The offset of a stream's checkpoint, if it has one. */
   readonly offsetOf: (file: string) => number | undefined;
+  /** The streams that a checkpoint knows a file of. */
+  readonly idsInUse: () => ReadonlySet<string>;
 }
 
 /**
@@ -99,11 +101,11 @@ export class SkipJournal {
     }
   }
 
-  /** Without its checkpoint, a stream's ID is no longer in use. */
   async #prune(): Promise<void> {
-    const { disk, offsetOf } = this.#options;
-    for (const name of await disk.list(this.#folder)) {
-      if (offsetOf(name) !== undefined) continue;
+    const { disk, offsetOf, idsInUse } = this.#options;
+    const [names, inUse] = [await disk.list(this.#folder), idsInUse()];
+    for (const name of names) {
+      if (inUse.has(name) || offsetOf(name) !== undefined) continue;
       this.#ahead.delete(name);
       await disk.remove(join(this.#folder, name)).catch(unlessMissing);
     }

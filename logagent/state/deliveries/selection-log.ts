@@ -34,10 +34,6 @@ export class SelectionLog {
     return log;
   }
 
-  get isEmpty(): boolean {
-    return this.#selections.size === 0;
-  }
-
   /** Remembers an entry's selection, and returns its ID. Undefined if the entry ships every record. */
   idOf(rules: SelectionRules): string | undefined {
     return getOrCompute(this.#ids, rules, () => ({ id: this.#add(selectionOf(rules)) })).id;

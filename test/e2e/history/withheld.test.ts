@@ -102,7 +102,7 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     assert.equal(gone.code, 1);
     assert.match(
       gone.hosts[0].problems[0],
-      new RegExp(`no longer on disk or has no entry, so ${200 - live.length} withheld lines`),
+      new RegExp(`no longer on disk or has no entry, so ${400 - live.length} withheld lines`),
     );
   });
 

@@ -14,6 +14,7 @@ import {
   isDone,
   isWrittenUnseen,
   NO_BYTES,
+  shippedIdOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -113,7 +114,8 @@ function applyCopy(
   }
   // The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped.
   const fingerprint = size < checkpoint.fingerprint.length ? tail : checkpoint.fingerprint;
-  const own = createUnseen(copy, { fingerprint, seen: size, furthest: { to: size, tail } }, context);
+  const content = { fingerprint, seen: size, furthest: { to: size, tail }, copyOf: shippedIdOf(checkpoint) };
+  const own = createUnseen(copy, content, context);
   streams.dispatch(own, { kind: "skipped", tail });
   addFileResult(copy, own, findings);
 }

@@ -93,7 +93,7 @@ export function createSuccessor(
 /** Creates the checkpoint of a rotated file that was never seen at its log's path. Later searches find the file by it. */
 export function createUnseen(
   { path, stats, logPath }: NamedFile & { readonly logPath: string },
-  content: Pick<Checkpoint, "fingerprint" | "seen" | "isPacked" | "furthest">,
+  content: Pick<Checkpoint, "fingerprint" | "seen" | "isPacked" | "furthest" | "copyOf">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   return deps.checkpoints.create({

@@ -1,0 +1,214 @@
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { systemClock } from "../../../../base/async/clock.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { runReplay } from "../../../../logagent/history/run-replay.ts";
+import type { Sending } from "../../../../logagent/history/send-source.ts";
+import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
+import { MemorySink } from "../../../support/fakes/memory-sink.ts";
+import type { Running } from "../../../support/source-fixture.ts";
+import { openFixture } from "../../../support/ticking-fixture.ts";
+
+const HOUR_MS = 3_600_000;
+const sample = [{ oneIn: 10 }];
+const rateLimit = { bytesPerSecond: 200_000, maxBacklogBytes: 100_000 };
+
+/** One log with numbered lines of 100 bytes. The clock starts `agoMs` before the kernel's. */
+async function openLog(agoMs = 0) {
+  const fixture = await openFixture();
+  const { clock, checkpoints, logger } = fixture;
+  clock.wallOffsetMs -= agoMs;
+  const path = fixture.path("a.log");
+  const openDeliveries = (hasCheckpoints: boolean) =>
+    DeliveryLog.open({
+      folder: checkpoints.folder,
+      hasCheckpoints,
+      offsetOf: (id) => checkpoints.get(id)?.offset,
+      clock,
+      logger,
+    });
+  let deliveries = await openDeliveries(false);
+  let running: Running | undefined;
+  const written: string[] = [];
+  const tick = (ms: number) => fixture.tick(running!, ms);
+  return {
+    fixture,
+    path,
+    tick,
+    write(count: number, start = new Date(clock.wallMs()).toISOString()) {
+      const lines = Array.from({ length: count }, (_, n) =>
+        `${start} n=${written.length + n} `.padEnd(99, "."),
+      );
+      written.push(...lines);
+      appendFileSync(path, `${lines.join("\n")}\n`);
+    },
+    async collect(rules: Partial<FileEntry>) {
+      if (running !== undefined) await fixture.stop(running);
+      running = fixture.start({ ...rules, path }, { deliveries });
+      await tick(1000);
+    },
+    /** Without `beginsNow`, the lost segments are a gap. */
+    async loseDeliveryLog({ beginsNow }: { beginsNow: boolean }) {
+      deliveries = await openDeliveries(beginsNow);
+      return deliveries;
+    },
+    /** The withheld lines among the first `count`. */
+    withheld: (count?: number) => [
+      ...new Set(written.slice(0, count)).difference(new Set(fixture.sink.lines())),
+    ],
+    async replay(more = {}) {
+      const sink = Object.assign(new MemorySink(), {
+        deps: { clock: systemClock },
+        abandon: () => undefined,
+      });
+      const progress = { bytes: 0, records: 0, notes: [], problems: [], finished: [] };
+      const scanned = new Map([[path, running!.context]]);
+      await runReplay({
+        id: "r",
+        request: {
+          sinceMs: clock.wallMs() - HOUR_MS,
+          untilMs: clock.wallMs() + 1,
+          isWithheld: true,
+          ...more,
+        },
+        runtime: { scanned, checkpoints, deliveries, sink, supervisor: { tasks: [] } },
+        clock: systemClock,
+        progress,
+        signal: new AbortController().signal,
+        missingTopics: async () => [],
+        onTopics: () => undefined,
+      } as unknown as Sending);
+      return {
+        lines: sink.lines(),
+        notes: progress.notes.join("\n"),
+        problems: progress.problems.join("\n"),
+      };
+    },
+    async [Symbol.asyncDispose]() {
+      await fixture.stop(running!);
+      await fixture[Symbol.asyncDispose]();
+    },
+  };
+}
+
+suite("runReplay() of withheld lines", () => {
+  test("sends a flood without timestamps, long after the last line that has one", async () => {
+    await using log = await openLog();
+    log.write(10);
+    await log.collect({ rateLimit });
+    log.write(8000, "retrying");
+    await log.tick(3000);
+    assert.ok(log.withheld().length > 5000);
+    assert.deepEqual((await log.replay()).lines, log.withheld());
+  });
+
+  test("sends nothing of a file that is older than the range and the delivery log", async () => {
+    await using log = await openLog(72 * HOUR_MS);
+    const then = new Date(log.fixture.clock.wallMs());
+    log.write(2000);
+    utimesSync(log.path, then, then);
+    await log.collect({});
+    renameSync(log.path, `${log.path}.1`);
+    writeFileSync(log.path, "");
+    await log.tick(3000);
+    log.fixture.clock.advance(48 * HOUR_MS);
+    await log.loseDeliveryLog({ beginsNow: true });
+    log.fixture.clock.advance(24 * HOUR_MS);
+    await log.collect({ sample });
+    log.write(100);
+    await log.tick(2000);
+    assert.ok(log.withheld().length > 50);
+    assert.deepEqual((await log.replay()).lines, log.withheld());
+  });
+
+  for (const suffix of [".1", ".1.gz"])
+    test(`sends those of a.log${suffix} if the log grew between its copy and its truncation, and reports the rest`, async () => {
+      await using log = await openLog();
+      log.write(10);
+      await log.collect({ sample, rateLimit: { ...rateLimit, bytesPerSecond: 20_000 } });
+      log.write(7990);
+      await log.tick(3000);
+      const { checkpoints } = log.fixture;
+      const { id, account } = [...checkpoints.all()][0]!;
+      assert.ok(account.linesSkipped > 0 && account.linesSampled > 0);
+      await log.fixture.waitForKernelClock();
+      const content = readFileSync(log.path);
+      log.write(2);
+      await log.tick(1000);
+      // The copy ends after the last write, which it has missed.
+      writeFileSync(log.path + suffix, suffix === ".1" ? content : gzipSync(content));
+      log.write(1);
+      await log.tick(250);
+      truncateSync(log.path);
+      await log.tick(15_000);
+      // A new skip journal prunes the others.
+      await checkpoints.skips.append("other", { range: [0, 1], atMs: 0 });
+      const { lines, problems } = await log.replay();
+      assert.deepEqual(lines, log.withheld(8000));
+      assert.match(
+        problems,
+        /only a copy of its first 800,?000 bytes, so the withheld lines in the next 300 bytes/,
+      );
+
+      const repair = await log.replay({ files: [{ id, path: log.path, ranges: [[0, 800_300]] }] });
+      assert.deepEqual(
+        repair.lines,
+        log.fixture.sink.lines().filter((line) => !/ n=800\d /.test(line)),
+      );
+      assert.match(repair.problems, /so 300 bytes cannot be sent/);
+    });
+
+  test("names a deleted log that the agent read only after the range", async () => {
+    await using log = await openLog();
+    const sinceMs = log.fixture.clock.wallMs();
+    log.write(1000);
+    log.fixture.clock.advance(HOUR_MS);
+    await log.collect({ sample });
+    const range = { sinceMs, untilMs: sinceMs + HOUR_MS / 2 };
+    assert.deepEqual(await log.replay(range), { lines: log.withheld(), notes: "", problems: "" });
+    rmSync(log.path);
+    assert.match((await log.replay(range)).notes, /are gone: \S+a\.log/);
+  });
+
+  test("reports the filtered lines of a deleted file only if they may be sent", async () => {
+    await using log = await openLog();
+    log.write(100);
+    await log.collect({ exclude: ["n="] });
+    rmSync(log.path);
+    assert.equal((await log.replay()).problems, "");
+    await log.collect({ exclude: ["n="], replayFiltered: true });
+    assert.match((await log.replay()).problems, /100 withheld lines cannot be sent/);
+  });
+
+  test("sends nothing of a gap in the delivery log if only another entry has filters", async () => {
+    await using log = await openLog();
+    log.write(100);
+    await log.collect({});
+    const { selections } = await log.loseDeliveryLog({ beginsNow: false });
+    selections.idOf(log.fixture.entry({ path: "/other.log", exclude: ["debug"] }));
+    assert.deepEqual((await log.replay()).lines, []);
+  });
+
+  test("sends whole segments if their skip journal is lost, and says so", async () => {
+    await using log = await openLog();
+    log.write(10);
+    await log.collect({ rateLimit });
+    log.write(8000);
+    await log.tick(3000);
+    rmSync(join(log.fixture.checkpoints.folder, "skipped"), { recursive: true });
+    const { lines, notes } = await log.replay();
+    assert.equal(lines.length, 8010);
+    assert.match(notes, /inexact/);
+  });
+});
