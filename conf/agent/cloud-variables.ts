@@ -103,7 +103,9 @@ async function readInstanceData(path: string): Promise<unknown> {
 function cloudInitFacts(data: unknown): CloudFacts {
   const standard = (name: string) => valueAt(data, "v1", name);
   const metadata = valueAt(data, "ds", "meta-data") ?? valueAt(data, "ds", "meta_data");
-  const [cloud, region] = [standard("cloud_name"), standard("region")];
+  const [cloud, location] = [standard("cloud_name"), standard("region")];
+  // Azure reports some regions in mixed case, and Kubernetes converts them to lower case.
+  const region = cloud === "azure" && typeof location === "string" ? location.toLowerCase() : location;
   // On Azure, `availability_zone` is the fault domain. The zone gets the name that it has in AKS: eastus-1.
   const number = valueAt(metadata, "imds", "compute", "zone");
   const azureZone = number && region ? `${region}-${number}` : undefined;

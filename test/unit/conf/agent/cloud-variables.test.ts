@@ -25,8 +25,8 @@ async function load(files: Readonly<Record<string, unknown>>, options: object = 
   return { ...loaded, found: Object.fromEntries(loaded.config.cloudVariables ?? []) };
 }
 
-const azure = (zone: string) => ({
-  v1: { cloud_name: "azure", region: "eastus", availability_zone: "0", instance_id: "02aab8a4-74ef" },
+const azure = (zone: string, region = "eastus") => ({
+  v1: { cloud_name: "azure", region, availability_zone: "0", instance_id: "02aab8a4-74ef" },
   ds: { meta_data: { imds: { compute: { zone, platformFaultDomain: "0" } } } },
 });
 
@@ -41,6 +41,16 @@ suite("loadAgentConfig() with cloud-init's instance data", () => {
       "an Azure zone",
       azure("2"),
       { cloud: "azure", region: "eastus", zone: "eastus-2", instance: "02aab8a4-74ef" },
+    ],
+    [
+      "an Azure region in mixed case",
+      azure("1", "GermanyWestCentral"),
+      {
+        cloud: "azure",
+        region: "germanywestcentral",
+        zone: "germanywestcentral-1",
+        instance: "02aab8a4-74ef",
+      },
     ],
     ["Azure without a zone", azure(""), { cloud: "azure", region: "eastus", instance: "02aab8a4-74ef" }],
     [
