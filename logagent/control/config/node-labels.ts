@@ -20,7 +20,7 @@ import type { Variables } from "../../../conf/collect/variables.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
 import type { HostLists } from "../../../conf/fleet/host-lists.ts";
 
-/** How long a collect config that needs the labels waits for the first response. */
+/** How long a collect config that needs the labels waits for the zone. */
 const LABELS_GRACE_MS = 2_000;
 const REQUEST_TIMEOUT_MS = 30_000;
 const RETRY = { baseMs: 1_000, maxMs: 60_000 };
@@ -45,7 +45,7 @@ export interface NodeLabelsDeps {
 /** Gets the cloud variables from the agent's Kubernetes node, and saves them for the next start. */
 export class NodeLabels {
   readonly #deps: NodeLabelsDeps;
-  /** No values were saved, and the first request has neither ended nor outlasted the grace period. */
+  /** No values were saved, the zone is still unknown, and the grace period has not ended. */
   #isAwaited: boolean;
   /** Whether the collect config needs the labels, and whether they have changed since it was parsed. */
   #config: "independent" | "current" | "outdated" = "independent";
@@ -64,7 +64,7 @@ export class NodeLabels {
   }
 
   /** Call when lists are parsed. If it returns true, their entries must not start until `takeOutdated()` does. */
-  holdsBack({ lists }: HostLists): boolean {
+  holdsBack({ lists }: Pick<HostLists, "lists">): boolean {
     if (!lists.some(({ value }) => NEEDS_LABELS.test(Buffer.from(value).toString()))) return false;
     if (this.#config === "independent") this.#config = "current";
     return this.#isAwaited;
@@ -99,7 +99,6 @@ export class NodeLabels {
       } catch (error) {
         reason = errorMessage(error);
       }
-      if (this.#isAwaited) changed();
       const isNew = reason !== this.#failure;
       this.#failure = reason;
       if (reason === undefined || signal.aborted) return;
@@ -130,7 +129,7 @@ export class NodeLabels {
     );
     for (const [name, value] of found) variables.set(name, value);
     log.info(Object.fromEntries(found), "cloud variables read from the Kubernetes node");
-    changed();
+    if (hasZone(found) || !this.#isAwaited) changed();
   }
 }
 

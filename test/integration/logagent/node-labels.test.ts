@@ -5,7 +5,12 @@ import { createServer } from "node:http";
 import { connect } from "node:net";
 import path from "node:path";
 import { suite, test } from "node:test";
+import { createLogger } from "../../../base/log/logger.ts";
 import { listenOn } from "../../../base/net/listen.ts";
+import { systemRandom } from "../../../base/random.ts";
+import { nodeVariables } from "../../../conf/agent/cloud-variables.ts";
+import { NodeLabels, type NodeLabelsDeps } from "../../../logagent/control/config/node-labels.ts";
+import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { AGENT_IP, CONFIG_KEY, openClient, startAgent, startLogstore } from "../../support/harness.ts";
 import { eventually, freePort, spawnBin, temporaryFolder } from "../../support/process.ts";
 import { FakeCluster } from "../../unit/logagent/outputs/kafka/fake-cluster.ts";
@@ -166,4 +171,32 @@ suite("an agent with cloud.source: kubernetes", { concurrency: 2 }, () => {
       assert.deepEqual(new Set(calls.map(({ node }) => node)), new Set([1]));
     });
   });
+});
+
+test("NodeLabels.holdsBack() outlasts a failed response and one without a zone", async (t) => {
+  using api = await startApiServer("forbidden");
+  const clock = new ManualClock();
+  const labels = new NodeLabels({
+    config: {
+      kubernetes: api.options.kubernetes,
+      dataDir: temporaryFolder("data"),
+    } as NodeLabelsDeps["config"],
+    variables: nodeVariables({}),
+    clock,
+    random: { ...systemRandom, next: () => 0.1 },
+    log: createLogger({ name: "test", level: "fatal" }),
+  });
+  const lists = { lists: [{ group: undefined, value: Buffer.from(WHERE) }] };
+  const running = labels.run(t.signal, () => undefined);
+  for (const [reason, next] of [
+    [/forbidden/, { ...EKS_NODE, metadata: {} }],
+    [/no label/, EKS_NODE],
+  ] as const) {
+    await eventually(() => assert.match(JSON.stringify(labels.conditions), reason));
+    assert.equal(labels.holdsBack(lists), true);
+    api.reply = next;
+    clock.advance(500);
+  }
+  await running;
+  assert.deepEqual([labels.takeOutdated(), labels.holdsBack(lists)], [true, false]);
 });
