@@ -21,7 +21,7 @@ export const ESTIMATE_NOTES = {
   untimed: "lines have no usable timestamps, so their files are assumed to have grown at a constant rate",
   young: "some logs on disk cover only a part of the period",
   files: "there are too many files to read all, so a sample stands for the rest",
-  bound: "the agent reached its time limit, so the sample is smaller than intended",
+  bound: "the agent reached its limit on time or on rotated files, so the sample is smaller than intended",
   unreadable: "some files are left out, because they cannot be read, have no topic or have no known age",
   metadata:
     "pod or container metadata is unknown, so records may be larger, and files that are selected by it are left out",
@@ -47,6 +47,7 @@ const draftSchema = z.object({
 const volumeSchema = z.object({
   readBytes: amount,
   readLines: amount,
+  droppedBytes: amount,
   droppedLines: amount,
   parseFailures: amount,
   redactedLines: amount,
@@ -100,6 +101,7 @@ export function readEstimateResponse(value: Uint8Array): EstimateResponse | unde
 export const NO_VOLUME: Readonly<PeriodVolume> = {
   readBytes: 0,
   readLines: 0,
+  droppedBytes: 0,
   droppedLines: 0,
   parseFailures: 0,
   redactedLines: 0,
@@ -120,6 +122,7 @@ export function sumVolumes(volumes: readonly PeriodVolume[], factor = 1): Period
   return {
     readBytes: total("readBytes"),
     readLines: total("readLines"),
+    droppedBytes: total("droppedBytes"),
     droppedLines: total("droppedLines"),
     parseFailures: total("parseFailures"),
     redactedLines: total("redactedLines"),

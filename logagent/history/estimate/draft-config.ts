@@ -3,6 +3,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
+import { compileGroups } from "../../../base/patterns/linear-pattern.ts";
 import { allowCompilers } from "../../../base/runtime/v8.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
@@ -10,6 +11,7 @@ import { withWordBoundaries } from "../../../conf/collect/parse-config.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
 import { readsHostFiles } from "../../../conf/collect/pod-volumes.ts";
 import { qualifiedTopic, sinksOfEntry } from "../../../conf/collect/sink-names.ts";
+import { mapStrings } from "../../../conf/collect/static-fields.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import type { EstimateDraft } from "../../../conf/fleet/estimate-query.ts";
 import { readLists } from "../../control/config/entry-checks.ts";
@@ -22,6 +24,7 @@ import {
   ScanQueue,
   type SourceContext,
 } from "../../inputs/file/public.ts";
+import { expandForFile, pathVariables } from "../../pipeline/rules/path-variables.ts";
 import { RuleWorkers } from "../../pipeline/scheduling/rule-workers.ts";
 import { startRuleWorker } from "../../pipeline/scheduling/start-rule-worker.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
@@ -123,14 +126,24 @@ export class DraftConfig implements AsyncDisposable {
 }
 
 /**
- * For each route of a file, its topic in each sink. A topic with a host's variable is named as written, so that the hosts'
+ * For each route of a file, its topic in each sink. A host's variables stay as written, so that the hosts'
  * counts add up and a secret value stays on the host.
  */
 export function topicsByRoute(
   { written, context: { entry } }: DraftEntry,
-  { texts }: ReadyFileSettings,
+  { texts, metadata }: ReadyFileSettings,
+  path: string,
 ): readonly (readonly string[])[] {
-  const topic = written.topic === entry.topic ? texts.topic : written.topic;
+  let topic = written.topic === entry.topic ? texts.topic : written.topic;
+  if (topic !== texts.topic && entry.pathPattern !== undefined) {
+    const variables = pathVariables(compileGroups(entry.pathPattern), path) ?? new Map();
+    // As in a real topic, a Docker label's other characters become underscores.
+    topic = expandForFile(
+      topic,
+      variables,
+      mapStrings(metadata, (value) => value.replace(/[^\w.-]/g, "_")),
+    );
+  }
   return topicsOfEntry({ ...written, topic }).map((one) =>
     sinksOfEntry(entry).map((sink) => qualifiedTopic({ sink, topic: one })),
   );

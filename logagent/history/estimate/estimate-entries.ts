@@ -22,11 +22,13 @@ import { type Candidate, listCandidates } from "../stored-files.ts";
 import { DraftConfig, type DraftDeps, type DraftEntry } from "./draft-config.ts";
 import { limitedVolume } from "./limited-volume.ts";
 import { guessRecentBytes, openRecentRanges, type RecentRange } from "./recent-ranges.ts";
-import { chooseLogs, periodFactor, spreadIndexes, WINDOW_BYTES } from "./sampling.ts";
+import { type Coverage, chooseLogs, periodFactor, spreadIndexes, WINDOW_BYTES } from "./sampling.ts";
 import { type FileWindow, type Shipping, WindowCounter, type WindowCounts } from "./window-counter.ts";
 
 /** The windows that are read. Every chosen log gets at least one. */
 const SAMPLE_BYTES = { perEntry: 8 * 1024 * 1024, perHost: 32 * 1024 * 1024 } as const;
+/** Per host. The archive that exceeds it is the last. */
+const DECOMPRESSED_BYTES_MAX = 64 * 1024 * 1024;
 /** Per entry. */
 const LOGS_MAX = 64;
 /** The estimate takes about a quarter of a core. The work for live lines counts too, so it takes less on a busy agent. */
@@ -46,16 +48,22 @@ interface Log {
   readonly files: readonly Candidate[];
   readonly shipping: Sides<Shipping | undefined>;
   readonly guessedBytes: number;
-  readonly lastWriteMs: number;
+}
+
+interface EntryLogs {
+  readonly logs: readonly Log[];
+  /** The earliest last write of any log, even one that ended before the period. The entry has had logs since then. */
+  readonly oldestMs: number;
 }
 
 /** The state of one entry's estimate. */
 interface Run extends Abortable {
   readonly periodMs: number;
   readonly clock: Clock;
-  /** Monotonic. No further log or window is begun after it. */
+  /** Monotonic. No further log, archive or window is begun after it. */
   readonly deadlineMs: number;
   readonly sampleBytes: number;
+  readonly decompression: { leftBytes: number };
   readonly notes: Set<EstimateNote>;
   readonly counter: WindowCounter;
   readonly pause: () => Promise<void>;
@@ -74,6 +82,7 @@ export async function estimateEntries(
   await using after = new DraftConfig(draft.after, deps);
   const paths = draft.paths.slice(0, ESTIMATED_ENTRIES_MAX);
   const sampleBytes = Math.min(SAMPLE_BYTES.perEntry, SAMPLE_BYTES.perHost / paths.length);
+  const decompression = { leftBytes: DECOMPRESSED_BYTES_MAX };
   const estimates: HostEstimate[] = [];
   for (const [index, path] of paths.entries()) {
     const nowMs = clock.monotonicMs();
@@ -84,6 +93,7 @@ export async function estimateEntries(
       clock,
       deadlineMs,
       sampleBytes,
+      decompression,
       notes: new Set<EstimateNote>(),
       counter,
       pause,
@@ -115,13 +125,14 @@ async function recentLogs(
     configs,
   }: { readonly path: string; readonly changed: ReadonlySet<string>; readonly configs: Sides<DraftConfig> },
   run: Run,
-): Promise<readonly Log[]> {
+): Promise<EntryLogs> {
   const listed = {
     before: await filesByLog(configs.before.entryWrittenAs(path), run),
     after: await filesByLog(configs.after.entryWrittenAs(path), run),
   };
   const sinceMs = run.clock.wallMs() - run.periodMs;
   const logs: Log[] = [];
+  let oldestMs = Number.POSITIVE_INFINITY;
   for (const [logPath, files] of new Map([...listed.before, ...listed.after])) {
     await run.pause();
     const lastWriteMs = files.reduce((ms, { stats }) => Math.max(ms, msOf(stats.mtimeNs)), 0);
@@ -129,6 +140,8 @@ async function recentLogs(
     const hasContent = files.some(({ role, stats }) => role === "live" && stats.size > 0n);
     if (owners.before === undefined && owners.after?.written.from === "beginning" && hasContent)
       run.notes.add("existing");
+    if (files.some(({ role, stats }) => role !== "candidate" && stats.size > 0n))
+      oldestMs = Math.min(oldestMs, lastWriteMs);
     if (lastWriteMs < sinceMs) continue;
     const [before, after] = SIDES.map((side) => {
       const owner = owners[side];
@@ -141,10 +154,9 @@ async function recentLogs(
         files,
         shipping: { before, after },
         guessedBytes: guessRecentBytes(files, sinceMs) + 1,
-        lastWriteMs,
       });
   }
-  return logs;
+  return { logs, oldestMs };
 }
 
 async function filesByLog(
@@ -169,7 +181,7 @@ function shippingOf(entry: DraftEntry, logPath: string, { notes }: Run): Shippin
   return settings.isUnfiltered ? undefined : { entry, settings };
 }
 
-async function estimateLogs(logs: readonly Log[], run: Run): Promise<HostEstimate> {
+async function estimateLogs({ logs, oldestMs }: EntryLogs, run: Run): Promise<HostEstimate> {
   const { largest, spread } = chooseLogs(logs, LOGS_MAX);
   const chosen = [...largest, ...spread];
   if (chosen.length < logs.length) run.notes.add("files");
@@ -186,18 +198,24 @@ async function estimateLogs(logs: readonly Log[], run: Run): Promise<HostEstimat
     const deadlineMs = nowMs + (run.deadlineMs - nowMs) * shareOf(chosen.slice(index));
     sampled.set(
       log,
-      await sampleLog(log, logs, { ...run, deadlineMs, sampleBytes: run.sampleBytes * shareOf(chosen) }),
+      await sampleLog(log, { ...run, deadlineMs, sampleBytes: run.sampleBytes * shareOf(chosen) }),
     );
   }
   const spreadRead = spread.filter((log) => sampled.has(log));
   const standIns = spreadRead.length > 0 ? spreadRead : [...sampled.keys()];
   const weight = 1 + guessed(logs.filter((log) => !sampled.has(log))) / guessed(standIns);
+  const all = [...sampled.values()].flatMap((sample) =>
+    sample === undefined ? [] : { ...sample, fromMs: Math.min(sample.fromMs, oldestMs) },
+  );
   const volumeOf = (side: keyof Sides<unknown>) => {
     const volumes = [...sampled].flatMap(([log, sample]) => {
       const shipping = log.shipping[side];
       if (sample === undefined || shipping === undefined) return [];
       return {
-        volume: sample[side],
+        volume: sumVolumes(
+          [sample[side]],
+          periodFactor(sample, { all, periodMs: run.periodMs, nowMs: sample.nowMs }),
+        ),
         weight: standIns.includes(log) ? weight : 1,
         entry: shipping.entry.context.entry,
         logPath: log.path,
@@ -216,11 +234,12 @@ async function estimateLogs(logs: readonly Log[], run: Run): Promise<HostEstimat
   };
 }
 
-/** The volumes of a whole period. */
-type LogSample = Sides<PeriodVolume> & { readonly sampledBytes: number };
+type RangesSample = Sides<PeriodVolume> & { readonly sampledBytes: number };
+/** What a log got from `fromMs` to `nowMs`. */
+type LogSample = RangesSample & Coverage & { readonly nowMs: number };
 
 /** Undefined if the log cannot be read. */
-async function sampleLog(log: Log, all: readonly Log[], run: Run): Promise<LogSample | undefined> {
+async function sampleLog(log: Log, run: Run): Promise<LogSample | undefined> {
   const { periodMs, clock, notes } = run;
   let { files } = log;
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
@@ -234,18 +253,14 @@ async function sampleLog(log: Log, all: readonly Log[], run: Run): Promise<LogSa
       if (ranges.length === 0) return undefined;
       const sample = await sampleRanges(ranges, log.shipping, run);
       if (nowMs - fromMs < periodMs * COVERED_SHARE_MIN) notes.add("young");
-      const factor = periodFactor({
-        periodMs,
+      return {
+        ...sample,
         nowMs,
         fromMs,
         lastWriteMs: Math.max(...ranges.map(({ file }) => file.mtimeMs)),
-        isRotated: files.some(({ role }) => role === "rotated"),
-        followsAnother: all.some((other) => other !== log && other.lastWriteMs <= fromMs),
-      });
-      return {
-        ...sample,
-        before: sumVolumes([sample.before], factor),
-        after: sumVolumes([sample.after], factor),
+        isRotated: files.some(
+          ({ role, checkpoints }) => role === "rotated" || checkpoints.some((one) => one.followsTruncation),
+        ),
       };
     } catch (error) {
       run.signal.throwIfAborted();
@@ -261,7 +276,7 @@ async function sampleRanges(
   ranges: readonly RecentRange[],
   shipping: Log["shipping"],
   run: Run,
-): Promise<LogSample> {
+): Promise<RangesSample> {
   const counts = { before: [] as WindowCounts[], after: [] as WindowCounts[] };
   let sampledBytes = 0;
   for (const window of spreadWindows(ranges)) {

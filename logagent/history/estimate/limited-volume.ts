@@ -51,9 +51,8 @@ function fairShareBytes(sharing: readonly LogVolume[], periodMs: number): number
     for (const log of sharing) {
       const perSecond =
         (passedShare(log.volume, bytesMax) * (sharesWithItsKind(log) ? log.weight : 1) * 1000) / periodMs;
-      const { readBytes, readLines, droppedLines } = log.volume;
-      const droppedShare = limitsDroppedBytes(log.entry) || readLines === 0 ? 0 : droppedLines / readLines;
-      bytes += perSecond * readBytes * (1 - droppedShare);
+      const { readBytes, readLines, droppedBytes, droppedLines } = log.volume;
+      bytes += perSecond * (readBytes - (limitsDroppedBytes(log.entry) ? 0 : droppedBytes));
       lines += perSecond * (readLines - droppedLines);
     }
     return bytes <= bytesPerSecond && lines <= linesPerSecond;

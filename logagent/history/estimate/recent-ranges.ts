@@ -1,5 +1,6 @@
 /** Finds the bytes that were written to a log since a given time, in its live and rotated files. */
 import type { Abortable } from "../../../base/async/abort.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { errorCode } from "../../../base/errors.ts";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { EstimateNote } from "../../../conf/fleet/estimate-query.ts";
@@ -12,8 +13,8 @@ import { type Candidate, openStored, type StoredFile } from "../stored-files.ts"
 
 /** The files of one log that are open at a time. Older ones are left out. */
 const FILES_MAX = 16;
-/** The compressed bytes of one log that are decompressed. Older archives are left out. */
-const ARCHIVE_BYTES_MAX = 8 * 1024 * 1024;
+/** Typical of logs. An archive's real ratio is known only after it is decompressed. */
+const COMPRESSION_RATIO = 8;
 /** A rotated file whose btime is closer to its mtime may be a copy, whose btime says nothing about its lines. */
 const COPY_MS_MAX = 10_000;
 /** The end of a file in which its last timestamp is searched. */
@@ -34,6 +35,11 @@ export interface RecentRanges extends Disposable {
 
 interface Search extends Abortable {
   readonly sinceMs: number;
+  readonly clock: Clock;
+  /** Monotonic. No archive is opened after it. */
+  readonly deadlineMs: number;
+  /** The budget that all logs of an estimate share. */
+  readonly decompression: { leftBytes: number };
   readonly notes: Set<EstimateNote>;
   /** Called between the files. */
   readonly pause: () => Promise<void>;
@@ -53,15 +59,16 @@ export async function openRecentRanges(
   );
   const ranges: RecentRange[] = [];
   let fromMs = Number.POSITIVE_INFINITY;
-  let archiveBytes = 0;
   let isTimed = false;
   for (const [index, candidate] of newestFirst.entries()) {
     if (msOf(candidate.stats.mtimeNs) < sinceMs) {
       if (candidate.role !== "candidate") fromMs = sinceMs;
       continue;
     }
-    if (isCompressedName(candidate.path)) archiveBytes += Number(candidate.stats.size);
-    if (index >= FILES_MAX || archiveBytes > ARCHIVE_BYTES_MAX) break;
+    if (index >= FILES_MAX || !mayOpen(candidate, search)) {
+      notes.add("bound");
+      break;
+    }
     const file = files.use(await openOrNote(candidate, search));
     if (file === undefined) continue;
     const previous = newestFirst.slice(index + 1).find(({ role }) => role !== "candidate");
@@ -91,16 +98,28 @@ export function guessRecentBytes(candidates: readonly Candidate[], sinceMs: numb
   }, 0);
 }
 
+function mayOpen(candidate: Candidate, { decompression, clock, deadlineMs }: Search): boolean {
+  if (!isCompressedName(candidate.path)) return true;
+  return guessContentBytes(candidate) <= decompression.leftBytes && clock.monotonicMs() < deadlineMs;
+}
+
+function guessContentBytes(archive: Candidate): number {
+  return Number(archive.stats.size) * COMPRESSION_RATIO;
+}
+
 async function openOrNote(candidate: Candidate, search: Search): Promise<StoredFile | undefined> {
+  let file: StoredFile | undefined;
   try {
-    return await openStored(candidate, search);
+    file = await openStored(candidate, search);
   } catch (error) {
     search.signal.throwIfAborted();
     if (errorCode(error) === undefined || errorCode(error) === "EMOVED") throw error;
     // Another program's file may be unreadable.
     if (candidate.role !== "candidate") search.notes.add("unreadable");
-    return undefined;
   }
+  if (isCompressedName(candidate.path))
+    search.decompression.leftBytes -= file?.size ?? guessContentBytes(candidate);
+  return file;
 }
 
 /** When a file's first line was written, and where its recent lines start. */

@@ -1,4 +1,4 @@
-/** Chooses which logs and windows an estimate reads, and scales a log to the period. */
+/** Chooses which logs and windows an estimate reads, and scales the logs to the period. */
 
 export const WINDOW_BYTES = 32 * 1024;
 /** Multiples of it are spread evenly modulo 1, however many there are (the three-distance theorem). */
@@ -30,30 +30,30 @@ export function chooseLogs<Log extends { readonly guessedBytes: number }>(
   return { largest: sorted, spread: [...spread] };
 }
 
+/** The time in which a log's counted bytes were written. */
 export interface Coverage {
-  readonly periodMs: number;
-  readonly nowMs: number;
-  /** The time from which the log's bytes were counted. */
   readonly fromMs: number;
   readonly lastWriteMs: number;
+  /** The log may have had lines before `fromMs`, in files that are deleted or were not read. */
   readonly isRotated: boolean;
-  /** Another log of the entry was last written in the period, and before `fromMs`. */
-  readonly followsAnother: boolean;
 }
 
 /**
- * Scales the bytes of a log that covers a part of the period to the whole period. A new log is not scaled if it has ended, as a
- * job's does, or if it continues another, as with a date in the name. Either way, the other logs account for the rest of the time.
+ * Scales the bytes of a log to the whole period. Only a rotated log is scaled on its own. Other logs come and go with jobs,
+ * pods and dates, so they share one factor, which is 1 unless all logs of the entry are new and some are still written.
  */
-export function periodFactor({
-  periodMs,
-  nowMs,
-  fromMs,
-  lastWriteMs,
-  isRotated,
-  followsAnother,
-}: Coverage): number {
+export function periodFactor(
+  log: Coverage,
+  {
+    all,
+    periodMs,
+    nowMs,
+  }: { readonly all: readonly Coverage[] } & Readonly<Record<"periodMs" | "nowMs", number>>,
+): number {
+  const factorSince = (fromMs: number) => Math.max(1, periodMs / Math.max(nowMs - fromMs, COVERED_MS_MIN));
+  if (log.isRotated) return factorSince(log.fromMs);
+  const fromMs = Math.min(...all.map((one) => one.fromMs));
+  const lastWriteMs = Math.max(...all.map((one) => one.lastWriteMs));
   const hasEnded = nowMs - lastWriteMs > Math.max(lastWriteMs - fromMs, COVERED_MS_MIN);
-  if (!isRotated && (hasEnded || followsAnother)) return 1;
-  return Math.max(1, periodMs / Math.max(nowMs - fromMs, COVERED_MS_MIN));
+  return hasEnded || all.some(({ isRotated }) => isRotated) ? 1 : factorSince(fromMs);
 }

@@ -62,14 +62,15 @@ export class WindowCounter {
       scheduler,
       readAt: msToRfc3339(window.file.context.deps.clock.wallMs()),
     };
-    const topics = topicsByRoute(shipping.entry, shipping.settings);
+    const topics = topicsByRoute(shipping.entry, shipping.settings, window.file.logPath);
     const routes = topics.map(() => ({ bytes: 0, records: 0 }));
     const volume = { ...NO_VOLUME };
     const checksums = new Map<number, number>();
     const holeBytes = await this.#frame({ ...reading, pipeline: masked }, (output) => {
-      const { spans, droppedRecords, parseFailures = 0, redactions } = output;
+      const { spans, droppedRecords, droppedBytes = 0, parseFailures = 0, redactions } = output;
       volume.readBytes += spans.to - spans.from;
       volume.readLines += spans.count + droppedRecords;
+      volume.droppedBytes += droppedBytes;
       volume.droppedLines += droppedRecords;
       volume.parseFailures += parseFailures;
       for (let record = 0; record < spans.count; record++) {

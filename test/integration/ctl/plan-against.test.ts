@@ -155,6 +155,66 @@ test("it doesn't scale the logs that continue each other", async () => {
   assertNear(bytesOf(entry?.after, "jobs"), 100 * HOUR);
 });
 
+test("it doesn't scale a new log beside an older one", async () => {
+  const job = (time: string, n: number) => plain(time, n).padEnd(20_000);
+  writeLog("churn/cron/earlier.log", job, [2 * HOUR + 5, 2 * HOUR]);
+  writeLog("churn/cron/latest.log", job, [5, 0]);
+  writeLog("churn/deploy/old.log", plain, [2 * HOUR, 295]);
+  writeLog("churn/deploy/new.log", plain, [300, 0]);
+  writeLog("churn/mixed/app.log", plain);
+  writeLog("churn/mixed/job.log", job, [5, 0]);
+  const [cron, deploy, mixed] = await estimate(
+    [],
+    ["cron", "deploy", "mixed"].map((name) => ({ path: `${logs}/churn/${name}/*.log`, topic: "t" })),
+  );
+  assertNear(bytesOf(cron?.after, "t"), 100_000);
+  assertNear(bytesOf(deploy?.after, "t"), 100 * HOUR);
+  assertNear(bytesOf(mixed?.after, "t"), 100 * HOUR + 100_000);
+});
+
+test("it applies a limit to the bytes that a filter keeps, although the dropped lines are shorter", async () => {
+  const path = writeLog("limited.log", (time, n) => plain(time, n).padEnd(n % 4 === 0 ? 6000 : 100), [
+    HOUR,
+    0,
+  ]);
+  const rateLimit = { bytesPerSecond: 1024, maxBacklogBytes: 65_536 };
+  const [entry] = await estimate([], [{ path, topic: "t", exclude: ["DEBUG"], rateLimit }]);
+  assertNear(bytesOf(entry?.after, "t"), 1024 * HOUR);
+});
+
+test("it fills in a file's variables in a topic that also has a host's", async () => {
+  for (const app of ["bank", "shop"]) writeLog(`apps/${app}.log`, plain);
+  const [entry] = await estimate(
+    [],
+    [{ path: `${logs}/apps/*.log`, pathPattern: "/(?<app>[a-z]+)\\.log$", topic: "${token}-${app}" }],
+  );
+  assert.deepEqual(entry?.after?.topics.map(({ topic }) => topic).sort(), ["${token}-bank", "${token}-shop"]);
+});
+
+test("it stops decompressing at one limit for all entries, and scales the rest of a log", async () => {
+  writeLog("archives/a.log.1.gz", (time, n) => plain(time, n).padEnd(70_000), [4 * HOUR + 1000, 4 * HOUR]);
+  utimesSync(`${logs}/archives/a.log.1.gz`, new Date(), new Date());
+  writeLog("archives/b.log.1.gz", plain, [2 * HOUR, 1800]);
+  const paths = ["a", "b"].map((name) => writeLog(`archives/${name}.log`, plain, [1800, 0]));
+  const [, second] = await estimate(
+    [],
+    paths.map((path) => ({ path, topic: "t", from: "end" })),
+  );
+  assert.deepEqual(codesOf(second), ["bound", "young"]);
+  assertNear(bytesOf(second?.after, "t"), 100 * HOUR);
+});
+
+test("it opens no archive after its sampling time", async () => {
+  writeLog("late.log.1.gz", plain, [2 * HOUR, 100]);
+  const path = writeLog("late.log", plain, [100, 0]);
+  const lists = [{ value: JSON.stringify([{ path, topic: "t" }]) }];
+  const draft = { periodMs: HOUR * 1000, samplingMs: 0, before: [], after: lists, paths: [path] };
+  await ok("root", "put /logagent/web1/collect_config.drafts/c3", JSON.stringify(draft));
+  const response = await ask("root", "c3", estimateQueryText("c3"));
+  await ok("root", "del /logagent/web1/collect_config.drafts/c3");
+  assert.partialDeepStrictEqual(response, { result: [{ sampledBytes: 100 * 101 }] });
+});
+
 test("it shows the files that an added entry takes from an unchanged one, and a removed entry", async () => {
   const [first, , gone] = ["mixed/a.log", "mixed/b.log", "gone.log"].map((name) => writeLog(name, plain));
   const all = { path: `${logs}/mixed/*.log`, topic: "all" };

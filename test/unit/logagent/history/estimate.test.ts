@@ -3,7 +3,11 @@ import { suite, test } from "node:test";
 import type { RateLimitOptions } from "../../../../conf/collect/volume-fields.ts";
 import { NO_VOLUME } from "../../../../conf/fleet/estimate-query.ts";
 import { limitedVolume } from "../../../../logagent/history/estimate/limited-volume.ts";
-import { periodFactor, spreadIndexes } from "../../../../logagent/history/estimate/sampling.ts";
+import {
+  type Coverage,
+  periodFactor,
+  spreadIndexes,
+} from "../../../../logagent/history/estimate/sampling.ts";
 
 suite("limitedVolume()", () => {
   /** Bytes per second, in lines of 100 bytes. Each log has its own topic. */
@@ -90,16 +94,14 @@ test("spreadIndexes() yields each index once, and its first ones reach every par
 });
 
 test("periodFactor() scales a young log only if no other log accounts for the rest of the period", () => {
-  const young = {
-    periodMs: 3_600_000,
-    nowMs: 3_600_000,
-    fromMs: 2_700_000,
-    lastWriteMs: 3_599_000,
-    isRotated: false,
-    followsAnother: false,
-  };
-  assert.equal(periodFactor(young), 4);
-  assert.equal(periodFactor({ ...young, followsAnother: true }), 1);
-  assert.equal(periodFactor({ ...young, followsAnother: true, isRotated: true }), 4);
-  assert.equal(periodFactor({ ...young, lastWriteMs: 2_760_000 }), 1);
+  const young = { fromMs: 2_700_000, lastWriteMs: 3_599_000, isRotated: false };
+  const earlier = { ...young, fromMs: 0, lastWriteMs: 2_700_000 };
+  const factor = (log: Coverage, ...others: Coverage[]) =>
+    periodFactor(log, { all: [log, ...others], periodMs: 3_600_000, nowMs: 3_600_000 });
+  assert.equal(factor(young), 4);
+  assert.equal(factor(young, earlier), 1);
+  assert.equal(factor({ ...young, isRotated: true }, earlier), 4);
+  assert.equal(factor({ ...young, lastWriteMs: 2_760_000 }), 1);
+  assert.equal(factor({ ...young, fromMs: 3_595_000 }, young), 4);
+  assert.equal(factor(young, { ...young, isRotated: true }), 1);
 });
