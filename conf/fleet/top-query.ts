@@ -13,7 +13,7 @@ export const TOP_ROWS_MAX = 500;
 export const TOP_RESPONSE_BYTES_MAX = 32 * 1024;
 const NAME_CHARACTERS_MAX = 1_024;
 /** In the order `volume`, a backlog counts as if it had been written within this time. */
-const BACKLOG_SECONDS = 60;
+export const BACKLOG_SECONDS = 60;
 
 /** Each of these is per second, except the backlog. Responses list them in this order, so add new ones at the end. */
 export const VOLUME_FIELDS = [

@@ -6,10 +6,14 @@ import { VOLUME_FEATURE } from "../../../../conf/diagnostics/agent-status.ts";
 import { ESTIMATED_ENTRIES_MAX } from "../../../../conf/fleet/estimate-query.ts";
 import type { HostLists } from "../../../../conf/fleet/host-lists.ts";
 import { mergeLists, type PlacedEntry } from "../../../../conf/fleet/merge-lists.ts";
+import { BACKLOG_SECONDS } from "../../../../conf/fleet/top-query.ts";
 import { shownVariables } from "../../hosts.ts";
 import { orProblem } from "../../lists/entries.ts";
 import { isAboutVolumes, type Sample, spreadOut } from "../choose-queries.ts";
 import type { AffectedHost } from "../effects.ts";
+
+/** Per entry. Besides the busiest host, only those with this multiple of the median load count. */
+const BUSIEST = { hostsMax: 3, medianFactor: 2 } as const;
 
 /** One change of an entry, on all hosts that have it. */
 export interface ChangedEntry {
@@ -21,7 +25,9 @@ export interface ChangedEntry {
   /** False for journal, syslog and pod volume entries. */
   readonly readsHostFiles: boolean;
   readonly hosts: AffectedHost[];
-  /** The hosts that are asked to estimate it. */
+  /** The hosts that are asked because of their load. Each stands only for itself. */
+  readonly busiest: string[];
+  /** The hosts that are asked as a sample of the others. */
   readonly asked: string[];
 }
 
@@ -44,22 +50,25 @@ export function chooseEstimates(affected: readonly AffectedHost[], sample: Sampl
       return mergeLists(raw, shownVariables(host.status)).entries;
     };
     return differences(merged(host.lists.before), merged(host.lists.after)).map(({ name, ...change }) =>
-      getOrCompute(entries, name, () => ({ ...change, hosts: [], asked: [] })),
+      getOrCompute(entries, name, () => ({ ...change, hosts: [], busiest: [], asked: [] })),
     );
   };
   // Hosts with the same lists and rules share a verdict.
   const byVerdict = new Map<AffectedHost["verdict"], readonly ChangedEntry[]>();
-  const byHost = new Map<AffectedHost, readonly ChangedEntry[]>();
-  for (const host of spreadOut(
+  const accepting = spreadOut(
     affected.filter(({ hasBadKey, verdict }) => !hasBadKey && verdict.refusals.length === 0),
-  )) {
-    const changed = getOrCompute(byVerdict, host.verdict, () => changesOf(host));
-    for (const { hosts } of changed) hosts.push(host);
+  );
+  const changedOn = (host: AffectedHost) => getOrCompute(byVerdict, host.verdict, () => changesOf(host));
+  for (const host of accepting) for (const { hosts } of changedOn(host)) hosts.push(host);
+  const busiest = new Set([...new Set(entries.values().flatMap(busiestHosts))].slice(0, sample.hostsMax / 2));
+  const byHost = new Map<AffectedHost, readonly ChangedEntry[]>();
+  for (const host of new Set([...busiest, ...accepting])) {
     if (!canEstimate(host) || byHost.size >= sample.hostsMax) continue;
-    const ofFiles = changed.filter(({ readsHostFiles }) => readsHostFiles);
+    const ofFiles = changedOn(host).filter(({ readsHostFiles }) => readsHostFiles);
     if (ofFiles.every(({ asked }) => asked.length >= sample.hostsPerEntry)) continue;
     ofFiles.sort((a, b) => a.asked.length - b.asked.length);
-    for (const { asked } of ofFiles.slice(0, ESTIMATED_ENTRIES_MAX)) asked.push(host.ip);
+    if (busiest.has(host)) for (const entry of ofFiles) entry.busiest.push(host.ip);
+    else for (const { asked } of ofFiles.slice(0, ESTIMATED_ENTRIES_MAX)) asked.push(host.ip);
     byHost.set(host, ofFiles);
   }
   return { entries: [...entries.values()], byHost };
@@ -68,6 +77,18 @@ export function chooseEstimates(affected: readonly AffectedHost[], sample: Sampl
 /** An agent that doesn't follow groups doesn't see queries either. */
 export function canEstimate({ status }: AffectedHost): boolean {
   return status?.groups !== undefined && status.features?.includes(VOLUME_FEATURE) === true;
+}
+
+/** A small sample would miss a flooding host, or count it many times. A status has the load of all entries together. */
+function busiestHosts({ hosts, readsHostFiles }: ChangedEntry): readonly AffectedHost[] {
+  const loadOf = (host: AffectedHost | undefined) =>
+    Math.max(
+      host?.status?.bytesReadPerSecond ?? 0,
+      (host?.status?.totals.bytesBehind ?? 0) / BACKLOG_SECONDS,
+    );
+  const sorted = readsHostFiles ? hosts.filter(canEstimate).sort((a, b) => loadOf(b) - loadOf(a)) : [];
+  const usualMax = BUSIEST.medianFactor * loadOf(sorted[sorted.length >> 1]);
+  return sorted.slice(0, BUSIEST.hostsMax).filter((host, rank) => loadOf(host) > (rank === 0 ? 0 : usualMax));
 }
 
 /** `name` is the same on all hosts with the same change. Moves come last. */

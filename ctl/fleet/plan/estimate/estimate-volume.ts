@@ -18,6 +18,8 @@ import { extrapolate, type VolumeEstimate } from "./extrapolate.ts";
 
 /** Twice the time for which an agent samples. */
 export const ESTIMATE_TIMEOUT_MS = 2 * SAMPLING_MS_MAX;
+/** For all hosts together. Drafts stay in the store's history until compaction. */
+const DRAFTS_BYTES_MAX = 16 * DRAFT_BYTES_MAX;
 
 export interface EstimateOptions extends QueryOptions {
   readonly periodMs: number;
@@ -33,7 +35,14 @@ export async function estimateVolume(
   const chosen = chooseEstimates(affected, options.sample);
   const samplingMs = Math.min(SAMPLING_MS_MAX, timeoutMs / 2);
   const unsent = new Map<string, EstimateResponse>();
+  const leaveOut = (ip: string, error: string) => {
+    unsent.set(ip, { error });
+    return [];
+  };
+  const overBudget = `not asked, because the drafts for all hosts would exceed ${DRAFTS_BYTES_MAX / 2 ** 20} MiB`;
+  let leftBytes = DRAFTS_BYTES_MAX;
   const queries = [...chosen.byHost].flatMap(([{ ip, lists }, entries]) => {
+    if (leftBytes < 0) return leaveOut(ip, overBudget);
     const paths = entries.map(({ path }) => path);
     const draft: EstimateDraft = {
       periodMs,
@@ -47,11 +56,14 @@ export async function estimateVolume(
       query: estimateQueryText(id),
       attachment: { key: draftKey(hostKeys(prefix, ip), id), value },
     });
-    if (Buffer.byteLength(value) <= DRAFT_BYTES_MAX) return [[ip, queryOf] as const];
-    unsent.set(ip, {
-      error: `its collect configs before and after the change exceed ${DRAFT_BYTES_MAX / 2 ** 20} MiB`,
-    });
-    return [];
+    const bytes = Buffer.byteLength(value);
+    if (bytes > DRAFT_BYTES_MAX)
+      return leaveOut(
+        ip,
+        `its collect configs before and after the change exceed ${DRAFT_BYTES_MAX / 2 ** 20} MiB`,
+      );
+    leftBytes -= bytes;
+    return leftBytes < 0 ? leaveOut(ip, overBudget) : [[ip, queryOf] as const];
   });
   const denied = `this user has no permission to change the hosts' collect configs. It needs write permission on ${prefix}/<agent-id>/collect_config* and ${prefix}/<agent-id>/questions/*`;
   const { responses, failure } = await sendQueries(new Map(queries), {

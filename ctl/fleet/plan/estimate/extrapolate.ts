@@ -91,42 +91,55 @@ function entryEstimate(entry: ChangedEntry, sampled: readonly Sampled[]): EntryE
   const sample = { hosts: sampled.map(({ ip }) => ip), files: sum("files"), bytes: sum("sampledBytes") };
   const common = { group, path, action, hosts: hosts.length, sample };
   if (sampled.length === 0) return { ...common, notes: [whyAbsent(entry)] };
+  const others = sampled.filter(({ ip }) => !entry.busiest.includes(ip));
+  const standIns = new Set(others.length > 0 ? others : sampled);
+  const weight = 1 + (hosts.length - sampled.length) / standIns.size;
   const scaled = (side: "before" | "after") =>
-    sumVolumes(
-      sampled.map((one) => one[side]),
-      hosts.length / sampled.length,
-    );
+    sumVolumes(sampled.map((one) => sumVolumes([one[side]], standIns.has(one) ? weight : 1)));
   return {
     ...common,
     before: scaled("before"),
     after: scaled("after"),
-    notes: [...fleetNotes(entry, sampled), ...hostNotes(sampled)],
+    notes: [...fleetNotes(entry, { sampled, others }), ...hostNotes(sampled)],
   };
 }
 
-function whyAbsent({ readsHostFiles, asked, hosts }: ChangedEntry): Note {
+function whyAbsent({ readsHostFiles, asked, busiest, hosts }: ChangedEntry): Note {
   if (!readsHostFiles)
     return { code: "not-files", text: "journal, syslog and pod volume entries cannot be estimated" };
-  if (asked.length > 0) return { code: "no-response", text: "no host gave an estimate" };
+  if (asked.length + busiest.length > 0) return { code: "no-response", text: "no host gave an estimate" };
   return hosts.some(canEstimate)
     ? { code: "not-asked", text: "the change has more entries than the queried hosts can estimate" }
     : { code: "no-host", text: "its hosts are offline or too old" };
 }
 
-function fleetNotes({ hosts }: ChangedEntry, sampled: readonly Sampled[]): readonly Note[] {
+/** `others` are the sampled hosts without the busiest. */
+function fleetNotes(
+  { hosts, busiest }: ChangedEntry,
+  { sampled, others }: Readonly<Record<"sampled" | "others", readonly Sampled[]>>,
+): readonly Note[] {
   const notes: Note[] = [];
   const offline = hosts.filter(({ status }) => status === undefined).length;
+  const unsampled = hosts.length - sampled.length;
+  const missing = busiest.filter((ip) => !sampled.some((one) => one.ip === ip));
   const amounts = [
-    sampled.map(({ after }) => shippedBytes(after)),
-    sampled.map(({ before }) => shippedBytes(before)),
+    others.map(({ after }) => shippedBytes(after)),
+    others.map(({ before }) => shippedBytes(before)),
   ];
-  const uneven = amounts.find((bytes) => relativeError(bytes, hosts.length) > ERROR_MAX);
+  const uneven = amounts.find((bytes) => relativeError(bytes, others.length + unsampled) > ERROR_MAX);
   const lines = sampled.reduce(
     (sum, { before, after }) => sum + Math.max(before.readLines, after.readLines),
     0,
   );
-  if (sampled.length === 1 && hosts.length > 1)
-    notes.push({ code: "one-host", text: "it rests on one host, and the others may differ" });
+  if (missing.length > 0)
+    notes.push({
+      code: "no-busiest",
+      text: `it lacks ${namedHosts(missing)} with a high load, so it may be too low`,
+    });
+  if (others.length === 0 && unsampled > 0)
+    notes.push({ code: "only-busiest", text: "it rests on the busiest hosts alone, so it may be too high" });
+  if (others.length === 1 && unsampled > 0)
+    notes.push({ code: "one-host", text: "one host stands for the others, which may differ" });
   if (uneven !== undefined) {
     const [least, most] = [Math.min(...uneven), Math.max(...uneven)].map(formatBytes);
     notes.push({

@@ -9,7 +9,14 @@ import {
 import { DEFAULT_SAMPLE } from "../../../../../ctl/fleet/plan/choose-queries.ts";
 import { chooseEstimates } from "../../../../../ctl/fleet/plan/estimate/changed-entries.ts";
 import { estimateLines } from "../../../../../ctl/fleet/plan/estimate/estimate-text.ts";
+import {
+  type EstimateOptions,
+  estimateVolume,
+} from "../../../../../ctl/fleet/plan/estimate/estimate-volume.ts";
 import { extrapolate } from "../../../../../ctl/fleet/plan/estimate/extrapolate.ts";
+import type { Transaction } from "../../../../../store/client/types.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
+import { statusOf } from "../status-fixture.ts";
 import { alive, entry, type Keys, planOf } from "./plan-fixture.ts";
 
 const hosts = (count: number): Keys =>
@@ -99,6 +106,29 @@ suite("extrapolate()", () => {
     assert.deepEqual(codes, []);
   });
 
+  test("counts each flooding host once, whether it keeps up or is behind", () => {
+    const features = [VOLUME_FEATURE];
+    for (let n = 0; n < 19; n++) {
+      const [fast, behind] = [`h${n}`, `h${n + 1}`];
+      const queries = chosen([], [entry("a")], {
+        ...hosts(20),
+        ...alive(fast, { features, bytesReadPerSecond: 1e6 }),
+        ...alive(behind, { features, totals: { ...statusOf().totals, bytesBehind: 1e8 } }),
+      });
+      const responses = new Map(
+        queries.byHost.keys().map(({ ip }) => [ip, result(ip === fast || ip === behind ? 1e6 : 1000)]),
+      );
+      const [first] = extrapolate(queries, { periodMs: 60_000, responses }).entries;
+      assert.deepEqual([first?.after?.readBytes, first?.notes, responses.size], [2_018_000, [], 5]);
+    }
+  });
+
+  test("says so if the busiest host, or every other one, gives no estimate", () => {
+    const keys = { ...hosts(20), ...alive("h7", { features: [VOLUME_FEATURE], bytesReadPerSecond: 1e6 }) };
+    assert.deepEqual(estimateOf(keys, { error: "it is busy" }, result(10), result(10)).codes, ["no-busiest"]);
+    assert.deepEqual(estimateOf(keys, result(1e6)).codes, ["only-busiest"]);
+  });
+
   test("says that the hosts differ, unless all of them were asked", () => {
     const responses = [result(100), result(1000), result(5000)];
     assert.deepEqual(estimateOf(hosts(30), ...responses).codes, ["hosts-differ"]);
@@ -134,4 +164,30 @@ suite("extrapolate()", () => {
     const largest = result(Number.MAX_SAFE_INTEGER);
     assert.match(estimateOf(hosts(2000), largest, largest, result(1)).text, /topic a/);
   });
+});
+
+test("estimateVolume() writes at most 16 MiB of drafts, and names the hosts that it leaves out", async () => {
+  const collect = Array.from({ length: 200 }, (_, n) => entry(`e${n}`.padEnd(200, "x")));
+  const { affected } = planOf(JSON.stringify({ groups: { all: { collect } } }), hosts(300));
+  const drafts: number[] = [];
+  const client = {
+    leaseGrant: async () => ({ id: 7n, header: { revision: 1 } }),
+    leaseRevoke: async () => undefined,
+    watch: () => [],
+    txn: async ({ success = [] }: Transaction) => {
+      for (const one of success)
+        if (one.kind === "put" && String(one.key).includes("drafts")) drafts.push(one.value.length);
+    },
+  } as unknown as EstimateOptions["client"];
+  const { failed } = await estimateVolume(affected, {
+    client,
+    prefix: "/logagent",
+    timeoutMs: 1000,
+    periodMs: 60_000,
+    sample: { hostsPerEntry: 300, hostsMax: 300 },
+    clock: new ManualClock(),
+    signal: new AbortController().signal,
+  });
+  assert.equal(Math.ceil(drafts.reduce((sum, bytes) => sum + bytes) / 2 ** 20), 16);
+  assert.equal(failed.filter(({ reason }) => reason.includes("not asked")).length, 300 - drafts.length);
 });
