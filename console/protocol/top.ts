@@ -32,4 +32,6 @@ export type TopMessage =
       /** The time between two measurements. */
       readonly everyMs: number;
     }
+  /** The load limit delays the first measurement. */
+  | { readonly kind: "waiting"; readonly waitMs: number }
   | { readonly kind: "failed"; readonly reason: string };

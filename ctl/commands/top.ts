@@ -9,7 +9,12 @@ import { CommandFailed, printedError } from "../errors.ts";
 import { isTransient } from "../fleet/context.ts";
 import { namesOption } from "../fleet/queries/targets.ts";
 import { COMPACTION_ADVICE, quotaShareInUse, REFRESH_QUOTA_SHARE_MAX } from "../fleet/quota-share.ts";
-import { measureFleet, type TopRequest } from "../fleet/top/measure-fleet.ts";
+import {
+  measureFleet,
+  type SelectedHosts,
+  selectHosts,
+  type TopRequest,
+} from "../fleet/top/measure-fleet.ts";
 import { TOP_LIMIT, type TopReport, withRowsMax } from "../fleet/top/top-report.ts";
 import { topNotes, topTable } from "../fleet/top/top-text.ts";
 import { type Run, runOf } from "../fleet/verb.ts";
@@ -68,11 +73,13 @@ async function watchTop(run: Run, request: TopRequest): Promise<never> {
   const screen = canRedraw(run.io) ? new Screen(run.io) : undefined;
   session.runsUntilStopped = true;
   screen?.draw(["Measuring…"]);
+  let selected: SelectedHosts | undefined;
   for (let isFirst = true; ; isFirst = false) {
     let dueAtMs = clock.monotonicMs();
     try {
       if (!isFirst) await checkQuota(run);
-      const { report, loadMs } = await measureFleet(context, request);
+      selected = await selectHosts(context, request, selected);
+      const { report, loadMs } = await measureFleet(context, request, selected);
       const intervalMs = Math.max(report.windowMs, loadMs);
       dueAtMs += intervalMs;
       const status = `${report.time}, every ${formatSeconds(intervalMs)}`;

@@ -107,6 +107,12 @@ export function TopView({ route }: ViewProps) {
           />
         </div>
         {message === undefined && <Pending what="the volume" problem={problem} />}
+        {message?.kind === "waiting" && (
+          <Empty title={`Measuring in ${durationText(message.waitMs)}`}>
+            Measurements of many hosts are spaced out to limit the load on the store. A small group or one
+            host shows at once.
+          </Empty>
+        )}
         {message?.kind === "failed" && (
           <Empty title="Cannot measure the volume">
             {printable(sentence(message.reason))} <a href={hrefOf(["fleet"], { sort: "bytes" })}>Fleet</a>{" "}
@@ -123,7 +129,7 @@ export function TopView({ route }: ViewProps) {
 
 function withMessage(state: TopState | undefined, message: TopMessage): TopState {
   const samples = state?.samples ?? [];
-  if (message.kind === "failed" || message.report.hosts.responded === 0) return { message, samples };
+  if (message.kind !== "measured" || message.report.hosts.responded === 0) return { message, samples };
   const { time, total } = message.report;
   return { message, samples: [...samples, { time, total }].slice(-SAMPLES_MAX) };
 }

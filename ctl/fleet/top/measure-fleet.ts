@@ -13,7 +13,7 @@ import { isDenied } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
 import { namedHosts } from "../../format/text.ts";
 import { timeNow } from "../context.ts";
-import { readTargets, type Target, type TargetFlags } from "../queries/targets.ts";
+import { readTargets, type Target, type TargetFlags, type Targets } from "../queries/targets.ts";
 import { type AskContext, askHosts, type Outcome, type Outcomes } from "./ask-hosts.ts";
 import { type HostVolume, isPerHost, sumHosts, type TopReport } from "./top-report.ts";
 
@@ -39,10 +39,38 @@ export interface Measured {
   readonly loadMs: number;
 }
 
+export interface SelectedHosts extends Pick<Targets, "targets" | "rejecting"> {
+  /** The least `loadMs` of measuring these hosts. */
+  readonly loadMs: number;
+  /** Monotonic. */
+  readonly expiresAtMs: number;
+}
+
+/**
+ * Finding a group's hosts reads the statuses of the whole fleet, so `previous` is returned until the load limit allows that
+ * again. Throws ClientError, or CommandFailed if the selection is empty or the user may not read it.
+ */
+export async function selectHosts(
+  context: TopContext,
+  request: TopRequest,
+  previous?: SelectedHosts,
+): Promise<SelectedHosts> {
+  const nowMs = context.clock.monotonicMs();
+  if (previous !== undefined && nowMs < previous.expiresAtMs) return previous;
+  const { targets, rejecting, statusesRead } = await readSelection(context, request);
+  const msPerHost = 1000 / LOAD_PER_SECOND_MAX.hosts;
+  const loadMs = targets.filter(({ state }) => state === "online").length * msPerHost;
+  return { targets, rejecting, loadMs, expiresAtMs: nowMs + statusesRead * msPerHost };
+}
+
 /** Throws ClientError, or CommandFailed if the selection is empty or the user may ask none of its hosts. */
-export async function measureFleet(context: TopContext, request: TopRequest): Promise<Measured> {
+export async function measureFleet(
+  context: TopContext,
+  request: TopRequest,
+  selected?: SelectedHosts,
+): Promise<Measured> {
   const { by, sort, limit } = request;
-  const { targets, rejecting, statusesRead } = await selectHosts(context, request);
+  const { targets, rejecting, loadMs } = selected ?? (await selectHosts(context, request));
   const inState = (wanted: Target["state"]) =>
     targets.flatMap(({ agent, state }) => (state === wanted ? agent : []));
   const online = inState("online");
@@ -77,17 +105,13 @@ export async function measureFleet(context: TopContext, request: TopRequest): Pr
     configRejected: online.filter((host) => rejecting.has(host)),
     failed,
   };
-  const seconds = Math.max(
-    statusesRead / LOAD_PER_SECOND_MAX.hosts,
-    writtenBytes / LOAD_PER_SECOND_MAX.bytes,
-  );
   return {
     report: { time: timeNow(context), by, sort, windowMs, ...sumHosts(responses, request), hosts },
-    loadMs: Math.ceil(seconds * 1000),
+    loadMs: Math.max(loadMs, Math.ceil((writtenBytes * 1000) / LOAD_PER_SECOND_MAX.bytes)),
   };
 }
 
-async function selectHosts(context: TopContext, { group = [], host = [] }: TopRequest) {
+async function readSelection(context: TopContext, { group = [], host = [] }: TopRequest) {
   const isWholeFleet = group.length + host.length === 0;
   try {
     return await readTargets(context, { group: isWholeFleet ? [ALL] : group, host }, VOLUME_FEATURE);
