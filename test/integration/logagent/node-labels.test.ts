@@ -186,7 +186,9 @@ test("NodeLabels.holdsBack() outlasts a failed response and one without a zone",
     random: { ...systemRandom, next: () => 0.1 },
     log: createLogger({ name: "test", level: "fatal" }),
   });
-  const lists = { lists: [{ group: undefined, value: Buffer.from(WHERE) }] };
+  const lists = {
+    lists: [{ key: CONFIG_KEY, group: undefined, value: Buffer.from(WHERE), revision: 1, isStaged: false }],
+  };
   const running = labels.run(t.signal, () => undefined);
   for (const [reason, next] of [
     [/forbidden/, { ...EKS_NODE, metadata: {} }],
