@@ -42,6 +42,8 @@ const BUDGETS = {
   notable: { burst: 6, refillMs: 60_000 },
   routine: { burst: 6, refillMs: 600_000 },
 } as const;
+/** The start of a flood is notable, because `logctl plan --against` finds the busiest hosts by their statuses. Its end is not. */
+const FLOOD = { factor: 4, bytesPerSecondMin: 100_000 } as const;
 /** Unchanged stats are rewritten this often. For 10,000 agents that is 17 puts/s. */
 const CONFIRM_MS = 600_000;
 /** A flapping flag causes at most one write per this interval. */
@@ -63,6 +65,7 @@ interface Written {
   /** The whole status except its timestamp. */
   readonly stats: string;
   readonly notable: string;
+  readonly byteRate: number;
   readonly atMs: number;
   /** The earliest time to write changed stats. */
   readonly statsAtMs: number;
@@ -166,20 +169,21 @@ export class StatusWriter {
     const lease = await this.#deps.lease.held({ signal });
     const status = build();
     const { asOf: _, ...stats } = status;
+    const atMs = clock.monotonicMs();
+    // The rates are included in every write, but don't count as a change.
+    const rates = {
+      linesPerSecond: this.#lineRate.sample(status.totals.linesAcked, atMs),
+      bytesReadPerSecond: this.#byteRate.sample(status.totals.bytesRead, atMs),
+    };
     const next = {
       lease,
       config: JSON.stringify(status.config),
       flags: JSON.stringify([status.flags, status.details, this.#connections]),
       stats: JSON.stringify(stats),
       notable: notableStats(status),
+      byteRate: rates.bytesReadPerSecond ?? 0,
     };
-    const atMs = clock.monotonicMs();
     const isUrgent = this.#isUrgent(next, atMs);
-    // The rates are included in every write, but never trigger one.
-    const rates = {
-      linesPerSecond: this.#lineRate.sample(status.totals.linesAcked, atMs),
-      bytesReadPerSecond: this.#byteRate.sample(status.totals.bytesRead, atMs),
-    };
     const isRequested = this.#requested.take(atMs);
     if (!isUrgent && !this.#areStatsDue(next, atMs) && !isRequested) return true;
     if (next.config !== this.#written?.config)
@@ -194,7 +198,10 @@ export class StatusWriter {
     return true;
   }
 
-  #areStatsDue({ stats, notable }: Pick<Written, "stats" | "notable">, atMs: number): boolean {
+  #areStatsDue(
+    { stats, notable, byteRate }: Pick<Written, "stats" | "notable" | "byteRate">,
+    atMs: number,
+  ): boolean {
     const written = this.#written;
     if (written === undefined) return true;
     const hasSettled = this.#untilSettledMs() <= 0;
@@ -202,7 +209,8 @@ export class StatusWriter {
     const haveChanged = stats !== written.stats;
     if (hasSettled && haveChanged) return true;
     if (this.#alignedAtMs === undefined) {
-      const budget = this.#budgets[notable === written.notable ? "routine" : "notable"];
+      const isFlood = byteRate > Math.max(FLOOD.factor * written.byteRate, FLOOD.bytesPerSecondMin);
+      const budget = this.#budgets[isFlood || notable !== written.notable ? "notable" : "routine"];
       const isOld = atMs >= written.atMs + CONFIRM_MS;
       if (!isOld && !(haveChanged && atMs >= written.statsAtMs && budget.tryTake(atMs))) return false;
       this.#alignedAtMs = atMs + untilAlignedMs(this.#deps.clock);

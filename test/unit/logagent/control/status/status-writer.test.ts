@@ -321,6 +321,22 @@ suite("StatusWriter", () => {
       assert.ok(puts >= 4 && puts <= 4 + 6, `${puts} writes in forty minutes`);
     }));
 
+  test("writes the start of a flood promptly, and no more than usual while it lasts", () =>
+    withWriter(async ({ store, clock, view }) => {
+      const read = async (seconds: number, bytesPerSecond: number) => {
+        for (let second = 0; second < seconds; second += 5) {
+          view.bytes += 5 * bytesPerSecond;
+          await clock.advance(5_000);
+        }
+      };
+      await read(3_900, 10_000);
+      await read(20, 1_000_000);
+      assert.ok(store.status().bytesReadPerSecond! >= 250_000);
+      const before = store.puts;
+      await read(1_200, 1_000_000);
+      assert.ok(store.puts - before <= 3, `${store.puts - before} writes in twenty minutes`);
+    }));
+
   test("writes a backlog promptly even after a busy hour, and once a minute in the long run", () =>
     withWriter(async ({ store, clock, view }) => {
       const advance = async (seconds: number, stat: "bytes" | "behind") => {
