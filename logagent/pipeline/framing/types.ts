@@ -41,6 +41,8 @@ export interface PartMark {
 export interface LinePosition extends TextPosition {
   /** The per-stream state of a container log. */
   readonly log?: LogPosition;
+  /** A bit for each stream whose unfinished record `exclude` has matched. */
+  readonly excluded?: number;
 }
 
 export const LINE_START: LinePosition = { part: 1, within: "line" };

@@ -186,7 +186,7 @@ export class MessageRules<Input extends Message> {
     if (!this.isCostly) return asBuffer(bytes);
     const text = new Text();
     text.moveTo(asBuffer(this.#parser?.decoded(bytes) ?? bytes));
-    return this.#pipeline.prepare(text) ? text.toBuffer() : undefined;
+    return this.#pipeline.prepare(text) === undefined ? text.toBuffer() : undefined;
   }
 
   #contentOf(message: Input, text: Buffer): MessageContent {

@@ -8,6 +8,7 @@ import type { RowFormat } from "../container/find-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
+import { ExcludedParts } from "./excluded-parts.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-timeouts.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RecordRules, renumberParts } from "./record-rules.ts";
@@ -72,12 +73,14 @@ export class ContainerPipeline {
     const { rows, records } = log;
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
+    const excluded = new ExcludedParts(input.position);
     const result = rules?.apply(found, {
       truncated: new Set(records.truncated.keys()),
       parts: records.parts,
       origin,
       bomBytes: 0,
       skips: input.skips,
+      excluded,
       surroundings: () => inContainerLog(input, log, { format, rules: this.#log }),
       isEnd: (record) => records.floorToRow(record) === record,
     });
@@ -96,7 +99,8 @@ export class ContainerPipeline {
     };
     return {
       spans,
-      position: Object.keys(position).length === 0 ? LINE_START : { ...LINE_START, log: position },
+      position:
+        Object.keys(position).length === 0 ? LINE_START : excluded.savedIn({ ...LINE_START, log: position }),
       cuts: marks.filter(({ record, isLast }) => !isLast && !records.unfinished.has(record)).length,
       truncatedLines: truncated.length,
       truncatedBytes: truncated.reduce((sum, [, left]) => sum + left, records.skippedBytes),

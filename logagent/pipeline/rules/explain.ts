@@ -13,6 +13,7 @@ import { NO_MATCH } from "../parse/patterns.ts";
 import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { isFragment } from "./conditions.ts";
 import { withoutMetadataFilters } from "./container-metadata.ts";
+import { ExcludedParts } from "./excluded-parts.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
@@ -75,6 +76,7 @@ export class Explainer {
   readonly #budget: WorkBudget;
   /** By stream: the end of the earlier parts of the current line or group. */
   readonly #earlierParts: (Buffer | undefined)[] = [];
+  readonly #excluded = new ExcludedParts();
 
   constructor(entry: Entry, budget: WorkBudget = UNLIMITED, hashKey?: Uint8Array) {
     this.#entry = entry;
@@ -98,6 +100,8 @@ export class Explainer {
     ];
 
     const byText = pipeline.textFilterOf(record);
+    if (record.part && this.#excluded.isDropped(record.part, record.stream, byText === "exclude"))
+      return dropped("exclude");
     if (byText !== undefined) return dropped(byText);
     if (include.length + exclude.length > 0) results.push(ok("filter", "kept by its text"));
     const byField = pipeline.select(record) ? undefined : pipeline.fieldFilterOf(record);

@@ -6,6 +6,7 @@ import { lineJoiner } from "../framing/multiline.ts";
 import { isLineStart, LINE_START, type LinePosition, type LineSpans } from "../framing/types.ts";
 import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
+import { ExcludedParts } from "./excluded-parts.ts";
 import { TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
@@ -168,12 +169,14 @@ export class LinePipeline {
     if (bomBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
     const surroundings = () => inFile(input, found, this.#framing);
+    const excluded = new ExcludedParts(input.position);
     const result = rules.apply(records, {
       truncated,
       parts: found.parts,
       origin,
       bomBytes,
       skips,
+      excluded,
       surroundings,
     });
     const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
@@ -188,7 +191,7 @@ export class LinePipeline {
         to: base + taken.to,
         ...(parts.length > 0 ? { parts } : {}),
       },
-      position: taken.position,
+      position: excluded.savedIn(taken.position),
       cuts: taken.cuts,
       truncatedLines: taken.truncated.length,
       truncatedBytes: cutOff

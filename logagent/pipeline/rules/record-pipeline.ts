@@ -113,10 +113,10 @@ export class RecordPipeline {
     this.changes = decodes || redact.length > 0 || this.isJson;
   }
 
-  /** Returns false if the record is dropped. */
-  prepare(text: Text): boolean {
+  /** Decodes the text. Returns the option that drops it, if any. */
+  prepare(text: Text): "exclude" | "include" | undefined {
     if (this.#decoder !== undefined) text.moveTo(this.decoded(text.toBuffer()));
-    return this.textFilterOf(text) === undefined;
+    return this.textFilterOf(text);
   }
 
   /** Sets the record's fields. Returns false if it is dropped. */

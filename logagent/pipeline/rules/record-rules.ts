@@ -3,6 +3,7 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
 import type { Surroundings } from "../redact/redactor.ts";
+import type { ExcludedParts } from "./excluded-parts.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import type { RecordPipeline } from "./record-pipeline.ts";
@@ -51,6 +52,7 @@ interface ApplyOptions {
   /** The length of a BOM at the start of the first record. It is not part of the value. */
   readonly bomBytes: number;
   readonly skips: PipelineInput["skips"];
+  readonly excluded: ExcludedParts;
   /** Called once, and only if the entry has `redact` rules. */
   readonly surroundings: () => SurroundingsOf;
   /** Whether a run may end before record `index`. By default it may end before any record. */
@@ -76,7 +78,7 @@ export class RecordRules {
   }
 
   apply(records: FramedRecords, options: ApplyOptions): RuleResult {
-    const { truncated, parts, origin, bomBytes, skips, surroundings, isEnd } = options;
+    const { truncated, parts, origin, bomBytes, skips, excluded, surroundings, isEnd } = options;
     const { bytes, base, count, starts, ends, stamps } = records;
     const pipeline = this.#pipeline;
     const budget = this.#budget;
@@ -114,13 +116,19 @@ export class RecordRules {
       if (isSkipped) skippedRecords += 1;
       else budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
-      if (isSkipped || !pipeline.prepare(record)) {
+      const part = marks.size === 0 ? undefined : marks.get(taken);
+      // A skipped part decides about the later ones too.
+      const filter = isSkipped && part === undefined ? undefined : pipeline.prepare(record);
+      const isExcludedPart =
+        part !== undefined &&
+        pipeline.drops &&
+        excluded.isDropped(part, stamps?.streams[taken] ?? 0, filter === "exclude");
+      if (isSkipped || isExcludedPart || filter !== undefined) {
         droppedBytes += end - start + 1;
         continue;
       }
 
       record.offset = base + position;
-      const part = marks.size === 0 ? undefined : marks.get(taken);
       record.part = part;
       record.isTruncated = truncated.size > 0 && truncated.has(taken);
       if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
