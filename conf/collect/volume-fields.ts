@@ -79,7 +79,7 @@ export const FILE_LIMIT_OPTIONS = ["per", "maxBacklogBytes"] as const;
 
 export const replayFilteredField = z.boolean().optional().meta({
   description:
-    "Let `logctl replay --withheld` also send the lines that `include`, `exclude`, `includeWhen` and `excludeWhen` drop. Otherwise, they never leave the host. Needs agent 0.4.0 or later.",
+    "Let `logctl replay --withheld` also send the lines that `include`, `exclude`, `includeWhen` and `excludeWhen` drop. Otherwise, it sends none that the current filters drop, or those of their time. Needs agent 0.4.0 or later.",
   default: false,
 });
 

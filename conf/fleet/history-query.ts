@@ -65,7 +65,8 @@ export const HISTORY_RESULTS = {
   segments: z.object({ segments: z.array(segmentSchema), hasMore: z.boolean() }),
   /** See base/offset-list.ts. Absent if the file is gone, or the offsets don't fit into a response. */
   offsets: z.object({ encoded: z.array(z.string()).optional() }),
-  backlog: z.object({ reasons: z.array(z.string()) }),
+  /** `withheldLines` were sampled out or skipped in the files that the agent still knows. Absent if there are none. */
+  backlog: z.object({ reasons: z.array(z.string()), withheldLines: z.int().min(0).optional() }),
   topic: z.object({ problem: z.string().optional() }),
   plan: z.object({
     fileCount: count,

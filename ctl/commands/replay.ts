@@ -141,22 +141,27 @@ async function start(run: Run, flags: Flags): Promise<void> {
   );
   warn(
     "these replays may have sent the same withheld lines already",
-    earlier.flatMap((one) => (overlaps(one.record, record) ? one.record.id : [])),
+    await overlapping(run, record, earlier),
   );
   if (flags.wait || run.session.formatName === "json") await show(run, record, flags);
   else context.report(`To follow it, run logctl replay status ${record.id} --wait`);
 }
 
-function overlaps(earlier: ReplayRecord, next: ReplayRecord): boolean {
-  const agents = new Set(next.agents);
-  return (
-    earlier.isWithheld === true &&
-    earlier.sink === next.sink &&
-    earlier.topic === next.topic &&
-    earlier.sinceMs < next.untilMs &&
-    next.sinceMs < earlier.untilMs &&
-    earlier.agents.some((agent) => agents.has(agent))
-  );
+/** The IDs of the replays that have sent withheld lines of the same hosts and times, or may still do so. */
+async function overlapping(
+  { context }: Run,
+  next: ReplayRecord,
+  earlier: readonly { readonly record: ReplayRecord }[],
+): Promise<string[]> {
+  const ids: string[] = [];
+  for (const { record } of earlier) {
+    const isAlike = record.isWithheld && record.sink === next.sink && record.topic === next.topic;
+    if (!isAlike || record.sinceMs >= next.untilMs || next.sinceMs >= record.untilMs) continue;
+    const agents = [...new Set(record.agents).intersection(new Set(next.agents))];
+    const { state, records } = await readStatus(context, { ...record, agents });
+    if (state === "running" || records > 0) ids.push(record.id);
+  }
+  return ids;
 }
 
 /** Hosts may ship to different clusters, so this fails only if all that are asked agree. Each agent also checks for itself. */

@@ -133,6 +133,11 @@ async function drained({ session, context }: Run, flags: Flags): Promise<void> {
   const lines = hosts.flatMap((host) => [
     `${host.agent}: ${words[host.result]}`,
     ...host.reasons.map((reason) => `  ${reason}`),
+    ...(host.withheldLines
+      ? [
+          `  note: its files have withheld lines (${host.withheldLines}). To keep them, run logctl replay --withheld, unless you have already`,
+        ]
+      : []),
   ]);
   session.io.out(lines.map((line) => `${printable(line)}\n`).join(""));
 }

@@ -16,6 +16,8 @@ import { UNLIMITED } from "../pipeline/rules/work-budget.ts";
 
 /** A line is found even if it is this much out of order in its file. */
 export const DISORDER_MS = 5 * 60_000;
+/** An earlier timestamp is a zero value, or comes from a clock that was not set. */
+const EARLIEST_MS = Date.UTC(1971, 0);
 const BLOCK_BYTES = 64 * 1024;
 /** A search for a timestamp gives up after this many bytes. */
 const SEARCH_BYTES_MAX = 16 * BLOCK_BYTES;
@@ -84,6 +86,11 @@ export class LineSearch {
 
   /** The time of the line that starts at `bytes[start]`. */
   timeAt(bytes: Buffer, start: number): number | undefined {
+    const ms = this.#parseTimeAt(bytes, start);
+    return ms !== undefined && ms >= EARLIEST_MS ? ms : undefined;
+  }
+
+  #parseTimeAt(bytes: Buffer, start: number): number | undefined {
     const limit = Math.min(bytes.length, start + LINE_BYTES_MAX);
     const newline = this.#coding.newline(bytes, start, limit);
     const end = newline === -1 ? limit : newline;

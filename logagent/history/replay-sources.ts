@@ -14,6 +14,7 @@ import { DISORDER_MS, LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
 import {
   type Candidate,
+  contextOf,
   findStored,
   listCandidates,
   openStored,
@@ -38,6 +39,8 @@ export interface ReplaySource extends PlannedFile {
   readonly reader: RecordReader;
   /** Ascending. Records that start in them are sent. */
   readonly ranges: readonly ByteRange[];
+  /** The bytes whose timestamps are in the time range, if they are in order. */
+  readonly expected?: ByteRange;
   /** If set, only these records are sent. */
   readonly withheld?: WithheldRecords;
   /** If set, only the records with a time in this range. `startsInRange` is for lines before the first timestamp. */
@@ -93,7 +96,7 @@ export async function* rangeSources(
 export async function* timeSources(selection: Selection, search: Search): AsyncGenerator<ReplaySource> {
   const { runtime, findings } = search;
   const ids = new Set(search.finished);
-  const sizes = new Map<string, number>();
+  const sources = new Map<string, Searched>();
   /** By {@link fileKeyOf}: the files that have been dealt with, and the time at which each begins. */
   const handled = new Map<string, number>();
   const oldestMs = new Map<string, number>();
@@ -139,7 +142,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
         handled.set(key, dated.firstMs);
         if (source === undefined) continue;
         ids.add(source.file.id);
-        sizes.set(source.file.id, source.file.size);
+        sources.set(source.file.id, { size: source.file.size, expected: source.expected ?? [0, 0] });
         yield source;
       }
     }
@@ -148,31 +151,49 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
     if (!isSettled && errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, search);
   }
   findings.problems.push(...errors);
-  findings.notes.push(...beginnings(selection, oldestMs), ...(history?.notes ?? []));
+  findings.notes.push(...(history?.notes ?? []), ...beginnings(selection, oldestMs));
   if (history === undefined) findings.notes.push(...(await goneFiles(selection, { ...search, ids })));
-  else await reportGoneWithheld(history, { ...search, sizes, logs: oldestMs });
+  else await reportUnsent(history, { ...search, sources, logs: oldestMs });
 }
 
-/** `sizes` has the files that were opened, by ID, and `logs` the paths that have any file. */
-async function reportGoneWithheld(
+interface Searched {
+  readonly size: number;
+  readonly expected: ByteRange;
+}
+
+/** Accounts for the withheld lines that no source has. `sources` are by file ID, and `logs` has the paths with any file. */
+async function reportUnsent(
   history: WithheldHistory,
-  search: Search & Readonly<Record<"sizes" | "logs", ReadonlyMap<string, number>>>,
+  search: Search & {
+    readonly sources: ReadonlyMap<string, Searched>;
+    readonly logs: ReadonlyMap<string, unknown>;
+  },
 ): Promise<void> {
-  const { findings, finished, sizes, logs } = search;
+  const { runtime, findings, finished, sources, logs } = search;
+  const { problems, notes } = findings;
+  problems.push(...history.problems);
+  const outside = new Set<string>();
   for (const { lines, to, ...file } of history.withheldLines()) {
-    const size = sizes.get(file.id);
-    if (size !== undefined && size < to)
-      findings.problems.push(
-        `${goneText(file, size)}, so the withheld lines in the next ${counted(to - size, "byte")} cannot be sent`,
+    const source = sources.get(file.id);
+    if (source === undefined && finished.has(file.id)) continue;
+    const unsent = `so ${counted(lines, "withheld line")} cannot be sent`;
+    if (contextOf(runtime.scanned, file.path) === undefined)
+      problems.push(`${file.path} has no entry any more, ${unsent}`);
+    else if (source === undefined && !(await isOnDisk(file, search)))
+      problems.push(`${goneText(file)}, ${unsent}`);
+    else if (source !== undefined && source.size < to)
+      problems.push(
+        `${goneText(file, source.size)}, so the withheld lines in the next ${counted(to - source.size, "byte")} cannot be sent`,
       );
-    else if (size === undefined && !finished.has(file.id) && !(await isOnDisk(file, search)))
-      findings.problems.push(
-        `${goneText(file)} or has no entry, so ${counted(lines, "withheld line")} cannot be sent`,
-      );
+    else if (history.hasWithheldOutside(file.id, source?.expected ?? [0, 0])) outside.add(file.path);
   }
+  if (outside.size > 0)
+    notes.unshift(
+      `not sent: lines that were withheld during the range, but have timestamps outside it, in ${someOf([...outside])}. Widen the range, or check the entry's "timeZone"`,
+    );
   const late = [...history.logsWithheldLater().difference(logs)];
   if (late.length > 0)
-    findings.notes.push(
+    notes.unshift(
       `if the agent was behind, the range may have had withheld lines in logs that it read later and that are gone: ${someOf(late)}`,
     );
 }
@@ -268,7 +289,7 @@ async function sourceOf(
   ];
   const searched = hasLineTimes && file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
   const expected = hasLineTimes ? within(0) : whole;
-  const withheld = await history?.recordsOf(file, { rules: settings.rules, hasLineTimes });
+  const withheld = await history?.recordsOf(file, { rules: settings.rules, hasLineTimes, searched });
   // A line without a timestamp has that of an earlier line, however far back.
   const leadBytes = hasLineTimes ? Number.POSITIVE_INFINITY : reader.leadBytes;
   const ranges =
@@ -283,6 +304,7 @@ async function sourceOf(
     path: candidate.path,
     bytes: withheld?.bytesIn(expected) ?? Math.max(0, expected[1] - expected[0]),
     ranges,
+    expected: [startsInRange ? 0 : expected[0], expected[1]],
     ...(withheld && { withheld }),
     ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
     chosenBy: hasLineTimes ? "line times" : "file times",

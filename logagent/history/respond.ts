@@ -69,7 +69,10 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
     const reasons = (await Promise.all(deps.sinks.map((runtime) => whyNotDrained(runtime, deps)))).flat();
     if (deps.isConfigRejected())
       reasons.unshift("the agent has rejected its config, so it may not collect every log");
-    return { reasons: shortened(reasons) };
+    const withheldLines = deps.sinks
+      .flatMap(({ checkpoints }) => [...checkpoints.all()])
+      .reduce((sum, { account }) => sum + account.linesSampled + account.linesSkipped, 0);
+    return { reasons: shortened(reasons), ...(withheldLines > 0 && { withheldLines }) };
   }
   const runtime = sinkNamed(deps.sinks, query.sink);
   const missingTopics = missingTopicsOf(runtime, deps);

@@ -11,7 +11,7 @@ const WAIT_MS = 250;
 /** How often a replay starts over from its cursor, because a file or an entry changed under it. */
 const RESTARTS_MAX = 20;
 const INEXACT =
-  "the records that it was shipped as cannot be reproduced, so lines may be repeated or left out";
+  "the agent cannot tell exactly which lines it has withheld, so some may be repeated or left out";
 
 /** What a replay would send. Throws CodedError "ETOOMANY". */
 export async function planReplay(
@@ -79,7 +79,7 @@ export async function runReplay(sending: Sending): Promise<void> {
           if (errorCode(error) !== "ENOTSENT") throw error;
           findings.problems.push(errorMessage(error));
         });
-        if (source.withheld?.isInexact) progress.notes.push(`inexact: ${source.path}: ${INEXACT}`);
+        if (source.withheld?.isInexact) progress.notes.unshift(`inexact: ${source.path}: ${INEXACT}`);
         // A file that gave no record costs little to read again, and there can be many.
         if (progress.records > before || isResumed) progress.finished = [...finished.add(source.key)];
       }

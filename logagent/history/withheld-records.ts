@@ -20,8 +20,19 @@ import type { StoredFile } from "./stored-files.ts";
 export interface Stretch {
   readonly range: ByteRange;
   readonly rules: SelectionRules;
+  /** The filters of that time, if they still apply and the current ones differ. */
+  readonly filters?: SelectionRules | undefined;
   /** Undefined if the delivery log lacks the stretch. `rules` are then a guess. */
   readonly logged: FileSegment | undefined;
+}
+
+/** The offsets of a stretch's records. */
+interface LoadedStretch {
+  readonly index: number;
+  /** Undefined if they can't be reproduced. */
+  readonly shipped: ReadonlySet<number> | undefined;
+  /** Those that pass its `filters`, if it has any. */
+  readonly passing: ReadonlySet<number> | undefined;
 }
 
 /** The withheld records of one file. Ask for ascending offsets. */
@@ -34,8 +45,7 @@ export class WithheldRecords {
   readonly #allSkipped: readonly ByteRange[];
   readonly #stretches: readonly Stretch[];
   readonly #ranges: readonly ByteRange[];
-  /** The offsets of the shipped records in the stretch that was loaded last. Undefined if they can't be reproduced. */
-  #loaded: { readonly index: number; readonly shipped: ReadonlySet<number> | undefined } | undefined;
+  #loaded: LoadedStretch | undefined;
 
   constructor(
     file: StoredFile,
@@ -72,14 +82,17 @@ export class WithheldRecords {
 
   /** Whether to send the record at `offset`. The next one is at `next`. Returns a promise if it has to run former rules first. */
   has(offset: number, next: number, options: Abortable): boolean | Promise<boolean> {
-    if (hasOffset(this.#skipped, offset)) return true;
     const index = indexOfOffset(this.#ranges, offset);
+    const isSkipped = hasOffset(this.#skipped, offset);
+    if (isSkipped && this.#stretches[index]?.filters === undefined) return true;
+    const isFiltered = () => index !== -1 && this.#loaded?.passing?.has(offset) === false;
     const isWithheld = () => index !== -1 && this.#loaded?.shipped?.has(offset) !== true;
     const last = indexOfOffset(this.#ranges, next - 1);
     const isLoaded = index === -1 || this.#loaded?.index === index;
-    if (isLoaded && (last === index || last === -1)) return isWithheld();
+    if (isLoaded && (last === index || last === -1)) return isWithheld() && !isFiltered();
     return (async () => {
       await this.#load(index, options);
+      if (isFiltered()) return false;
       if (isWithheld()) return true;
       // The record may include a withheld one, which a timeout had made of its last lines.
       await this.#load(last, options);
@@ -88,13 +101,14 @@ export class WithheldRecords {
   }
 
   async #load(index: number, { signal }: Abortable): Promise<void> {
-    const { range: [from, to] = [0, 0], rules, logged } = this.#stretches[index] ?? {};
+    const { range: [from, to] = [0, 0], rules, filters, logged } = this.#stretches[index] ?? {};
     if (rules === undefined || this.#loaded?.index === index) return;
     const keysUnder = (selection: SelectionRules, skipped: readonly ByteRange[]) => {
       const rulesOf = (current: ReadyFileSettings) => ({
         ...withoutRecordRules(current.rules),
         template: undefined,
         ...selection,
+        multiline: current.rules.multiline,
       });
       return recordKeys(this.#file, { from, to }, { signal, rulesOf, skipped });
     };
@@ -104,9 +118,9 @@ export class WithheldRecords {
     // If other records were made, repeating all is better than leaving some out.
     const isWrong = keys === undefined || (logged?.to === to && !(await matches(logged, withheldOf(logged))));
     this.isInexact ||= isWrong || logged === undefined;
-    this.#loaded = {
-      index,
-      shipped: isWrong ? undefined : new Set(keys.map((key) => splitRecordKey(key).offset)),
-    };
+    const offsetsOf = (some: readonly number[] = []) =>
+      new Set(some.map((key) => splitRecordKey(key).offset));
+    const passing = filters && offsetsOf(await keysUnder(filters, []));
+    this.#loaded = { index, shipped: isWrong ? undefined : offsetsOf(keys), passing };
   }
 }

@@ -3,7 +3,6 @@
  * and sampling left out is found by running the rules of that time again, which the delivery log names.
  */
 
-import { isDeepStrictEqual } from "node:util";
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { getOrCompute } from "../../base/memoize.ts";
@@ -49,6 +48,8 @@ export class WithheldHistory {
   readonly #files = new Map<string, FileHistory>();
   #coveredSinceMs = Number.POSITIVE_INFINITY;
   #keepsFiltered = false;
+  /** The logs with a segment that {@link rulesToRun} calls `regrouped`. */
+  readonly #regrouped = new Set<string>();
 
   private constructor(runtime: SinkRuntime, selection: Selection) {
     this.#runtime = runtime;
@@ -94,7 +95,11 @@ export class WithheldHistory {
   /** `rules` are the file's current ones. Without line times, the times at which the lines were read select them. */
   async recordsOf(
     file: StoredFile,
-    { rules, hasLineTimes }: { readonly rules: FileEntry; readonly hasLineTimes: boolean },
+    {
+      rules,
+      hasLineTimes,
+      searched,
+    }: { readonly rules: FileEntry; readonly hasLineTimes: boolean; readonly searched: ByteRange },
   ): Promise<WithheldRecords> {
     const { passed, hadSelection, segments, logged } = this.#files.get(file.id) ?? emptyHistory();
     const end = Math.min(passed[1], file.size);
@@ -103,44 +108,33 @@ export class WithheldHistory {
     const isInRange = (firstMs: number, lastMs: number) =>
       hasLineTimes || (lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs);
     const current = selectionOf(rules);
-    const mayDiffer = rules.sample !== undefined || rules.replayFiltered === true;
-    const keepsFiltered = hasFilters(rules) && rules.replayFiltered !== true;
-    const selections = this.#runtime.deliveries?.selections;
     const skips = await this.#runtime.checkpoints.skips.skipsOf(file.id);
     const allSkipped = union(skips.map(({ range }) => range));
     const stretches: Stretch[] = [];
-    const addUnlogged = ([start, to]: ByteRange, shippedBy: SelectionRules) => {
-      for (let from = start; from < to; from += UNLOGGED_BYTES)
-        stretches.push({
-          range: [from, Math.min(to, from + UNLOGGED_BYTES)],
-          rules: shippedBy,
-          logged: undefined,
-        });
-    };
+    const refused: ByteRange[] = [];
     for (const segment of segments) {
-      const { from, to, firstMs, lastMs, filtered, sampled = 0, selection = "" } = segment;
-      if (!isInRange(firstMs, lastMs)) continue;
+      const { from, to, firstMs, lastMs, selection = "" } = segment;
+      if (!isInRange(firstMs, lastMs) || to <= searched[0] || from >= searched[1]) continue;
       const range = [from, Math.min(to, end)] as const;
       // Any record of a gap may have been withheld, by any rules.
       if (segment.unknown === "gap" && (hadSelection || current !== undefined))
-        addUnlogged(range, NOTHING_SHIPPED);
-      const former = selections?.get(selection) ?? current;
-      const isKept = keepsFiltered && sampled === 0 && isDeepStrictEqual(former, current);
-      // A timeout may have ended a record elsewhere than a replay does, or the journal is lost. Only a stretch is checked for that.
-      const isUnsure =
-        segment.skipped !== undefined &&
-        (rules.multiline !== undefined || clip(allSkipped, [from, to]).length === 0);
-      const shippedBy = filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED);
-      if (isUnsure || (filtered + sampled > 0 && !isKept))
-        stretches.push({ range, rules: shippedBy, logged: segment });
+        stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
+      const former = this.#runtime.deliveries?.selections.get(selection) ?? current;
+      this.#keepsFiltered ||= segment.filtered > 0 && !rules.replayFiltered;
+      const found = rulesToRun(segment, { rules, former, allSkipped });
+      if (found === "regrouped") refused.push(range);
+      else if (found !== "none") stretches.push({ ...found, range, logged: segment });
     }
+    if (refused.length > 0) this.#regrouped.add(file.logPath);
+    const mayDiffer = rules.sample !== undefined || rules.replayFiltered === true;
     if (current !== undefined && mayDiffer && isInRange(0, Math.min(file.mtimeMs, this.#coveredSinceMs)))
-      for (const range of subtract([[passed[0], end]], logged)) addUnlogged(range, current);
-    this.#keepsFiltered ||= keepsFiltered;
+      for (const range of subtract([[passed[0], end]], logged))
+        stretches.push(...unloggedStretches(range, current));
+    this.#keepsFiltered ||= hasFilters(rules) && !rules.replayFiltered;
     const isSelected = ({ atMs }: Skip) => isInRange(atMs, atMs);
     const skipped = clip(union(skips.filter(isSelected).map(({ range }) => range)), [0, end]);
     return new WithheldRecords(file, {
-      skipped,
+      skipped: subtract(skipped, refused),
       allSkipped,
       stretches: stretches.filter(({ range }) => range[0] < range[1]).sort((a, b) => a.range[0] - b.range[0]),
     });
@@ -184,6 +178,23 @@ export class WithheldHistory {
     return sampled + skipped + (isReleased ? filtered : 0);
   }
 
+  /** Whether lines were withheld during the time range outside these bytes, which are those with timestamps in it. */
+  hasWithheldOutside(id: string, [start, end]: ByteRange): boolean {
+    const { sinceMs, untilMs } = this.#selection;
+    return this.#withheldInRange(id).some(
+      ({ from, to, firstMs, lastMs }) =>
+        (from < start && firstMs >= sinceMs) || (to > end && lastMs < untilMs),
+    );
+  }
+
+  /** Call this after {@link recordsOf}. */
+  get problems(): readonly string[] {
+    return [...this.#regrouped].map(
+      (path) =>
+        `${path}: its former filters cannot be applied, because "multiline" has changed. Restore it, or set "replayFiltered"`,
+    );
+  }
+
   /** Call this after {@link recordsOf}. */
   get notes(): readonly string[] {
     const since = this.#coveredSinceMs;
@@ -195,10 +206,51 @@ export class WithheldHistory {
         ? [`inexact: ${lacking} are chosen by the current filters and sampling`]
         : []),
       ...(this.#keepsFiltered
-        ? ['lines that the filters drop stay on the host. To send them, set "replayFiltered" in their entry']
+        ? [
+            'lines that current or former filters drop stay on the host. To send them, set "replayFiltered" in their entry',
+          ]
         : []),
     ];
   }
+}
+
+/**
+ * The rules that find the records to send in a segment. `none` if it has none, or the skip journal is enough. `regrouped` if its
+ * filters still apply, but were for other records than the current `multiline` makes.
+ */
+function rulesToRun(
+  { from, to, filtered, sampled = 0, skipped = 0 }: FileSegment,
+  {
+    rules,
+    former,
+    allSkipped,
+  }: {
+    readonly rules: FileEntry;
+    readonly former: SelectionRules | undefined;
+    readonly allSkipped: readonly ByteRange[];
+  },
+): Pick<Stretch, "rules" | "filters"> | "none" | "regrouped" {
+  const byRules = sampled + (rules.replayFiltered ? filtered : 0);
+  if (byRules + skipped === 0) return "none";
+  const filtersOf = (some: SelectionRules | undefined) =>
+    some && !rules.replayFiltered ? selectionOf({ ...some, sample: undefined }) : undefined;
+  const groupingOf = ({ multiline }: SelectionRules) => ({ ...multiline, timeoutMs: undefined });
+  const filters = isSameJson(filtersOf(former), filtersOf(rules)) ? undefined : filtersOf(former);
+  if (filters !== undefined && !isSameJson(groupingOf(filters), groupingOf(rules))) return "regrouped";
+  // A timeout may have ended a record elsewhere than a replay does, or the journal is lost. Only a stretch is checked for that.
+  const isJournalExact = rules.multiline === undefined && clip(allSkipped, [from, to]).length > 0;
+  if (byRules === 0 && filters === undefined && isJournalExact) return "none";
+  return { rules: filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED), filters };
+}
+
+function* unloggedStretches([start, end]: ByteRange, rules: SelectionRules): Generator<Stretch> {
+  for (let from = start; from < end; from += UNLOGGED_BYTES)
+    yield { range: [from, Math.min(end, from + UNLOGGED_BYTES)], rules, logged: undefined };
+}
+
+/** Former rules come from JSON, which has no undefined fields. */
+function isSameJson(a: unknown, b: unknown): boolean {
+  return JSON.stringify(a) === JSON.stringify(b);
 }
 
 function emptyHistory(): FileHistory {

@@ -9,6 +9,7 @@ export interface DrainState {
   readonly agent: string;
   readonly result: "drained" | "pending" | "unknown";
   readonly reasons: readonly string[];
+  readonly withheldLines?: number | undefined;
 }
 
 /** Asks until every host has had all its lines acknowledged, or `waitMs` has passed. */
@@ -31,8 +32,8 @@ export async function waitUntilDrained(
 async function drainState({ agent, state }: Target, ask: AskAgent): Promise<DrainState> {
   if (state !== "online") return { agent, result: "unknown", reasons: [UNAVAILABLE[state]] };
   try {
-    const { reasons } = await ask(agent, { kind: "backlog" });
-    return { agent, result: reasons.length === 0 ? "drained" : "pending", reasons };
+    const backlog = await ask(agent, { kind: "backlog" });
+    return { agent, result: backlog.reasons.length === 0 ? "drained" : "pending", ...backlog };
   } catch (error) {
     return { agent, result: "unknown", reasons: [noResponseReason(error)] };
   }

@@ -4,7 +4,7 @@ import type { PipelineOutput } from "./types.ts";
 
 export type SelectionRules = Pick<
   Entry,
-  "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse"
+  "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse" | "multiline"
 >;
 
 export const NO_FILTERS = { include: [], exclude: [], includeWhen: undefined, excludeWhen: undefined };
@@ -20,9 +20,9 @@ export function hasFilters({
 
 /** Undefined if the entry ships every record. */
 export function selectionOf(entry: SelectionRules): SelectionRules | undefined {
-  const { include, exclude, includeWhen, excludeWhen, sample, parse } = entry;
+  const { include, exclude, includeWhen, excludeWhen, sample, parse, multiline } = entry;
   const selects = hasFilters(entry) || sample !== undefined;
-  return selects ? { include, exclude, includeWhen, excludeWhen, sample, parse } : undefined;
+  return selects ? { include, exclude, includeWhen, excludeWhen, sample, parse, multiline } : undefined;
 }
 
 export type DropCounts = Pick<PipelineOutput, "droppedRecords" | "sampledRecords" | "skippedRecords">;

@@ -82,6 +82,27 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     writeLines(log, numbered(0, 400, lineAt));
     await host.drained();
     const live = await everything(topic);
+    assert.partialDeepStrictEqual(await fleet.json("verify", "--host", host.ip, "--drained"), {
+      result: "drained",
+      hosts: [{ withheldLines: 200 - live.length }],
+    });
+    await replay(host.ip, "--path", "/nothing/*");
+    assert.doesNotMatch(
+      (
+        await fleet.ctl(
+          "replay",
+          "--withheld",
+          "--host",
+          host.ip,
+          "--since",
+          "1h",
+          "--path",
+          "/other/*",
+          "--wait",
+        )
+      ).stderr,
+      /already/,
+    );
     assert.match((await replay(host.ip)).hosts[0].notes.join(), /stay on the host.*replayFiltered/);
     assert.deepEqual((await everything(topic)).sort(), masked.filter((line) => line.includes("info")).sort());
     assert.partialDeepStrictEqual(await host.verify(), {
@@ -102,7 +123,7 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     assert.equal(gone.code, 1);
     assert.match(
       gone.hosts[0].problems[0],
-      new RegExp(`no longer on disk or has no entry, so ${400 - live.length} withheld lines`),
+      new RegExp(`no longer on disk, so ${400 - live.length} withheld lines`),
     );
   });
 

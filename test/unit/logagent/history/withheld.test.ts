@@ -200,6 +200,67 @@ suite("runReplay() of withheld lines", () => {
     assert.deepEqual((await log.replay()).lines, []);
   });
 
+  for (const [name, rules] of Object.entries({ nothing: {}, sampling: { sample }, "a limit": { rateLimit } }))
+    test(`applies a removed filter beside ${name}, until the entry has replayFiltered`, async () => {
+      await using log = await openLog();
+      log.write(10);
+      await log.collect({ ...rules, exclude: ["7 "] });
+      log.write(8000);
+      await log.tick(3000);
+      await log.collect({});
+      const { lines, notes } = await log.replay();
+      assert.deepEqual(
+        lines,
+        log.withheld().filter((line) => !line.includes("7 ")),
+      );
+      assert.match(notes, /replayFiltered/);
+      await log.collect({ replayFiltered: true });
+      assert.deepEqual((await log.replay()).lines, log.withheld());
+    });
+
+  test("does not send the lines of an excluded record one by one after multiline is removed", async () => {
+    await using log = await openLog();
+    const rules = log.fixture.entry({
+      path: log.path,
+      sample,
+      exclude: ["PRIVATE"],
+      multiline: { start: "^\\S" },
+    } as never);
+    log.write(1, "PRIVATE");
+    log.write(5, " body");
+    log.write(50, "public");
+    await log.collect(rules);
+    await log.tick(10_000);
+    await log.collect({ ...rules, multiline: undefined });
+    const { lines, problems } = await log.replay();
+    assert.deepEqual(lines, []);
+    assert.match(problems, /"multiline" has changed/);
+    await log.collect(rules);
+    assert.deepEqual((await log.replay()).lines, log.withheld().slice(6));
+  });
+
+  for (const hours of [-5, 5])
+    test(`names a log whose timestamps are off by ${hours} hours`, async () => {
+      await using log = await openLog();
+      log.write(100, new Date(Date.now() + hours * HOUR_MS).toISOString());
+      await log.collect({ sample });
+      const { lines, notes } = await log.replay();
+      assert.deepEqual(lines, []);
+      assert.match(notes, /^not sent: .* timestamps outside it, in \S+a\.log/);
+    });
+
+  test("takes a timestamp of 1970 for none", async () => {
+    await using log = await openLog();
+    for (let n = 0; n < 20; n++) {
+      log.write(1, "1970-01-01T00:00:00Z");
+      log.write(6);
+    }
+    await log.collect({ sample });
+    const { lines, notes } = await log.replay();
+    assert.deepEqual(lines, log.withheld());
+    assert.doesNotMatch(notes, /not sent/);
+  });
+
   test("sends whole segments if their skip journal is lost, and says so", async () => {
     await using log = await openLog();
     log.write(10);
