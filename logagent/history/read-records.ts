@@ -99,7 +99,7 @@ export class RecordReader {
         { signal },
       );
     };
-    const lastFlush = isLive ? { ...NO_FLUSH, group: true } : FINAL_FLUSH;
+    const lastFlush = isLive || this.#file.isShortCopy ? { ...NO_FLUSH, group: true } : FINAL_FLUSH;
     let offset = this.search.lineStart(Math.max(0, from - this.leadBytes));
     let position = LINE_START;
     while (offset < Math.min(to, size)) {

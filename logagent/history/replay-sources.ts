@@ -39,8 +39,8 @@ export interface ReplaySource extends PlannedFile {
   readonly reader: RecordReader;
   /** Ascending. Records that start in them are sent. */
   readonly ranges: readonly ByteRange[];
-  /** The bytes whose timestamps are in the time range, if they are in order. */
-  readonly expected?: ByteRange;
+  /** The bytes whose timestamps are in or near the time range. */
+  readonly nearby?: ByteRange;
   /** If set, only these records are sent. */
   readonly withheld?: WithheldRecords;
   /** If set, only the records with a time in this range. `startsInRange` is for lines before the first timestamp. */
@@ -142,7 +142,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
         handled.set(key, dated.firstMs);
         if (source === undefined) continue;
         ids.add(source.file.id);
-        sources.set(source.file.id, { size: source.file.size, expected: source.expected ?? [0, 0] });
+        sources.set(source.file.id, { size: source.file.size, nearby: source.nearby ?? [0, 0] });
         yield source;
       }
     }
@@ -158,7 +158,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
 
 interface Searched {
   readonly size: number;
-  readonly expected: ByteRange;
+  readonly nearby: ByteRange;
 }
 
 /** Accounts for the withheld lines that no source has. `sources` are by file ID, and `logs` has the paths with any file. */
@@ -185,7 +185,7 @@ async function reportUnsent(
       problems.push(
         `${goneText(file, source.size)}, so the withheld lines in the next ${counted(to - source.size, "byte")} cannot be sent`,
       );
-    else if (history.hasWithheldOutside(file.id, source?.expected ?? [0, 0])) outside.add(file.path);
+    else if (history.hasWithheldOutside(file.id, source?.nearby ?? [0, 0])) outside.add(file.path);
   }
   if (outside.size > 0)
     notes.unshift(
@@ -287,7 +287,8 @@ async function sourceOf(
     search.offsetOf(sinceMs - marginMs, "early"),
     search.offsetOf(untilMs + marginMs, "late"),
   ];
-  const searched = hasLineTimes && file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
+  const nearby = hasLineTimes ? within(DISORDER_MS) : whole;
+  const searched = file.size > WHOLE_BYTES_MAX ? nearby : whole;
   const expected = hasLineTimes ? within(0) : whole;
   const withheld = await history?.recordsOf(file, { rules: settings.rules, hasLineTimes, searched });
   // A line without a timestamp has that of an earlier line, however far back.
@@ -304,7 +305,7 @@ async function sourceOf(
     path: candidate.path,
     bytes: withheld?.bytesIn(expected) ?? Math.max(0, expected[1] - expected[0]),
     ranges,
-    expected: [startsInRange ? 0 : expected[0], expected[1]],
+    nearby: [startsInRange ? 0 : nearby[0], nearby[1]],
     ...(withheld && { withheld }),
     ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
     chosenBy: hasLineTimes ? "line times" : "file times",

@@ -39,6 +39,8 @@ export interface StoredFile extends Disposable {
   readonly mtimeMs: number;
   /** The file may still grow, so an unterminated last line is not complete. */
   readonly isLive: boolean;
+  /** It was copied before its original's last write, so it too may end within a line. */
+  readonly isShortCopy?: boolean;
   readonly context: SourceContext;
   /** Call this before a read. See {@link OpenGeneration.checkOpen}. */
   checkOpen(): void;
@@ -105,6 +107,8 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
     size,
     mtimeMs,
     isLive: role === "live" && !isArchive,
+    isShortCopy:
+      checkpoint !== undefined && (shippedIdOf(checkpoint) !== checkpoint.id || checkpoint.offset > size),
     context,
     checkOpen: () => generation.checkOpen(),
     checkUnchanged() {

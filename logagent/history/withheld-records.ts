@@ -109,6 +109,7 @@ export class WithheldRecords {
         template: undefined,
         ...selection,
         multiline: current.rules.multiline,
+        maxLineBytes: current.rules.maxLineBytes,
       });
       return recordKeys(this.#file, { from, to }, { signal, rulesOf, skipped });
     };

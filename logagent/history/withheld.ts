@@ -27,8 +27,9 @@ const UNLOGGED_BYTES = 4 * 1024 * 1024;
 interface FileHistory {
   /** The bytes that the checkpoint has passed. */
   readonly passed: ByteRange;
-  /** Whether filters or sampling are known to have applied to it. */
-  hadSelection: boolean;
+  /** Whether filters, and sampling, are known to have dropped any of its records. */
+  isFiltered: boolean;
+  isSampled: boolean;
   /** The segments that have withheld something, and the gaps, which may have. */
   readonly segments: FileSegment[];
   /** The bytes from the beginning of the delivery log on. */
@@ -48,8 +49,8 @@ export class WithheldHistory {
   readonly #files = new Map<string, FileHistory>();
   #coveredSinceMs = Number.POSITIVE_INFINITY;
   #keepsFiltered = false;
-  /** The logs with a segment that {@link rulesToRun} calls `regrouped`. */
-  readonly #regrouped = new Set<string>();
+  /** The logs with lines that are not sent, because their former filters cannot be applied. */
+  readonly #refusedLogs = new Set<string>();
 
   private constructor(runtime: SinkRuntime, selection: Selection) {
     this.#runtime = runtime;
@@ -69,9 +70,16 @@ export class WithheldHistory {
       for (const checkpoint of runtime.checkpoints.all()) {
         const { path, offset, account } = checkpoint;
         const id = shippedIdOf(checkpoint);
-        const passed = [id === checkpoint.id ? offset - account.acked : 0, offset] as const;
-        const hadSelection = account.linesDropped + account.linesSampled > 0;
-        if (isWanted(path)) files.set(id, { passed, hadSelection, segments: [], logged: [] });
+        if (!isWanted(path)) continue;
+        // A copy's account doesn't say where the reading of its original began.
+        const isWholeCopy =
+          id !== checkpoint.id && contextOf(runtime.scanned, path)?.entry.from === "beginning";
+        files.set(id, {
+          ...emptyHistory(),
+          passed: [isWholeCopy ? 0 : offset - account.acked, offset],
+          isFiltered: account.linesDropped > 0,
+          isSampled: account.linesSampled > 0,
+        });
       }
     };
     if (runtime.deliveries === undefined) {
@@ -82,7 +90,8 @@ export class WithheldHistory {
       if (!isWanted(segment.path)) return;
       const file = getOrCompute(files, segment.file, emptyHistory);
       const { segments, logged } = file;
-      file.hadSelection ||= segment.selection !== undefined;
+      file.isFiltered ||= segment.filtered > 0;
+      file.isSampled ||= (segment.sampled ?? 0) > 0;
       const last = logged.at(-1);
       if (last?.[1] === segment.from) last[1] = segment.to;
       else logged.push([segment.from, segment.to]);
@@ -101,7 +110,7 @@ export class WithheldHistory {
       searched,
     }: { readonly rules: FileEntry; readonly hasLineTimes: boolean; readonly searched: ByteRange },
   ): Promise<WithheldRecords> {
-    const { passed, hadSelection, segments, logged } = this.#files.get(file.id) ?? emptyHistory();
+    const { passed, isFiltered, isSampled, segments, logged } = this.#files.get(file.id) ?? emptyHistory();
     const end = Math.min(passed[1], file.size);
     const { sinceMs, untilMs } = this.#selection;
     // A line can be read long after it was written.
@@ -112,21 +121,25 @@ export class WithheldHistory {
     const allSkipped = union(skips.map(({ range }) => range));
     const stretches: Stretch[] = [];
     const refused: ByteRange[] = [];
+    const mayDiffer = rules.sample !== undefined || rules.replayFiltered === true;
+    const needsFormerFilters = isFiltered && !hasFilters(rules) && !rules.replayFiltered;
     for (const segment of segments) {
-      const { from, to, firstMs, lastMs, selection = "" } = segment;
+      const { from, to, firstMs, lastMs, selection } = segment;
       if (!isInRange(firstMs, lastMs) || to <= searched[0] || from >= searched[1]) continue;
       const range = [from, Math.min(to, end)] as const;
-      // Any record of a gap may have been withheld, by any rules.
-      if (segment.unknown === "gap" && (hadSelection || current !== undefined))
-        stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
-      const former = this.#runtime.deliveries?.selections.get(selection) ?? current;
+      const isGap = segment.unknown === "gap";
+      if (isGap && !isSampled && !mayDiffer && clip(allSkipped, range).length === 0) continue;
+      const former =
+        selection === undefined ? undefined : this.#runtime.deliveries?.selections.get(selection);
+      const isUnknown = isGap || (selection !== undefined && former === undefined);
       this.#keepsFiltered ||= segment.filtered > 0 && !rules.replayFiltered;
-      const found = rulesToRun(segment, { rules, former, allSkipped });
-      if (found === "regrouped") refused.push(range);
+      const found = rulesToRun(segment, { rules, former: former ?? current, allSkipped });
+      if (found === "regrouped" || (isUnknown && needsFormerFilters)) refused.push(range);
+      // Any record of a gap may have been withheld, by any rules.
+      else if (isGap) stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
       else if (found !== "none") stretches.push({ ...found, range, logged: segment });
     }
-    if (refused.length > 0) this.#regrouped.add(file.logPath);
-    const mayDiffer = rules.sample !== undefined || rules.replayFiltered === true;
+    if (refused.length > 0) this.#refusedLogs.add(file.logPath);
     if (current !== undefined && mayDiffer && isInRange(0, Math.min(file.mtimeMs, this.#coveredSinceMs)))
       for (const range of subtract([[passed[0], end]], logged))
         stretches.push(...unloggedStretches(range, current));
@@ -178,7 +191,7 @@ export class WithheldHistory {
     return sampled + skipped + (isReleased ? filtered : 0);
   }
 
-  /** Whether lines were withheld during the time range outside these bytes, which are those with timestamps in it. */
+  /** Whether lines were withheld during the time range outside these bytes, which are those with timestamps in or near it. */
   hasWithheldOutside(id: string, [start, end]: ByteRange): boolean {
     const { sinceMs, untilMs } = this.#selection;
     return this.#withheldInRange(id).some(
@@ -189,9 +202,9 @@ export class WithheldHistory {
 
   /** Call this after {@link recordsOf}. */
   get problems(): readonly string[] {
-    return [...this.#regrouped].map(
+    return [...this.#refusedLogs].map(
       (path) =>
-        `${path}: its former filters cannot be applied, because "multiline" has changed. Restore it, or set "replayFiltered"`,
+        `${path}: its former filters are unknown, or do not fit because "maxLineBytes" or "multiline" has changed. Restore those options, or set "replayFiltered"`,
     );
   }
 
@@ -216,7 +229,7 @@ export class WithheldHistory {
 
 /**
  * The rules that find the records to send in a segment. `none` if it has none, or the skip journal is enough. `regrouped` if its
- * filters still apply, but were for other records than the current `multiline` makes.
+ * filters still apply, but were for other records than the current rules make.
  */
 function rulesToRun(
   { from, to, filtered, sampled = 0, skipped = 0 }: FileSegment,
@@ -234,13 +247,28 @@ function rulesToRun(
   if (byRules + skipped === 0) return "none";
   const filtersOf = (some: SelectionRules | undefined) =>
     some && !rules.replayFiltered ? selectionOf({ ...some, sample: undefined }) : undefined;
-  const groupingOf = ({ multiline }: SelectionRules) => ({ ...multiline, timeoutMs: undefined });
   const filters = isSameJson(filtersOf(former), filtersOf(rules)) ? undefined : filtersOf(former);
-  if (filters !== undefined && !isSameJson(groupingOf(filters), groupingOf(rules))) return "regrouped";
+  if (filters !== undefined && !keepsRecordsWhole(filters, rules)) return "regrouped";
   // A timeout may have ended a record elsewhere than a replay does, or the journal is lost. Only a stretch is checked for that.
   const isJournalExact = rules.multiline === undefined && clip(allSkipped, [from, to]).length > 0;
   if (byRules === 0 && filters === undefined && isJournalExact) return "none";
   return { rules: filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED), filters };
+}
+
+/** Whether each record under the former rules is within one record under the current ones. */
+function keepsRecordsWhole(former: SelectionRules, current: SelectionRules): boolean {
+  const limitsOf = ({ maxLineBytes = 0, multiline }: SelectionRules) => [
+    maxLineBytes,
+    multiline?.maxBytes ?? 0,
+    multiline?.maxLines ?? 0,
+  ];
+  const patternsOf = ({ multiline }: SelectionRules) =>
+    multiline && { ...multiline, timeoutMs: 0, maxBytes: 0, maxLines: 0 };
+  const limits = limitsOf(current);
+  return (
+    isSameJson(patternsOf(former), patternsOf(current)) &&
+    limitsOf(former).every((limit, at) => limit <= limits[at]!)
+  );
 }
 
 function* unloggedStretches([start, end]: ByteRange, rules: SelectionRules): Generator<Stretch> {
@@ -254,7 +282,7 @@ function isSameJson(a: unknown, b: unknown): boolean {
 }
 
 function emptyHistory(): FileHistory {
-  return { passed: [0, 0], hadSelection: false, segments: [], logged: [] };
+  return { passed: [0, 0], isFiltered: false, isSampled: false, segments: [], logged: [] };
 }
 
 const NOTHING_SHIPPED: SelectionRules = { ...NO_FILTERS, exclude: ["^"] };

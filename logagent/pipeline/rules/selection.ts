@@ -5,7 +5,7 @@ import type { PipelineOutput } from "./types.ts";
 export type SelectionRules = Pick<
   Entry,
   "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse" | "multiline"
->;
+> & { readonly maxLineBytes?: number | undefined };
 
 export const NO_FILTERS = { include: [], exclude: [], includeWhen: undefined, excludeWhen: undefined };
 
@@ -20,9 +20,11 @@ export function hasFilters({
 
 /** Undefined if the entry ships every record. */
 export function selectionOf(entry: SelectionRules): SelectionRules | undefined {
-  const { include, exclude, includeWhen, excludeWhen, sample, parse, multiline } = entry;
+  const { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes } = entry;
   const selects = hasFilters(entry) || sample !== undefined;
-  return selects ? { include, exclude, includeWhen, excludeWhen, sample, parse, multiline } : undefined;
+  return selects
+    ? { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes }
+    : undefined;
 }
 
 export type DropCounts = Pick<PipelineOutput, "droppedRecords" | "sampledRecords" | "skippedRecords">;

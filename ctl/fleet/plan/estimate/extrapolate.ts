@@ -150,7 +150,7 @@ function fleetNotes(
   if (lines < LINES_MIN)
     notes.push({
       code: "few-lines",
-      text: `the sampled hosts have ${lines === 0 ? "no" : "few"} lines for this entry in the period`,
+      text: `the sampled hosts have ${lines === 0 ? "no" : "few"} lines for this entry in the period${lines === 0 ? ", or an earlier entry ships its files" : ""}`,
     });
   if (offline > 0) notes.push({ code: "offline", text: `it includes ${counted(offline, "offline host")}` });
   return notes;

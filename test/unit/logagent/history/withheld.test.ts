@@ -10,6 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { systemClock } from "../../../../base/async/clock.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
@@ -237,6 +238,52 @@ suite("runReplay() of withheld lines", () => {
     assert.match(problems, /"multiline" has changed/);
     await log.collect(rules);
     assert.deepEqual((await log.replay()).lines, log.withheld().slice(6));
+  });
+
+  test("sends nothing of a gap in the delivery log until its removed filter is restored", async () => {
+    await using log = await openLog();
+    log.write(50, "PRIVATE");
+    log.write(50, "public");
+    await log.collect({ sample, exclude: ["PRIVATE"] });
+    await log.loseDeliveryLog({ beginsNow: false });
+    await log.collect({});
+    const { lines, problems } = await log.replay();
+    assert.deepEqual(lines, []);
+    assert.match(problems, /former filters are unknown/);
+    await log.collect({ exclude: ["PRIVATE"] });
+    assert.deepEqual(
+      (await log.replay()).lines.map((line) => line.split(" ")[0]),
+      Array(50).fill("public"),
+    );
+  });
+
+  test("does not split an excluded line under a lower maxLineBytes, and accepts a higher one", async () => {
+    await using log = await openLog();
+    const rules = { sample, exclude: ["PRIVATE"] };
+    log.write(1, `${"x".repeat(2000)} PRIVATE`);
+    log.write(50, "public");
+    await log.collect({ ...rules, maxLineBytes: 4096 });
+    await log.collect({ ...rules, maxLineBytes: 1024 });
+    assert.deepEqual((await log.replay()).lines, []);
+    await log.collect(rules);
+    assert.deepEqual((await log.replay()).lines, log.withheld().slice(1));
+  });
+
+  test("sends neither the unfinished last line of a copy, nor its lines from before `from: end`", async () => {
+    await using log = await openLog();
+    log.write(100, "old");
+    await setTimeout(50);
+    log.fixture.clock.wallOffsetMs = Date.now();
+    await log.collect({ sample, exclude: ["PRIVATE"], from: "end" });
+    log.write(100);
+    appendFileSync(log.path, "card=4111 ");
+    await log.fixture.waitForKernelClock();
+    writeFileSync(`${log.path}.1`, readFileSync(log.path));
+    log.write(1, "PRIVATE");
+    await log.tick(2000);
+    truncateSync(log.path);
+    await log.tick(15_000);
+    assert.deepEqual((await log.replay()).lines, log.withheld(200).slice(100));
   });
 
   for (const hours of [-5, 5])
