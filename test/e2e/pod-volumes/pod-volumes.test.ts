@@ -261,12 +261,16 @@ inNamespace(import.meta.filename, () => {
       old.write(5);
       await host.holds(old);
       const next = host.node.run("next", { kind: "csi", claim: "shared", app: "shop" });
+      // A real pod is announced well before its container starts. Once the agent knows a later pod, it knows this one.
+      const last = host.node.run("last", { kind: "disk", app: "shop" });
+      last.write(1);
+      await host.holds(last);
       next.write(5, { file: "next.log" });
       old.write(5);
       await old.delete();
       next.write(5, { file: "next.log" });
       await host.holds(next);
-      for (const { line, kubernetes } of await host.hasLinesOf([old, next]))
+      for (const { line, kubernetes } of await host.hasLinesOf([old, next, last]))
         if (line.startsWith("next")) assert.equal(kubernetes.pod, "next");
       assert.deepEqual(host.losses(), []);
     });
