@@ -4,13 +4,24 @@ export type ByteRange = readonly [from: number, to: number];
 
 /** The index of the range that has the offset, or -1. */
 export function indexOfOffset(ranges: readonly ByteRange[], offset: number): number {
+  const index = firstEndingAfter(ranges, offset);
+  return index < ranges.length && ranges[index]![0] <= offset ? index : -1;
+}
+
+export function overlaps(ranges: readonly ByteRange[], [from, to]: ByteRange): boolean {
+  const next = ranges[firstEndingAfter(ranges, from)];
+  return next !== undefined && Math.max(next[0], from) < to;
+}
+
+/** An index, or the number of ranges if none ends after the offset. */
+function firstEndingAfter(ranges: readonly ByteRange[], offset: number): number {
   let [low, high] = [0, ranges.length];
   while (low < high) {
     const middle = (low + high) >> 1;
     if (ranges[middle]![1] <= offset) low = middle + 1;
     else high = middle;
   }
-  return low < ranges.length && ranges[low]![0] <= offset ? low : -1;
+  return low;
 }
 
 export function hasOffset(ranges: readonly ByteRange[], offset: number): boolean {

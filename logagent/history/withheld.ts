@@ -4,7 +4,7 @@
  */
 
 import type { Abortable } from "../../base/async/abort.ts";
-import { type ByteRange, clip, subtract, union } from "../../base/byte-ranges.ts";
+import { type ByteRange, clip, overlaps, subtract, union } from "../../base/byte-ranges.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { withoutFraction } from "../../base/text/format.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
@@ -128,7 +128,7 @@ export class WithheldHistory {
       if (!isInRange(firstMs, lastMs) || to <= searched[0] || from >= searched[1]) continue;
       const range = [from, Math.min(to, end)] as const;
       const isGap = segment.unknown === "gap";
-      if (isGap && !isSampled && !mayDiffer && clip(allSkipped, range).length === 0) continue;
+      if (isGap && !isSampled && !mayDiffer && !overlaps(allSkipped, range)) continue;
       const former =
         selection === undefined ? undefined : this.#runtime.deliveries?.selections.get(selection);
       const isUnknown = isGap || (selection !== undefined && former === undefined);
@@ -250,7 +250,7 @@ function rulesToRun(
   const filters = isSameJson(filtersOf(former), filtersOf(rules)) ? undefined : filtersOf(former);
   if (filters !== undefined && !keepsRecordsWhole(filters, rules)) return "regrouped";
   // A timeout may have ended a record elsewhere than a replay does, or the journal is lost. Only a stretch is checked for that.
-  const isJournalExact = rules.multiline === undefined && clip(allSkipped, [from, to]).length > 0;
+  const isJournalExact = rules.multiline === undefined && overlaps(allSkipped, [from, to]);
   if (byRules === 0 && filters === undefined && isJournalExact) return "none";
   return { rules: filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED), filters };
 }

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { type ByteRange, bytesIn, clip, hasOffset, subtract, union } from "../../../base/byte-ranges.ts";
+import {
+  type ByteRange,
+  bytesIn,
+  clip,
+  hasOffset,
+  overlaps,
+  subtract,
+  union,
+} from "../../../base/byte-ranges.ts";
 
 const range = fc.tuple(fc.nat(40), fc.nat(40));
 const OFFSETS = Array.from({ length: 42 }, (_, n) => n);
@@ -22,4 +30,15 @@ test("byte ranges behave like sets of offsets", () => {
       check(clip(union(some), window), (n) => covers(some, n) && covers([window], n));
     }),
   );
+});
+
+test("overlaps() tells whether clip() leaves anything", () => {
+  const ranges = union([
+    [2, 4],
+    [5, 6],
+    [8, 11],
+  ]);
+  for (let from = 0; from < 13; from++)
+    for (let to = 0; to < 13; to++)
+      assert.equal(overlaps(ranges, [from, to]), clip(ranges, [from, to]).length > 0);
 });
