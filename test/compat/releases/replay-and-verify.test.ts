@@ -7,11 +7,11 @@ import { eventually, run } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
 import { Server } from "./groups-fixture.ts";
 
-test("replay and verify work with 0.3.0 and report earlier agents as too old, all keep shipping, and the released logctl still works", async () => {
+test("replay and verify work from 0.3.0 on and report earlier agents as too old, all keep shipping, and the released logctl still works", async () => {
   await using stack = new AsyncDisposableStack();
   const [fleet, folders] = await Promise.all([startFleet(), Promise.all(RELEASES.map(checkOut))]);
   const { brokers, store, ctl, json } = stack.use(fleet);
-  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "old3", "today"]];
+  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "old3", "old4", "today"]];
   const servers = await Promise.all(
     ids.map(async (ip, index) => {
       const server = stack.use(new Server({ ip, store: { endpoints: [store.endpoint] }, sink: { brokers } }));
@@ -65,11 +65,11 @@ test("replay and verify work with 0.3.0 and report earlier agents as too old, al
   const withheld = await json("replay", "--withheld", ...selection, "--wait");
   assert.deepEqual(
     withheld.hosts.map(({ state }: { state: string }) => state),
-    ["done", "too old", "too old", "too old"],
+    ["done", "done", "too old", "too old", "too old"],
   );
   assert.partialDeepStrictEqual(await json("top"), {
     code: 0,
-    hosts: { responded: 1, tooOld: ids.slice(0, 3) },
+    hosts: { responded: 2, tooOld: ids.slice(0, 3) },
   });
 
   const keys = (await ctl("get", "/logagent/", "--prefix", "--keys-only")).stdout;
@@ -92,22 +92,17 @@ test("replay and verify work with 0.3.0 and report earlier agents as too old, al
       ids.map((id) => [id, "alive"]),
     );
   }
-  // The logctl of 0.3.0 verifies and replays what today's agent has shipped.
+  // From 0.3.0 on, a released logctl verifies and replays what today's agent has shipped.
   const ofToday = ["--host", "today", "--since", "1h", "-w", "json"];
-  const verified = await eventually(
-    () => released(folders[2]!, "verify", ...ofToday, "--brokers", `${brokers}`),
-    PATIENT,
-  );
-  assert.partialDeepStrictEqual(JSON.parse(verified), { hosts: [{ agent: "today", result: "complete" }] });
-  const replayed = await released(
-    folders[2]!,
-    "replay",
-    ...ofToday,
-    "--topic",
-    await fleet.topic(),
-    "--wait",
-  );
-  assert.partialDeepStrictEqual(JSON.parse(replayed), { state: "done", records: 4 });
+  for (const folder of folders.slice(2)) {
+    const verified = await eventually(
+      () => released(folder, "verify", ...ofToday, "--brokers", `${brokers}`),
+      PATIENT,
+    );
+    assert.partialDeepStrictEqual(JSON.parse(verified), { hosts: [{ agent: "today", result: "complete" }] });
+    const replayed = await released(folder, "replay", ...ofToday, "--topic", await fleet.topic(), "--wait");
+    assert.partialDeepStrictEqual(JSON.parse(replayed), { state: "done", records: 4 });
+  }
   // 0.1.0 has no `export`.
   const exported = JSON.parse(await released(folders[1]!, "export", "-w", "json"));
   assert.deepEqual(exported, JSON.parse((await ctl("export", "-w", "json")).stdout));

@@ -47,7 +47,7 @@ async function upgradedHost(release: Release) {
     syslogPort,
     start: () => spawnBin("logagent", ["run", "--config", file("agent.yaml")], { env }),
     shipped: (topic: string, text: string) =>
-      eventually(() => assert.equal(read(`out/${topic}.log`), text), { timeoutMs: 30_000 }),
+      eventually(() => assert.equal(read(`out/${topic}.log`), text), { timeoutMs: 90_000 }),
     async audit() {
       const args = ["audit", "--config", file("agent.yaml"), "--output", "json"];
       const { code, stdout, stderr } = await runBin("logagent", args, { env });
@@ -57,8 +57,9 @@ async function upgradedHost(release: Release) {
   };
 }
 
-// Concurrent, because each agent first waits a few seconds for the store.
-suite("the agent after an upgrade", { concurrency: true }, () => {
+// Concurrent, because each agent first waits a few seconds for the store. The limit also applies within each inner suite,
+// and keeps the agents of all releases from starving each other.
+suite("the agent after an upgrade", { concurrency: 2 }, () => {
   for (const release of RELEASES) {
     suite(`from ${release}`, () => {
       test("resumes at its checkpoint, and keeps its identity, file ids and losses", async () => {

@@ -18,14 +18,24 @@ import path from "node:path";
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { temporaryFolder } from "../../support/process.ts";
 
-export const RELEASES = ["70310e8", "733b4158", "4f441aa5"] as const;
+export const RELEASES = ["70310e8", "733b4158", "4f441aa5", "ed8ead8b"] as const;
 export const VERSIONS: Readonly<Record<Release, string>> = {
   "70310e8": "0.1.0",
   "733b4158": "0.2.0",
   "4f441aa5": "0.3.0",
+  ed8ead8b: "0.4.0",
 };
 export type Release = (typeof RELEASES)[number];
-export type FixtureName = "store" | "snapshot" | "agent" | "positions" | "beginnings" | "history";
+export type FixtureName =
+  | "store"
+  | "snapshot"
+  | "agent"
+  | "positions"
+  | "beginnings"
+  | "history"
+  | "disk-buffer"
+  | "withheld"
+  | "login";
 
 /** `first` and the releases after it. */
 export function releasesFrom(first: Release): readonly Release[] {
@@ -44,6 +54,7 @@ export const HOST = {
 export const FIXTURES = path.join(import.meta.dirname, "fixtures");
 const SUFFIX = ".zst";
 const MANIFEST = "manifest";
+const DISK_BUFFER = path.join("data", "disk-buffer");
 /** The agent's text files. They are the only files that are relocated. */
 const TEXT_FILE = /^data\/(?:checkpoints\/|.*\.json$)|^\w+\.tsv$/;
 
@@ -52,6 +63,8 @@ interface Manifest {
   readonly root: string;
   /** The files in logs/, by name. */
   readonly logs: Readonly<Record<string, LogStat>>;
+  /** The mtime of each copy in the disk buffer, by name. Absent before 0.4.0. */
+  readonly bufferMtimesMs?: Readonly<Record<string, number>>;
 }
 
 interface LogStat {
@@ -85,7 +98,7 @@ export function extractFixture(
  * - the syslog port, also in the name of the buffer's folder;
  * - the CRC of the checkpoint files, after checking the original one.
  *
- * The log files also get their original mtime.
+ * The log files and the copies in the disk buffer also get their original mtime.
  */
 export function relocate(root: string, { syslogPort = HOST.syslogPort }: { syslogPort?: number } = {}): void {
   const manifest: Manifest = JSON.parse(readFileSync(path.join(root, MANIFEST), "utf8"));
@@ -101,6 +114,8 @@ export function relocate(root: string, { syslogPort = HOST.syslogPort }: { syslo
     const current = logStat(file);
     for (const format of IDENTITY_FORMATS) replacements.set(format(original), format(current));
   }
+  for (const [name, mtimeMs] of Object.entries(manifest.bufferMtimesMs ?? {}))
+    utimesSync(path.join(root, DISK_BUFFER, name), mtimeMs / 1000, mtimeMs / 1000);
   for (const name of filesIn(root).filter((file) => TEXT_FILE.test(file))) {
     const file = path.join(root, name);
     writeFileSync(file, relocateText(readFileSync(file, "utf8"), replacements));
@@ -114,7 +129,14 @@ export function saveFixture(release: Release, name: FixtureName, root: string): 
   const logs = path.join(root, "logs");
   if (existsSync(logs)) {
     const stats = readdirSync(logs).map((file) => [file, logStat(path.join(logs, file))]);
-    const manifest: Manifest = { root, logs: Object.fromEntries(stats) };
+    const buffer = path.join(root, DISK_BUFFER);
+    const copies = existsSync(buffer) ? readdirSync(buffer) : [];
+    const mtimes = copies.map((file) => [file, logStat(path.join(buffer, file)).mtimeMs]);
+    const manifest: Manifest = {
+      root,
+      logs: Object.fromEntries(stats),
+      bufferMtimesMs: Object.fromEntries(mtimes),
+    };
     writeFileSync(path.join(root, MANIFEST), JSON.stringify(manifest));
   }
   const params = { [constants.ZSTD_c_compressionLevel]: 19, [constants.ZSTD_c_checksumFlag]: 1 };
@@ -123,6 +145,11 @@ export function saveFixture(release: Release, name: FixtureName, root: string): 
     mkdirSync(path.dirname(target), { recursive: true });
     writeFileSync(target, zstdCompressSync(readFileSync(path.join(root, file)), { params }));
   }
+}
+
+/** `lines("app", 1, 2)` is "app 1\napp 2\n". */
+export function lines(prefix: string, first: number, last: number): string {
+  return Array.from({ length: last - first + 1 }, (_, n) => `${prefix} ${first + n}\n`).join("");
 }
 
 /** The paths of all files below `folder`, relative to it. */

@@ -3,7 +3,7 @@
 //   node test/integration/upgrade/generate-fixtures.ts [RELEASE...]
 //
 // Run it to add a release or a scenario, never to make a test pass: the fixtures stand for data that users already have.
-// It needs git history, `ip`, user namespaces, and the Kafka, etcdctl and systemd tools that the compat suite downloads.
+// It needs git history, `ip`, OpenSSL, user namespaces, and the Kafka, etcdctl and systemd tools that the compat suite downloads.
 //
 // The releases record facts about their host, and LMDB even stores the boot id. So they run in namespaces, on a made-up
 // host, and their files are saved unedited.
@@ -12,10 +12,12 @@ import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import {
   appendFileSync,
+  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   writeFileSync,
 } from "node:fs";
@@ -32,7 +34,7 @@ import { consumeAll } from "../../support/kafka/consume.ts";
 import { mustRun } from "../../support/namespace.ts";
 import { eventually, type RunningProcess, run, startProcess } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
-import { FIXTURES, HOST, RELEASES, type Release, releasesFrom, saveFixture } from "./fixture.ts";
+import { FIXTURES, HOST, lines, RELEASES, type Release, releasesFrom, saveFixture } from "./fixture.ts";
 import {
   assertStoreState,
   CALL,
@@ -50,6 +52,9 @@ const IN_NAMESPACE = "LOGAGENT_FIXTURE_HOST";
 const SCRATCH = "/var/log";
 const ENDPOINT = `http://${HOST.address}:2379`;
 const AGENT_HTTP = "127.0.0.1:2381";
+const PATIENT = { timeoutMs: 120_000 } as const;
+/** Long enough for an agent to find a new file, or new lines. */
+const NOTICE_MS = 3_000;
 
 /** The modules that the generator calls, by release. 0.1.0 has none of them. */
 const MODULES: Readonly<Partial<Record<Release, Modules>>> = {
@@ -63,6 +68,14 @@ const MODULES: Readonly<Partial<Record<Release, Modules>>> = {
     DeliveryError: ["logagent/outputs/batching/destination.ts"],
     ExactlyOnceFixture: ["test/unit/logagent/state/positions/exactly-once-fixture.ts"],
     startReplay: ["ctl/fleet/replay/replay-store.ts"],
+  },
+  ed8ead8b: {
+    ClusterPin: ["kafka/cluster/cluster-pin.ts"],
+    DeliveryError: ["kafka/delivery-error.ts"],
+    ExactlyOnceFixture: ["test/unit/logagent/exactly-once/exactly-once-fixture.ts"],
+    startReplay: ["ctl/fleet/replay/replay-store.ts"],
+    Cluster: ["test/support/ctl/kubernetes-cluster.ts"],
+    MANAGED: ["test/support/ctl/kubernetes-cluster.ts"],
   },
 };
 
@@ -97,6 +110,10 @@ if (process.env[IN_NAMESPACE] === undefined) {
     await generatePositions(checkout);
     await generateBeginnings(checkout);
     if (releasesFrom("4f441aa5").includes(release)) await generateHistory(checkout);
+    if (!releasesFrom("ed8ead8b").includes(release)) continue;
+    await generateDiskBuffer(checkout);
+    await generateWithheld(checkout);
+    await generateLogin(checkout);
   }
 }
 
@@ -324,7 +341,9 @@ async function generateBeginnings(checkout: Checkout): Promise<void> {
   writeFileSync(harness.path(), lines("app", 1, 3));
   const agent = await harness.start({ from: "end" });
   const checkpoints = path.join(harness.folder, "data", "checkpoints");
-  await eventually(() => assert.ok(readdirSync(checkpoints).includes("beginnings.json")));
+  const isInCheckpoints = releasesFrom("ed8ead8b").includes(checkout.release);
+  const [file, text] = isInCheckpoints ? ["checkpoints", '"offline"'] : ["beginnings.json", "app.log"];
+  await eventually(() => assert.ok(readFileSync(path.join(checkpoints, file), "utf8").includes(text)));
   await agent.stop();
   appendFileSync(harness.path(), lines("app", 4, 6));
   saveFixture(checkout.release, "beginnings", harness.folder);
@@ -413,6 +432,116 @@ async function generateHistory(checkout: Checkout): Promise<void> {
   saveFixture(checkout.release, "history", root);
 }
 
+/**
+ * Leaves an agent that was stopped while Kafka was down. Kafka has lines 1 to 2,000 of app.log. Two generations of the
+ * log were deleted: the disk buffer has lines 2,001 to 3,000 of the first, behind a hole, and all of the second, which
+ * are lines 3,001 to 4,000. The live file has lines 4,001 to 4,100.
+ */
+async function generateDiskBuffer(checkout: Checkout): Promise<void> {
+  const root = emptyFolder("disk-buffer");
+  mkdirSync(path.join(root, "logs"));
+  const app = path.join(root, "logs", "app.log");
+  await using _store = await startStore(checkout, emptyFolder("disk-buffer-store"));
+  await collect([{ path: app, topic: "app" }]);
+  writeFileSync(app, lines("app", 1, 2_000));
+  let startAgent: () => Promise<RunningProcess>;
+  {
+    await using kafka = await startKafka({ own: true });
+    const { brokers } = kafka;
+    await kafka.createTopic("app");
+    startAgent = agentStarter(checkout, { root, sink: { brokers } });
+    await using _agent = await startAgent();
+    await consumeAll({ brokers, topic: "app", until: (all) => all.length >= 2_000, timeoutMs: 120_000 });
+    await drained(checkout);
+  }
+  {
+    await using _agent = await startAgent();
+    const buffer = path.join(root, "data", "disk-buffer");
+    for (const [index, text] of [lines("app", 2_001, 3_000), lines("app", 3_001, 4_000)].entries()) {
+      appendFileSync(app, text);
+      await sleep(NOTICE_MS);
+      rmSync(app);
+      await eventually(() => assert.equal(readdirSync(buffer).length, index + 1), PATIENT);
+    }
+    writeFileSync(app, lines("app", 4_001, 4_100));
+    await sleep(NOTICE_MS);
+  }
+  saveFixture(checkout.release, "disk-buffer", root);
+}
+
+/**
+ * Leaves an agent that has filtered, sampled and skipped lines of app.log.1 and app.log, under two sets of rules. Every
+ * tenth line is a debug line, which the entry excludes. shipped.txt has the lines that Kafka got.
+ */
+async function generateWithheld(checkout: Checkout): Promise<void> {
+  const root = emptyFolder("withheld");
+  mkdirSync(path.join(root, "logs"));
+  const app = path.join(root, "logs", "app.log");
+  await using kafka = await startKafka({ own: true });
+  const { brokers } = kafka;
+  await kafka.createTopic("app");
+  await using _store = await startStore(checkout, emptyFolder("withheld-store"));
+  const startAgent = agentStarter(checkout, { root, sink: { brokers } });
+  const rateLimit = { bytesPerSecond: 5_000, maxBacklogBytes: 65_536 };
+  for (const [run, oneIn] of [3, 2].entries()) {
+    await collect([{ path: app, topic: "app", exclude: ["debug"], sample: [{ oneIn }], rateLimit }]);
+    await using _agent = await startAgent();
+    // In the second run, the file gets lines under the new rules before it is rotated.
+    for (const part of run === 0 ? [0] : [1, 2]) {
+      if (part === 2) renameSync(app, `${app}.1`);
+      const time = new Date().toISOString();
+      const numbers = Array.from({ length: 8_000 }, (_, n) => part * 8_000 + n + 1);
+      appendFileSync(app, numbers.map((n) => `${time} ${n % 10 === 0 ? "debug" : "info"} ${n}\n`).join(""));
+      await sleep(NOTICE_MS);
+      await drained(checkout);
+    }
+  }
+  const records = await consumeAll({ brokers, topic: "app" });
+  writeFileSync(path.join(root, "shipped.txt"), records.map(({ value }) => `${value}\n`).join(""));
+  const checkpoints = path.join(root, "data", "checkpoints");
+  assert.equal(readdirSync(path.join(checkpoints, "skipped")).length, 2);
+  assert.equal(
+    JSON.parse(readFileSync(path.join(checkpoints, "selections.json"), "utf8")).selections.length,
+    2,
+  );
+  saveFixture(checkout.release, "withheld", root);
+}
+
+/** Leaves the data folder of the agent `node-a`, with the store login that the release's controller issued. */
+async function generateLogin(checkout: Checkout): Promise<void> {
+  const root = emptyFolder("login");
+  await using cluster = await (await importFrom(checkout, "Cluster")).create();
+  await cluster.startStore();
+  await cluster.startController([...(await importFrom(checkout, "MANAGED")), ...cluster.nodeMode]);
+  await cluster.ready();
+  const agent = await cluster.agent("node-a", cluster.api.addNode("node-a"));
+  const running = await agent.start();
+  await agent.ships("one");
+  await running.stop();
+  cpSync(path.dirname(agent.loginFile), path.join(root, "data"), { recursive: true });
+  saveFixture(checkout.release, "login", root);
+}
+
+async function collect(entries: readonly object[]): Promise<void> {
+  using client = connect(ENDPOINT);
+  await client.put(`/logagent/${HOST.address}/collect_config`, JSON.stringify(entries), CALL);
+}
+
+/** Waits until the agent has nothing left to ship. */
+function drained({ folder }: Checkout): Promise<void> {
+  const command = [path.join(folder, "ctl", "bin.js"), "--endpoints", ENDPOINT];
+  return eventually(async () => {
+    const { code, stdout, stderr } = await run(process.execPath, [
+      ...command,
+      "verify",
+      "--host",
+      HOST.address,
+      "--drained",
+    ]);
+    assert.equal(code, 0, stdout + stderr);
+  }, PATIENT);
+}
+
 /** The release's own test harness: its tasks, checkpoints and transactional sink, with an in-memory broker. */
 async function exactlyOnceHarness(checkout: Checkout) {
   return new (await importFrom(checkout, "ExactlyOnceFixture"))();
@@ -466,9 +595,4 @@ function emptyFolder(name: string): string {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder);
   return folder;
-}
-
-/** `lines("app", 1, 2)` is "app 1\napp 2\n". */
-function lines(prefix: string, first: number, last: number): string {
-  return Array.from({ length: last - first + 1 }, (_, n) => `${prefix} ${first + n}\n`).join("");
 }
