@@ -202,6 +202,8 @@ class LineFinder {
       this.#mark(false);
       this.#cuts += 1;
     } else {
+      // A timeout has flushed the start of this line, so the truncated rest is its last part.
+      if (this.#position.part > 1) this.#mark(true);
       if (this.#truncated === NONE) this.#truncated = [];
       this.#truncated.push(this.#count);
       this.#position = SKIPPED;

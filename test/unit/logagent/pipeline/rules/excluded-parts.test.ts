@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { FINAL_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
+import { FINAL_FLUSH, NO_FLUSH } from "../../../../../logagent/pipeline/framing/types.ts";
+import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { entryOf, ship, smallEntry, values } from "./pipeline-fixture.ts";
 
 const exclude = ["PRIVATE"];
@@ -35,6 +36,33 @@ suite("exclude", () => {
     const entry = smallEntry({ exclude, container: "cri" }, { maxLineBytes: 24 });
     for (let size = 0; size < bytes.length; size += 10)
       assert.equal(values(ship(entry, bytes, { flush, sizes: [size] })).join(""), `${"y".repeat(40)}end`);
+  });
+
+  test("drops the truncated rest of a line whose start a timeout has flushed", () => {
+    const bytes = Buffer.from(`PRIVATE hidden ${"x".repeat(40)}\nnext\n`);
+    const shipRest = (fields: Record<string, unknown>) => {
+      const entry = smallEntry({ ...fields, longLines: "truncate" }, { maxLineBytes: 24 });
+      const start = ship(entry, bytes.subarray(0, 8), { flush: { ...NO_FLUSH, partialLine: true } });
+      assert.equal(start.to, 8);
+      return ship(entry, bytes, { from: start.to, position: start.position });
+    };
+    assert.deepEqual(values(shipRest({ exclude })), ["next"]);
+    assert.partialDeepStrictEqual(shipRest({}).records, [
+      { value: "hidden xxxxxx[truncated]", part: "2/2" },
+      { value: "next" },
+    ]);
+  });
+
+  test("forgets a container's line that ends truncated, wherever a time slice ends", () => {
+    // The rows of the stdout line are spread too far to be joined, and the stderr line is still open at the end.
+    const rows = ["stdout P PRIVATE", "stderr P open", `stdout P hidden ${"x".repeat(25)}`, "stdout F end"];
+    const bytes = Buffer.from(rows.map((row) => `2030-01-02T03:04:05.000000000+00:00 ${row}\n`).join(""));
+    const entry = smallEntry({ exclude, container: "cri", longLines: "truncate" }, { maxLineBytes: 24 });
+    for (const isOver of [false, true]) {
+      const shipped = ship(entry, bytes, { flush, budget: { ...UNLIMITED, isOver } });
+      assert.deepEqual(values(shipped), ["open"]);
+      assert.equal(shipped.position?.excluded, undefined);
+    }
   });
 
   test("does not drop the rest of a file that a wrong pattern makes one record", () => {
