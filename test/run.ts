@@ -35,6 +35,7 @@ const TEST_FILE_FLAGS = [
   // No core is free for the collector's helper threads, which then only wait for each other.
   "--single-threaded-gc",
   `--import=${import.meta.resolve("./support/runner/untracked-promises.ts")}`,
+  `--import=${import.meta.resolve("./support/runner/seed-fast-check.ts")}`,
   `--import=${import.meta.resolve("./support/runner/exit-watchdog.ts")}`,
 ];
 

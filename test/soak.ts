@@ -2,6 +2,7 @@
 import process from "node:process";
 
 const RUNS: Readonly<Record<string, readonly [program: string, example: string]>> = {
+  tests: ["./support/runner/new-seeds.ts", "--rounds 20 [FOLDER_OR_FILE...]"],
   raft: ["./simulation/raft/run.ts", "--seeds 100000"],
   "file-input": ["./simulation/file-input/run.ts", "--sequences 100000 [--delivery exactly-once]"],
   races: ["./simulation/file-input/races/run.ts", "--sequences 5000"],

@@ -9,6 +9,7 @@ import { type HarnessAgent, openClient, putConfig, startAgent, startLogstore } f
 import { startKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
+import { TEST_SEED } from "../support/seed.ts";
 import { seedCount } from "../support/seed-count.ts";
 import { seededRandom } from "../support/simulation/seeded-random.ts";
 
@@ -37,8 +38,8 @@ interface Victim {
 test("kill -9 of agent, store and broker under load loses nothing that was acknowledged", {
   timeout: TEST_TIMEOUT_MS,
 }, async (t) => {
-  const seed = Number(process.env.SEED ?? Date.now() % 1_000_000);
-  t.diagnostic(`SEED=${seed}`);
+  const seed = TEST_SEED;
+  t.diagnostic(`TEST_SEED=${seed}`);
   const random = seededRandom(seed);
   await using store = await startLogstore();
   await using kafka = await startKafka({ own: true });

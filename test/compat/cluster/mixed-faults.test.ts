@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { AgentWorkload } from "./agent-workload.ts";
 import { ClusterFixture } from "./cluster-fixture.ts";
@@ -21,7 +22,7 @@ const ROUNDS: readonly FaultName[] = [
 ];
 
 test("three members under load keep all invariants through kills, pauses, partitions, and full or slow disks", async (t) => {
-  const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = TEST_SEED;
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   await using fixture = await ClusterFixture.start();

@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
-import process from "node:process";
 import { test } from "node:test";
+import { TEST_SEED } from "../../support/seed.ts";
 import { FOLDER, failureText, initialProgress, runRounds, shrinkToFile } from "./campaign.ts";
 import { operationsIn, tallyText } from "./tally.ts";
 
 const OPERATIONS = 20_000;
-/** Fixed, so that a new failure points to a code change. The soak run tries other seeds. */
-const SEED = Number(process.env.TEST_SEED ?? 1);
 const SHRINK_TRIES_MAX = 25;
 
 /** Substrings of the errors that the run must trigger. */
@@ -46,7 +44,7 @@ const SEEN = [
 ];
 
 test(`logstore and etcd return the same responses, events and hashes for ${OPERATIONS} operations`, async (t) => {
-  const progress = initialProgress({ seed: SEED, operations: OPERATIONS });
+  const progress = initialProgress({ seed: TEST_SEED, operations: OPERATIONS });
   const [failed] = await runRounds(progress, { parallel: 1 });
   if (failed !== undefined) {
     // Print first, because shrinking may exceed the test timeout.

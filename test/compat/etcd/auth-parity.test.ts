@@ -7,13 +7,13 @@ import type { ServiceError } from "@grpc/grpc-js";
 import { Passwords } from "../../../store/auth/passwords.ts";
 import { etcdctl, startEtcd } from "../../support/etcd/etcd.ts";
 import { temporaryFolder } from "../../support/process.ts";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { keys, type Message } from "../../unit/store/auth/methods.ts";
 import { BothStores } from "./both-stores.ts";
 import { TokenClient } from "./token-client.ts";
 
 const CHEAP = "--bcrypt-cost=4";
-const SEED = Number(process.env.TEST_SEED ?? 1);
 const CALLS = Number(process.env.TEST_CALLS ?? 500);
 
 const TOUR = `
@@ -208,7 +208,7 @@ for (const kind of ["simple", "jwt"]) {
       }
       await client.enable();
     }
-    const next = randomCalls(SEED);
+    const next = randomCalls(TEST_SEED);
     const seen = new Set<string>();
     for (let index = 0; index < CALLS; index += 1) {
       const { caller, call, logsIn } = next();
@@ -227,7 +227,7 @@ for (const kind of ["simple", "jwt"]) {
       assert.equal(
         actual,
         expected,
-        `TEST_SEED=${SEED}, call ${index} by ${caller}: ${await outcome(Promise.resolve({ call }))}`,
+        `TEST_SEED=${TEST_SEED}, call ${index} by ${caller}: ${await outcome(Promise.resolve({ call }))}`,
       );
       seen.add(expected.startsWith("{") ? `${caller} ${call[0]}` : expected);
     }

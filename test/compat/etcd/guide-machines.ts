@@ -144,5 +144,6 @@ export function printedVariables(output: string): Record<string, string> {
 }
 
 function randomByte(): number {
+  // biome-ignore lint/plugin: not a seed. Concurrent runs need different loopback addresses.
   return 1 + Math.floor(Math.random() * 254);
 }

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startOldEtcd } from "../../support/etcd/old-etcd.ts";
 import { eventually } from "../../support/process.ts";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { type Known, RandomRequests } from "./random-requests.ts";
 import { Side } from "./side.ts";
 import { startV2Store, summaryOf, type V2Request, v2ctl, type Waiter } from "./v2-client.ts";
 
-const SEED = Number(process.env.TEST_SEED ?? 1);
 const REQUESTS = Number(process.env.V2_REQUESTS ?? 900);
 const ROUND_REQUESTS = 150;
 const ROUND_WAITERS = 8;
@@ -19,7 +19,7 @@ const [theirs, ours] = [new Side(etcd.endpoint), new Side(store.endpoint)];
 
 async function sendToBoth(request: V2Request): Promise<{ readonly status: number; readonly body: unknown }> {
   const [expected, actual] = await Promise.all([theirs.send(request), ours.send(request)]);
-  assert.deepEqual({ seed: SEED, request, ...actual }, { seed: SEED, request, ...expected });
+  assert.deepEqual({ seed: TEST_SEED, request, ...actual }, { seed: TEST_SEED, request, ...expected });
   return actual;
 }
 
@@ -29,7 +29,7 @@ function eventsOf(side: Side, { events }: Waiter): readonly string[] {
 }
 
 test("random requests get the same responses as from etcd 3.4, and waiters get the same events", async () => {
-  const random = new RandomRequests(seededRandom(SEED));
+  const random = new RandomRequests(seededRandom(TEST_SEED));
   await sendToBoth({ method: "PUT", path: "/v2/keys/a", form: "dir=true" });
   let nodes: Known["nodes"] = [{ key: "/a", modifiedIndex: "{1}" }];
   const outcomes = new Set<string | number>();
@@ -57,7 +57,7 @@ test("random requests get the same responses as from etcd 3.4, and waiters get t
       await eventually(() => {
         const all = [actual, late].map(({ events }) => events.map((event) => ours.normalize(event)));
         const wanted = eventsOf(theirs, expected);
-        assert.deepEqual({ seed: SEED, key, all }, { seed: SEED, key, all: [wanted, wanted] });
+        assert.deepEqual({ seed: TEST_SEED, key, all }, { seed: TEST_SEED, key, all: [wanted, wanted] });
         assert.equal(actual.hasEnded, expected.hasEnded);
       });
     }
@@ -65,7 +65,7 @@ test("random requests get the same responses as from etcd 3.4, and waiters get t
   }
   const actions = ["get", "set", "create", "update", "delete", "compareAndSwap", "compareAndDelete"];
   for (const outcome of [...actions, 100, 101, 102, 104, 105, 107, 108, 201, 203, 209, 211, 212])
-    assert.ok(outcomes.has(outcome), `the requests of seed ${SEED} never led to ${outcome}`);
+    assert.ok(outcomes.has(outcome), `the requests of seed ${TEST_SEED} never led to ${outcome}`);
 });
 
 test("unusual paths and methods get the same responses as from etcd 3.4", async () => {

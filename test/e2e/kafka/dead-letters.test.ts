@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { appendFileSync, existsSync, readFileSync, renameSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
@@ -7,6 +6,9 @@ import { openClient, putConfig, startAgent, startLogstore } from "../../support/
 import { sharedKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
+import { seededBytes } from "../../support/seed.ts";
+
+const randomBytes = seededBytes();
 
 suite("an agent's dead letters", () => {
   test("a line that Kafka rejects is saved with its position and counted, and blocks the task only at the size limit", async () => {

@@ -11,12 +11,12 @@ import type { Sink } from "../../../logagent/outputs/output.ts";
 import { type KafkaServer, startKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { NONE, SequenceLog } from "../../unit/logagent/outputs/kafka/sequence-log.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
 
-const SEED = Number(process.env.SEED ?? 1);
 const within = (ms: number) => AbortSignal.timeout(ms);
 
 type QuotaOp = Parameters<typeof alterClientQuotasV1.createRequest>[0][number]["ops"][number];
@@ -56,9 +56,9 @@ describe("Kafka sink, idempotent producer against a real broker", () => {
       .map(({ value }) => value.toString());
   }
 
-  it(`the broker handles sequence numbers and epochs as our model does (seed ${SEED})`, async () => {
+  it(`the broker handles sequence numbers and epochs as our model does (seed ${TEST_SEED})`, async () => {
     const topic = await newTopic();
-    const random = seededRandom(SEED);
+    const random = seededRandom(TEST_SEED);
     const pick = (count: number) => Math.floor(random.next() * count);
     const model = new SequenceLog<string>();
     const destination = new KafkaDestination(options(), testDeps());

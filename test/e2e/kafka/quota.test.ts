@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
@@ -13,8 +12,11 @@ import { AGENT_IP, openClient, putConfig, startAgent, startLogstore } from "../.
 import { sharedKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, freePort } from "../../support/process.ts";
+import { seededBytes } from "../../support/seed.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
+
+const randomBytes = seededBytes();
 
 const PATIENCE = { timeoutMs: 90_000, intervalMs: 250 };
 

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { appendFileSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -10,8 +9,11 @@ import { openClient, putConfig, startAgent, startLogstore } from "../../support/
 import { sharedKafka, startKafka, uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
+import { seededBytes } from "../../support/seed.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 import { sinkOptions } from "../../unit/logagent/outputs/sink-options.ts";
+
+const randomBytes = seededBytes();
 
 const HOUR_MS = 3_600_000;
 const soon = () => ({ signal: AbortSignal.timeout(60_000) });

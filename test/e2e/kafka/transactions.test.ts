@@ -6,8 +6,11 @@ import type { Api } from "../../../kafka/protocol/api.ts";
 import { ProducerLost } from "../../../logagent/outputs/transactions/transactional-destination.ts";
 import { sharedKafka, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
+import { seededBytes } from "../../support/seed.ts";
 import { intercept, transactionContract } from "./transaction-contract.ts";
 import { soon, TransactionFixture } from "./transaction-fixture.ts";
+
+const randomBytes = seededBytes();
 
 const { versionOf } = KafkaConnection.prototype;
 const brokers = async () => (await sharedKafka()).brokers;
@@ -59,7 +62,7 @@ suite("KafkaTransactionalDestination", () => {
       };
       await (await sharedKafka()).createTopic(positionsTopic, { configs });
       const producer = await fixture.fence();
-      const value = () => Buffer.from(crypto.getRandomValues(new Uint8Array(1_000)));
+      const value = () => randomBytes(1_000);
       const records = Array.from({ length: 2_500 }, (_, at) => ({
         key: Buffer.from(`a/${at}`),
         value: value(),

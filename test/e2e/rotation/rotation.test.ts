@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import type { ModeName } from "./modes.ts";
 import { RotationFixture } from "./rotation-fixture.ts";
@@ -10,7 +11,7 @@ const ROUNDS: readonly ModeName[] = ["create", "create, compress", "copytruncate
 const BYTES_PER_SECOND = 5_000_000;
 
 test("rotated logs arrive once and in order, or are reported as lost, while the agent is killed and the broker stopped", async (t) => {
-  const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = TEST_SEED;
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   await using fixture = await RotationFixture.start();

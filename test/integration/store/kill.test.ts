@@ -5,6 +5,7 @@ import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../../../s
 import { startLogstore } from "../../support/etcd/logstore.ts";
 import { RawClient } from "../../support/etcd/raw-client.ts";
 import { freePort, temporaryFolder, until } from "../../support/process.ts";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 const ROUNDS = 10;
@@ -12,7 +13,7 @@ const WRITERS = 32;
 const END_OF_PREFIX = Buffer.from("put0");
 
 test("logstore keeps every acknowledged put over ten kill -9 at random moments", async (t) => {
-  const seed = Number(process.env.TEST_SEED ?? Math.floor(Math.random() * 2 ** 32));
+  const seed = TEST_SEED;
   t.diagnostic(`seed ${seed}`);
   const random = seededRandom(seed);
   const folder = temporaryFolder("kill");

@@ -138,5 +138,6 @@ function address(host: number): string {
 }
 
 function randomByte(): number {
+  // biome-ignore lint/plugin: not a seed. Concurrent runs need different loopback addresses.
   return 1 + Math.floor(Math.random() * 254);
 }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { Random } from "../../../base/random.ts";
+import { TEST_SEED } from "../../support/seed.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 
 /** `FUZZ_TIMES=100` runs 100 times as many seeds. `FUZZ_SEED=17` runs only that seed. */
@@ -13,13 +14,13 @@ export interface SeedOptions<Outcome extends string> {
   readonly report: { diagnostic(message: string): void };
 }
 
-/** Runs one case per seed, starting at 1, and reports the count of each outcome. A failure includes its seed. */
+/** Runs one case per seed, starting at TEST_SEED, and reports the count of each outcome. A failure includes its seed. */
 export async function forSeeds<Outcome extends string>(
   { count, expected, report }: SeedOptions<NoInfer<Outcome>>,
   runCase: (random: Random, seed: number) => Outcome | Promise<Outcome>,
 ): Promise<void> {
   const outcomes = new Map<Outcome, number>();
-  for (let seed = ONLY ?? 1; seed <= (ONLY ?? count * TIMES); seed += 1) {
+  for (let seed = ONLY ?? TEST_SEED; seed <= (ONLY ?? TEST_SEED + count * TIMES - 1); seed += 1) {
     try {
       const outcome = await runCase(seededRandom(seed), seed);
       outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);

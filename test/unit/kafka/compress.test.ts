@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CODECS, CodecContexts } from "../../../kafka/compression/codecs.ts";
@@ -13,7 +12,10 @@ import {
 import { InlineZstd } from "../../../kafka/compression/inline-zstd.ts";
 import { KafkaDestination } from "../../../logagent/outputs/kafka/kafka-destination.ts";
 import { KafkaBatch } from "../../../logagent/outputs/kafka/records/kafka-batch.ts";
+import { seededBytes } from "../../support/seed.ts";
 import { SinkFixture, within } from "../logagent/outputs/kafka/sink-fixture.ts";
+
+const randomBytes = seededBytes();
 
 test("a zstd frame includes its uncompressed size", async () => {
   const frame = await compress(Buffer.alloc(1_000_000, "a line\n"), "zstd");

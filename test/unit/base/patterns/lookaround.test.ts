@@ -4,7 +4,6 @@ import fc from "fast-check";
 import { compilePattern, patternProblem, rangeOf } from "../../../../base/patterns/linear-pattern.ts";
 import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
-const SEED = Number(process.env.FUZZ_SEED ?? 1);
 const RUNS = 1500 * Number(process.env.FUZZ_TIMES ?? 1);
 const LIMITS = { characters: 4096, steps: 5000, allowsExtensions: true };
 const ATOMS = ["a", "b", "1", "é", "😀", "\\.", ".", "[ab]", "[^a]", "\\d", "\\w", "\\n", "[(]"];
@@ -98,7 +97,7 @@ suite("LinearPattern.find() with lookaround", () => {
           );
         }
       }),
-      { seed: SEED, numRuns: RUNS },
+      { numRuns: RUNS },
     );
   });
 
@@ -111,7 +110,7 @@ suite("LinearPattern.find() with lookaround", () => {
         const line = RARE_LETTERS.join("") + rest;
         assert.deepEqual(foundBounds(source, before, line), expectedBounds(source, "", before, line));
       }),
-      { seed: SEED, numRuns: RUNS },
+      { numRuns: RUNS },
     );
   });
 

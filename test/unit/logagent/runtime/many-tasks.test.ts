@@ -11,6 +11,7 @@ import { Scheduler } from "../../../../logagent/inputs/file/scheduler.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { recordedLog } from "../../../support/fakes/recorded-log.ts";
 import { until } from "../../../support/process.ts";
+import { TEST_SEED } from "../../../support/seed.ts";
 import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 import { SourceFixture } from "../../../support/source-fixture.ts";
 
@@ -18,7 +19,6 @@ const SENDER = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
 
 const { signal: NEVER } = new AbortController();
 const WAIT = { timeoutMs: 60_000 };
-const SEED = Number(process.env.MANY_TASKS_SEED ?? 1);
 
 /** A supervisor wired up as in the agent. */
 function supervise(fixture: SourceFixture): Supervisor {
@@ -77,8 +77,8 @@ suite("many tasks", () => {
     await until(() => isNoMore(handles(), before), "no handle is left", WAIT);
   });
 
-  test(`a config that changes 300 times in a row loses nothing and repeats nothing (seed ${SEED})`, async () => {
-    const random = seededRandom(SEED);
+  test(`a config that changes 300 times in a row loses nothing and repeats nothing (seed ${TEST_SEED})`, async () => {
+    const random = seededRandom(TEST_SEED);
     await using fixture = await SourceFixture.open();
     const before = handles();
     const names = Array.from({ length: 20 }, (_, i) => `${i}.log`);

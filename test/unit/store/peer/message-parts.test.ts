@@ -18,7 +18,7 @@ import { append } from "./peer-fixture.ts";
 const MESSAGE_BYTES_MAX = 1_000_000;
 const PART_BYTES = 64;
 /** fast-check prints the seed and path of a failure. */
-const RUNS = { seed: 11, numRuns: 300 };
+const RUNS = { numRuns: 300 };
 
 const entryMessage = fc.oneof(messageOf("append"), messageOf("propose")) as fc.Arbitrary<EntryMessage>;
 

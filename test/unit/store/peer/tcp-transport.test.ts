@@ -23,7 +23,7 @@ suite("TcpTransport", () => {
     const messages = fc
       .sample(
         anyMessage.filter(({ kind }) => kind !== "snapshot"),
-        { numRuns: 500, seed: 7 },
+        { numRuns: 500 },
       )
       .map((message) => ({ ...message, from: 1n, to: 2n }));
     const responses = messages.map((message) => ({ ...message, from: 2n, to: 1n }));

@@ -74,7 +74,7 @@ suite("ConfChange", () => {
         const read = decodeConfChange(buffer.subarray(offset, offset + encoded.length));
         assert.deepEqual({ ...read, context: Uint8Array.from(read.context) }, written);
       }),
-      { seed: 13, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 
@@ -99,7 +99,7 @@ suite("ConfChange", () => {
           ECONFCHANGE(/^Cannot read a configuration change/)(error);
         }
       }),
-      { seed: 14, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 

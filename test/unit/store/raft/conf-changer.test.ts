@@ -126,7 +126,7 @@ suite("configuration changes", () => {
         assert.equal(describe(leaveJoint(joint)), wanted);
         assert.equal(describe(leaveJoint(leaving)), wanted);
       }),
-      { seed: 15, numRuns: 1000 },
+      { numRuns: 1000 },
     );
   });
 
@@ -139,7 +139,7 @@ suite("configuration changes", () => {
         assertOverlap(joint, leaveJoint(joint));
         for (const change of changes) assertOverlap(start, simpleChange(baseOf(start), [change]));
       }),
-      { seed: 16, numRuns: 100 },
+      { numRuns: 100 },
     );
   });
 
@@ -161,7 +161,7 @@ suite("configuration changes", () => {
       assert.deepEqual(restored(confState), confState);
     fc.assert(
       fc.property(someConfState, (confState) => assert.deepEqual(restored(confState), confState)),
-      { seed: 17, numRuns: 1000 },
+      { numRuns: 1000 },
     );
   });
 

@@ -98,7 +98,7 @@ suite("Inflights", () => {
           assert.equal(inflights.isFull, list.length === messages || sum >= bytes);
         }
       }),
-      { seed: 12, numRuns: 500 },
+      { numRuns: 500 },
     );
   });
 });

@@ -3,7 +3,7 @@ import { suite, test } from "node:test";
 import fc from "fast-check";
 import { committedIndex, type JointVoters, majority, voteResult } from "../../../../store/raft/quorum.ts";
 
-const RUNS = { seed: 11, numRuns: 1000 };
+const RUNS = { numRuns: 1000 };
 
 const joint = (incoming: readonly bigint[], outgoing: readonly bigint[] = []): JointVoters => ({
   incoming: new Set(incoming),

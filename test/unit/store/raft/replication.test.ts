@@ -77,7 +77,7 @@ suite("Raft: log convergence", () => {
         const bound = 1 + Math.min(new Set(mine).size, new Set(follower).size);
         assert.ok(rejections.length <= bound, `${rejections.length} refusals, at most ${bound}`);
       }),
-      { seed: 7, numRuns: 200 },
+      { numRuns: 200 },
     );
   });
 
@@ -139,7 +139,7 @@ suite("Raft: log convergence", () => {
         const all = Array.from({ length: 12 }, (_, i) => `v${i}`);
         for (const { disk } of network.members.values()) assert.deepEqual(disk.state, all);
       }),
-      { seed: 3, numRuns: 50 },
+      { numRuns: 50 },
     );
   });
 });

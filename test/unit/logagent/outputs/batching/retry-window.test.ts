@@ -6,18 +6,18 @@ import {
   RetryWindow,
   type Step,
 } from "../../../../../logagent/outputs/batching/retry-window.ts";
+import { TEST_SEED } from "../../../../support/seed.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { WindowSimulation } from "./window-simulation.ts";
 
 const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);
-const FIRST_SEED = Number(process.env.SEND_WINDOW_SEED ?? 1);
 const STEPS = 300;
 
 describe("RetryWindow simulation", () => {
   it("never loses, reorders or duplicates lines, except in the documented cases", () => {
     let faults = 0;
     let strict = 0;
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+    for (let seed = TEST_SEED; seed < TEST_SEED + SEEDS; seed++) {
       const random = seededRandom(seed);
       const simulation = new WindowSimulation(random, {
         isIdempotent: seed % 5 !== 0,
@@ -28,7 +28,7 @@ describe("RetryWindow simulation", () => {
         simulation.finish();
         simulation.verify();
       } catch (error) {
-        throw new Error(`Seed ${seed} (SEND_WINDOW_SEED=${seed} SEND_WINDOW_SEEDS=1)`, { cause: error });
+        throw new Error(`Seed ${seed} (TEST_SEED=${seed} SEND_WINDOW_SEEDS=1)`, { cause: error });
       }
       faults += simulation.faults;
       if (!simulation.allowed.mayRepeat && !simulation.allowed.mayLoseSettled) strict += 1;

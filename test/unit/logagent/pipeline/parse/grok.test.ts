@@ -5,7 +5,6 @@ import { grokExpression } from "../../../../../conf/collect/parse/expressions.ts
 import { parsed } from "./parse-fixture.ts";
 
 const { raw } = String;
-const SEED = Number(process.env.FUZZ_SEED ?? 1);
 /** Joins all lines that don't start with `>` into one record. */
 const MULTILINE = { multiline: { start: "^>" } };
 
@@ -107,7 +106,7 @@ suite("grok's built-in patterns match as in Logstash", () => {
         const { v } = parsed({ grok: `${before}%{NUMBER:v}${after}` }, text);
         assert.equal(v, new RegExp(before + number + after).exec(text)?.groups?.v);
       }),
-      { seed: SEED, numRuns: 1500 },
+      { numRuns: 1500 },
     );
   });
 });

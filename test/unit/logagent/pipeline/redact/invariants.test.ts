@@ -11,7 +11,6 @@ import { runtimeLog } from "../container/runtime-log.ts";
 import { ORIGIN, ship, smallEntry, utf8 } from "../rules/pipeline-fixture.ts";
 
 const { raw } = String;
-const seed = Number(process.env.TEST_SEED ?? 1);
 const numRuns = 1500 * Number(process.env.FUZZ_TIMES ?? 1);
 
 /** Each secret has a rule, and a core of which no piece may be shipped. No other text has these characters. */
@@ -242,7 +241,7 @@ test("a secret that a rule matches is in no record and no key", () => {
     const output = decoded(shipped(given, rules));
     for (const { core } of given.secrets) assert.doesNotMatch(output, core, `${lineOf(given)}\n${output}`);
   });
-  fc.assert(property, { seed, numRuns });
+  fc.assert(property, { numRuns });
 });
 
 test("another rule never ships what was removed without it", () => {
@@ -255,7 +254,7 @@ test("another rule never ships what was removed without it", () => {
       if (!word.test(`${before}`))
         assert.doesNotMatch(`${after}`, word, `${lineOf(given)}\n${before}\n${after}`);
   });
-  fc.assert(property, { seed, numRuns });
+  fc.assert(property, { numRuns });
 });
 
 test("the secrets' rules keep a whole record parsed, valid and otherwise unchanged", () => {
@@ -267,7 +266,7 @@ test("the secrets' rules keep a whole record parsed, valid and otherwise unchang
     for (const word of [/ðððð/, /okk*/, /parseError/, /info/])
       assert.equal(word.exec(decoded(masked ?? []))?.[0], word.exec(decoded(plain ?? []))?.[0]);
   });
-  fc.assert(property, { seed, numRuns });
+  fc.assert(property, { numRuns });
 });
 
 test("keepFields ships no other text of a line that is parsed", () => {
@@ -280,5 +279,5 @@ test("keepFields ships no other text of a line that is parsed", () => {
     } as Scenario;
     assert.doesNotMatch(decoded(shipped(given, given.others)), /ð/);
   });
-  fc.assert(property, { seed, numRuns: numRuns / 3 });
+  fc.assert(property, { numRuns: numRuns / 3 });
 });

@@ -63,7 +63,7 @@ test("a compact JSON line, which is copied in ranges, gives the same record as o
         shipped((text) => `{ ${text.slice(1)}\n`),
       );
     }),
-    { numRuns: 500, seed: 1 },
+    { numRuns: 500 },
   );
 });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { appendFileSync, renameSync, statSync, truncateSync, unlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { seededBytes } from "../../../../../support/seed.ts";
 import {
   compress,
   copyTruncate,
@@ -14,6 +14,8 @@ import {
   text,
   whileDown,
 } from "./tail-case.ts";
+
+const randomBytes = seededBytes();
 
 suite("a file that is compressed after it was rotated", () => {
   for (const kind of ["gz", "zst"] as const) {

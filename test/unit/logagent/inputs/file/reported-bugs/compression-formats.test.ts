@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
 import { appendFileSync, readFileSync, statSync, unlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync, zstdCompressSync } from "node:zlib";
+import { seededBytes } from "../../../../../support/seed.ts";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import { WRITTEN_BY } from "./compressed-samples.ts";
 import {
@@ -16,6 +16,8 @@ import {
   text,
   whileDown,
 } from "./tail-case.ts";
+
+const randomBytes = seededBytes();
 
 /** A skippable frame, as `pzstd` and the seekable format write. */
 const SKIPPABLE_FRAME = Buffer.from("502a4d180400000001020304", "hex");

@@ -5,6 +5,7 @@ import type { Random } from "../../../../../../base/random.ts";
 import { DiskBuffer } from "../../../../../../logagent/inputs/syslog/buffer/disk-buffer.ts";
 import { MemoryDisk } from "../../../../../support/fakes/memory-disk.ts";
 import { recordedLog } from "../../../../../support/fakes/recorded-log.ts";
+import { TEST_SEED } from "../../../../../support/seed.ts";
 import { seededRandom } from "../../../../../support/simulation/seeded-random.ts";
 import { seedsFrom } from "../../../../../support/simulation/seeds-from.ts";
 
@@ -12,7 +13,7 @@ const FOLDER = "/data/buffers/one";
 const LIMIT_BYTES = 16 * 1024;
 const SEEDS = process.env.FUZZ_SEED
   ? [Number(process.env.FUZZ_SEED)]
-  : seedsFrom(1, 60 * Number(process.env.FUZZ_TIMES ?? 1));
+  : seedsFrom(TEST_SEED, 60 * Number(process.env.FUZZ_TIMES ?? 1));
 const { log: logger } = recordedLog();
 /** One second passes in twenty turns of the event loop. */
 const clock = {

@@ -105,7 +105,7 @@ test("HourCache.find() agrees with the full search when the format and the time 
         }
       }
     }),
-    { numRuns: 60, seed: 1 },
+    { numRuns: 60 },
   );
 });
 
