@@ -7,6 +7,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { BatchedSink } from "../../../logagent/outputs/batching/batched-sink.ts";
 import { LineBatch } from "../../../logagent/outputs/batching/line-batch.ts";
 import { StreamDestination } from "../../../logagent/outputs/stdout.ts";
+import { eventually } from "../../support/process.ts";
 import { type ContractFixture, sinkContract } from "../../unit/logagent/outputs/contract.ts";
 import { RecordedFile, testDeps } from "../../unit/logagent/outputs/recorded-file.ts";
 
@@ -77,6 +78,7 @@ describe("StreamDestination", () => {
     const file = new RecordedFile("pipe");
     await sink.deliver(file.next("t", ["nobody reads this"]), { signal: AbortSignal.timeout(5_000) });
     await assert.rejects(sink.flush({ signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
+    await eventually(() => assert.equal(sink.topic("t").kind, "waiting"));
     const status = sink.topic("t");
     assert.ok(status.kind === "waiting");
     assert.match(status.problem.message, /^Cannot write to standard output: /);

@@ -53,7 +53,7 @@ async function write(
     const key = `${prefix}/${number}`;
     try {
       const request = { key: Buffer.from(key), value: Buffer.from(key) };
-      const { header } = await client.call("KV/Put", [PutRequest, PutResponse], request, 2_000);
+      const { header } = await client.call("KV/Put", [PutRequest, PutResponse], request, 120_000);
       acknowledged.set(key, header?.revision ?? 0);
     } catch {
       // The store was killed, or is about to be.

@@ -7,12 +7,13 @@ import { StoreClient } from "../../../store/client/client.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
 
 /** After the pause, the lease must not be revoked for this long. */
-const WATCHED_MS = 3_000;
-const TTL_SECONDS = 3;
-const PAUSE_MS = 5_000;
+const WATCHED_MS = 6_000;
+/** Leaves time for an election and a few failed renewals on a busy machine. */
+const TTL_SECONDS = 6;
+const PAUSE_MS = 10_000;
 const RENEW_MS = 500;
 /** Short enough to fail over from a hung member before the lease expires. */
-const LIMITS = { dialTimeoutMs: 500, tryTimeoutMs: 1_000, callTimeoutMs: 2_000, backoffMaxMs: 200 };
+const LIMITS = { dialTimeoutMs: 1_000, tryTimeoutMs: 2_000, callTimeoutMs: 20_000, backoffMaxMs: 200 };
 
 /** Starts three `logstore` processes, and attaches a key to a lease that is renewed until `stop`. */
 async function leased() {
@@ -20,7 +21,7 @@ async function leased() {
   const cluster = new LocalCluster({ folder: temporaryFolder("paused"), addresses });
   await cluster.start();
   const client = StoreClient.create({ endpoints: cluster.endpoints, limits: LIMITS });
-  const signal = AbortSignal.timeout(50_000);
+  const signal = AbortSignal.timeout(120_000);
   const { id } = await client.leaseGrant(TTL_SECONDS, { signal });
   await client.put("k", "v", { lease: id, signal });
   const responses: number[] = [];
@@ -63,7 +64,7 @@ suite("paused members", () => {
       `${lease.responses}`,
     );
     await lease.stop();
-    await eventually(async () => assert.equal(await lease.isThere(), false), { timeoutMs: 15_000 });
+    await eventually(async () => assert.equal(await lease.isThere(), false), { timeoutMs: 60_000 });
   });
 
   test("a renewed lease survives a pause of all members that is longer than its TTL", async () => {

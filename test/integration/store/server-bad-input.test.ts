@@ -38,14 +38,18 @@ function reason({ stderr }: RunResult): string {
 /** A data folder whose store was killed after some puts. */
 async function filledFolder(puts = 50): Promise<string> {
   const folder = temporaryFolder("bad-input");
+  await putAndKill(folder, Array(puts).keys());
+  return folder;
+}
+
+async function putAndKill(folder: string, numbers: Iterable<number>): Promise<void> {
   await using store = await startLogstore({ folder });
   using client = new RawClient(store.endpoint);
-  for (let number = 0; number < puts; number += 1) {
+  for (const number of numbers) {
     const request = { key: Buffer.from(`k${number}`), value: Buffer.alloc(1_400, number) };
     await client.call("KV/Put", [PutRequest, PutResponse], request);
   }
   await store.process.kill();
-  return folder;
 }
 
 function walSegment(folder: string): string {
@@ -232,8 +236,13 @@ suite("logstore refuses, with exit code 1 and a reason in its log,", () => {
 });
 
 test("logstore truncates a torn WAL tail, and starts with everything before it", async () => {
-  // Only a few puts, so that the backend has not flushed the last one. Otherwise this would count as corruption.
-  const folder = await filledFolder(5);
+  const folder = await filledFolder(4);
+  // A write can only be torn before the backend has applied it. The store may flush its backend at any time before
+  // the kill, so put back the backend from before the last put.
+  const backend = path.join(folder, "data/member/db");
+  const earlierBackend = readFileSync(backend);
+  await putAndKill(folder, [4]);
+  writeFileSync(backend, earlierBackend);
   const segment = walSegment(folder);
   const bytes = readFileSync(segment);
   const last = bytes.lastIndexOf(Buffer.alloc(1_400, 4));

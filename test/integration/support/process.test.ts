@@ -25,8 +25,9 @@ test("run() passes stdin, and returns the exit code and output", async () => {
 });
 
 test("run() kills a process on timeout, and shows its output", async () => {
-  const script = "console.log('begun'); setInterval(() => {}, 1000)";
-  await assert.rejects(run(node, ["-e", script], { timeoutMs: 1000 }), /not done in 1000 ms.*\nbegun/);
+  // On a busy machine, Node can take longer to start than this timeout.
+  const script = "echo begun; exec sleep 60";
+  await assert.rejects(run("sh", ["-c", script], { timeoutMs: 3000 }), /not done in 3000 ms.*\nbegun/);
 });
 
 test("startProcess() waits for the ready line, and stop() returns the exit status", async () => {

@@ -11,7 +11,7 @@ import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { BatchedSink } from "../../../../logagent/outputs/batching/batched-sink.ts";
 import { LineBatch } from "../../../../logagent/outputs/batching/line-batch.ts";
 import { FileDestination } from "../../../../logagent/outputs/file.ts";
-import { temporaryFolder } from "../../../support/process.ts";
+import { eventually, temporaryFolder } from "../../../support/process.ts";
 import { type ContractFixture, sinkContract } from "./contract.ts";
 import { RecordedFile, testDeps } from "./recorded-file.ts";
 
@@ -147,6 +147,7 @@ describe("FileDestination", () => {
     await fixture.disrupt();
     await sink.deliver(file.next("full", ["two", "three"]), { signal: AbortSignal.timeout(10_000) });
     await assert.rejects(sink.flush({ signal: AbortSignal.timeout(300) }));
+    await eventually(() => assert.equal(sink.topic("full").kind, "waiting"));
     const status = sink.topic("full");
     assert.ok(status.kind === "waiting");
     assert.equal(status.problem.message, `Cannot write ${fixture.folder}/full.log: no space left on device`);

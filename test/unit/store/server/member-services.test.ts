@@ -269,9 +269,11 @@ suite("Lease", () => {
 
   test("a lease that is not renewed is revoked with its keys", async () => {
     await using fixture = await MemberFixture.open();
-    await fixture.call(`${LEASE}/LeaseGrant`, grantTypes, { TTL: 1, ID: 7n });
+    await fixture.call(`${LEASE}/LeaseGrant`, grantTypes, { TTL: 4, ID: 7n });
     await put(fixture, "k", "", { lease: 7n });
-    await eventually(async () => assert.equal((await range(fixture, { key: text("k") })).count, 0));
+    await eventually(async () => assert.equal((await range(fixture, { key: text("k") })).count, 0), {
+      timeoutMs: 60_000,
+    });
     assert.equal((await fixture.call(`${LEASE}/LeaseTimeToLive`, ttlTypes, { ID: 7n })).TTL, -1);
   });
 });

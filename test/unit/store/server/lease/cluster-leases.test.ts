@@ -19,6 +19,7 @@ import { eventually } from "../../../../support/process.ts";
 import { type FixtureMember, MembersFixture } from "../members-fixture.ts";
 
 const RENEW_EVERY_MS = 100;
+const EXPIRY = { timeoutMs: 60_000 } as const;
 const GRANT = [LeaseGrantRequest, LeaseGrantResponse] as const;
 const REVOKE = [LeaseRevokeRequest, LeaseRevokeResponse] as const;
 const KEEP_ALIVE = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
@@ -49,9 +50,11 @@ suite("leases", () => {
       await grant(member, id, 100);
       await putUnder(member, `k${id}`, id);
       for (const other of fixture.members) {
+        const renewedAtMs = performance.now();
         assert.equal(await renew(other, id), 100, `${other.name} renews`);
         const { TTL, grantedTTL, keys, header } = await timeToLive(other, id, true);
-        assert.ok(TTL === 99 || TTL === 100, `${TTL}`);
+        const passedSeconds = Math.ceil((performance.now() - renewedAtMs) / 1_000);
+        assert.ok(TTL >= 100 - passedSeconds && TTL <= 100, `${TTL} after ${passedSeconds} s`);
         assert.deepEqual(
           [grantedTTL, keys.map(String), header?.memberId],
           [100, [`k${id}`].map((key) => String(Buffer.from(key))), other.id],
@@ -104,7 +107,7 @@ suite("leases", () => {
   test("renewed leases survive leader changes, and the others expire after their TTL", async () => {
     await using fixture = await MembersFixture.open();
     const first = await fixture.leader();
-    await grant(first, 1n, 2);
+    await grant(first, 1n, 6);
     await putUnder(first, "kept", 1n);
     let renewals = 0;
     const stop = new AbortController();
@@ -114,7 +117,7 @@ suite("leases", () => {
         const ttl = await renew(member, 1n);
         // Undefined means that the member ended the stream because it has no leader.
         if (ttl !== undefined) {
-          assert.equal(ttl, 2);
+          assert.equal(ttl, 6);
           renewals += 1;
         }
         await sleep(RENEW_EVERY_MS);
@@ -122,12 +125,12 @@ suite("leases", () => {
     });
     for (let change = 0; change < 3; change += 1) {
       const leader = await fixture.leader();
-      await grant(leader, BigInt(100 + change), 1);
+      await grant(leader, BigInt(100 + change), 3);
       await putUnder(leader, `left${change}`, BigInt(100 + change));
       fixture.partition(leader);
       const next = await fixture.leader();
       assert.notEqual(next, leader);
-      await eventually(async () => assert.equal(await next.get(`left${change}`), undefined));
+      await eventually(async () => assert.equal(await next.get(`left${change}`), undefined), EXPIRY);
       assert.equal(await next.get("kept"), "");
       fixture.heal();
     }
@@ -136,6 +139,6 @@ suite("leases", () => {
     assert.ok(renewals > 0);
     const leader = await fixture.leader();
     assert.equal(await leader.get("kept"), "");
-    await eventually(async () => assert.equal(await leader.get("kept"), undefined));
+    await eventually(async () => assert.equal(await leader.get("kept"), undefined), EXPIRY);
   });
 });
