@@ -74,7 +74,7 @@ export const SUITES = {
     ],
   },
   install: {
-    tools: ["root", "git clone", "java", "mvn", "go", "apt-get", "ip", "pgrep", "setfacl", "git history"],
+    tools: ["root", "java", "mvn", "go", "apt-get", "ip", "pgrep", "setfacl", "git history"],
     downloads: [],
     programs: ["test/install/packages/run.ts", "test/install/doctor-fixes/run.ts"],
   },

@@ -10,15 +10,14 @@ import { startKafka, uniqueTopic } from "../support/kafka/broker.ts";
 import { type ConsumedRecord, consumeAll } from "../support/kafka/consume.ts";
 import { eventually } from "../support/process.ts";
 import { TEST_SEED } from "../support/seed.ts";
-import { seedCount } from "../support/seed-count.ts";
 import { seededRandom } from "../support/simulation/seeded-random.ts";
 
 /**
- * Kills the agent, the store and the broker up to ten times each, at random moments under load. Acknowledged puts must
+ * Kills the agent, the store and the broker ten times each, at random moments under load. Acknowledged puts must
  * survive, every line must arrive at least once and in order, and the `pos` header must identify duplicates. Time is
  * counted in load ticks, so that a slow machine has no more data to write and check than a fast one.
  */
-const ROUNDS_EACH = seedCount({ quick: 3, all: 10 });
+const ROUNDS_EACH = 10;
 const TICKS_A_ROUND = 40;
 const NAMES = ["app", "api", "db"];
 const LINES_A_TICK = 5;
@@ -26,7 +25,7 @@ const LINES_A_TICK = 5;
 const LINES_AT_KILL = 500;
 const TICK_MS = 10;
 const CATCH_UP_MS = 90_000;
-/** The broker starts up to eleven times, which alone can exceed the default timeout on a busy machine. */
+/** The broker starts eleven times, which alone can exceed the default timeout on a busy machine. */
 const TEST_TIMEOUT_MS = 900_000;
 
 interface Victim {

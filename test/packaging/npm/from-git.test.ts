@@ -1,6 +1,6 @@
 import { suite, test } from "node:test";
-import { typeReadmeCommands } from "../../packaging/npm/readme-commands.ts";
-import { newUserShell, repositoryOfThisTree, TEST_TIMEOUT_MS } from "../../packaging/npm/user-shell.ts";
+import { typeReadmeCommands } from "./readme-commands.ts";
+import { newUserShell, repositoryOfThisTree, TEST_TIMEOUT_MS } from "./user-shell.ts";
 
 suite("npm install git+file://", () => {
   test("installs a package on which the README's commands work", {

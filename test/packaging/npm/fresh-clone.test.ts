@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { packageVersion } from "../../../base/version.ts";
-import { newUserShell, repositoryOfThisTree, TEST_TIMEOUT_MS } from "../../packaging/npm/user-shell.ts";
 import { run } from "../../support/process.ts";
+import { newUserShell, repositoryOfThisTree, TEST_TIMEOUT_MS } from "./user-shell.ts";
 
 const OPTIONS = { timeout: TEST_TIMEOUT_MS };
 

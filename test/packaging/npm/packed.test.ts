@@ -3,9 +3,9 @@ import { globSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { packageVersion } from "../../../base/version.ts";
-import { useOptionalLibraries } from "../../packaging/npm/optional-libraries.ts";
-import { typeFirstRollout, typeReadmeCommands } from "../../packaging/npm/readme-commands.ts";
-import { newUserShell, TEST_TIMEOUT_MS } from "../../packaging/npm/user-shell.ts";
+import { useOptionalLibraries } from "./optional-libraries.ts";
+import { typeFirstRollout, typeReadmeCommands } from "./readme-commands.ts";
+import { newUserShell, TEST_TIMEOUT_MS } from "./user-shell.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 
