@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { Disk } from "./disk.ts";
+import type { Disk, DiskFile } from "./disk.ts";
 
 /**
  * Replaces a file atomically: writes a temporary file, fsyncs it, renames it and fsyncs the folder. The content is
@@ -22,24 +22,32 @@ export async function writeFileAtomically(
   await disk.syncFolder(dirname(path));
 }
 
-async function writeWhole(disk: Disk, path: string, content: readonly Uint8Array[]): Promise<void> {
-  const file = await disk.open(path, { create: true });
-  try {
+function writeWhole(disk: Disk, path: string, content: readonly Uint8Array[]): Promise<void> {
+  return withFile(disk, { path, create: true }, async (file) => {
     await file.truncate(0);
     await file.write(content, 0);
     await file.sync();
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 /** Throws ENOENT if the file does not exist. */
-export async function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
-  const file = await disk.open(path, { create: false });
-  try {
+export function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
+  return withFile(disk, { path, create: false }, async (file) => {
     const content = Buffer.alloc(await file.size());
     const bytes = await file.read(content, 0);
     return content.subarray(0, bytes);
+  });
+}
+
+/** Opens a file for the duration of `use`. */
+export async function withFile<Result>(
+  disk: Disk,
+  { path, create }: { readonly path: string; readonly create: boolean },
+  use: (file: DiskFile) => Promise<Result>,
+): Promise<Result> {
+  const file = await disk.open(path, { create });
+  try {
+    return await use(file);
   } finally {
     await file.close();
   }

@@ -25,6 +25,8 @@ export interface DiskFile {
   /** One synchronous write, which blocks if the disk is busy. Returns the bytes written. */
   writeNow?(bytes: Uint8Array, position: number): number;
   truncate(length: number): Promise<void>;
+  /** Absent on a disk that keeps no times. */
+  setMtime?(mtimeMs: number): Promise<void>;
   /** fdatasync. After an error the state on disk is unknown, so the caller must exit, not retry ("fsyncgate"). */
   sync(): Promise<void>;
   /** Idempotent. */

@@ -37,6 +37,7 @@ function nodeFile(handle: FileHandle, path: string): SharedFile {
     write: (buffers, position) => writeAll(handle, buffers, position),
     writeNow: (bytes, position) => writeSync(handle.fd, bytes, 0, bytes.length, position),
     truncate: (length) => handle.truncate(length),
+    setMtime: (mtimeMs) => handle.utimes(mtimeMs / 1000, mtimeMs / 1000),
     sync: () => handle.datasync(),
     claim: async () => (await tryFlock(handle.fd, "exclusive")).kind !== "taken",
     isAtItsPath: async () => {

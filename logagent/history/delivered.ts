@@ -1,6 +1,6 @@
 /** Tells `logctl verify` what the agent has delivered, from the delivery log, the checkpoints and the loss journal. */
 import type { Abortable } from "../../base/async/abort.ts";
-import { CodedError } from "../../base/errors.ts";
+import { invariant } from "../../base/invariant.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { topicsOfEntry } from "../../conf/collect/topic.ts";
 import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
@@ -22,7 +22,7 @@ export interface Delivered {
   readonly coveredSinceMs: number;
 }
 
-/** What was read in a time range, for the files whose IDs sort after `after`. Throws CodedError "ENOLOG" if the sink is not Kafka. */
+/** What was read in a time range, for the files whose IDs sort after `after`. */
 export async function deliveredFiles(
   runtime: SinkRuntime,
   selection: Selection & { readonly after?: string },
@@ -53,7 +53,7 @@ export async function deliveredFiles(
       runtime.supervisor.tasks.some(({ entry }) => entry.path === runtime.checkpoints.get(id)?.entry);
     if (isPending && isWanted(path)) fileOf(id, path).pending = { from: offset, to: seen };
   }
-  for (const { file, path, from, to, reason, noticedAtMs } of await readLosses(runtime.checkpoints.folder))
+  for (const { file, path, from, to, reason, noticedAtMs } of await readLosses(runtime.checkpoints))
     if (file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(path))
       fileOf(file, path).losses.push({ from, to, reason });
   return { files: [...files.values()].sort((a, b) => (a.id < b.id ? -1 : 1)), coveredSinceMs };
@@ -107,7 +107,7 @@ export async function withGapsCounted(
 
 /** `snapshot` is called at the instant that the segments show. */
 export async function eachSegment(
-  { deliveries, checkpoints, config }: SinkRuntime,
+  { deliveries, checkpoints }: SinkRuntime,
   {
     isWanted,
     snapshot,
@@ -115,7 +115,7 @@ export async function eachSegment(
   }: Abortable & { readonly isWanted: (file: string) => boolean; readonly snapshot?: () => void },
   take: (segment: FileSegment) => void,
 ): Promise<{ readonly progress: ReadonlyMap<string, Progress>; readonly coveredSinceMs: number }> {
-  if (deliveries === undefined) throw new CodedError("ENOLOG", `its sink is ${config.sink.type}, not Kafka`);
+  invariant(deliveries !== undefined, "an agent with a store has a delivery log");
   const progress = new Map<string, Progress>();
   using log = await deliveries.read(() => {
     snapshot?.();

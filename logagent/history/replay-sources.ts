@@ -325,8 +325,7 @@ async function goneFiles(
 ): Promise<readonly string[]> {
   const { runtime, ids } = search;
   const notes: string[] = [];
-  const delivered = runtime.deliveries && (await deliveredFiles(runtime, selection, search));
-  for (const { id, path, segments } of delivered?.files ?? []) {
+  for (const { id, path, segments } of (await deliveredFiles(runtime, selection, search)).files) {
     const [first, last] = [segments[0], segments.at(-1)];
     if (ids.has(id) || first === undefined || last === undefined || (await isOnDisk({ id, path }, search)))
       continue;

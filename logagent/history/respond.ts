@@ -115,6 +115,9 @@ async function deliveries(
   query: QueryOf<"deliveries">,
   deps: HistoryDeps & Abortable,
 ): Promise<ResultOf<"deliveries">> {
+  const { type } = runtime.config.sink;
+  if (type !== "kafka" && type !== "kafkajs")
+    throw new CodedError("ENOLOG", `its sink is ${type}, not Kafka`);
   const { files: all, coveredSinceMs } = await deliveredFiles(runtime, query, deps);
   const counted: DeliveredFile[] = [];
   for (const file of pageOf(all, PAGE_BYTES * GROWTH_SHARE)) {

@@ -82,10 +82,6 @@ export class WithheldHistory {
         });
       }
     };
-    if (runtime.deliveries === undefined) {
-      snapshot();
-      return history;
-    }
     const log = await eachSegment(runtime, { ...options, isWanted: () => true, snapshot }, (segment) => {
       if (!isWanted(segment.path)) return;
       const file = getOrCompute(files, segment.file, emptyHistory);
@@ -211,9 +207,7 @@ export class WithheldHistory {
   /** Call this after {@link recordsOf}. */
   get notes(): readonly string[] {
     const since = this.#coveredSinceMs;
-    const lacking = Number.isFinite(since)
-      ? `the delivery log begins at ${withoutFraction(new Date(since).toISOString())}, so earlier lines`
-      : "only a Kafka sink has a delivery log, so lines";
+    const lacking = `the delivery log begins at ${withoutFraction(new Date(since).toISOString())}, so earlier lines`;
     return [
       ...(since > this.#selection.sinceMs
         ? [`inexact: ${lacking} are chosen by the current filters and sampling`]

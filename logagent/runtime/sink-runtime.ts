@@ -78,7 +78,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
   const folder = dataPath(config.dataDir, "checkpoints");
   const checkpoints = resources.use(await CheckpointStore.open({ ...common, folder, disk }));
-  const deliveries = await openDeliveryLog(config, checkpoints, log);
+  // Only requests through the store read the log.
+  const deliveries = isStandalone(config) ? undefined : await DeliveryLog.beside(checkpoints, common);
   const scanned = new Map<string, SourceContext>();
   const meter = new VolumeMeter(clock);
   const options = sinkOptionsOf(config);
@@ -194,22 +195,6 @@ export function openSupervisor(
     log: logger,
   });
   return supervisor;
-}
-
-/** Only `logctl verify` reads it, which needs a store and Kafka. */
-async function openDeliveryLog(
-  config: AgentConfig,
-  checkpoints: CheckpointStore,
-  logger: Logger,
-): Promise<DeliveryLog | undefined> {
-  if (isStandalone(config) || (config.sink.type !== "kafka" && config.sink.type !== "kafkajs"))
-    return undefined;
-  const hasCheckpoints = Iterator.from(checkpoints.all()).some(({ account }) => account.acked > 0);
-  const { folder } = checkpoints;
-  const offsetOf = (file: string) => checkpoints.get(file)?.offset;
-  const deliveries = await DeliveryLog.open({ folder, hasCheckpoints, offsetOf, clock, logger });
-  checkpoints.onSnapshot = () => deliveries.flush();
-  return deliveries;
 }
 
 function sinkOptionsOf({ sink, memory, dataDir }: AgentConfig): SinkOptions {

@@ -106,6 +106,11 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#options.folder;
   }
 
+  /** All of a sink's state is written through it, so that a simulated power cut reaches all of it. */
+  get disk(): Disk {
+    return this.#options.disk;
+  }
+
   /** The error message of the last write, if it failed. */
   get failure(): string | undefined {
     return this.#writer.failure;

@@ -1,14 +1,15 @@
-import { createReadStream } from "node:fs";
-import { appendFile, open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import type { Clock } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { withFile } from "../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { canMerge, merged, withheldOf } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
+import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
+import { appendText, readLines, readRange, readText, replaceText } from "./log-files.ts";
 import {
   decodeHeader,
   decodeSegment,
@@ -45,6 +46,7 @@ const SEGMENTS_PER_WRITE = 2_000;
 
 export interface DeliveryLogOptions {
   readonly folder: string;
+  readonly disk: Disk;
   /** Whether the agent has shipped anything before. If so, a new log is incomplete up to now. */
   readonly hasCheckpoints: boolean;
   /** The offset of a file's checkpoint. */
@@ -63,8 +65,11 @@ export interface DeliveryLogReader extends Disposable {
 }
 
 /**
- * What the sink has acknowledged, for `logctl verify`. It is written with the checkpoints, but is not synced, and its
- * errors never affect shipping: a reader detects what is missing by comparing it with the checkpoints.
+ * What the sink has acknowledged, for `logctl verify` and `logctl replay --withheld`. It is written ahead of the checkpoints.
+ * Its errors never affect shipping: a reader detects what is missing by comparing it with the checkpoints.
+ *
+ * Segments with sampled or skipped records are synced, because nothing else remembers those records once their file is gone.
+ * Other segments can be counted again from the file.
  */
 export class DeliveryLog {
   readonly selections: SelectionLog;
@@ -113,13 +118,13 @@ export class DeliveryLog {
 
   /** A file that is unreadable or has another version counts as missing, and is replaced. */
   static async open(options: DeliveryLogOptions): Promise<DeliveryLog> {
-    const { folder } = options;
+    const { folder, disk } = options;
     const [previous, current, recent, sent, selections] = await Promise.all([
-      inspect(join(folder, PREVIOUS)),
-      inspect(join(folder, CURRENT), TAIL_BYTES),
-      readFile(join(folder, RECENT), "utf8").catch(() => ""),
-      SentSegments.open(join(folder, SENT)),
-      SelectionLog.open(join(folder, SELECTIONS)),
+      inspect(disk, join(folder, PREVIOUS)),
+      inspect(disk, join(folder, CURRENT), TAIL_BYTES),
+      readText(disk, join(folder, RECENT)),
+      SentSegments.open(disk, join(folder, SENT)),
+      SelectionLog.open(disk, join(folder, SELECTIONS)),
     ]);
     return new DeliveryLog(options, {
       previous,
@@ -128,6 +133,22 @@ export class DeliveryLog {
       selections,
       recent: current === undefined ? [] : decodeSegments(recent),
     });
+  }
+
+  /** Opens the log in the folder of the checkpoints, and has it written ahead of them. */
+  static async beside(
+    checkpoints: CheckpointStore,
+    deps: Pick<DeliveryLogOptions, "clock" | "logger">,
+  ): Promise<DeliveryLog> {
+    const log = await DeliveryLog.open({
+      ...deps,
+      folder: checkpoints.folder,
+      disk: checkpoints.disk,
+      hasCheckpoints: Iterator.from(checkpoints.all()).some(({ account }) => account.acked > 0),
+      offsetOf: (file) => checkpoints.get(file)?.offset,
+    });
+    checkpoints.onSnapshot = () => log.flush();
+    return log;
   }
 
   /**
@@ -176,7 +197,7 @@ export class DeliveryLog {
     this.#addCommitted(this.#sent.takeCommitted(this.#options.offsetOf));
     if (!this.#isDirty) return;
     this.#isDirty = false;
-    const { folder, clock, logger } = this.#options;
+    const { folder, disk, clock, logger } = this.#options;
     const closesAll = this.#open.size > OPEN_MAX;
     const oldestMs = clock.wallMs() - SEGMENT.msMax;
     for (const segment of this.#open.values()) {
@@ -190,9 +211,8 @@ export class DeliveryLog {
       const closed = this.#closed.length;
       await this.selections.flush();
       await this.#append(closed);
-      const lines = recent.map((segment) => getOrCompute(this.#lines, segment, encodeSegment));
-      await writeFile(join(folder, `${RECENT}.tmp`), lines.join(""), { mode: 0o600 });
-      await rename(join(folder, `${RECENT}.tmp`), join(folder, RECENT));
+      const text = recent.map((segment) => getOrCompute(this.#lines, segment, encodeSegment)).join("");
+      await replaceText(disk, { path: join(folder, RECENT), text, isSynced: recent.some(needsSync) });
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing)
@@ -225,7 +245,7 @@ export class DeliveryLog {
     this.#addCommitted(this.#sent.takeCommitted(this.#options.offsetOf));
     snapshot();
     this.#readers += 1;
-    const { folder } = this.#options;
+    const { folder, disk } = this.#options;
     const files = [
       ...(this.#previousSinceMs === undefined ? [] : [{ name: PREVIOUS, bytes: Number.POSITIVE_INFINITY }]),
       ...(this.#bytes === 0 ? [] : [{ name: CURRENT, bytes: this.#bytes }]),
@@ -235,8 +255,7 @@ export class DeliveryLog {
       coveredSinceMs: this.#previousSinceMs ?? this.#sinceMs,
       async *segments(isWanted = () => true) {
         for (const { name, bytes } of files) {
-          await using input = createReadStream(join(folder, name), { end: bytes - 1 });
-          for await (const line of createInterface({ input })) {
+          for await (const line of readLines(disk, join(folder, name), bytes)) {
             const segment = decodeSegment(line, isWanted);
             if (segment !== undefined) yield segment;
           }
@@ -262,38 +281,41 @@ export class DeliveryLog {
 
   /** Moves the first `count` closed segments to the log. */
   async #append(count: number): Promise<void> {
-    const { folder, fileBytesMax = FILE_BYTES_MAX } = this.#options;
+    const { folder, disk, fileBytesMax = FILE_BYTES_MAX } = this.#options;
     if (this.#bytes >= fileBytesMax && this.#readers === 0) {
       this.#rotating = this.#rotate().finally(() => {
         this.#rotating = undefined;
       });
       await this.#rotating;
     }
+    const path = join(folder, CURRENT);
     if (this.#bytes === 0) {
       const header = encodeHeader(this.#sinceMs);
-      await writeFile(join(folder, CURRENT), header, { mode: 0o600 });
+      // Without its header, the whole file would be discarded.
+      await replaceText(disk, { path, text: header, isSynced: true });
       this.#bytes = header.length;
     }
     for (let left = count; left > 0; left -= SEGMENTS_PER_WRITE) {
       const segments = this.#closed.slice(0, Math.min(left, SEGMENTS_PER_WRITE));
-      await using file = await open(join(folder, CURRENT), "a", 0o600);
       // The first newline ends the torn line that a failed write may have left.
-      await appendFile(file, `\n${segments.map(encodeSegment).join("")}`.trimEnd());
-      const { size } = await file.stat();
-      this.#bytes = size;
+      const text = `\n${segments.map(encodeSegment).join("")}`.trimEnd();
+      this.#bytes = await appendText(disk, { path, text, isSynced: segments.some(needsSync) });
       this.#closed.splice(0, segments.length);
     }
   }
 
   async #rotate(): Promise<void> {
-    const { folder, clock } = this.#options;
-    await rename(join(folder, CURRENT), join(folder, PREVIOUS));
-    [this.#previousSinceMs, this.#sinceMs, this.#bytes] = [this.#sinceMs, clock.wallMs(), 0];
+    const { folder, disk, clock } = this.#options;
+    await disk.rename(join(folder, CURRENT), join(folder, PREVIOUS));
+    this.#previousSinceMs = this.#sinceMs;
+    this.#sinceMs = clock.wallMs();
+    this.#bytes = 0;
   }
 
   async #dropPrevious(): Promise<void> {
     this.#previousSinceMs = undefined;
-    await rm(join(this.#options.folder, PREVIOUS), { force: true }).catch(() => undefined);
+    const { folder, disk } = this.#options;
+    await disk.remove(join(folder, PREVIOUS)).catch(() => undefined);
   }
 }
 
@@ -304,21 +326,24 @@ interface Generation {
   readonly tail: string;
 }
 
-async function inspect(path: string, tailBytes = 0): Promise<Generation | undefined> {
+async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generation | undefined> {
   try {
-    await using file = await open(path);
-    const textAt = async (position: number, length: number) => {
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(length), { position });
-      return buffer.toString("utf8", 0, bytesRead);
-    };
-    const sinceMs = decodeHeader((await textAt(0, HEADER_BYTES_MAX)).split("\n")[0] ?? "");
-    if (sinceMs === undefined) return undefined;
-    const { size } = await file.stat();
-    return { sinceMs, bytes: size, tail: await textAt(Math.max(0, size - tailBytes), tailBytes) };
+    return await withFile(disk, { path, create: false }, async (file) => {
+      const head = await readRange(file, { position: 0, length: HEADER_BYTES_MAX });
+      const sinceMs = decodeHeader(head.toString().split("\n")[0] ?? "");
+      if (sinceMs === undefined) return undefined;
+      const bytes = await file.size();
+      const tail = await readRange(file, { position: Math.max(0, bytes - tailBytes), length: tailBytes });
+      return { sinceMs, bytes, tail: tail.toString() };
+    });
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
     return undefined;
   }
+}
+
+function needsSync({ sampled = 0, skipped = 0 }: FileSegment): boolean {
+  return sampled + skipped > 0;
 }
 
 function fitsInto(last: FileSegment, next: FileSegment): boolean {

@@ -1,10 +1,12 @@
 import { hash } from "node:crypto";
-import { readFile, rename, writeFile } from "node:fs/promises";
 import { z } from "zod";
+import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
 import { ENTRIES_MAX } from "../../../conf/collect/parse-config.ts";
 import { type SelectionRules, selectionOf } from "../../pipeline/rules/selection.ts";
+import { readText } from "./log-files.ts";
 
 const VERSION = 1;
 /** Room for the current entries and as many former ones. */
@@ -17,19 +19,21 @@ const fileSchema = z.object({ version: z.literal(VERSION), selections: z.array(z
  * after the config has changed. An ID is a hash of the rules, so damaged ones are not found.
  */
 export class SelectionLog {
+  readonly #disk: Disk;
   readonly #path: string;
   /** As JSON, by ID. The least recently applied first. */
   readonly #selections = new Map<string, string>();
   readonly #ids = new WeakMap<SelectionRules, { readonly id: string | undefined }>();
   #isDirty = false;
 
-  private constructor(path: string) {
+  private constructor(disk: Disk, path: string) {
+    this.#disk = disk;
     this.#path = path;
   }
 
-  static async open(path: string): Promise<SelectionLog> {
-    const log = new SelectionLog(path);
-    const { data } = fileSchema.safeParse(tryParseJson(await readFile(path, "utf8").catch(() => "")));
+  static async open(disk: Disk, path: string): Promise<SelectionLog> {
+    const log = new SelectionLog(disk, path);
+    const { data } = fileSchema.safeParse(tryParseJson(await readText(disk, path)));
     for (const text of data?.selections ?? []) log.#selections.set(idOfText(text), text);
     return log;
   }
@@ -50,8 +54,7 @@ export class SelectionLog {
     this.#isDirty = false;
     try {
       const text = JSON.stringify({ version: VERSION, selections: [...this.#selections.values()] });
-      await writeFile(`${this.#path}.tmp`, text, { mode: 0o600, flush: true });
-      await rename(`${this.#path}.tmp`, this.#path);
+      await writeFileAtomically(this.#disk, this.#path, Buffer.from(text));
     } catch (error) {
       this.#isDirty = true;
       throw error;

@@ -1,4 +1,5 @@
-import { appendFile, readFile, rename, writeFile } from "node:fs/promises";
+import type { Disk } from "../../../base/fs/disk.ts";
+import { appendText, readText, replaceText } from "./log-files.ts";
 import { decodeSegments, encodeSegment, type FileSegment } from "./segment-codec.ts";
 
 /** Beyond this many files, the oldest is forgotten. Only files whose checkpoints are gone add up. */
@@ -10,6 +11,7 @@ const FILES_MAX = 20_000;
  * up to it. Nothing waits for a write, and a failed one only leaves a gap in the delivery log.
  */
 export class SentSegments {
+  readonly #disk: Disk;
   readonly #path: string;
   /** By file ID, ascending: the segments whose outcome is not known. */
   readonly #unsettled = new Map<string, FileSegment[]>();
@@ -19,14 +21,14 @@ export class SentSegments {
   #written: number | undefined;
   #writing: Promise<void> | undefined;
 
-  private constructor(path: string) {
+  private constructor(disk: Disk, path: string) {
+    this.#disk = disk;
     this.#path = path;
   }
 
-  static async open(path: string): Promise<SentSegments> {
-    const sent = new SentSegments(path);
-    for (const segment of decodeSegments(await readFile(path, "utf8").catch(() => "")))
-      sent.#remember(segment);
+  static async open(disk: Disk, path: string): Promise<SentSegments> {
+    const sent = new SentSegments(disk, path);
+    for (const segment of decodeSegments(await readText(disk, path))) sent.#remember(segment);
     return sent;
   }
 
@@ -84,11 +86,8 @@ export class SentSegments {
         const from = this.#written;
         const text = this.#contents.slice(from).map(encodeSegment).join("");
         this.#written = this.#contents.length;
-        if (from !== undefined) await appendFile(this.#path, text, { mode: 0o600 });
-        else {
-          await writeFile(`${this.#path}.tmp`, text, { mode: 0o600 });
-          await rename(`${this.#path}.tmp`, this.#path);
-        }
+        const write = from === undefined ? replaceText : appendText;
+        await write(this.#disk, { path: this.#path, text, isSynced: false });
       } while (this.#written !== this.#contents.length);
     } catch {
       // The delivery log is in the same folder, and reports the failure.

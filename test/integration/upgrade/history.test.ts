@@ -5,6 +5,7 @@ import path from "node:path";
 import { suite, test } from "node:test";
 import { pino } from "pino";
 import { systemClock } from "../../../base/async/clock.ts";
+import { nodeDisk } from "../../../base/fs/node-disk.ts";
 import { checksumOfKeys, recordKey } from "../../../conf/fleet/segment.ts";
 import { DeliveryLog } from "../../../logagent/state/deliveries/delivery-log.ts";
 import { openClient, startLogstore } from "../../support/harness.ts";
@@ -27,6 +28,7 @@ for (const release of releasesFrom("4f441aa5")) {
       const { file, rows } = upgraded(release);
       const log = await DeliveryLog.open({
         folder: file("data/checkpoints"),
+        disk: nodeDisk,
         hasCheckpoints: true,
         offsetOf: () => undefined,
         clock: systemClock,

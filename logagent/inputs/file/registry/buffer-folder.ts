@@ -1,6 +1,8 @@
 import { closeSync, linkSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
+import { withFile } from "../../../../base/fs/atomic-file.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { type Digest, digestOfFile } from "../../../files/digest.ts";
 import { contentOf, TAIL_BYTES } from "../../../files/hash.ts";
 import { lastLineStart, Probe } from "../../../files/probe.ts";
@@ -87,7 +89,7 @@ export class BufferFolder {
    */
   async append(
     file: OpenFile,
-    { offset, room }: { readonly offset: number; readonly room: number },
+    { disk, offset, room }: { readonly disk: Disk; readonly offset: number; readonly room: number },
   ): Promise<void> {
     const { checkpoint, size, fd } = file;
     const end = this.endOf(checkpoint);
@@ -102,10 +104,10 @@ export class BufferFolder {
     ];
     file.retain();
     try {
-      await copyRanges(fd, {
-        path: this.pathOf(checkpoint),
-        ranges,
-        mtimeMs: file.archiveMtimeMs ?? file.mtimeMs,
+      await withFile(disk, { path: this.pathOf(checkpoint), create: true }, async (copy) => {
+        await copyRanges(fd, copy, ranges);
+        await copy.setMtime?.(file.archiveMtimeMs ?? file.mtimeMs);
+        await copy.sync();
       });
     } finally {
       file.release();

@@ -1,8 +1,8 @@
 import { statfs } from "node:fs/promises";
+import { dirname } from "node:path";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
-import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Folders } from "../../../files/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../../files/locate.ts";
@@ -216,6 +216,7 @@ export class DiskBuffer {
   /** Copies as much as there is room for, oldest first. Throws disk errors. */
   async #copy(due: ReadonlyMap<OpenFile, Wait>): Promise<void> {
     const { copies } = this;
+    const { disk } = this.#options.checkpoints;
     let { room, whyFull } = await this.#room();
     const offsets = new Map(due.keys().map((file) => [file, file.checkpoint.offset]));
     // A copy starts at the offset, so the next run must not resume before that.
@@ -227,19 +228,23 @@ export class DiskBuffer {
       const { checkpoint, size } = file;
       const diskBytes = copies.diskBytesOf(checkpoint);
       this.#copying = file;
-      const failure = await failureOf(() => copies.append(file, { offset: offsets.get(file) ?? 0, room }));
+      const offset = offsets.get(file) ?? 0;
+      const failure = await failureOf(() => copies.append(file, { disk, offset, room }));
       this.#copying = undefined;
       wait.failure = failure ?? (copies.endOf(checkpoint) < size ? whyFull : undefined);
       room -= copies.diskBytesOf(checkpoint) - diskBytes;
     }
-    if (copies.all.size > copiesBefore) await nodeDisk.syncFolder(copies.path);
+    if (copies.all.size === copiesBefore) return;
+    await disk.syncFolder(copies.path);
+    // The folder itself may be new.
+    if (copiesBefore === 0) await disk.syncFolder(dirname(copies.path));
   }
 
   /** The buffer leaves at least as much space free as it uses, for the logs and the checkpoints. */
   async #room(): Promise<{ readonly room: number; readonly whyFull: string }> {
-    const { folder, bytesMax } = this.#options;
+    const { folder, bytesMax, checkpoints } = this.#options;
     if (bytesMax === 0) return { room: 0, whyFull: "deletedFiles.maxBufferBytes is 0" };
-    await nodeDisk.makeFolder(folder);
+    await checkpoints.disk.makeFolder(folder);
     const { bavail, bsize } = await statfs(folder);
     const used = this.copies.diskBytes;
     const share = Math.floor((bavail * bsize + used) / 2);

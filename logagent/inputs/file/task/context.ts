@@ -47,7 +47,7 @@ export interface TailDeps {
   readonly flush?: FlushSchedule | undefined;
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
-  /** Absent if nothing can verify the deliveries: the agent has no store, or the sink is not Kafka. */
+  /** Absent if nothing can ask for them, because the agent has no store. */
   readonly deliveries?: Pick<DeliveryLog, "prepare" | "add"> | undefined;
   /** Absent if nothing reports the volume. */
   readonly meter?: VolumeMeter | undefined;

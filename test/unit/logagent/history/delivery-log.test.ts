@@ -3,6 +3,7 @@ import { appendFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
+import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
 import { reconciled } from "../../../../logagent/history/reconcile.ts";
 import type { ShippedFile } from "../../../../logagent/outputs/output.ts";
@@ -29,7 +30,15 @@ function fixture(options = {}) {
   const clock = { ...systemClock, wallMs: () => time.nowMs };
   const logger = createLogger({ name: "test", level: "fatal" });
   const open = (hasCheckpoints = false) =>
-    DeliveryLog.open({ folder, clock, logger, hasCheckpoints, offsetOf: () => undefined, ...options });
+    DeliveryLog.open({
+      folder,
+      disk: nodeDisk,
+      clock,
+      logger,
+      hasCheckpoints,
+      offsetOf: () => undefined,
+      ...options,
+    });
   return { folder, time, open };
 }
 

@@ -34,6 +34,7 @@ async function openLog(agoMs = 0) {
   const openDeliveries = (hasCheckpoints: boolean) =>
     DeliveryLog.open({
       folder: checkpoints.folder,
+      disk: checkpoints.disk,
       hasCheckpoints,
       offsetOf: (id) => checkpoints.get(id)?.offset,
       clock,

@@ -1,0 +1,72 @@
+/** The file operations of the delivery log. Each throws disk errors, and is durable only with `isSynced`. */
+import { errorCode } from "../../../base/errors.ts";
+import { readWholeFile, withFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
+import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
+
+const CHUNK_BYTES = 64 * 1024;
+const NEWLINE = 10;
+
+export interface TextWrite {
+  readonly path: string;
+  readonly text: string;
+  readonly isSynced: boolean;
+}
+
+/** Returns the file's new size. */
+export function appendText(disk: Disk, { path, text, isSynced }: TextWrite): Promise<number> {
+  return withFile(disk, { path, create: true }, async (file) => {
+    const bytes = Buffer.from(text);
+    const size = await file.size();
+    await file.write([bytes], size);
+    if (isSynced) await file.sync();
+    return size + bytes.length;
+  });
+}
+
+/** The file is replaced atomically, as far as a crash of the process goes. */
+export async function replaceText(disk: Disk, { path, text, isSynced }: TextWrite): Promise<void> {
+  if (isSynced) return await writeFileAtomically(disk, path, Buffer.from(text));
+  const temporary = `${path}.tmp`;
+  await withFile(disk, { path: temporary, create: true }, async (file) => {
+    await file.truncate(0);
+    await file.write([Buffer.from(text)], 0);
+  });
+  await disk.rename(temporary, path);
+}
+
+/** Empty if the file is missing or unreadable. Readers then find a gap in the log. */
+export async function readText(disk: Disk, path: string): Promise<string> {
+  try {
+    return (await readWholeFile(disk, path)).toString();
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    return "";
+  }
+}
+
+/** The lines in a file's first `bytes` bytes. */
+export async function* readLines(disk: Disk, path: string, bytes: number): AsyncGenerator<string> {
+  const file = await disk.open(path, { create: false });
+  try {
+    let rest = Buffer.alloc(0);
+    for (let position = 0; position < bytes; position += CHUNK_BYTES) {
+      const chunk = await readRange(file, { position, length: Math.min(CHUNK_BYTES, bytes - position) });
+      if (chunk.length === 0) break;
+      const text = Buffer.concat([rest, chunk]);
+      const end = text.lastIndexOf(NEWLINE) + 1;
+      yield* text.toString("utf8", 0, end).split("\n");
+      rest = text.subarray(end);
+    }
+    yield rest.toString();
+  } finally {
+    await file.close();
+  }
+}
+
+export async function readRange(
+  file: DiskFile,
+  { position, length }: { readonly position: number; readonly length: number },
+): Promise<Buffer> {
+  const buffer = Buffer.alloc(length);
+  return buffer.subarray(0, await file.read(buffer, position));
+}
