@@ -64,6 +64,9 @@ function enter(entry: FileEntry, { atMs, files }: Beginning, checkpoints: Checkp
 const fileSchema = checkpointSchema
   .omit({ id: true, entry: true, topic: true })
   .extend({
+    dev: checkpointSchema.shape.dev.transform(BigInt),
+    ino: checkpointSchema.shape.ino.transform(BigInt),
+    birthtimeNs: checkpointSchema.shape.birthtimeNs.transform(BigInt),
     folder: z.string(),
     furthest: z.object({ to: count, tail: bytesHash }).exactOptional(),
     writtenAtMs: z.number(),

@@ -3,12 +3,14 @@ import { CodedError } from "../../base/errors.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { keyPrefixOf, type Position } from "../outputs/output.ts";
 import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
-import { verifiableSize } from "../state/checkpoints/checkpoint-codec.ts";
+import {
+  fromStored,
+  type SharedCheckpoint,
+  toStored,
+  verifiableSize,
+} from "../state/checkpoints/checkpoint-codec.ts";
 
 const POSITION_VERSION = 1;
-
-/** A checkpoint without the fields that are local to one data folder. */
-export type SharedCheckpoint = Omit<Checkpoint, "account" | "isUnsure" | "mirrored" | "committed">;
 
 /** Identifies one value in the positions topic. */
 export interface Stamp {
@@ -70,14 +72,14 @@ export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
 
 /** Equal results mean that no write is needed. Timestamps are excluded, or an idle agent would keep writing. */
 export function changeKeyOf(checkpoint: SharedCheckpoint): string {
-  const fields = Object.entries(asJson(checkpoint)).filter(
+  const fields = Object.entries(toStored(checkpoint)).filter(
     ([name]) => name !== "seenAtMs" && name !== "writtenAtMs",
   );
   return JSON.stringify(fields.sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 export function encodeFile(checkpoint: SharedCheckpoint, stamp: Stamp): Buffer {
-  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, file: asJson(checkpoint) }));
+  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, file: toStored(checkpoint) }));
 }
 
 export function encodeEntry(entry: Pick<EntryMark, "path" | "appliedAtMs">, stamp: Stamp): Buffer {
@@ -104,23 +106,15 @@ export function decodePosition(position: Position): Decoded {
   const { writer, serial } = value;
   if ("head" in value) return { kind: "head", key, writer, serial };
   if ("entry" in value) return { kind: "entry", key, writer, serial, ...value.entry };
-  return { kind: "file", key, writer, serial, checkpoint: value.file as SharedCheckpoint };
-}
-
-function asJson(checkpoint: SharedCheckpoint): object {
-  const { dev, ino, birthtimeNs } = checkpoint;
-  return { ...checkpoint, dev: `${dev}`, ino: `${ino}`, birthtimeNs: `${birthtimeNs}` };
+  return { kind: "file", key, writer, serial, checkpoint: fromStored(value.file) };
 }
 
 export const count = z.int().min(0);
-const bigintString = z
-  .string()
-  .regex(/^-?\d+$/)
-  .transform(BigInt);
+const bigintString = z.string().regex(/^-?\d+$/);
 export const bytesHash = z.object({ length: count, hash: z.string() });
 const versionSchema = z.object({ version: z.int() });
 const stampSchema = versionSchema.extend({ writer: z.string(), serial: count });
-/** The required fields of a {@link SharedCheckpoint}, in JSON. */
+/** The required fields of a stored checkpoint. */
 export const checkpointSchema = z.object({
   id: z.string().min(1),
   dev: bigintString,

@@ -3,8 +3,9 @@ import { commit, type FileRegistry } from "../inputs/file/public.ts";
 import { keyPrefixOf } from "../outputs/output.ts";
 import { newAccount } from "../state/checkpoints/account.ts";
 import { type Checkpoint, isDetached, wasChangedOffline } from "../state/checkpoints/checkpoint.ts";
+import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
-import { type Decoded, type FilePosition, idOfKey, type SharedCheckpoint, type Stamp } from "./format.ts";
+import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
 import { discardStale } from "./offline.ts";
 
 export interface MergeOptions {

@@ -26,8 +26,8 @@ import {
   stableKeyOf,
   wasCreatedOffline,
 } from "../state/checkpoints/checkpoint.ts";
+import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
-import type { SharedCheckpoint } from "./format.ts";
 import type { TaskSession } from "./session-task.ts";
 
 /** Stands in for a session. Nothing is ever in flight, so its tasks need not drain. */

@@ -22,7 +22,7 @@ export type StreamLocation =
 
 type Locatable = Pick<
   Checkpoint,
-  "path" | "folder" | "ino" | "birthtimeNs" | "cutBy" | "isGone" | "isPacked" | "packedAs"
+  "path" | "folder" | "ino" | "birthtimeNs" | "truncatedBy" | "presence" | "isCompressed" | "archiveKey"
 >;
 
 /**
@@ -39,7 +39,7 @@ export function streamLocator(
     let isComplete = true;
     for (const key of [
       isDetached(checkpoint) ? [] : stableKeyOf(checkpoint),
-      checkpoint.packedAs ?? [],
+      checkpoint.archiveKey ?? [],
     ].flat()) {
       const { ino, birthtimeNs: btime } = parseStableKey(key);
       // A btime of 0 matches any: its availability depends on the kernel and on a container's seccomp profile.
@@ -47,7 +47,7 @@ export function streamLocator(
       const file = await findInode(checkpoint, { ino, hasBtime }, { list, folders: searched });
       isComplete &&= file !== "unknown";
       if (typeof file === "string") continue;
-      const kind = checkpoint.isPacked === true || key === checkpoint.packedAs ? "archive" : "file";
+      const kind = checkpoint.isCompressed === true || key === checkpoint.archiveKey ? "archive" : "file";
       return { kind, path: file.path, key: stableKeyOf(file.identity) };
     }
     return { kind: isComplete ? "gone" : "unknown" };

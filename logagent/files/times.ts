@@ -103,19 +103,19 @@ export function timesFitFile(
  */
 export function timesFitCheckpoint(
   archive: FileTimes,
-  checkpoint: Pick<Checkpoint, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "isResting">,
+  checkpoint: Pick<Checkpoint, "birthtimeNs" | "seenAtMs" | "writtenAtMs" | "writes">,
   { hasMore, mayBeCopy = false }: { readonly hasMore: boolean; readonly mayBeCopy?: boolean },
 ): boolean {
   if (hasMtimeOf(archive, checkpoint)) return true;
-  const { birthtimeNs, seenAtMs, writtenAtMs, isResting } = checkpoint;
+  const { birthtimeNs, seenAtMs, writtenAtMs, writes } = checkpoint;
   const writtenNs = lastWriteNs(archive);
   const isClockSetBack = msOf(birthtimeNs - MTIME_ROUNDING_NS) > seenAtMs;
   // logrotate gives a compressed copy the time of the log, which may have been idle long before it was copied.
   if (writtenNs + MTIME_ROUNDING_NS < birthtimeNs && !isClockSetBack)
     return mayBeCopy && archive.birthtimeNs >= birthtimeNs;
   if (hasMore || !keepsMtime(archive)) return true;
-  // Every byte was seen, so the last write is no later than the last poll. For a resting file, its exact time is known.
-  if (isResting === true && writtenAtMs !== undefined)
+  // Every byte was seen, so the last write is no later than the last poll. For a stream that has ended, its exact time is known.
+  if (writes !== "expected" && writtenAtMs !== undefined)
     return writtenNs <= BigInt(writtenAtMs) * NS_PER_MS + MTIME_ROUNDING_NS;
   return writtenNs <= BigInt(Math.floor(seenAtMs)) * NS_PER_MS + SEEN_LATER_NS;
 }

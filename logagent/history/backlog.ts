@@ -65,7 +65,9 @@ async function unseenFiles(context: SourceContext, options: Abortable): Promise<
         ? role === "live" &&
           size > 0 &&
           !isIgnoredByAge(context.entry, { mtimeMs, nowMs: clock.wallMs(), isKnown: false })
-        : checkpoint.isPacked !== true && size !== checkpoint.seen && isWrittenUnseen(checkpoint, mtimeMs);
+        : checkpoint.isCompressed !== true &&
+          size !== checkpoint.seen &&
+          isWrittenUnseen(checkpoint, mtimeMs);
     return isUnseen ? `${path}: it has bytes that the agent has not read` : [];
   });
 }

@@ -169,10 +169,10 @@ function checkpointOf(
   { fd, size }: { readonly fd: number; readonly size: number },
 ): Checkpoint | undefined {
   const fitting = candidate.checkpoints.filter(
-    ({ fingerprint, tail, offset, packedAs }) =>
+    ({ fingerprint, tail, offset, archiveKey }) =>
       holdsBefore(fd, fingerprint, fingerprint.length) &&
       // An archive lacks the lines that were written after it was made.
-      (offset <= size ? holdsBefore(fd, tail, offset) : packedAs === stableKeyOf(candidate.stats)),
+      (offset <= size ? holdsBefore(fd, tail, offset) : archiveKey === stableKeyOf(candidate.stats)),
   );
   const isCopy = (one: Checkpoint) =>
     one.fingerprint.length > 0 && (hasSeenPastHeader(one) || one.seen === size);
@@ -187,7 +187,7 @@ function checkpointOf(
 
 function isFileOf(checkpoint: Checkpoint, { stats }: Candidate): boolean {
   const key = stableKeyOf(stats);
-  return checkpoint.packedAs === key || (!isDetached(checkpoint) && stableKeyOf(checkpoint) === key);
+  return checkpoint.archiveKey === key || (!isDetached(checkpoint) && stableKeyOf(checkpoint) === key);
 }
 
 /** For a file that the agent has never shipped. The ID is the same in every replay, even after a compression. */

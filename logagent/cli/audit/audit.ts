@@ -92,7 +92,7 @@ function rowOf(
   location: FileLocation = { kind: "unknown" },
   current: Checkpoint | undefined,
 ): AuditRow {
-  const { path, id, entry, topic, seen, offset, account, isResting, leftAtMs, doubted = 0 } = record;
+  const { path, id, entry, topic, seen, offset, account, writes, leftAtMs, doubted = 0 } = record;
   const isThere = location.kind === "buffered" || (location.kind === "file" && current === record);
   return {
     path,
@@ -104,7 +104,7 @@ function rowOf(
     held: seen - offset,
     state: stateOf(record, location, current),
     isFinished:
-      (isResting === true || leftAtMs !== undefined) &&
+      (writes !== "expected" || leftAtMs !== undefined) &&
       Math.max(seen, doubted) === offset &&
       account.lost + account.lossesUnknown === 0,
   };
@@ -113,7 +113,7 @@ function rowOf(
 function stateOf(record: Checkpoint, location: FileLocation, current: Checkpoint | undefined): AuditState {
   if (location.kind === "archive") return "compressed";
   if (location.kind === "buffered") return "buffered";
-  if (current !== record || record.cutBy !== undefined) return "replaced";
+  if (current !== record || record.truncatedBy !== undefined) return "replaced";
   if (location.kind !== "file") return location.kind;
   return location.path === record.path ? "at its path" : "moved";
 }

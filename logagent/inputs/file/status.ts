@@ -130,8 +130,8 @@ export function rotatedOf({ all, context }: Streams): RotatedFile[] {
   );
   const activePaths = new Set([...active].map(({ path }) => path));
   // A file that was only deleted has no successor.
-  const hasLeft = ({ path, leftAtMs, isGone }: Checkpoint) =>
-    activePaths.has(path) || (leftAtMs !== undefined && isGone !== true);
+  const hasLeft = ({ path, leftAtMs, presence }: Checkpoint) =>
+    activePaths.has(path) || (leftAtMs !== undefined && presence === "present");
   return [...context.deps.checkpoints.ofEntry(context.entry.path)]
     .filter((one) => !active.has(one) && hasLeft(one) && one.offset >= one.seen && one.account.acked > 0)
     .sort((a, b) => (b.writtenAtMs ?? b.seenAtMs) - (a.writtenAtMs ?? a.seenAtMs))

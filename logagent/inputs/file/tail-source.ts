@@ -199,8 +199,10 @@ export class TailSource {
     const { entry, deps } = this.#context;
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
-    const isKept = ({ cutBy, path }: Checkpoint) =>
-      !isExactlyOnce(entry) && cutBy !== undefined && (deps.owners.ownerOf(path) ?? EXCLUDED) !== EXCLUDED;
+    const isKept = ({ truncatedBy, path }: Checkpoint) =>
+      !isExactlyOnce(entry) &&
+      truncatedBy !== undefined &&
+      (deps.owners.ownerOf(path) ?? EXCLUDED) !== EXCLUDED;
     const inFlight = [...this.streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
     deps.sink.abandon?.({
       topics: this.shipping.topicTurns.names,

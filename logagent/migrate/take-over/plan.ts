@@ -11,7 +11,7 @@ import { neverAtPathMs, SourceContext } from "../../inputs/file/public.ts";
 import type { TailDeps } from "../../inputs/task.ts";
 import { isIgnoredByAge } from "../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
-import { type Checkpoint, identityOf } from "../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, identityOf, type NewCheckpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../state/checkpoints/checkpoint-store.ts";
 import { Contents } from "./contents.ts";
 import { lastWriteMs } from "./copies.ts";
@@ -36,7 +36,7 @@ export interface Plan {
 export interface EntryPlan {
   readonly entry: FileEntry;
   readonly files: readonly Generation[];
-  readonly checkpoints: readonly Omit<Checkpoint, "id" | "account">[];
+  readonly checkpoints: readonly NewCheckpoint[];
   /** The agent ships every file that was written since. Undefined: the entry is not taken over, and its `from` applies. */
   readonly sinceMs: number | undefined;
 }
@@ -271,7 +271,7 @@ function toCheckpoint(
     writtenAtMs: Math.ceil(msOf(stats.mtimeNs)),
   };
   if (file.role === "live") return checkpoint;
-  if (isCompressedName(path)) return { ...checkpoint, isPacked: true, leftAtMs: neverAtPathMs(stats) };
+  if (isCompressedName(path)) return { ...checkpoint, isCompressed: true, leftAtMs: neverAtPathMs(stats) };
   if (kind === "copy")
     return { ...checkpoint, seenAtMs: Math.ceil(msOf(createdNs(stats))), leftAtMs: neverAtPathMs(stats) };
   return { ...checkpoint, leftAtMs: Math.floor(savedAtMs) };

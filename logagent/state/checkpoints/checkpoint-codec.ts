@@ -1,7 +1,14 @@
 import { crc32 } from "node:zlib";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
-import { accountFromV1, fullAccount, newRemovedTotals, type RemovedTotals, shortAccount } from "./account.ts";
-import { type Checkpoint, isDone } from "./checkpoint.ts";
+import {
+  accountFromV1,
+  type FileAccount,
+  fullAccount,
+  newRemovedTotals,
+  type RemovedTotals,
+  shortAccount,
+} from "./account.ts";
+import { type Checkpoint, type FileIdentity, isDone, type Lifecycle, type LossReason } from "./checkpoint.ts";
 import type { Tombstone } from "./tombstones.ts";
 
 /** The content of a checkpoint file: progress per file, and the entries applied so far (for `from: end`). */
@@ -110,22 +117,77 @@ function linesOf(lines: readonly string[], allocate: (size: number) => Buffer = 
 }
 
 function encodeCheckpoint(checkpoint: Checkpoint): string {
-  const { dev, ino, birthtimeNs } = checkpoint;
   const { seen, doubted } = verifiableSize(checkpoint);
   // Bytes that no hash covers are counted by the next run, when it sees them.
   const account = shortAccount({
     ...checkpoint.account,
     seen: checkpoint.account.seen - (checkpoint.seen - seen),
   });
-  return JSON.stringify({
-    ...checkpoint,
-    seen,
-    doubted,
-    account,
-    dev: `${dev}`,
-    ino: `${ino}`,
-    birthtimeNs: `${birthtimeNs}`,
-  });
+  return JSON.stringify({ ...toStored(checkpoint), seen, doubted, account });
+}
+
+/** A checkpoint without the fields that are local to one data folder. */
+export type SharedCheckpoint = Omit<Checkpoint, "account" | "isUnsure" | "mirrored" | "committed">;
+
+/** The fields that have another name or type in JSON. Released versions read and write them in this form. */
+interface StoredFields {
+  readonly dev: string;
+  readonly ino: string;
+  readonly birthtimeNs: string;
+  readonly isResting?: boolean;
+  readonly mayComeRound?: boolean;
+  readonly isGone?: boolean;
+  readonly isMissing?: boolean;
+  readonly cutBy?: LossReason;
+  readonly isPacked?: boolean;
+  readonly packedAs?: string;
+  readonly cameRoundAtMs?: number;
+}
+
+/** A checkpoint as the checkpoint file and the positions topic hold it. */
+export type StoredCheckpoint = StoredFields &
+  Omit<SharedCheckpoint, keyof FileIdentity | keyof Lifecycle | "isCompressed" | "archiveKey" | "reusedAtMs">;
+
+/** Other fields pass through in both directions, so those of a later version survive a rollback. */
+export function toStored(checkpoint: SharedCheckpoint): StoredCheckpoint {
+  const { writes, presence, truncatedBy, isCompressed, archiveKey, reusedAtMs, ...others } = checkpoint;
+  return {
+    ...others,
+    dev: `${checkpoint.dev}`,
+    ino: `${checkpoint.ino}`,
+    birthtimeNs: `${checkpoint.birthtimeNs}`,
+    ...(writes !== "expected" && { isResting: true }),
+    ...(writes === "cycled" && { mayComeRound: true }),
+    ...(presence !== "present" && { isGone: true }),
+    ...(presence === "missing" && { isMissing: true }),
+    ...(truncatedBy !== undefined && { cutBy: truncatedBy }),
+    ...(isCompressed !== undefined && { isPacked: isCompressed }),
+    ...(archiveKey !== undefined && { packedAs: archiveKey }),
+    ...(reusedAtMs !== undefined && { cameRoundAtMs: reusedAtMs }),
+  };
+}
+
+/**
+ * Inverse of {@link toStored}. `mayComeRound` counts only with `isResting`, and `isMissing` only with `isGone`: a version that knows
+ * only the second flag of a pair leaves the first one behind when it clears the second.
+ */
+export function fromStored(stored: StoredCheckpoint): SharedCheckpoint {
+  const { isResting, mayComeRound, isGone, isMissing, cutBy, isPacked, packedAs, cameRoundAtMs, ...others } =
+    stored;
+  const ended = mayComeRound === true ? "cycled" : "ended";
+  const gone = isMissing === true ? "missing" : "deleted";
+  return {
+    ...others,
+    dev: BigInt(stored.dev),
+    ino: BigInt(stored.ino),
+    birthtimeNs: BigInt(stored.birthtimeNs),
+    writes: isResting === true ? ended : "expected",
+    presence: isGone === true ? gone : "present",
+    ...(cutBy !== undefined && { truncatedBy: cutBy }),
+    ...(isPacked !== undefined && { isCompressed: isPacked }),
+    ...(packedAs !== undefined && { archiveKey: packedAs }),
+    ...(cameRoundAtMs !== undefined && { reusedAtMs: cameRoundAtMs }),
+  };
 }
 
 /** The seen size as far as a later run can verify it by the stored hashes. A larger size is stored as unverified. */
@@ -183,16 +245,10 @@ function parseTotals(line = "{}"): {
 }
 
 function parseCheckpoint(line: string): Checkpoint {
-  const raw = JSON.parse(line) as Checkpoint & Record<"dev" | "ino" | "birthtimeNs", string>;
+  const stored = JSON.parse(line) as StoredCheckpoint & { readonly account?: Partial<FileAccount> };
   // Format version 1 has no accounts.
-  const account = raw.account === undefined ? accountFromV1(raw) : fullAccount(raw.account);
-  return {
-    ...raw,
-    account,
-    dev: BigInt(raw.dev),
-    ino: BigInt(raw.ino),
-    birthtimeNs: BigInt(raw.birthtimeNs),
-  };
+  const account = stored.account === undefined ? accountFromV1(stored) : fullAccount(stored.account);
+  return { ...fromStored(stored), account };
 }
 
 function damaged(name: string, why: string): CodedError {

@@ -15,6 +15,8 @@ import {
   type CheckpointChanges,
   type FileIdentity,
   isDetached,
+  NEW_STREAM,
+  type NewCheckpoint,
   newFileId,
   shippedIdOf,
 } from "./checkpoint.ts";
@@ -144,10 +146,11 @@ export class CheckpointStore implements AsyncDisposable {
    * Adds a checkpoint with a new id. Send nothing under that id until `isDurable()`. A large store defers the write
    * until `writeNewIds()`.
    */
-  create(fields: Omit<Checkpoint, "id" | "account">): Checkpoint {
+  create(fields: NewCheckpoint): Checkpoint {
     const account = newAccount(fields.seen, fields.offset);
     const checkpoint = {
       id: newFileId(this.#options.random),
+      ...NEW_STREAM,
       ...fields,
       account,
       foundAtMs: fields.foundAtMs ?? this.#options.clock.wallMs(),

@@ -37,10 +37,34 @@ export function stableKeyOf({ ino, birthtimeNs }: Pick<FileIdentity, "ino" | "bi
 }
 
 /**
- * The shipping progress of one file. After a truncation, the new content gets a new checkpoint and id. The field names
- * are a stored format, in the checkpoint file and in the positions topic.
+ * Where a stream is in its life. Only transitions.ts changes these fields. They are separate because they change separately: a file
+ * can vanish before or after its writer is done, and the copy of a truncated file can be deleted.
  */
-export interface Checkpoint extends FileIdentity {
+export interface Lifecycle {
+  readonly writes: /** The stream may grow, so its end without a trace is a loss of unknown size. */
+    | "expected"
+    /** No more bytes are expected. Once the stream is fully shipped, deleting its file loses nothing. */
+    | "ended"
+    /** Ended, by a writer that cycles through a set of names. It will truncate this file when it returns, which is not a loss. */
+    | "cycled";
+  readonly presence: /** The file exists, as far as the agent knows. */
+    | "present"
+    /** The file was seen to be deleted, so a similar file at its path is a different one. */
+    | "deleted"
+    /** The file counts as deleted only because no search found it. It may have been moved elsewhere, and may return. */
+    | "missing";
+  /** The file was truncated or rewritten. This is the loss reason to report if no copy of the old content is found. */
+  readonly truncatedBy?: LossReason;
+}
+
+/** The lifecycle of a stream that was just found. */
+export const NEW_STREAM: Lifecycle = { writes: "expected", presence: "present" };
+
+/**
+ * The shipping progress of one file. After a truncation, the new content gets a new checkpoint and id. A field is stored under its
+ * name, in the checkpoint file and in the positions topic, unless checkpoint-codec.ts gives it another.
+ */
+export interface Checkpoint extends FileIdentity, Lifecycle {
   /** The device when the file was last open. */
   readonly dev: bigint;
   /** The part of the `pos` header before the colon. ASCII, and unique in the fleet. */
@@ -75,36 +99,26 @@ export interface Checkpoint extends FileIdentity {
   readonly leftAtMs?: number;
   /** The byte counts for the audit. */
   readonly account: FileAccount;
-  /** No more bytes are expected. Once the file is fully shipped, deleting it loses nothing. */
-  readonly isResting?: boolean;
-  /** The file was seen to be deleted, so a similar file at its path is a different one. */
-  readonly isGone?: boolean;
-  /** The file counts as deleted only because no search found it. It may have been moved elsewhere, and may return. */
-  readonly isMissing?: boolean;
-  /** The file is deleted, and a program may still have it open for writing. */
+  /** The file is deleted, and a program may still have it open for writing. That can outlast the stream, which may go on in an archive. */
   readonly mayHaveWriter?: boolean;
-  /** The agent crashed and has not reopened the file since. More may have been sent than the checkpoint says. */
+  /** The agent crashed and has not reopened the file since, whatever its lifecycle. More may have been sent than the checkpoint says. */
   readonly isUnsure?: boolean;
-  /** The file was already compressed when first seen. Offsets and sizes refer to the uncompressed content. */
-  readonly isPacked?: boolean;
+  /** The file was already compressed when first seen, so this never changes. Offsets and sizes refer to the uncompressed content. */
+  readonly isCompressed?: boolean;
   /** The {@link stableKeyOf} of the compressed copy of this content. */
-  readonly packedAs?: string;
+  readonly archiveKey?: string;
   /** The file is a copy of the start of the stream with this ID, which was shipped further before its truncation. */
   readonly copyOf?: string;
-  /** The file was truncated or rewritten. This is the loss reason to report if no copy of the old content is found. */
-  readonly cutBy?: LossReason;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
   readonly writtenAtMs?: number;
   /** The size that `stat` showed with the mtime `writtenAtMs`. It includes preallocated zeros, and a read may have seen more since. */
   readonly statSize?: number;
   /** The mtime of the last write without growth that was reported as a possible loss. */
   readonly rewrittenAtMs?: number;
-  /** The file was truncated or rewritten while in use. That may happen again. */
+  /** An earlier stream in this file was truncated or rewritten while in use. That may happen again. */
   readonly followsTruncation?: boolean;
-  /** The writer cycles through a set of names, and will truncate this file when it returns. That is not a loss. */
-  readonly mayComeRound?: boolean;
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
-  readonly cameRoundAtMs?: number;
+  readonly reusedAtMs?: number;
   /** Orders the streams of a path: the mtime when its first bytes were seen, adjusted to lie between its neighbors. */
   readonly startedAtMs?: number;
   /** Files that may be older generations of this path, or other programs' logs. They are not shipped. */
@@ -116,6 +130,9 @@ export interface Checkpoint extends FileIdentity {
   /** Exactly-once delivery: the last position that is known to be committed. */
   committed?: { readonly identity: string; readonly serial: number };
 }
+
+/** The fields of a checkpoint that its creator provides. */
+export type NewCheckpoint = Omit<Checkpoint, "id" | "account" | keyof Lifecycle>;
 
 /** New values for fields of a checkpoint. Undefined removes a field. */
 export type CheckpointChanges = {
@@ -156,31 +173,27 @@ export function isDistinct({ birthtimeNs, fingerprint }: Checkpoint): boolean {
 }
 
 /** Whether every byte is acknowledged or reported lost, and no more are expected. */
-export function isDone({
-  isResting,
-  seen,
-  offset,
-}: CheckpointChanges & Pick<Checkpoint, "seen" | "offset">): boolean {
-  return isResting === true && seen <= offset;
+export function isDone({ writes, seen, offset }: Pick<Checkpoint, "writes" | "seen" | "offset">): boolean {
+  return writes !== "expected" && seen <= offset;
 }
 
 /** Whether the file is still at its path, and its writer has moved on to the next name in a cycle. */
-export function hasEndedInPlace({ mayComeRound, leftAtMs }: Checkpoint): boolean {
-  return mayComeRound === true && leftAtMs === undefined;
+export function hasEndedInPlace({ writes, leftAtMs }: Checkpoint): boolean {
+  return writes === "cycled" && leftAtMs === undefined;
 }
 
 /** Whether this is a compressed file that could not be read yet. It may still be a copy of a known file. */
-export function isUnreadCompressed({ isPacked, isResting, seen }: Checkpoint): boolean {
-  return isPacked === true && isResting !== true && seen === 0;
+export function isUnreadCompressed({ isCompressed, writes, seen }: Checkpoint): boolean {
+  return isCompressed === true && writes === "expected" && seen === 0;
 }
 
 /** Whether the inode no longer identifies the content: it was overwritten, or deleted and had no btime. */
 export function isDetached({
-  cutBy,
-  isGone,
+  truncatedBy,
+  presence,
   birthtimeNs,
-}: Pick<Checkpoint, "cutBy" | "isGone" | "birthtimeNs">): boolean {
-  return cutBy !== undefined || (isGone === true && birthtimeNs === 0n);
+}: Pick<Checkpoint, "truncatedBy" | "presence" | "birthtimeNs">): boolean {
+  return truncatedBy !== undefined || (presence !== "present" && birthtimeNs === 0n);
 }
 
 /** Whether this mtime shows a write since the last poll. It may be an earlier time, if the clock was set back. */

@@ -146,7 +146,7 @@ function rowOfStep(
   const isPlain = place.kind === "live" || place.kind === "moved";
   const size = isPlain
     ? place.stats.size
-    : checkpoint?.isPacked === true && checkpoint.furthest === undefined
+    : checkpoint?.isCompressed === true && checkpoint.furthest === undefined
       ? "?"
       : checkpoint && checkpoint.seen + checkpoint.account.lost;
   const row = {

@@ -41,7 +41,7 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
   // A shipped archive may have been recompressed.
   const vanished = new Set(
     steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) =>
-      place.kind === "gone" && (checkpoint?.isPacked === true || checkpoint?.packedAs !== undefined)
+      place.kind === "gone" && (checkpoint?.isCompressed === true || checkpoint?.archiveKey !== undefined)
         ? `${logPath} ${checkpoint.fingerprint.hash}`
         : [],
     ),

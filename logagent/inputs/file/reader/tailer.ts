@@ -108,7 +108,7 @@ export class Tailer {
     if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
     const { stream, checkpoint, cursor } = file;
     if (stream.state === "lingering") this.#warnLate(file);
-    if (checkpoint.isResting === true && !file.isDecompressed)
+    if (checkpoint.writes !== "expected" && !file.isDecompressed)
       this.#streams.dispatch(checkpoint, { kind: "inUse" });
     const abort = this.#spareAbort ?? new AbortController();
     this.#spareAbort = undefined;
@@ -258,7 +258,7 @@ export class Tailer {
     if (next === "flush") this.ship(file, FINAL_FLUSH);
     if (next === "linger") this.#linger(file, nowMs);
     // If it is deleted while no agent runs, the next run reports no loss.
-    if (file.stream.state === "lingering" && file.checkpoint.isResting !== true)
+    if (file.stream.state === "lingering" && file.checkpoint.writes === "expected")
       this.#streams.dispatch(file.checkpoint, { kind: "ended" });
     if (next === "close") closeFile(file, this.#streams, file.stamp());
   }

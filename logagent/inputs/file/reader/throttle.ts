@@ -176,10 +176,10 @@ export class Throttle {
   }
 
   /** If this task has never been at the file's end, only the file's creation limits the age of its backlog. */
-  #behindSinceMs({ file, stream, checkpoint: { birthtimeNs, cameRoundAtMs = 0 } }: Shipment): number {
+  #behindSinceMs({ file, stream, checkpoint: { birthtimeNs, reusedAtMs = 0 } }: Shipment): number {
     // A copy or an archive is younger than its lines.
     if (!stream.isActive) return file.unreadSinceMs;
-    const ageMs = this.#clock.wallMs() - Math.max(msOf(birthtimeNs), cameRoundAtMs);
+    const ageMs = this.#clock.wallMs() - Math.max(msOf(birthtimeNs), reusedAtMs);
     return Math.max(file.unreadSinceMs, this.#clock.monotonicMs() - ageMs);
   }
 

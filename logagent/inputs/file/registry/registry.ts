@@ -233,7 +233,7 @@ export class FileRegistry {
     // A process that saw the file gone may have shipped a later stream from a copy.
     const others = file.isDecompressed
       ? []
-      : checkpoints.find(file.checkpoint).filter(({ isGone }) => isGone !== true);
+      : checkpoints.find(file.checkpoint).filter(({ presence }) => presence === "present");
     const [newest] = [own ?? [], others].flat().sort((a, b) => (b.foundAtMs ?? 0) - (a.foundAtMs ?? 0));
     if (newest === undefined) {
       this.#closeForgotten(file);

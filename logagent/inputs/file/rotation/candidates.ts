@@ -88,7 +88,7 @@ export class CandidateSearch {
     this.paths = parts.paths;
     this.options = options;
     this.origins = new Origins(parts.context, parts.places, options);
-    this.#explained = new Set([...parts.places.keys()].flatMap(({ packedAs }) => packedAs ?? []));
+    this.#explained = new Set([...parts.places.keys()].flatMap(({ archiveKey }) => archiveKey ?? []));
   }
 
   /** Finds and classifies the files that are named like rotated files of a path. */
@@ -157,7 +157,7 @@ export class CandidateSearch {
     const mayBeReused = mayReuseInode(path, identity);
     const isOfFile = (checkpoint: Checkpoint) =>
       !isUnreadCompressed(checkpoint) &&
-      (!mayBeReused || checkpoint.isPacked === true || checkpoint.path === path);
+      (!mayBeReused || checkpoint.isCompressed === true || checkpoint.path === path);
     return (
       this.#explained.has(stableKeyOf(identity)) ||
       this.context.deps.registry.checkpointsOf(identity).some(isOfFile)
@@ -173,9 +173,9 @@ export class CandidateSearch {
   async #listNamedAfter(facts: PathFacts): Promise<NamedFiles> {
     const { findings, view, context } = this;
     const { path, checkpoints } = facts;
-    const wasTruncated = this.origins.orphansAt(path).some(({ cutBy }) => cutBy !== undefined);
+    const wasTruncated = this.origins.orphansAt(path).some(({ truncatedBy }) => truncatedBy !== undefined);
     const ownKeys = new Set(
-      checkpoints.flatMap((one) => [isDetached(one) ? undefined : stableKeyOf(one), one.packedAs]),
+      checkpoints.flatMap((one) => [isDetached(one) ? undefined : stableKeyOf(one), one.archiveKey]),
     );
     const hasMovedOn = this.#hasWriterMovedOn(path);
     const known: Named[] = [];
@@ -370,7 +370,7 @@ export class CandidateSearch {
       const place = isActive ? active.place : this.places.get(checkpoint);
       if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "skipped";
       // A poll has found the truncation since this search located the file.
-      if (checkpoint.cutBy !== undefined) return "truncated";
+      if (checkpoint.truncatedBy !== undefined) return "truncated";
       if (!isActive && (isDone(checkpoint) || place.kind === "live")) return "skipped";
       const isIntact = readPlace(place, this.context, (fd) => continues(checkpoint, contentOf(fd)));
       return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";

@@ -78,8 +78,8 @@ export class OriginIndex {
     const isCandidate = (checkpoint: Checkpoint) =>
       this.isOrphan(checkpoint) ||
       (places.get(checkpoint)?.kind !== "live" &&
-        checkpoint.isPacked !== true &&
-        checkpoint.packedAs === undefined);
+        checkpoint.isCompressed !== true &&
+        checkpoint.archiveKey === undefined);
     const checkpoints = [...places.keys().filter(isCandidate)];
     this.#byPath = Map.groupBy(checkpoints, ({ path }) => path);
     this.#byHash = Map.groupBy(checkpoints, ({ fingerprint }) => fingerprint.hash);
@@ -93,7 +93,7 @@ export class OriginIndex {
   /** An orphan is a stream whose file is gone, although it has unshipped bytes or was truncated, so that a copy is expected. */
   isOrphan(checkpoint: Checkpoint): boolean {
     const isExpected =
-      !isDone(checkpoint) || (checkpoint.cutBy !== undefined && checkpoint.packedAs === undefined);
+      !isDone(checkpoint) || (checkpoint.truncatedBy !== undefined && checkpoint.archiveKey === undefined);
     return isExpected && this.#places.get(checkpoint)?.kind === "gone";
   }
 
@@ -134,7 +134,7 @@ export class OriginIndex {
   ): boolean {
     const isTooOld =
       checkpoint.path === logPath &&
-      checkpoint.cutBy === undefined &&
+      checkpoint.truncatedBy === undefined &&
       checkpoint.birthtimeNs < createdAfterNs &&
       (checkpoint.writtenAtMs ?? checkpoint.seenAtMs) < msOf(createdAfterNs) &&
       this.isOrphan(checkpoint);
@@ -152,7 +152,7 @@ export function rank(
   { stats, digest }: Copy,
   isWanted: (checkpoint: Checkpoint) => boolean,
 ): readonly Checkpoint[] {
-  const isVague = ({ cutBy, seen }: Checkpoint) => cutBy !== undefined || seen < KNOWN_BYTES_MIN;
+  const isVague = ({ truncatedBy, seen }: Checkpoint) => truncatedBy !== undefined || seen < KNOWN_BYTES_MIN;
   const hasVague = checkpoints.some((checkpoint) => isWanted(checkpoint) && isVague(checkpoint));
   const hasTime = (checkpoint: Checkpoint) => hasMtimeOf(stats, checkpoint);
   const hasSize = (checkpoint: Checkpoint) => hasVague && checkpoint.seen === digest?.size;
@@ -207,7 +207,7 @@ export function matchesOpenFile({ stats, digest }: Copy, fd: number): boolean {
 
 /** Compares a copy with a checkpoint. That has only times and hashes, so a file that merely starts alike may pass. */
 export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoint): boolean {
-  const isTruncated = checkpoint.cutBy !== undefined;
+  const isTruncated = checkpoint.truncatedBy !== undefined;
   const isInTime = isTruncated
     ? mayBeCopyByTime(stats, checkpoint)
     : timesFitCheckpoint(stats, checkpoint, {

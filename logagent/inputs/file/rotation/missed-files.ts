@@ -113,7 +113,7 @@ export class MissedFiles {
     // The loss record of a missing file already covers what came after it.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
-    const isCovered = last.isResting !== true && isMissing;
+    const isCovered = last.writes === "expected" && isMissing;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
   }
@@ -149,7 +149,7 @@ export class MissedFiles {
     );
     const isDeleted = (one: Checkpoint) => {
       const place = places.get(one);
-      const isUnlinked = place?.kind === "open" && place.isDeleted && one.packedAs === undefined;
+      const isUnlinked = place?.kind === "open" && place.isDeleted && one.archiveKey === undefined;
       const hasCopy = origins.hasCopy(one) || unread.some(({ stats }) => hasMtimeOf(stats, one));
       return (place?.kind === "gone" || isUnlinked) && !hasCopy;
     };

@@ -149,7 +149,7 @@ export class Origins {
     const avoidsDuplicates = this.#context.entry.delivery === "exactly-once" || hasSeenPastHeader(checkpoint);
     return (
       this.expectsPlainCopy(checkpoint) ||
-      (checkpoint.isPacked !== true && (checkpoint.offset < checkpoint.seen || avoidsDuplicates))
+      (checkpoint.isCompressed !== true && (checkpoint.offset < checkpoint.seen || avoidsDuplicates))
     );
   }
 
@@ -157,8 +157,8 @@ export class Origins {
   expectsPlainCopy(checkpoint: Checkpoint): boolean {
     const mount = this.#context.deps.scans.mounts.mountOf(checkpoint.path);
     return (
-      checkpoint.cutBy !== undefined ||
-      (checkpoint.isPacked !== true && mount !== undefined && mayRenumber(mount, checkpoint))
+      checkpoint.truncatedBy !== undefined ||
+      (checkpoint.isCompressed !== true && mount !== undefined && mayRenumber(mount, checkpoint))
     );
   }
 
@@ -169,7 +169,7 @@ export class Origins {
       file.stats.size === 0n ||
       file.stats.birthtimeNs === 0n ||
       !wasAtPath(checkpoint) ||
-      checkpoint.cutBy !== undefined
+      checkpoint.truncatedBy !== undefined
     )
       return false;
     const test = (fd: number) => {
@@ -363,7 +363,7 @@ export class Origins {
 
   /** Tests the active file, if the archive may be a backup of its current stream. */
   #testActive({ logPath, stats, active }: Query, test: (fd: number) => boolean): boolean {
-    if (active === undefined || this.#index.at(logPath).some(({ cutBy }) => cutBy !== undefined))
+    if (active === undefined || this.#index.at(logPath).some(({ truncatedBy }) => truncatedBy !== undefined))
       return false;
     return (
       this.#context.peek(logPath, (now) => now.stats.birthtimeNs < lastWriteNs(stats) && test(now.fd)) ===

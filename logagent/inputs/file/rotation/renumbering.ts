@@ -57,7 +57,7 @@ export async function updateIdentities(
   for (const checkpoint of checkpoints.filter((one) => !copied.has(one))) {
     if (slice.isOver) await slice.yieldTurn(options);
     const renamed =
-      checkpoint.isResting === true ? [] : await pathsWithSameInode(checkpoint, { view, streams });
+      checkpoint.writes !== "expected" ? [] : await pathsWithSameInode(checkpoint, { view, streams });
     const paths =
       checkpoint.leftAtMs === undefined && newPaths.has(checkpoint.path)
         ? [...renamed, checkpoint.path]
@@ -74,8 +74,13 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
   const { entry, deps } = context;
   const slice = new TimeSlice(deps.clock);
   for (const checkpoint of [...deps.checkpoints.ofEntry(entry.path)]) {
-    const { birthtimeNs, isPacked, fingerprint, path: log } = checkpoint;
-    if (birthtimeNs !== 0n || isPacked === true || isDetached(checkpoint) || streams.isInFlight(checkpoint))
+    const { birthtimeNs, isCompressed, fingerprint, path: log } = checkpoint;
+    if (
+      birthtimeNs !== 0n ||
+      isCompressed === true ||
+      isDetached(checkpoint) ||
+      streams.isInFlight(checkpoint)
+    )
       continue;
     if (slice.isOver) await slice.yieldTurn(options);
     const mount = deps.scans.mounts.mountOf(log);
@@ -83,7 +88,7 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
     const file = await view.locate(checkpoint);
     if (!streams.context.owns(checkpoint)) continue;
     // A shipped file that is only missing may come back.
-    const mayReturn = isDone(checkpoint) && checkpoint.packedAs === undefined;
+    const mayReturn = isDone(checkpoint) && checkpoint.archiveKey === undefined;
     if (file === "gone" && !mayReturn && statOf(log)?.ino !== checkpoint.ino)
       streams.dispatch(checkpoint, { kind: "fileGone" });
     if (typeof file === "string" || file.path === log || hasMtimeOf(file.stats, checkpoint)) continue;
@@ -91,7 +96,7 @@ async function detachReusedInodes({ view, streams }: Parts, options: Abortable):
     // An unshipped file may have been truncated and then rotated, so its copy is searched for.
     const mayBeTruncated =
       !isDone(checkpoint) &&
-      checkpoint.packedAs === undefined &&
+      checkpoint.archiveKey === undefined &&
       !isCompressedName(file.path) &&
       isNamedAfter(file.path, { log });
     streams.dispatch(
@@ -205,8 +210,8 @@ function missingCheckpoints(
   const closed = [...deps.checkpoints.ofEntry(entry.path)]
     .filter((checkpoint) => streams.of(checkpoint)?.isOpen !== true)
     .filter(
-      ({ isPacked, isGone, cutBy, packedAs }) =>
-        isPacked !== true && isGone !== true && (cutBy ?? packedAs) === undefined,
+      ({ isCompressed, presence, truncatedBy, archiveKey }) =>
+        isCompressed !== true && presence === "present" && (truncatedBy ?? archiveKey) === undefined,
     );
   if (closed.length === 0) return closed;
   const matched = new Map(present.values().map(({ paths, stats }) => [stableKeyOf(stats), paths]));

@@ -152,7 +152,7 @@ async function locateCheckpoints(
     if (slice.isOver) await slice.yieldTurn(options);
     if (places.has(checkpoint)) continue;
     const isTaken = registry.isBusyElsewhere(checkpoint, context);
-    const hasPlainFile = !isTaken && checkpoint.isPacked !== true && !isDetached(checkpoint);
+    const hasPlainFile = !isTaken && checkpoint.isCompressed !== true && !isDetached(checkpoint);
     const match = hasPlainFile ? matched.get(stableKeyOf(checkpoint)) : undefined;
     const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(checkpoint, view, findings));
     places.set(checkpoint, place);
@@ -172,7 +172,8 @@ async function locateCheckpoints(
 
 function placeOfOpen(file: OpenFile, { deps }: SourceContext): PlaceOrFd {
   if (file.isDecompressed) return { kind: "decompressed" };
-  const isAtRisk = file.checkpoint.packedAs === undefined && deps.registry.buffer.riskOf(file) !== undefined;
+  const isAtRisk =
+    file.checkpoint.archiveKey === undefined && deps.registry.buffer.riskOf(file) !== undefined;
   return { kind: "open", fd: file.fd, isDeleted: file.path === undefined, isAtRisk };
 }
 
@@ -183,19 +184,19 @@ async function placeOf(
 ): Promise<Place> {
   const there = isDetached(checkpoint) ? "gone" : await view.locate(checkpoint);
   const isReused =
-    typeof there !== "string" && checkpoint.isPacked !== true && mayReuseInode(there.path, checkpoint);
+    typeof there !== "string" && checkpoint.isCompressed !== true && mayReuseInode(there.path, checkpoint);
   const own = isReused ? "gone" : there;
-  const archive = own === "gone" ? checkpoint.packedAs : undefined;
+  const archive = own === "gone" ? checkpoint.archiveKey : undefined;
   const isArchived = archive !== undefined;
   const found = isArchived ? await view.locate(checkpoint, parseStableKey(archive)) : own;
   if (found === "moving") racedPaths.add(checkpoint.path);
   if (typeof found === "string") return { kind: found === "gone" ? "gone" : "unknown" };
-  return { kind: isArchived || checkpoint.isPacked === true ? "compressed" : "moved", ...found };
+  return { kind: isArchived || checkpoint.isCompressed === true ? "compressed" : "moved", ...found };
 }
 
 /** A file may have held several streams. Only the last can still be in it. */
 function checkpointOfFile(file: FileIdentity, { deps }: SourceContext): Checkpoint | undefined {
-  const checkpoints = deps.registry.checkpointsOf(file).filter(({ isPacked }) => isPacked !== true);
+  const checkpoints = deps.registry.checkpointsOf(file).filter(({ isCompressed }) => isCompressed !== true);
   return checkpoints.findLast(({ dev }) => dev === file.dev) ?? checkpoints.at(-1);
 }
 

@@ -69,7 +69,7 @@ function applyCopy(
   const { path, stats } = copy;
   const isArchive = isCompressedName(path);
   for (const earlier of deps.registry.checkpointsOf(stats)) {
-    if (earlier.isPacked === true) streams.dispatch(earlier, { kind: "forgotten" });
+    if (earlier.isCompressed === true) streams.dispatch(earlier, { kind: "forgotten" });
     else if (isArchive) continue;
     else {
       // The copy was written over this stream's file.
@@ -79,17 +79,20 @@ function applyCopy(
     findings.scanResults.delete(earlier.id);
   }
   // No tool can see the lines between a copy and the truncation. Usually there are none, so there is no loss record.
-  if (checkpoint.cutBy !== undefined && checkpoint.isResting !== true) {
+  if (checkpoint.truncatedBy !== undefined && checkpoint.writes === "expected") {
     totals.lossesUnknown += 1;
     totals.copyTruncations += 1;
     const fields = { path: checkpoint.path, file: checkpoint.id, copy: path, bytes: digest?.size };
     logger.info(fields, "file was truncated, resuming in its copy");
   }
 
-  const { cutBy, seen } = checkpoint;
+  const { truncatedBy, seen } = checkpoint;
   const hasAll = (digest?.size ?? seen) >= seen;
-  if (cutBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
-    streams.dispatch(checkpoint, { kind: "streamsMissed", reason: cutBy ?? "gone while nobody held it" });
+  if (truncatedBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
+    streams.dispatch(checkpoint, {
+      kind: "streamsMissed",
+      reason: truncatedBy ?? "gone while nobody held it",
+    });
   const sentTo = streams.sentTo(checkpoint);
   if (isArchive) {
     logger.info({ path, file: checkpoint.id }, "compressed file is a copy of a known file");
@@ -143,7 +146,7 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
   }
   const checkpoint =
     context.deps.registry.checkpointsOf(stats)[0] ??
-    createUnseen(candidate, { isPacked: true, fingerprint: NO_BYTES, seen: 0 }, context);
+    createUnseen(candidate, { isCompressed: true, fingerprint: NO_BYTES, seen: 0 }, context);
   if (origin.kind === "new") {
     streams.dispatch(checkpoint, {
       kind: "observed",
@@ -346,7 +349,7 @@ function isObsolete(
   { isInFlight, startsAtEnd, checkpoint, location }: Stream,
   { isComplete }: Coverage,
 ): boolean {
-  const awaitsSearch = location === "missing" && checkpoint?.cutBy !== undefined;
+  const awaitsSearch = location === "missing" && checkpoint?.truncatedBy !== undefined;
   return !isInFlight && !awaitsSearch && (isComplete || !startsAtEnd);
 }
 
@@ -402,23 +405,26 @@ function isAtRest(checkpoint: Checkpoint, { path, stats }: NamedFile, nowMs: num
  */
 export function forgetFinished(findings: Findings, steps: readonly Step[], streams: Streams): void {
   const finished = steps.flatMap(({ scanResult: { place, checkpoint, logPath } }) => {
-    const isDeleted = place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isPacked !== true);
+    const isDeleted =
+      place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isCompressed !== true);
     if (checkpoint === undefined || !isDeleted || !isDone(checkpoint) || findings.racedPaths.has(logPath))
       return [];
     // Another pod may mount the volume again.
-    if (checkpoint.isMissing === true && isInPersistentVolume(logPath)) return [];
+    if (checkpoint.presence === "missing" && isInPersistentVolume(logPath)) return [];
     return streams.context.owns(checkpoint) && !streams.isInFlight(checkpoint) ? checkpoint : [];
   });
   finished.sort((a, b) => b.seenAtMs - a.seenAtMs);
   const obsolete = finished.filter((checkpoint, newer) => {
-    const { path, cutBy, packedAs, isGone, isMissing, account } = checkpoint;
+    const { path, truncatedBy, archiveKey, presence, account } = checkpoint;
     const atPath = streams.path(path)?.streams ?? [];
     const marksWindow = atPath.length > 1 && atPath.at(-1)?.isActive !== true;
     // Unless a poll saw the deletion, the file may have been moved far away and may come back. 0.1.0 stored only its loss.
-    const wasDeleted = isGone === true && isMissing !== true && account.lossesUnknown === 0;
-    const isNeeded = cutBy === undefined && (!wasDeleted || marksWindow || findings.archivedPaths.has(path));
+    const wasDeleted = presence === "deleted" && account.lossesUnknown === 0;
+    const isNeeded =
+      truncatedBy === undefined && (!wasDeleted || marksWindow || findings.archivedPaths.has(path));
     return (
-      newer >= FINISHED_KEPT_MAX || (!isNeeded && packedAs === undefined && checkpoint.mayHaveWriter !== true)
+      newer >= FINISHED_KEPT_MAX ||
+      (!isNeeded && archiveKey === undefined && checkpoint.mayHaveWriter !== true)
     );
   });
   for (const checkpoint of obsolete) streams.dispatch(checkpoint, { kind: "forgotten" });

@@ -123,7 +123,7 @@ export async function openArchive(
     if (fd !== undefined && stream.isInFlight && fstatSync(fd).size < stream.sentTo)
       return { stream, state: "pending" };
     if (fd === undefined || !continues(acknowledgedPart(checkpoint), contentOf(fd))) {
-      const reason = (fd === undefined ? undefined : checkpoint.cutBy) ?? whyUnreadable(opened.fd);
+      const reason = (fd === undefined ? undefined : checkpoint.truncatedBy) ?? whyUnreadable(opened.fd);
       if (reason === "compressed, and damaged" && mayBeGrowing(opened.stats, clock.wallMs()))
         return { stream, state: "changed" };
       if (fd === undefined)
@@ -136,7 +136,7 @@ export async function openArchive(
     streams.open(stream, { probe: new Probe(fd), archiveMtimeMs: Number(opened.stats.mtimeMs) });
     context.logger.info(
       { path, file: checkpoint.id },
-      checkpoint.isPacked === true ? "reading compressed file" : "resuming in compressed file",
+      checkpoint.isCompressed === true ? "reading compressed file" : "resuming in compressed file",
     );
     return { stream, state: "reading" };
   } catch (error) {
@@ -227,7 +227,7 @@ function rememberUnopened({ isActive, skipTo, logPath }: Stream, file: NamedFile
   const size = Number(stats.size);
   const known = context.deps.registry.checkpointsOf(stats).at(-1);
   if (known !== undefined) {
-    if (known.isPacked !== true) streams.dispatch(known, { kind: "unreadable", size });
+    if (known.isCompressed !== true) streams.dispatch(known, { kind: "unreadable", size });
   } else if (!isActive) createUnseen({ ...file, logPath }, { fingerprint: NO_BYTES, seen: size }, context);
   else if ((size > 0 || skipTo !== undefined) && !isCompressedName(path)) {
     const times = { seenAtMs: context.deps.clock.wallMs(), writtenAtMs: Math.ceil(msOf(stats.mtimeNs)) };
@@ -347,7 +347,7 @@ function endReplaced(
   }: { readonly successor: Checkpoint | undefined; readonly isKnown: boolean; readonly path: string },
   streams: Streams,
 ): boolean {
-  const { offset, seen, doubted = seen, birthtimeNs, isResting } = checkpoint;
+  const { offset, seen, doubted = seen, birthtimeNs, writes } = checkpoint;
   if (successor !== undefined && !isDistinct(checkpoint) && doubted <= offset) {
     streams.dispatch(checkpoint, { kind: "forgotten" });
     return false;
@@ -360,7 +360,7 @@ function endReplaced(
   const reason = streams.isInFlight(checkpoint) ? "rewritten in place" : "replaced while the agent was down";
   truncate(
     checkpoint,
-    { reason, isComplete: isResting === true && !wasInUse, mayBeCopied, successor },
+    { reason, isComplete: writes !== "expected" && !wasInUse, mayBeCopied, successor },
     streams,
   );
   return mayBeCopied;
@@ -446,7 +446,7 @@ interface Recognition {
 function recognize(file: ProbedFile, context: SourceContext): Recognition {
   const known = context.deps.registry.checkpointsOf(file.stats);
   const others = (own: Checkpoint | undefined) =>
-    known.filter((one) => one !== own && one.isPacked !== true && !isOfOtherFile(one, file, context));
+    known.filter((one) => one !== own && one.isCompressed !== true && !isOfOtherFile(one, file, context));
   try {
     const checkpoint = byContent(file, known, context);
     return { checkpoint, isCompared: true, replaced: others(checkpoint) };
@@ -463,7 +463,7 @@ function byContent(
   context: SourceContext,
 ): Checkpoint | undefined {
   const { probe, stats, logPath } = file;
-  const plain = known.filter(({ isPacked }) => isPacked !== true);
+  const plain = known.filter(({ isCompressed }) => isCompressed !== true);
   const isRotated = () => file.path !== logPath || unambiguousActivePaths(file.path).length > 0;
   const mayBeLines = isText(probe) || !(isCompressed(probe) || (isRotated() && isNoise(probe)));
   const fits = (one: Checkpoint) =>
@@ -490,7 +490,7 @@ function byIdentity(
   if (others.length > 0) return undefined;
   // Without creation times, another file may have reused the inode.
   if (only !== undefined && isDistinct(only))
-    return stats.birthtimeNs === 0n || only.isPacked === true ? undefined : only;
+    return stats.birthtimeNs === 0n || only.isCompressed === true ? undefined : only;
   if (logPath === undefined || isCompressedName(path)) return undefined;
   const options = { offset: 0, isReadable: false, nowMs: context.deps.clock.wallMs() };
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, options), context);

@@ -55,7 +55,7 @@ export function ageOf({
 }): Age {
   // All streams of a truncated file share its creation time.
   const createdMs =
-    checkpoint === undefined || checkpoint.isPacked === true || checkpoint.cutBy !== undefined
+    checkpoint === undefined || checkpoint.isCompressed === true || checkpoint.truncatedBy !== undefined
       ? 0
       : msOf(checkpoint.birthtimeNs);
   if (!("stats" in place)) return { ...UNKNOWN_AGE, createdMs };

@@ -48,7 +48,7 @@ export function blindSinceMs(path: {
   if (coveredMs !== undefined) return Math.floor(coveredMs) - KERNEL_TICK_MS;
   // With exactly-once delivery, a lost data directory may leave only a rotated file's position, and no time for the entry.
   const rotated = checkpoints.filter(
-    ({ committed, isPacked }) => committed !== undefined && isPacked !== true,
+    ({ committed, isCompressed }) => committed !== undefined && isCompressed !== true,
   );
   return rotated.length === 0 ? undefined : Math.max(...rotated.map(neverAtPathMs));
 }
@@ -83,9 +83,9 @@ export function mayBeArchiveOf(
 
 /** Whether the agent saw the file at its log's path, and not only after rotation. */
 export function wasAtPath(checkpoint: Checkpoint): boolean {
-  const { isPacked, leftAtMs = Number.POSITIVE_INFINITY } = checkpoint;
+  const { isCompressed, leftAtMs = Number.POSITIVE_INFINITY } = checkpoint;
   return (
-    isPacked !== true &&
+    isCompressed !== true &&
     (leftAtMs > neverAtPathMs(checkpoint) || isFuture(msOf(checkpoint.birthtimeNs), leftAtMs))
   );
 }

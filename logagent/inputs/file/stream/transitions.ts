@@ -211,13 +211,22 @@ export interface Transition {
 }
 
 /** The location of a stream that this run has not looked for yet. */
-export function restoredLocation({ isGone }: Checkpoint): Location {
-  return isGone === true ? "done" : "missing";
+export function restoredLocation({ presence }: Checkpoint): Location {
+  return presence === "present" ? "missing" : "done";
 }
 
 export function transition({ location, checkpoint }: StreamState, event: StreamEvent): Transition {
-  const { fingerprint, offset, seen, doubted, furthest, isResting, cutBy, account } = checkpoint;
-  const changes = { fingerprint, offset, seen, doubted, furthest, isResting, cutBy, account: { ...account } };
+  const { fingerprint, offset, seen, doubted, furthest, writes, truncatedBy, account } = checkpoint;
+  const changes = {
+    fingerprint,
+    offset,
+    seen,
+    doubted,
+    furthest,
+    writes,
+    truncatedBy,
+    account: { ...account },
+  };
   const next: Draft = { location, changes, losses: [], isRemoved: false };
   step(next, checkpoint, event);
   return next;
@@ -228,6 +237,7 @@ type Changes = { -readonly [Field in keyof CheckpointChanges]: CheckpointChanges
   fingerprint: BytesHash;
   offset: number;
   seen: number;
+  writes: Checkpoint["writes"];
   readonly account: FileAccount;
 };
 
@@ -263,8 +273,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "fileGone":
-      changes.isGone = true;
-      changes.isMissing = true;
+      changes.presence = "missing";
       next.location = isDone(changes) ? "done" : "missing";
       return;
 
@@ -292,20 +301,20 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
         changes.seenAtMs = event.atMs;
         next.location = "rotated";
       }
-      changes.isResting = true;
+      endWrites(changes);
       return;
     }
 
     case "archiveFound": {
       const { end } = event;
       if (end !== undefined) reportWritesAfterCopy(next, end);
-      changes.packedAs = stableKeyOf(event.archive);
+      changes.archiveKey = stableKeyOf(event.archive);
       if (event.hasFile) return;
       next.location = "archived";
       if (end === undefined) return;
       // Lines written after the copy was made may have been sent already.
       if (end.size >= event.sentTo) endAt(next, end);
-      changes.isResting = true;
+      endWrites(changes);
       return;
     }
 
@@ -342,7 +351,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "bufferOpened":
       endAt(next, event.end, event.reason);
-      Object.assign(changes, { isGone: true, isResting: true });
+      endAsDeleted(changes, before);
       next.location = "archived";
       return;
 
@@ -395,7 +404,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "truncated":
       next.location = "missing";
-      changes.cutBy = event.reason;
+      changes.truncatedBy = event.reason;
       // A smaller unverified size may be that of the new stream.
       if ((changes.doubted ?? 0) > event.size) raiseSeen(changes, changes.doubted ?? 0);
       // Without a hash or a creation time, the stream may even be the same. So the loss is only possible.
@@ -403,7 +412,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
         changes.doubted = undefined;
         if (event.size >= changes.seen) lowerSeen(changes, changes.offset);
       }
-      if (event.isComplete) changes.isResting = true;
+      if (event.isComplete) endWrites(changes);
       else expectWrites(changes);
       return;
 
@@ -425,7 +434,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       changes.account.seen -= changes.seen - changes.offset;
       changes.offset = changes.seen;
       changes.tail = event.tail;
-      changes.isResting = true;
+      endWrites(changes);
       return;
 
     case "acknowledged":
@@ -442,13 +451,13 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "ended":
-      changes.isResting = true;
-      if (event.isCyclic === true) changes.mayComeRound = true;
+      if (event.isCyclic === true) changes.writes = "cycled";
+      else endWrites(changes);
       return;
 
     case "closed":
       if (event.atPathMs !== undefined) changes.seenAtMs = event.atPathMs;
-      if (event.isDeletedAndShipped) Object.assign(changes, { isResting: true, isGone: true });
+      if (event.isDeletedAndShipped) endAsDeleted(changes, before);
       if (location === "unlinked" || location === "archived")
         next.location = isDone(changes) ? "done" : "missing";
       return;
@@ -463,7 +472,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "evicted":
-      changes.cutBy = "deleted, and held for longer than there was room";
+      changes.truncatedBy = "deleted, and held for longer than there was room";
       expectWrites(changes);
       giveUp(next, before, event.sentTo);
       return;
@@ -479,7 +488,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
           to: changes.seen,
           reason: "unmounted, and not in the disk buffer",
         });
-      Object.assign(changes, { isResting: true, isGone: true, isMissing: event.mayReturn || undefined });
+      endWrites(changes);
+      changes.presence = event.mayReturn ? "missing" : "deleted";
       next.location = isDone(changes) ? "done" : "missing";
       return;
 
@@ -503,39 +513,41 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 /** Reports the rest of a stream that is in no file. Its checkpoint stays if the file may turn up, or bytes are in flight. */
 function giveUp(next: Draft, before: Checkpoint, sentTo: number): void {
   const { changes } = next;
-  loseRest(next, sentTo, changes.cutBy ?? "gone while nobody held it");
+  loseRest(next, sentTo, changes.truncatedBy ?? "gone while nobody held it");
   // A crash must report the bytes in flight as lost.
   raiseSeen(changes, sentTo);
-  Object.assign(changes, { isResting: true, isGone: true, isMissing: true });
-  next.isRemoved = changes.cutBy !== undefined && before.packedAs === undefined && isDone(changes);
+  endWrites(changes);
+  changes.presence = "missing";
+  next.isRemoved = changes.truncatedBy !== undefined && before.archiveKey === undefined && isDone(changes);
 }
 
 /** Reports the seen bytes from `from` on, and a loss of unknown size unless the end of the stream is known. */
 function loseRest(next: Draft, from: number, reason: LossReason): void {
   const { changes } = next;
   raiseSeen(changes, changes.doubted ?? 0);
-  const { seen, cutBy, isResting } = changes;
+  const { seen, truncatedBy, writes } = changes;
   if (seen > from) lose(next, { from, to: seen, reason });
-  if (cutBy === undefined || isResting !== true)
+  if (truncatedBy === undefined || writes === "expected")
     lose(next, { from: Math.max(from, seen), to: "unknown", reason });
-  changes.isResting = true;
+  endWrites(changes);
   next.location = "done";
 }
 
 /** The writer continued between the copy and the truncation, so it probably wrote more than the agent saw. */
 function reportWritesAfterCopy(next: Draft, { size }: CopyEnd): void {
-  const { cutBy, seen } = next.changes;
-  if (cutBy !== undefined && size < seen) lose(next, { from: seen, to: "unknown", reason: cutBy });
+  const { truncatedBy, seen } = next.changes;
+  if (truncatedBy !== undefined && size < seen)
+    lose(next, { from: seen, to: "unknown", reason: truncatedBy });
 }
 
 /** Ends a stream where its copy ends. Seen bytes after that are lost. */
 function endAt(
   next: Draft,
   { size, tail }: CopyEnd,
-  reason: LossReason = next.changes.cutBy ?? "shortened before it was read",
+  reason: LossReason = next.changes.truncatedBy ?? "shortened before it was read",
 ): void {
   const { changes } = next;
-  if (changes.cutBy === undefined) raiseSeen(changes, changes.doubted ?? 0);
+  if (changes.truncatedBy === undefined) raiseSeen(changes, changes.doubted ?? 0);
   changes.doubted = undefined;
   if (changes.seen > size) lose(next, { from: size, to: changes.seen, reason });
   if (size < changes.fingerprint.length) changes.fingerprint = tail;
@@ -552,9 +564,8 @@ function lose({ changes, losses }: Draft, loss: Loss): void {
 /** The stream is in this plain file. */
 function attach(changes: Changes, file: FileIdentity): void {
   Object.assign(changes, identityOf(file));
-  changes.cutBy = undefined;
-  changes.isGone = undefined;
-  changes.isMissing = undefined;
+  changes.truncatedBy = undefined;
+  changes.presence = "present";
 }
 
 function noteStat(changes: Changes, { size, mtimeMs }: Stat): void {
@@ -563,8 +574,17 @@ function noteStat(changes: Changes, { size, mtimeMs }: Stat): void {
 }
 
 function expectWrites(changes: Changes): void {
-  changes.isResting = undefined;
-  changes.mayComeRound = undefined;
+  changes.writes = "expected";
+}
+
+function endWrites(changes: Changes): void {
+  if (changes.writes === "expected") changes.writes = "ended";
+}
+
+/** A missing file stays missing: what was deleted may be only a copy of it. */
+function endAsDeleted(changes: Changes, { presence }: Checkpoint): void {
+  endWrites(changes);
+  if (presence === "present") changes.presence = "deleted";
 }
 
 function raiseSeen(changes: Changes, size: number): void {

@@ -56,7 +56,7 @@ export function firstSample(
 }
 
 export function createCheckpoint(
-  sample: FirstSample & Pick<Checkpoint, "cameRoundAtMs" | "leftAtMs">,
+  sample: FirstSample & Pick<Checkpoint, "reusedAtMs" | "leftAtMs">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   const { path } = sample;
@@ -84,7 +84,7 @@ export function createSuccessor(
     {
       ...sample,
       ...(leftAtMs !== undefined && { leftAtMs }),
-      ...(hasEndedInPlace(before) && { cameRoundAtMs: sample.writtenAtMs }),
+      ...(hasEndedInPlace(before) && { reusedAtMs: sample.writtenAtMs }),
     },
     context,
   );
@@ -93,7 +93,7 @@ export function createSuccessor(
 /** Creates the checkpoint of a rotated file that was never seen at its log's path. Later searches find the file by it. */
 export function createUnseen(
   { path, stats, logPath }: NamedFile & { readonly logPath: string },
-  content: Pick<Checkpoint, "fingerprint" | "seen" | "isPacked" | "furthest" | "copyOf">,
+  content: Pick<Checkpoint, "fingerprint" | "seen" | "isCompressed" | "furthest" | "copyOf">,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   return deps.checkpoints.create({

@@ -205,7 +205,7 @@ function areConsecutive(before: Member, { date, hasWeekday, number }: Member): b
 }
 
 function isReused({ hasWeekday, file }: Member): boolean {
-  return hasWeekday || file.checkpoint.cameRoundAtMs !== undefined;
+  return hasWeekday || file.checkpoint.reusedAtMs !== undefined;
 }
 
 function wait(member: Member, { isFirst }: { readonly isFirst: boolean }): void {
@@ -230,7 +230,7 @@ function hasEndedBefore({ mtimeMs }: OpenFile, next: Member): boolean {
 
 /** The stream began no later than this. Two weekdays are never written at the same time, so for them the mtime will do. */
 function beganAtMs({ hasWeekday, file: { checkpoint, stream, mtimeMs } }: Member): number {
-  return hasWeekday ? mtimeMs : (checkpoint.cameRoundAtMs ?? (stream.age.createdMs || stream.age.writtenMs));
+  return hasWeekday ? mtimeMs : (checkpoint.reusedAtMs ?? (stream.age.createdMs || stream.age.writtenMs));
 }
 
 function parseSeriesName(path: string): SeriesName {

@@ -362,7 +362,7 @@ export class Streams {
     if (shipment !== undefined || cursor?.acks.isSettled !== true) return;
     this.#endFlight(stream);
     // The checkpoint of a truncated stream without a copy was kept only for these acknowledgments.
-    if (location === "done" && checkpoint?.cutBy !== undefined)
+    if (location === "done" && checkpoint?.truncatedBy !== undefined)
       this.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset });
   }
 

@@ -99,7 +99,7 @@ export async function closeFiles(
 export function leaveBuffer(link: VolumeLink, { readers, registry }: ReleaseDeps): void {
   for (const { streams } of readers)
     for (const file of streams.files.values())
-      if (file.isBuffered && file.checkpoint.isMissing === true && link.has(file.stream.logPath))
+      if (file.isBuffered && file.checkpoint.presence === "missing" && link.has(file.stream.logPath))
         registry.evict(file, { kind: "reopen" });
 }
 

@@ -120,7 +120,8 @@ export class Agents {
 }
 
 function textOf(record: Checkpoint): string {
-  const { path, ino, offset, seen, fingerprint, leftAtMs, cutBy, packedAs, isResting, isGone } = record;
-  const life = JSON.stringify({ leftAtMs, cutBy, packedAs, isResting, isGone });
+  const { path, ino, offset, seen, fingerprint, leftAtMs, truncatedBy, archiveKey, writes, presence } =
+    record;
+  const life = JSON.stringify({ leftAtMs, truncatedBy, archiveKey, writes, presence });
   return `${path}, inode ${ino}, ${offset} of ${seen}, head ${fingerprint.length} ${fingerprint.hash.slice(0, 4)} ${life}`;
 }

@@ -108,7 +108,8 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
     const behind = () => agent.supervisor.statuses[0]?.bytesBehind ?? 0;
     fixture.write();
     const { ino, size } = statSync(fixture.path(), { bigint: true });
-    const isSeen = (one: Checkpoint) => one.ino === ino && one.seen === Number(size) && one.isGone !== true;
+    const isSeen = (one: Checkpoint) =>
+      one.ino === ino && one.seen === Number(size) && one.presence === "present";
     await eventually(() => assert.ok([...agent.checkpoints.all()].some(isSeen) && behind() > 0));
     rmSync(fixture.path());
   }
@@ -163,7 +164,11 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
   const hasSeen = (fixture: ExactlyOnceFixture, agent: Agent, files: number) =>
     eventually(() => {
       const { size } = statSync(fixture.path());
-      assert.ok([...agent.checkpoints.all()].some(({ seen, cutBy }) => seen === size && cutBy === undefined));
+      assert.ok(
+        [...agent.checkpoints.all()].some(
+          ({ seen, truncatedBy }) => seen === size && truncatedBy === undefined,
+        ),
+      );
       assert.equal(agent.supervisor.statuses[0]?.openFiles, files);
     });
 

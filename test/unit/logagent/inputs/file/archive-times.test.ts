@@ -51,18 +51,18 @@ suite("the times of a compressed file", () => {
     ["fully seen at any time, if the mtime is not preserved", BY_LIBRARY, ONE, false, true],
   ] as const) {
     test(`timesFitCheckpoint() for a file ${what}: ${isMade}`, () => {
-      const record = { birthtimeNs: 0n, seenAtMs: Number(seenNs / 1_000_000n) };
+      const record = { writes: "expected" as const, birthtimeNs: 0n, seenAtMs: Number(seenNs / 1_000_000n) };
       assert.equal(timesFitCheckpoint(packed, record, { hasMore }), isMade);
     });
   }
 
   test("timesFitCheckpoint() accepts a copy that was made long after the last write to its log", () => {
-    const record = { birthtimeNs: TWO, seenAtMs: Number(TWO / 1_000_000n) };
+    const record = { writes: "expected" as const, birthtimeNs: TWO, seenAtMs: Number(TWO / 1_000_000n) };
     assert.equal(timesFitCheckpoint(BY_GZIP, record, { hasMore: false, mayBeCopy: true }), true);
   });
 
   test("timesFitCheckpoint() rejects a log that was created later", () => {
-    const record = { birthtimeNs: TWO, seenAtMs: Number(THREE / 1_000_000n) };
+    const record = { writes: "expected" as const, birthtimeNs: TWO, seenAtMs: Number(THREE / 1_000_000n) };
     assert.equal(timesFitCheckpoint(BY_GZIP, record, { hasMore: true }), false);
   });
 });

@@ -9,6 +9,7 @@ import { newAccount } from "../../../../../logagent/state/checkpoints/account.ts
 import {
   type Checkpoint,
   identityOf,
+  NEW_STREAM,
   NO_BYTES,
 } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 
@@ -32,6 +33,7 @@ function recordWith(fields: Partial<Checkpoint>): Checkpoint {
     account: newAccount(100, 100),
   };
   return {
+    ...NEW_STREAM,
     ...identityOf(STATS),
     id: "id",
     path: LOG_PATH,
@@ -87,11 +89,11 @@ const TABLE: readonly (readonly [Place["kind"], string, Given, Action])[] = [
   ["moved", "grown", { record: {}, stats: { size: 101n } }, "open"],
   ["moved", "closed with an unfinished line", { record: { offset: 90 }, stream: CLOSED }, "open"],
   ["moved", "closed and renamed again", { stream: CLOSED, stats: { ctimeNs: 9n } }, "rest"],
-  ["compressed", "shipped", { record: { isResting: true } }, "rest"],
+  ["compressed", "shipped", { record: { writes: "ended" } }, "rest"],
   ["compressed", "not known to be shipped", { record: {} }, "open"],
-  ["gone", "shipped and at rest", { record: { isResting: true } }, "rest"],
+  ["gone", "shipped and at rest", { record: { writes: "ended" } }, "rest"],
   ["gone", "in use when it was last seen", { record: {} }, "write off"],
-  ["gone", "not shipped", { record: { offset: 90, isResting: true } }, "write off"],
+  ["gone", "not shipped", { record: { offset: 90, writes: "ended" } }, "write off"],
   [
     "gone",
     "on its way to the destination",
@@ -133,7 +135,7 @@ suite("plan()", () => {
         "app.log.2.gz",
         "compressed",
         { birthtimeNs: ms(99), mtimeNs: ms(30) },
-        recordWith({ isPacked: true }),
+        recordWith({ isCompressed: true }),
       ),
       scanResult("app.log.3", "moved", { birthtimeNs: ms(10), mtimeNs: ms(20) }),
     ];
@@ -190,7 +192,7 @@ suite("LogPath", () => {
         "older",
         "compressed",
         { birthtimeNs: at(21), mtimeNs: at(20) },
-        recordWith({ isPacked: true }),
+        recordWith({ isCompressed: true }),
       ),
     );
     const younger = enter(path, scanResult("younger", "moved", { birthtimeNs: at(20), mtimeNs: at(30) }));
@@ -210,12 +212,22 @@ test("ageOf() does not give a truncated stream the creation time of its file", (
     mtimeNs: 10n * NS_PER_MS,
   });
   const times = { birthtimeNs: 21n * NS_PER_MS, mtimeNs: 20n * NS_PER_MS };
-  const later = scanResult("app.log.1.gz", "compressed", times, recordWith({ cutBy: "rewritten in place" }));
+  const later = scanResult(
+    "app.log.1.gz",
+    "compressed",
+    times,
+    recordWith({ truncatedBy: "rewritten in place" }),
+  );
   assert.ok(compareAges(ageOf(earlier), ageOf(later)) < 0);
 });
 
 test("compareAges() uses the dates in the names if a file was compressed late", () => {
   const late = { birthtimeNs: 50n * NS_PER_MS, mtimeNs: 50n * NS_PER_MS };
-  const older = scanResult("0.log.20261201-100000.gz", "compressed", late, recordWith({ isPacked: true }));
+  const older = scanResult(
+    "0.log.20261201-100000.gz",
+    "compressed",
+    late,
+    recordWith({ isCompressed: true }),
+  );
   assert.ok(compareAges(ageOf(older), ageOf(scanResult("0.log.20261201-110000", "moved"))) < 0);
 });

@@ -9,7 +9,11 @@ import {
 } from "../../../../../logagent/inputs/file/stream/transitions.ts";
 import { LINE_START } from "../../../../../logagent/pipeline/framing/types.ts";
 import { newAccount } from "../../../../../logagent/state/checkpoints/account.ts";
-import { applyChanges, type BytesHash } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import {
+  applyChanges,
+  type BytesHash,
+  NEW_STREAM,
+} from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 
 const hash = (text: string) => hashOf(Buffer.from(text));
 const TRUNCATED = "truncated below what was read";
@@ -19,6 +23,7 @@ const ARCHIVE = { dev: 1n, ino: 9n, birthtimeNs: 9_000_000n };
 const ACTIVE: StreamState = {
   location: "active",
   checkpoint: {
+    ...NEW_STREAM,
     id: "a",
     path: "/log/app.log",
     entry: "/log/app.log",

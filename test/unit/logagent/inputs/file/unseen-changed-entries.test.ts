@@ -181,7 +181,7 @@ suite("rotated files that the agent never saw, while a config changes entries", 
     await fixture.step(first);
     unlinkSync(path);
     let [record] = fixture.checkpoints.all();
-    while (record?.isResting !== true) await fixture.run(first, 1_000);
+    while (record?.writes !== "ended") await fixture.run(first, 1_000);
     await follow(fixture, [path, all]);
     await fixture.run(first, 4 * SETTLED_MS);
     [record] = fixture.checkpoints.all();

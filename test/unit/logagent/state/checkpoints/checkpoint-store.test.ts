@@ -27,6 +27,7 @@ import {
 } from "../../../../../logagent/inputs/file/registry/pruner.ts";
 import {
   type Checkpoint,
+  type NewCheckpoint,
   NO_BYTES,
   stableKeyOf,
 } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
@@ -57,7 +58,7 @@ function open(options: { readonly seed?: number; readonly disk?: Disk } = {}): P
   });
 }
 
-function fields(path: string, ino = 7n): Omit<Checkpoint, "id" | "account"> {
+function fields(path: string, ino = 7n): NewCheckpoint {
   return {
     dev: 2n ** 63n,
     ino,
@@ -129,7 +130,8 @@ suite("checkpoints on disk", () => {
 
     test("writes every change to a finished checkpoint, also one that needs no write of its own", async () => {
       const store = await open();
-      const checkpoint = store.create({ ...fields("/var/log/a"), offset: 0, seen: 0, isResting: true });
+      const checkpoint = store.create({ ...fields("/var/log/a"), offset: 0, seen: 0 });
+      store.update(checkpoint, { writes: "ended" });
       await store.persisted();
       store.update(checkpoint, { seenAtMs: 7 });
       store.markApplied("/var/log/*");
@@ -370,7 +372,7 @@ suite("checkpoints on disk", () => {
         } else {
           writeFileSync(rotated, "compressed");
           unlinkSync(log);
-          store.create({ ...unshipped, packedAs: stableKeyOf(statSync(rotated, { bigint: true })) });
+          store.create({ ...unshipped, archiveKey: stableKeyOf(statSync(rotated, { bigint: true })) });
         }
         assert.deepEqual(await prune(), { kept: 1, lost: 0 });
         unlinkSync(rotated);

@@ -9,7 +9,12 @@ import { runAtOnce } from "../../../../../base/async/steps.ts";
 import type { Disk } from "../../../../../base/fs/disk.ts";
 import { nodeDisk } from "../../../../../base/fs/node-disk.ts";
 import { newAccount, newRemovedTotals } from "../../../../../logagent/state/checkpoints/account.ts";
-import { type Checkpoint, NO_BYTES } from "../../../../../logagent/state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  NEW_STREAM,
+  type NewCheckpoint,
+  NO_BYTES,
+} from "../../../../../logagent/state/checkpoints/checkpoint.ts";
 import {
   decodeCheckpoints,
   encodeInSteps,
@@ -33,10 +38,10 @@ const FILES = 2_000;
 const SIZE = 100;
 
 function checkpointOf(file: number): Checkpoint {
-  return { id: `${file}`, ...fields(file), account: newAccount(SIZE, 0) };
+  return { id: `${file}`, ...NEW_STREAM, ...fields(file), account: newAccount(SIZE, 0) };
 }
 
-function fields(file: number): Omit<Checkpoint, "id" | "account"> {
+function fields(file: number): NewCheckpoint {
   return {
     dev: 1n,
     ino: BigInt(file),
