@@ -48,7 +48,7 @@ export async function whyNotDrained(
 function bufferedWithoutTask({ config, checkpoints, supervisor }: SinkRuntime): readonly string[] {
   const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
   return [...new BufferFolder(dataPath(config.dataDir, "diskBuffer")).all].flatMap(([id, { size }]) => {
-    const { path = id, entry = "", offset = 0 } = checkpoints.get(id) ?? {};
+    const { path = id, entry = "", offset = 0 } = checkpoints.everNamed(id) ?? {};
     if (running.has(entry) || size <= offset) return [];
     return `${path}: ${counted(size - offset, "byte")} in the disk buffer, and no entry ships them`;
   });

@@ -7,6 +7,8 @@ import type { DeliveredFile } from "../../conf/fleet/history-query.ts";
 import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { canMerge, countsOfKeys, merged, type Segment } from "../../conf/fleet/segment.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
+import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
 import { recordKeys } from "./read-records.ts";
@@ -37,7 +39,8 @@ export async function deliveredFiles(
     runtime,
     { ...options, isWanted: (id) => id > after },
     (one) => {
-      const { file, path, selection: _, ...segment } = one;
+      const { file, path } = one;
+      const segment = sharedSegment(one);
       if (segment.lastMs < sinceMs || segment.firstMs >= untilMs || !isWanted(path)) return;
       const { segments } = fileOf(file, path);
       const last = segments.at(-1);
@@ -66,13 +69,9 @@ export async function segmentsIn(
   options: Abortable,
 ): Promise<readonly Segment[]> {
   const segments: Segment[] = [];
-  await eachSegment(
-    runtime,
-    { ...options, isWanted: (id) => id === range.file },
-    ({ file: _, path: __, selection: ___, ...segment }) => {
-      if (segment.to > range.from && segment.from < range.to) segments.push(segment);
-    },
-  );
+  await eachSegment(runtime, { ...options, isWanted: (id) => id === range.file }, (segment) => {
+    if (segment.to > range.from && segment.from < range.to) segments.push(sharedSegment(segment));
+  });
   return segments;
 }
 
@@ -119,9 +118,8 @@ export async function eachSegment(
   const progress = new Map<string, Progress>();
   using log = await deliveries.read(() => {
     snapshot?.();
-    for (const { id, path, offset, seen, account, foundAtMs, seenAtMs } of checkpoints.all())
-      if (isWanted(id) && path.startsWith("/"))
-        progress.set(id, { path, offset, seen, ackedBytes: account.acked, foundAtMs, seenAtMs });
+    for (const checkpoint of checkpoints.all())
+      for (const [id, one] of progressOf(checkpoint)) if (isWanted(id)) progress.set(id, one);
   });
   const { coveredSinceMs } = log;
   for await (const segment of reconciled(log.segments(isWanted), { progress, coveredSinceMs })) {
@@ -129,4 +127,28 @@ export async function eachSegment(
     take(segment);
   }
   return { progress, coveredSinceMs };
+}
+
+/** By file ID, for the IDs under which the stream itself has shipped. */
+function progressOf(checkpoint: Checkpoint): readonly (readonly [string, Progress])[] {
+  const { path, foundAtMs, seenAtMs } = checkpoint;
+  if (!path.startsWith("/")) return [];
+  return idRangesOf(checkpoint)
+    .filter(({ stream }) => stream === streamIdOf(checkpoint))
+    .map(({ id, from, to }) => {
+      const seen = id === checkpoint.id ? checkpoint.seen : to;
+      return [id, { path, offset: to, seen, ackedBytes: to - from, foundAtMs, seenAtMs }];
+    });
+}
+
+/** Without the fields that only the agent uses. */
+function sharedSegment(segment: FileSegment): Segment {
+  const {
+    file: _file,
+    path: _path,
+    selection: _selection,
+    writtenSinceMs: _writtenSinceMs,
+    ...shared
+  } = segment;
+  return shared;
 }

@@ -166,7 +166,7 @@ export async function recordKeys(
   const keys: number[] = [];
   try {
     const reader = new RecordReader(file, options.rulesOf);
-    const skipped = options.skipped ?? (await file.context.deps.checkpoints.skips.rangesOf(file.id));
+    const skipped = options.skipped ?? (await file.context.deps.checkpoints.skips.rangesOf(file.stream));
     const { indexOfRoute } = reader.routing;
     for await (const { spans } of reader.runs(range, options)) {
       for (const [record, position] of (spans.positions ?? spans.starts).subarray(0, spans.count).entries()) {

@@ -3,12 +3,14 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { counted, someOf, withoutFraction } from "../../base/text/format.ts";
+import { memoize } from "../../base/memoize.ts";
+import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { fileKeyOf, msOf } from "../files/times.ts";
 import { ZONE_SPAN_MS } from "../pipeline/rules/time/line-times.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 import { deliveredFiles } from "./delivered.ts";
 import { DISORDER_MS, LineSearch } from "./line-search.ts";
 import { RecordReader } from "./read-records.ts";
@@ -22,7 +24,13 @@ import {
   type StoredFile,
   startsLike,
 } from "./stored-files.ts";
-import { releasingRules, WithheldHistory } from "./withheld.ts";
+import { findWithheld, releasingRules } from "./withheld.ts";
+import {
+  emptyHistory,
+  type OwedLines,
+  readWithheldHistory,
+  type WithheldHistory,
+} from "./withheld-history.ts";
 import type { WithheldRecords } from "./withheld-records.ts";
 
 /** A file up to this size is read whole, so its order doesn't matter. */
@@ -39,13 +47,13 @@ export interface ReplaySource extends PlannedFile {
   readonly reader: RecordReader;
   /** Ascending. Records that start in them are sent. */
   readonly ranges: readonly ByteRange[];
-  /** The bytes whose timestamps are in or near the time range. */
-  readonly nearby?: ByteRange;
   /** If set, only these records are sent. */
   readonly withheld?: WithheldRecords;
   /** If set, only the records with a time in this range. `startsInRange` is for lines before the first timestamp. */
   readonly times?: Pick<Selection, "sinceMs" | "untilMs"> & { readonly startsInRange: boolean };
   readonly topic?: FileRanges["topic"];
+  /** What is left out of this file. Unlike the search's findings, these are not found again once the file is finished. */
+  readonly problems?: readonly string[];
 }
 
 /** Complete once the sources are exhausted. */
@@ -71,8 +79,6 @@ export async function* rangeSources(
     if (search.finished.has(key)) continue;
     const bytes = bytesIn(ranges);
     using file = await findStored(search.runtime.scanned, { id, path }, search);
-    // A range of missing records can span skipped ones.
-    const shipped = subtract(ranges, await search.runtime.checkpoints.skips.rangesOf(id));
     const goneBytes = bytes - bytesIn(clip(ranges, [0, file?.size ?? 0]));
     if (goneBytes > 0)
       search.findings.problems.push(
@@ -85,28 +91,36 @@ export async function* rangeSources(
         reader: new RecordReader(file),
         path,
         bytes,
-        ranges: shipped,
+        // A range of missing records can span skipped ones.
+        ranges: subtract(ranges, await search.runtime.checkpoints.skips.rangesOf(file.stream)),
         topic,
         chosenBy: "file times",
       };
   }
 }
 
-/** The files with lines of a time range, oldest first within each log. */
+/** The files with lines of a time range, oldest first within each log. A file is one source for each of its file IDs. */
 export async function* timeSources(selection: Selection, search: Search): AsyncGenerator<ReplaySource> {
   const { runtime, findings } = search;
-  const ids = new Set(search.finished);
-  const sources = new Map<string, Searched>();
+  /** The file IDs that have been sources. */
+  const examined = new Set(search.finished);
   /** By {@link fileKeyOf}: the files that have been dealt with, and the time at which each begins. */
   const handled = new Map<string, number>();
   const oldestMs = new Map<string, number>();
-  const history = selection.isWithheld ? await WithheldHistory.read(runtime, selection, search) : undefined;
+  const history = selection.isWithheld ? await readWithheldHistory(runtime, selection, search) : undefined;
   const mayHaveWithheld = (candidate: Candidate) =>
     startsLike(
       candidate,
-      candidate.checkpoints.filter((one) => history?.hasWithheld(one)),
+      candidate.checkpoints.filter((one) => idRangesOf(one).some(({ id }) => history?.get(id)?.owed)),
       search,
     );
+  const sourcesOf = async (file: StoredFile | undefined, dated: Dated) => {
+    const sources: ReplaySource[] = [];
+    for (const range of file?.idRanges ?? [])
+      if (file !== undefined && !examined.has(range.id) && range.from < file.size)
+        sources.push(await sourceOf({ ...file, ...range }, dated, { ...selection, ...search, history }));
+    return sources;
+  };
   let errors: string[] = [];
   for (let listings = 1, isSettled = false; !isSettled; listings += 1) {
     const before = handled.size;
@@ -127,23 +141,21 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
         const key = fileKeyOf(dated.candidate.stats);
         if (handled.has(key)) continue;
         using opened = new DisposableStack();
-        let source: ReplaySource | undefined;
+        let sources: readonly ReplaySource[];
         try {
           const isWanted =
-            mayOverlap(dated, files[index + 1], selection) ||
-            (!dated.hasLineTimes && (await mayHaveWithheld(dated.candidate)));
+            mayOverlap(dated, files[index + 1], selection) || (await mayHaveWithheld(dated.candidate));
           const file = opened.use(isWanted ? await openStored(dated.candidate, search) : undefined);
-          if (file !== undefined && !ids.has(file.id) && file.size > 0)
-            source = await sourceOf(file, dated, { ...selection, history });
+          sources = await sourcesOf(file, dated);
         } catch (error) {
           failed(error);
           continue;
         }
         handled.set(key, dated.firstMs);
-        if (source === undefined) continue;
-        ids.add(source.file.id);
-        sources.set(source.file.id, { size: source.file.size, nearby: source.nearby ?? [0, 0] });
-        yield source;
+        for (const source of sources) {
+          examined.add(source.file.id);
+          yield source;
+        }
       }
     }
     isSettled = listings >= LISTINGS_MAX || (listings > 1 && !hasMoved && handled.size === before);
@@ -151,51 +163,22 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
     if (!isSettled && errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, search);
   }
   findings.problems.push(...errors);
-  findings.notes.push(...(history?.notes ?? []), ...beginnings(selection, oldestMs));
-  if (history === undefined) findings.notes.push(...(await goneFiles(selection, { ...search, ids })));
-  else await reportUnsent(history, { ...search, sources, logs: oldestMs });
+  findings.notes.push(...beginnings(selection, oldestMs));
+  if (history === undefined) findings.notes.push(...(await goneFiles(selection, { ...search, examined })));
+  // Whatever has kept a file from being examined, its withheld lines were not sent.
+  for (const [id, { path, owed }] of history ?? [])
+    if (owed !== undefined && !examined.has(id))
+      findings.problems.push(unsentText({ id, path }, owed, runtime));
 }
 
-interface Searched {
-  readonly size: number;
-  readonly nearby: ByteRange;
-}
-
-/** Accounts for the withheld lines that no source has. `sources` are by file ID, and `logs` has the paths with any file. */
-async function reportUnsent(
-  history: WithheldHistory,
-  search: Search & {
-    readonly sources: ReadonlyMap<string, Searched>;
-    readonly logs: ReadonlyMap<string, unknown>;
-  },
-): Promise<void> {
-  const { runtime, findings, finished, sources, logs } = search;
-  const { problems, notes } = findings;
-  problems.push(...history.problems);
-  const outside = new Set<string>();
-  for (const { lines, to, ...file } of history.withheldLines()) {
-    const source = sources.get(file.id);
-    if (source === undefined && finished.has(file.id)) continue;
-    const unsent = `so ${counted(lines, "withheld line")} cannot be sent`;
-    if (contextOf(runtime.scanned, file.path) === undefined)
-      problems.push(`${file.path} has no entry any more, ${unsent}`);
-    else if (source === undefined && !(await isOnDisk(file, search)))
-      problems.push(`${goneText(file)}, ${unsent}`);
-    else if (source !== undefined && source.size < to)
-      problems.push(
-        `${goneText(file, source.size)}, so the withheld lines in the next ${counted(to - source.size, "byte")} cannot be sent`,
-      );
-    else if (history.hasWithheldOutside(file.id, source?.nearby ?? [0, 0])) outside.add(file.path);
-  }
-  if (outside.size > 0)
-    notes.unshift(
-      `not sent: lines that were withheld during the range, but have timestamps outside it, in ${someOf([...outside])}. Widen the range, or check the entry's "timeZone"`,
-    );
-  const late = [...history.logsWithheldLater().difference(logs)];
-  if (late.length > 0)
-    notes.unshift(
-      `if the agent was behind, the range may have had withheld lines in logs that it read later and that are gone: ${someOf(late)}`,
-    );
+function unsentText(
+  file: { readonly id: string; readonly path: string },
+  { lines }: OwedLines,
+  { scanned }: SinkRuntime,
+): string {
+  const cause =
+    contextOf(scanned, file.path) === undefined ? `${file.path} has no entry any more` : goneText(file);
+  return `${cause}, so ${lines === undefined ? "its withheld lines" : counted(lines, "withheld line")} cannot be sent`;
 }
 
 /** `size` is that of a copy that was made before the file's last lines were written. */
@@ -278,34 +261,58 @@ function mayOverlap(
 async function sourceOf(
   file: StoredFile,
   { candidate, firstMs, hasLineTimes }: Dated,
-  { sinceMs, untilMs, history }: Selection & { readonly history: WithheldHistory | undefined },
+  search: Selection & Search & { readonly history: WithheldHistory | undefined },
 ): Promise<ReplaySource> {
+  const { sinceMs, untilMs, runtime, findings } = search;
+  const history = search.history && (search.history.get(file.id) ?? emptyHistory(file.logPath));
   const reader = new RecordReader(file, history && releasingRules);
-  const { search, settings } = reader;
   const whole: ByteRange = [0, file.size];
-  const within = (marginMs: number): ByteRange => [
-    search.offsetOf(sinceMs - marginMs, "early"),
-    search.offsetOf(untilMs + marginMs, "late"),
-  ];
-  const nearby = hasLineTimes ? within(DISORDER_MS) : whole;
-  const searched = file.size > WHOLE_BYTES_MAX ? nearby : whole;
-  const expected = hasLineTimes ? within(0) : whole;
-  const withheld = await history?.recordsOf(file, { rules: settings.rules, hasLineTimes, searched });
+  const within = memoize(
+    (marginMs: number): ByteRange =>
+      hasLineTimes
+        ? [
+            reader.search.offsetOf(sinceMs - marginMs, "early"),
+            reader.search.offsetOf(untilMs + marginMs, "late"),
+          ]
+        : whole,
+  );
+  const searched = file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
+  const beginsInRange = firstMs >= sinceMs && firstMs < untilMs;
+  const found =
+    history &&
+    (await findWithheld(file, {
+      runtime,
+      history,
+      rules: reader.settings.rules,
+      sinceMs,
+      untilMs,
+      hasLineTimes,
+      searched,
+      nearby: [beginsInRange ? 0 : within(DISORDER_MS)[0], within(DISORDER_MS)[1]],
+    }));
+  findings.notes.push(...(found?.notes ?? []).filter((note) => !findings.notes.includes(note)));
+  const problems = [...(found?.problems ?? [])];
+  const missingBytes = (history?.owed?.to ?? 0) - file.size;
+  if (missingBytes > 0)
+    problems.push(
+      `${goneText({ id: file.id, path: file.logPath }, file.size)}, so the withheld lines in the next ${counted(missingBytes, "byte")} cannot be sent`,
+    );
+  const withheld = found?.records;
   // A line without a timestamp has that of an earlier line, however far back.
   const leadBytes = hasLineTimes ? Number.POSITIVE_INFINITY : reader.leadBytes;
   const ranges =
     withheld === undefined
-      ? [searched]
+      ? clip([searched], [file.from - leadBytes, file.to])
       : clip(union(clip(withheld.ranges, searched).map(([from, to]) => [from - leadBytes, to])), searched);
-  const startsInRange = ranges[0]?.[0] === 0 && firstMs >= sinceMs && firstMs < untilMs;
+  const startsInRange = ranges[0]?.[0] === 0 && beginsInRange;
   return {
     key: file.id,
     file,
     reader,
     path: candidate.path,
-    bytes: withheld?.bytesIn(expected) ?? Math.max(0, expected[1] - expected[0]),
+    bytes: withheld?.bytesIn(within(0)) ?? bytesIn(clip([within(0)], [file.from, file.to])),
     ranges,
-    nearby: [startsInRange ? 0 : nearby[0], nearby[1]],
+    problems,
     ...(withheld && { withheld }),
     ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
     chosenBy: hasLineTimes ? "line times" : "file times",
@@ -321,27 +328,20 @@ function beginnings({ sinceMs }: Selection, oldestMs: ReadonlyMap<string, number
 /** Only the delivery log knows the files that were deleted from the middle of a log. */
 async function goneFiles(
   selection: Selection,
-  search: Search & { readonly ids: ReadonlySet<string> },
+  search: Search & { readonly examined: ReadonlySet<string> },
 ): Promise<readonly string[]> {
-  const { runtime, ids } = search;
+  const { runtime, examined } = search;
   const notes: string[] = [];
   for (const { id, path, segments } of (await deliveredFiles(runtime, selection, search)).files) {
     const [first, last] = [segments[0], segments.at(-1)];
-    if (ids.has(id) || first === undefined || last === undefined || (await isOnDisk({ id, path }, search)))
-      continue;
+    if (examined.has(id) || first === undefined || last === undefined) continue;
+    using file = await findStored(runtime.scanned, { id, path }, search);
+    if (file !== undefined) continue;
     notes.push(
       `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
     );
   }
   return notes;
-}
-
-async function isOnDisk(
-  wanted: { readonly id: string; readonly path: string },
-  search: Search,
-): Promise<boolean> {
-  using file = await findStored(search.runtime.scanned, wanted, search);
-  return file !== undefined;
 }
 
 function timeText(ms: number): string {

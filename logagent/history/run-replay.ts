@@ -1,7 +1,7 @@
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import { someOf } from "../../base/text/format.ts";
 import type { PlannedFile, ResultOf } from "../../conf/fleet/history-query.ts";
-import { REPLAY_FILES_MAX, type Selection } from "../../conf/fleet/replay.ts";
+import { REPLAY_FILES_MAX, type ReplayProgress, type Selection } from "../../conf/fleet/replay.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { type Findings, rangeSources, timeSources } from "./replay-sources.ts";
 import { startingEntries } from "./scope.ts";
@@ -22,12 +22,13 @@ export async function planReplay(
   const findings: Findings = { problems: [], notes: [] };
   const files: PlannedFile[] = [];
   const topics = new Set<string>();
-  for await (const { path, bytes, chosenBy, reader } of timeSources(selection, {
+  for await (const { path, bytes, chosenBy, reader, problems = [] } of timeSources(selection, {
     runtime,
     finished: new Set(),
     findings,
     signal,
   })) {
+    findings.problems.push(...problems);
     if (bytes === 0) continue;
     files.push({ path, bytes, chosenBy });
     for (const topic of reader.routing.topics) topics.add(topic);
@@ -75,22 +76,26 @@ export async function runReplay(sending: Sending): Promise<void> {
         : timeSources(request, search)) {
         const before = progress.records;
         const isResumed = progress.cursor?.file === source.key;
+        addProblems(progress, source.problems ?? []);
         await sendSource(source, sending).catch((error) => {
           if (errorCode(error) !== "ENOTSENT") throw error;
-          findings.problems.push(errorMessage(error));
+          addProblems(progress, [errorMessage(error)]);
         });
         if (source.withheld?.isInexact) progress.notes.unshift(`inexact: ${source.path}: ${INEXACT}`);
         // A file that gave no record costs little to read again, and there can be many.
         if (progress.records > before || isResumed) progress.finished = [...finished.add(source.key)];
       }
       // An entry that was being replaced may have been left out.
-      if (startingEntries(runtime).length === 0)
-        return void progress.problems.push(...new Set(findings.problems));
+      if (startingEntries(runtime).length === 0) return addProblems(progress, findings.problems);
     } catch (error) {
       if (errorCode(error) !== "EMOVED" || restarts >= RESTARTS_MAX) throw error;
     }
     await tasksStarted(sending);
   }
+}
+
+function addProblems(progress: ReplayProgress, problems: readonly string[]): void {
+  if (problems.length > 0) progress.problems = [...new Set([...progress.problems, ...problems])];
 }
 
 async function tasksStarted({ runtime, progress, clock, signal }: Sending): Promise<void> {

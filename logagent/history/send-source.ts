@@ -178,7 +178,7 @@ class RecordSelector {
 
   /** Returns each stretch of consecutive selected records. */
   async select({ spans, chunk }: RecordRun, options: Abortable): Promise<readonly LineSpans[]> {
-    const { ranges, times, reader, withheld } = this.#source;
+    const { file, ranges, times, reader, withheld } = this.#source;
     const { base, count, starts, positions = starts, parts = [], routes } = spans;
     const continued = new Set(parts.flatMap(({ record, part }) => (part > 1 ? record : [])));
     const isSelected = (record: number): boolean => {
@@ -203,7 +203,7 @@ class RecordSelector {
       const isWanted =
         record < count &&
         isSelected(record) &&
-        (withheld?.has(offsetOf(record), offsetOf(record + 1), options) ?? true);
+        (withheld?.has(offsetOf(record), offsetOf(record + 1), options) ?? offsetOf(record) >= file.from);
       if (typeof isWanted === "boolean" ? isWanted : await isWanted) first ??= record;
       else if (first !== undefined) {
         selected.push(someLines(spans, first, record));

@@ -13,10 +13,12 @@ import type { SourceContext } from "../inputs/file/public.ts";
 import {
   type Checkpoint,
   hasSeenPastHeader,
+  type IdRange,
   isDetached,
-  shippedIdOf,
+  type StreamId,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
+import { idRangesOf } from "../state/checkpoints/stream-ids.ts";
 
 /** Enough to find a timestamp after a banner. */
 const HEAD_BYTES = 64 * 1024;
@@ -29,9 +31,9 @@ export interface Candidate extends Generation {
 }
 
 /** An open file. For an archive, the descriptor is that of a temporary file with its content. */
-export interface StoredFile extends Disposable {
-  /** The part of `pos` before the colon. */
-  readonly id: string;
+export interface StoredFile extends Disposable, IdRange {
+  /** The ranges of all its file IDs, which together cover the file. The fields of {@link IdRange} are those of one of them. */
+  readonly idRanges: readonly IdRange[];
   /** The `path` header. */
   readonly logPath: string;
   readonly fd: number;
@@ -100,15 +102,18 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
   const isForeign = role === "candidate" || excludedPaths(context.patterns)?.has(candidate.path) === true;
   if (checkpoint === undefined && isForeign) return undefined;
   const opened = files.move();
+  const idRanges = checkpoint === undefined ? [derivedRange(candidate, fd)] : coveringRanges(checkpoint);
+  const last = idRanges.findLast(({ from }) => from < size) ?? idRanges[0]!;
+  const isCopy = checkpoint?.copyOf !== undefined && last.id !== checkpoint.id;
   return {
-    id: checkpoint === undefined ? derivedId(candidate, fd) : shippedIdOf(checkpoint),
+    ...last,
+    idRanges,
     logPath: checkpoint?.path ?? candidate.logPath,
     fd,
     size,
     mtimeMs,
     isLive: role === "live" && !isArchive,
-    isShortCopy:
-      checkpoint !== undefined && (shippedIdOf(checkpoint) !== checkpoint.id || checkpoint.offset > size),
+    isShortCopy: isCopy || (checkpoint?.offset ?? 0) > size,
     context,
     checkOpen: () => generation.checkOpen(),
     checkUnchanged() {
@@ -139,8 +144,10 @@ export async function findStored(
   if (context === undefined) return undefined;
   const { checkpoints } = context.deps;
   const checkpoint =
-    checkpoints.get(wanted.id) ??
-    Iterator.from(checkpoints.ofEntry(context.entry.path)).find(({ copyOf }) => copyOf === wanted.id);
+    checkpoints.everNamed(wanted.id) ??
+    Iterator.from(checkpoints.ofEntry(context.entry.path)).find((one) =>
+      idRangesOf(one).some(({ id }) => id === wanted.id),
+    );
   if (checkpoint === undefined) return undefined;
   // A file that is renamed during a listing can be missing from it, so the first miss proves nothing.
   for (let listings = 1, misses = 0; misses < 2 && listings <= LISTINGS_MAX; listings += 1) {
@@ -151,7 +158,8 @@ export async function findStored(
       try {
         if (!(await startsLike(candidate, [checkpoint], options))) continue;
         const file = await openStored(candidate, options);
-        if (file?.id === wanted.id) return file;
+        const range = file?.idRanges.find(({ id }) => id === wanted.id);
+        if (file !== undefined && range !== undefined) return { ...file, ...range };
         file?.[Symbol.dispose]();
       } catch (error) {
         if (!(error instanceof CodedError)) throw error;
@@ -190,11 +198,21 @@ function isFileOf(checkpoint: Checkpoint, { stats }: Candidate): boolean {
   return checkpoint.archiveKey === key || (!isDetached(checkpoint) && stableKeyOf(checkpoint) === key);
 }
 
+/** The first ID also stands for the bytes that `from: end` has passed over, and the last one for those that are not shipped yet. */
+function coveringRanges(checkpoint: Checkpoint): readonly IdRange[] {
+  return idRangesOf(checkpoint).map((range, index, all) => ({
+    ...range,
+    from: all[index - 1]?.to ?? 0,
+    to: index === all.length - 1 ? Number.POSITIVE_INFINITY : range.to,
+  }));
+}
+
 /** For a file that the agent has never shipped. The ID is the same in every replay, even after a compression. */
-function derivedId({ context, logPath, stats }: Candidate, fd: number): string {
+function derivedRange({ context, logPath, stats }: Candidate, fd: number): IdRange {
   const name = JSON.stringify([context.deps.ip, logPath, Math.floor(msOf(stats.mtimeNs) / 1000)]);
   const digest = hash("sha256", Buffer.concat([Buffer.from(name), bytesAt(fd, 0, FINGERPRINT_BYTES)]));
-  return BigInt(`0x${digest.slice(0, 18)}`)
+  const id = BigInt(`0x${digest.slice(0, 18)}`)
     .toString(36)
     .padStart(14, "0");
+  return { id, stream: id as StreamId, from: 0, to: Number.POSITIVE_INFINITY };
 }

@@ -34,11 +34,11 @@ export function withBuffered(
   locations: ReadonlyMap<Checkpoint, FileLocation>,
   bufferFolder: string,
 ): ReadonlyMap<Checkpoint, FileLocation> {
-  const copies = new BufferFolder(bufferFolder).all;
+  const copies = new BufferFolder(bufferFolder);
   return new Map(
     locations.entries().map(([checkpoint, location]) => {
-      const copy = location.kind === "gone" ? copies.get(checkpoint.id) : undefined;
-      return [checkpoint, copy === undefined ? location : { kind: "buffered", size: copy.size }];
+      const size = location.kind === "gone" ? copies.endOf(checkpoint) : 0;
+      return [checkpoint, size === 0 ? location : { kind: "buffered", size }];
     }),
   );
 }

@@ -18,12 +18,12 @@ import {
   NEW_STREAM,
   type NewCheckpoint,
   newFileId,
-  shippedIdOf,
 } from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { SkipJournal } from "./skip-journal.ts";
+import { idRangesOf, pastOf, streamIdOf } from "./stream-ids.ts";
 import { Tombstones } from "./tombstones.ts";
 
 export interface CheckpointStoreOptions {
@@ -72,8 +72,8 @@ export class CheckpointStore implements AsyncDisposable {
     this.tombstones = new Tombstones(content.tombstones ?? [], this.#removed);
     this.skips = new SkipJournal({
       ...options,
-      offsetOf: (id) => this.get(id)?.offset,
-      idsInUse: () => new Set(Array.from(this.all(), shippedIdOf)),
+      offsetOf: (stream) => this.everNamed(stream)?.offset,
+      streamsInUse: () => new Set([...this.all()].flatMap(idRangesOf).map(({ stream }) => stream)),
     });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
@@ -124,6 +124,18 @@ export class CheckpointStore implements AsyncDisposable {
 
   get(id: string): Checkpoint | undefined {
     return this.#index.get(id);
+  }
+
+  /** The checkpoint with this stream ID, or with this current or former file ID. */
+  everNamed(id: string): Checkpoint | undefined {
+    return this.#index.everNamed(id);
+  }
+
+  /** How far the bytes under a current or former file ID are acknowledged. */
+  offsetOf(id: string): number | undefined {
+    const checkpoint = this.everNamed(id);
+    if (checkpoint?.id === id) return checkpoint.offset;
+    return checkpoint?.formerIds?.find((range) => range.id === id)?.to;
   }
 
   /** Adds a checkpoint whose id is already durable elsewhere. */
@@ -216,13 +228,18 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch(checkpoint);
   }
 
-  /** Gives every checkpoint a new id, and keeps the offsets. No task may be running. */
+  /** Gives every checkpoint a new file ID, and keeps its offset and its stream ID. No task may be running. */
   renewIds(): void {
     this.#index.rekey((checkpoint) => {
       // Loss records name the old id, so its account counts as removed.
       const account = newAccount(checkpoint.seen, checkpoint.offset);
       addRemoved(this.#removed, { ...checkpoint.account, seen: checkpoint.account.seen - account.seen });
-      Object.assign(checkpoint, { id: newFileId(this.#options.random), account });
+      Object.assign(checkpoint, {
+        id: newFileId(this.#options.random),
+        streamId: streamIdOf(checkpoint),
+        ...pastOf(checkpoint),
+        account,
+      });
       delete checkpoint.mirrored;
       delete checkpoint.committed;
     });
@@ -295,6 +312,7 @@ export class CheckpointStore implements AsyncDisposable {
 /** Indexes checkpoints by id, by inode and by entry. */
 class CheckpointIndex {
   readonly #byId = new Map<string, Checkpoint>();
+  readonly #byFormerId = new Map<string, Checkpoint>();
   /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
   readonly #byInode = new Map<bigint, readonly Checkpoint[]>();
   readonly #byEntry = new Map<string, Set<Checkpoint>>();
@@ -306,6 +324,10 @@ class CheckpointIndex {
 
   get(id: string): Checkpoint | undefined {
     return this.#byId.get(id);
+  }
+
+  everNamed(id: string): Checkpoint | undefined {
+    return this.#byId.get(id) ?? this.#byFormerId.get(id);
   }
 
   ofEntry(entryPath: string): Iterable<Checkpoint> {
@@ -323,7 +345,7 @@ class CheckpointIndex {
   }
 
   add(checkpoint: Checkpoint): void {
-    this.#byId.set(checkpoint.id, checkpoint);
+    this.#addIds(checkpoint);
     this.#addToInode(checkpoint);
     addTo(this.#byEntry, checkpoint.entry, checkpoint);
   }
@@ -344,18 +366,28 @@ class CheckpointIndex {
   /** Calls `renew` to change the id of each checkpoint. */
   rekey(renew: (checkpoint: Checkpoint) => void): void {
     for (const checkpoint of [...this.all()]) {
-      this.#byId.delete(checkpoint.id);
+      this.#removeIds(checkpoint);
       renew(checkpoint);
-      this.#byId.set(checkpoint.id, checkpoint);
+      this.#addIds(checkpoint);
     }
   }
 
   /** Returns false if the checkpoint was not in the index. */
   remove(checkpoint: Checkpoint): boolean {
-    const wasThere = this.#byId.delete(checkpoint.id);
+    const wasThere = this.#removeIds(checkpoint);
     this.#removeFromInode(checkpoint);
     removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
     return wasThere;
+  }
+
+  #addIds(checkpoint: Checkpoint): void {
+    this.#byId.set(checkpoint.id, checkpoint);
+    for (const id of ownFormerIds(checkpoint)) this.#byFormerId.set(id, checkpoint);
+  }
+
+  #removeIds(checkpoint: Checkpoint): boolean {
+    for (const id of ownFormerIds(checkpoint)) this.#byFormerId.delete(id);
+    return this.#byId.delete(checkpoint.id);
   }
 
   #addToInode(checkpoint: Checkpoint): void {
@@ -368,6 +400,12 @@ class CheckpointIndex {
     if (others.length === 0) this.#byInode.delete(checkpoint.ino);
     else this.#byInode.set(checkpoint.ino, others);
   }
+}
+
+/** Without the IDs that a copy has from its original. */
+function ownFormerIds({ streamId, formerIds = [] }: Checkpoint): readonly string[] {
+  if (streamId === undefined) return [];
+  return [streamId, ...formerIds.flatMap(({ id, stream }) => (stream === streamId ? id : []))];
 }
 
 function addTo<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {

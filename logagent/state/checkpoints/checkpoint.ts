@@ -69,6 +69,10 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly dev: bigint;
   /** The part of the `pos` header before the colon. ASCII, and unique in the fleet. */
   readonly id: string;
+  /** The first `id`, if it has been renewed since. See stream-ids.ts. */
+  readonly streamId?: StreamId;
+  /** The earlier bytes that were shipped under other IDs: before a renewal, or from the original of a copy. */
+  readonly formerIds?: readonly IdRange[];
   /** The path at which the file was first seen. It sets the `path` header and the partition, and survives renames. */
   readonly path: string;
   /** The folder where the file was last found, with symlinks resolved. Absent if it is the folder of `path`. */
@@ -97,6 +101,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly seenAtMs: number;
   /** When the file was last at its path, if it has moved. Other files may have been there since. */
   readonly leftAtMs?: number;
+  /** By cause: no record before this offset was withheld. Unlike the account, it outlasts a new ID and the data directory. */
+  readonly withheldFrom?: WithheldFrom;
   /** The byte counts for the audit. */
   readonly account: FileAccount;
   /** The file is deleted, and a program may still have it open for writing. That can outlast the stream, which may go on in an archive. */
@@ -134,6 +140,20 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
 /** The fields of a checkpoint that its creator provides. */
 export type NewCheckpoint = Omit<Checkpoint, "id" | "account" | keyof Lifecycle>;
 
+export type WithheldFrom = Readonly<Partial<Record<"filtered" | "sampled" | "skipped", number>>>;
+
+/** A type of its own, so that local state can't be keyed by a file ID by mistake. */
+export type StreamId = string & { readonly brand: "StreamId" };
+
+/** The bytes [from, to) of a stream, which were shipped under one file ID. */
+export interface IdRange {
+  readonly id: string;
+  /** The stream that shipped them. For a copy, that is its original. */
+  readonly stream: StreamId;
+  readonly from: number;
+  readonly to: number;
+}
+
 /** New values for fields of a checkpoint. Undefined removes a field. */
 export type CheckpointChanges = {
   readonly [Field in keyof Checkpoint]?:
@@ -157,9 +177,15 @@ export type LossReason =
   | "compressed, and damaged"
   | `compressed as ${string}, which is not read`;
 
-/** The file ID in the records of a checkpoint's bytes. */
-export function shippedIdOf({ id, copyOf = id, account }: Checkpoint): string {
-  return account.acked === 0 ? copyOf : id;
+/** Before 0.5.0, only the account showed that a stream has withheld records. */
+export function withheldFromOf({ withheldFrom, offset, account }: Checkpoint): WithheldFrom {
+  const start = offset - account.acked;
+  return {
+    ...(account.linesDropped > 0 && { filtered: start }),
+    ...(account.linesSampled > 0 && { sampled: start }),
+    ...(account.linesSkipped > 0 && { skipped: start }),
+    ...withheldFrom,
+  };
 }
 
 /** Drops the other fields of a stat result or a checkpoint. */

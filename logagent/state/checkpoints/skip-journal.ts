@@ -3,10 +3,11 @@ import { type ByteRange, union } from "../../../base/byte-ranges.ts";
 import { CodedError, errorCode } from "../../../base/errors.ts";
 import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
+import type { StreamId } from "./checkpoint.ts";
 
 const FOLDER = "skipped";
 const HEADER = JSON.stringify({ version: 1 });
-/** File IDs can come from Kafka, and become file names. */
+/** IDs can come from Kafka, and become file names. */
 const FILE_ID = /^[\w-]+$/;
 
 const LINE = /^\[(\d+),(\d+),(\d+)\]$/gm;
@@ -23,9 +24,9 @@ export interface SkipJournalOptions {
   readonly folder: string;
   readonly disk: Disk;
   /** The offset of a stream's checkpoint, if it has one. */
-  readonly offsetOf: (file: string) => number | undefined;
+  readonly offsetOf: (stream: StreamId) => number | undefined;
   /** The streams that a checkpoint knows a file of. */
-  readonly idsInUse: () => ReadonlySet<string>;
+  readonly streamsInUse: () => ReadonlySet<string>;
 }
 
 /**
@@ -36,7 +37,7 @@ export interface SkipJournalOptions {
 export class SkipJournal {
   readonly #options: SkipJournalOptions;
   readonly #folder: string;
-  /** By file ID: the ranges that the checkpoint has not passed yet. */
+  /** By stream ID: the ranges that the checkpoint has not passed yet. */
   readonly #ahead = new Map<string, readonly ByteRange[]>();
 
   constructor(options: SkipJournalOptions) {
@@ -48,26 +49,26 @@ export class SkipJournal {
   async load(): Promise<void> {
     const unlessUnreadable = (error: unknown) =>
       errorCode(error) === undefined ? Promise.reject(error) : [];
-    for (const file of await this.#options.disk.list(this.#folder).catch(unlessUnreadable)) {
-      this.#ahead.set(file, await this.rangesOf(file).catch(unlessUnreadable));
-      this.aheadOf(file);
+    for (const stream of await this.#list().catch(unlessUnreadable)) {
+      this.#ahead.set(stream, await this.rangesOf(stream).catch(unlessUnreadable));
+      this.aheadOf(stream);
     }
   }
 
   /** The ranges that are still to be skipped or acknowledged. Undefined if there are none. */
-  aheadOf(file: string): readonly ByteRange[] | undefined {
-    const known = this.#ahead.get(file);
+  aheadOf(stream: StreamId): readonly ByteRange[] | undefined {
+    const known = this.#ahead.get(stream);
     if (known === undefined) return undefined;
-    const offset = this.#options.offsetOf(file) ?? 0;
+    const offset = this.#options.offsetOf(stream) ?? 0;
     const ahead = known.filter(([, to]) => to > offset);
-    if (ahead.length === 0) this.#ahead.delete(file);
-    else this.#ahead.set(file, ahead);
-    return this.#ahead.get(file);
+    if (ahead.length === 0) this.#ahead.delete(stream);
+    else this.#ahead.set(stream, ahead);
+    return this.#ahead.get(stream);
   }
 
   /** Oldest first. A torn line is left out: its range was not skipped. Throws disk errors. */
-  async skipsOf(file: string): Promise<readonly Skip[]> {
-    const bytes = await readWholeFile(this.#options.disk, this.#pathOf(file)).catch(unlessMissing);
+  async skipsOf(stream: StreamId): Promise<readonly Skip[]> {
+    const bytes = await readWholeFile(this.#options.disk, this.#pathOf(stream)).catch(unlessMissing);
     return Array.from((bytes?.toString("latin1") ?? "").matchAll(LINE), ([, from, to, atMs]) => ({
       range: [Number(from), Number(to)],
       atMs: Number(atMs),
@@ -75,15 +76,15 @@ export class SkipJournal {
   }
 
   /** Throws disk errors. */
-  async rangesOf(file: string): Promise<readonly ByteRange[]> {
-    return union((await this.skipsOf(file)).map(({ range }) => range));
+  async rangesOf(stream: StreamId): Promise<readonly ByteRange[]> {
+    return union((await this.skipsOf(stream)).map(({ range }) => range));
   }
 
   /** Resolves when the skip is durable. Calls for one stream must not overlap. Throws disk errors. */
-  async append(file: string, { range, atMs }: Skip): Promise<void> {
+  async append(stream: StreamId, { range, atMs }: Skip): Promise<void> {
     const { disk, folder } = this.#options;
     await disk.makeFolder(this.#folder);
-    const journal = await disk.open(this.#pathOf(file), { create: true });
+    const journal = await disk.open(this.#pathOf(stream), { create: true });
     try {
       const size = await journal.size();
       if (size === 0) {
@@ -95,25 +96,30 @@ export class SkipJournal {
       const text = `${size === 0 ? HEADER : ""}\n${JSON.stringify([...range, Math.floor(atMs)])}`;
       await journal.write([Buffer.from(text)], size);
       await journal.sync();
-      this.#ahead.set(file, union([...(this.#ahead.get(file) ?? []), range]));
+      this.#ahead.set(stream, union([...(this.#ahead.get(stream) ?? []), range]));
     } finally {
       await journal.close();
     }
   }
 
   async #prune(): Promise<void> {
-    const { disk, offsetOf, idsInUse } = this.#options;
-    const [names, inUse] = [await disk.list(this.#folder), idsInUse()];
+    const { disk, streamsInUse } = this.#options;
+    const names = await this.#list();
+    const inUse = streamsInUse();
     for (const name of names) {
-      if (inUse.has(name) || offsetOf(name) !== undefined) continue;
+      if (inUse.has(name)) continue;
       this.#ahead.delete(name);
       await disk.remove(join(this.#folder, name)).catch(unlessMissing);
     }
   }
 
-  #pathOf(file: string): string {
-    if (!FILE_ID.test(file)) throw new CodedError("EBADID", `${JSON.stringify(file)} is not a file ID`);
-    return join(this.#folder, file);
+  async #list(): Promise<readonly StreamId[]> {
+    return (await this.#options.disk.list(this.#folder)) as StreamId[];
+  }
+
+  #pathOf(stream: StreamId): string {
+    if (!FILE_ID.test(stream)) throw new CodedError("EBADID", `${JSON.stringify(stream)} is not a file ID`);
+    return join(this.#folder, stream);
   }
 }
 

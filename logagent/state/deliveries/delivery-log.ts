@@ -8,7 +8,9 @@ import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { canMerge, merged, withheldOf } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
+import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
+import { idRangesOf } from "../checkpoints/stream-ids.ts";
 import { appendText, readLines, readRange, readText, replaceText } from "./log-files.ts";
 import {
   decodeHeader,
@@ -144,8 +146,8 @@ export class DeliveryLog {
       ...deps,
       folder: checkpoints.folder,
       disk: checkpoints.disk,
-      hasCheckpoints: Iterator.from(checkpoints.all()).some(({ account }) => account.acked > 0),
-      offsetOf: (file) => checkpoints.get(file)?.offset,
+      hasCheckpoints: Iterator.from(checkpoints.all()).some(hasShipped),
+      offsetOf: (file) => checkpoints.offsetOf(file),
     });
     checkpoints.onSnapshot = () => log.flush();
     return log;
@@ -340,6 +342,10 @@ async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generat
     if (errorCode(error) === undefined) throw error;
     return undefined;
   }
+}
+
+function hasShipped(checkpoint: Checkpoint): boolean {
+  return idRangesOf(checkpoint).some(({ from, to }) => from < to);
 }
 
 function needsSync({ sampled = 0, skipped = 0 }: FileSegment): boolean {

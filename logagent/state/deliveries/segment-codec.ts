@@ -11,15 +11,20 @@ export interface FileSegment extends Segment {
   readonly path: string;
   /** The ID of the rules that selected its records (see selection-log.ts). Absent if there were none, or are unknown. */
   readonly selection?: string | undefined;
+  /** None of its lines was written before this time. Absent if that is at most {@link LAG_MS} before they were read. */
+  readonly writtenSinceMs?: number | undefined;
 }
+
+/** An agent that keeps up reads a line within this time. */
+export const LAG_MS = 5_000;
 
 const count = z.int().min(0);
 const headerSchema = z.object({ version: z.literal(VERSION), sinceMs: z.number() });
 const numbers = z.tuple([count, count, z.number(), z.number(), count, count, count, count]);
 /** Why the records can't be counted, or else their counts by topic. */
 const detail = z.union([z.string(), z.array(z.tuple([count, count]))]);
-/** The sampled and the skipped records, and the ID of the selection. */
-const withheld = z.tuple([count, count, z.string()]);
+/** The sampled and the skipped records, the ID of the selection, and `writtenSinceMs`. */
+const withheld = z.tuple([count, count, z.string(), z.number().optional()]);
 const lineSchema = z.tuple([
   z.string(),
   z.string(),
@@ -42,13 +47,12 @@ export function encodeSegment(segment: FileSegment): string {
   const { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected } = segment;
   const last = segment.unknown ?? segment.byTopic;
   const values = [from, to, firstMs, lastMs - firstMs, records, checksum, filtered, rejected];
-  const { sampled = 0, skipped = 0, selection = "" } = segment;
-  const rest =
-    withheldOf(segment) > 0 && (skipped > 0 || selection !== "")
-      ? [last ?? null, [sampled, skipped, selection]]
-      : last === undefined
-        ? []
-        : [last];
+  const { sampled = 0, skipped = 0, selection = "", writtenSinceMs } = segment;
+  const rest: unknown[] = last === undefined ? [] : [last];
+  if (withheldOf(segment) > 0 && (skipped > 0 || selection !== "")) {
+    const lag = writtenSinceMs === undefined ? [] : [writtenSinceMs];
+    rest.splice(0, 1, last ?? null, [sampled, skipped, selection, ...lag]);
+  }
   return `${JSON.stringify([file, path, topics, values, ...rest])}\n`;
 }
 
@@ -61,7 +65,7 @@ export function decodeSegment(line: string, isWanted?: (file: string) => boolean
   if (!line.startsWith('["') || isWanted?.(line.slice(2, line.indexOf('"', 2))) === false) return undefined;
   const { data } = lineSchema.safeParse(tryParseJson(line));
   if (data === undefined) return undefined;
-  const [file, path, topics, values, last, [sampled, skipped, selection] = []] = data;
+  const [file, path, topics, values, last, [sampled, skipped, selection, writtenSinceMs] = []] = data;
   const [from, to, firstMs, forMs, records, checksum, filtered, rejected] = values;
   const lastMs = firstMs + forMs;
   const more = {
@@ -69,6 +73,7 @@ export function decodeSegment(line: string, isWanted?: (file: string) => boolean
     ...(sampled && { sampled }),
     ...(skipped && { skipped }),
     ...(selection && { selection }),
+    ...(writtenSinceMs !== undefined && { writtenSinceMs }),
   };
   return { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, ...more };
 }

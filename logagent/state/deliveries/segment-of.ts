@@ -1,12 +1,12 @@
 import { simdModule } from "../../../base/simd/module.ts";
 import { addToChecksum } from "../../../conf/fleet/segment.ts";
 import { type Delivery, topicsOf } from "../../outputs/output.ts";
-import type { FileSegment } from "./segment-codec.ts";
+import { type FileSegment, LAG_MS } from "./segment-codec.ts";
 
 /** For fewer records, loading and calling WebAssembly costs more than it saves. */
 const SIMD_RECORDS_MIN = 64;
 
-export type Withheld = Pick<FileSegment, "filtered" | "sampled" | "skipped">;
+export type Withheld = Pick<FileSegment, "filtered" | "sampled" | "skipped" | "writtenSinceMs">;
 
 /** Summarizes a delivery for the delivery log. Records before `loggedTo` are left out. */
 export function segmentOf(
@@ -15,6 +15,7 @@ export function segmentOf(
     filtered,
     sampled,
     skipped,
+    writtenSinceMs = delivery.readAtMs,
     selection,
     loggedTo,
   }: Withheld & Pick<FileSegment, "selection"> & { readonly loggedTo: number },
@@ -55,6 +56,7 @@ export function segmentOf(
     ...(sampled && { sampled }),
     ...(skipped && { skipped }),
     ...(selection && { selection }),
+    ...(writtenSinceMs < readAtMs - LAG_MS && { writtenSinceMs: Math.floor(writtenSinceMs) }),
     rejected: 0,
     unknown: headers ? undefined : "no-headers",
   };

@@ -1,10 +1,12 @@
 import { hostname } from "node:os";
 import { untilAborted } from "../../../../base/async/abort.ts";
 import { ByteSemaphore } from "../../../../base/async/byte-semaphore.ts";
+import type { Clock } from "../../../../base/async/clock.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { hashOf, TAIL_BYTES } from "../../../files/hash.ts";
 import { findAlignedHole, HOLE_BYTES_MIN, type Hole, skipZeros } from "../../../files/holes.ts";
+import { msOf } from "../../../files/times.ts";
 import { endBeforePossibleHole } from "../../../files/zero-padding.ts";
 import type { Delivery } from "../../../outputs/output.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
@@ -15,6 +17,7 @@ import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../pipeline/scheduling/rule-scheduler.ts";
 import { type BytesHash, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { ReadyFileSettings } from "../task/file-settings.ts";
@@ -34,6 +37,8 @@ export type ShipEnd =
 
 /** With round-robin, a file moves on to the next partition after this many bytes. It is the default `batch.size` of Kafka. */
 const STRIPE_BYTES = 16 * 1024;
+
+const WITHHELD_CAUSES = ["filtered", "sampled", "skipped"] as const;
 
 type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
@@ -222,7 +227,7 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       starts,
       ends,
       origin,
-      skips: shipping.context.deps.checkpoints.skips.aheadOf(origin.fileId),
+      skips: shipping.context.deps.checkpoints.skips.aheadOf(streamIdOf(shipment.checkpoint)),
     };
     const output = pipeline.isCostly
       ? await scheduler.run(
@@ -308,8 +313,11 @@ async function deliver(
   const settings = settingsOf(shipment, shipping);
   const delivery = deliveryOf(settings, { file: cursor.acks, spans, readAtMs });
   const isExactlyOnce = shipping.context.entry.delivery === "exactly-once";
+  const withheld = withheldIn(output);
+  noteWithheld(shipment, shipping, withheld);
   const segment = deliveries?.prepare(delivery, {
-    ...withheldIn(output),
+    ...withheld,
+    writtenSinceMs: writtenSinceMs(shipment, clock),
     rules: settings.rules,
     isExactlyOnce,
   });
@@ -339,6 +347,28 @@ async function deliver(
   shipping.topicTurns.took(shipment);
   cursor.advance(spans.to, tail, position);
   shipment.file.recheck();
+}
+
+/** Call this before the delivery, so that no checkpoint and no position passes a withheld record without saying so. */
+function noteWithheld(
+  { checkpoint, cursor }: Shipment,
+  { streams }: Shipping,
+  counts: ReturnType<typeof withheldIn>,
+): void {
+  for (const cause of WITHHELD_CAUSES) {
+    const isFirst = counts[cause] > 0 && checkpoint.withheldFrom?.[cause] === undefined;
+    if (isFirst) streams.dispatch(checkpoint, { kind: "withheld", cause, from: cursor.offset });
+  }
+}
+
+/** No unread byte of the file was written before this time, in milliseconds since the Unix epoch. */
+function writtenSinceMs({ file, checkpoint }: Shipment, clock: Clock): number {
+  const { birthtimeNs, isCompressed, foundAtMs = 0 } = checkpoint;
+  const createdMs = msOf(birthtimeNs);
+  // A copy or an archive is younger than its lines.
+  const isOriginal = isCompressed !== true && createdMs <= foundAtMs;
+  const caughtUpMs = clock.wallMs() - (clock.monotonicMs() - file.unreadSinceMs);
+  return Math.max(caughtUpMs, isOriginal ? createdMs : 0);
 }
 
 /** Since when a shipment's lines have waited. They may not linger if a timeout has expired, or if other files wait for their acks. */

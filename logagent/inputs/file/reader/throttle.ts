@@ -13,6 +13,7 @@ import { BacklogBound } from "../../../pipeline/rules/backlog-bound.ts";
 import { type Amount, RateLimit } from "../../../pipeline/rules/rate-limit.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import type { TaskStatus } from "../../task.ts";
 import type { LogPath, Stream } from "../stream/stream.ts";
@@ -79,7 +80,8 @@ export class Throttle {
     if (settings.topicOf(checkpoint) === NO_TOPIC) return FREE;
     const queue = this.#queueOf(shipment);
     const bound = this.#boundOf(shipment);
-    const isSkipping = () => hasOffset(deps.checkpoints.skips.aheadOf(checkpoint.id) ?? [], cursor.offset);
+    const isSkipping = () =>
+      hasOffset(deps.checkpoints.skips.aheadOf(streamIdOf(checkpoint)) ?? [], cursor.offset);
     const isHeld = !isSkipping() && queue.isHolding;
     if (isHeld) {
       this.#held.add(shipment);
@@ -140,7 +142,7 @@ export class Throttle {
     if (bytes === 0) return;
     const range = [cursor.offset, cursor.offset + bytes] as const;
     try {
-      await deps.checkpoints.skips.append(checkpoint.id, { range, atMs: this.#clock.wallMs() });
+      await deps.checkpoints.skips.append(streamIdOf(checkpoint), { range, atMs: this.#clock.wallMs() });
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
       problems.set(ABOUT_SKIPS, problem("skip-not-stored", { reason: errorMessage(error) }));

@@ -10,6 +10,7 @@ import { copyRanges } from "../../../files/sparse-copy.ts";
 import { statOf } from "../../../files/stat.ts";
 import type { NamedFile } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { compare } from "../stream/compare.ts";
 import type { NewlyOpen, OpenFile } from "./open-file.ts";
 
@@ -26,10 +27,10 @@ export interface Copy {
   readonly changedAtMs: number;
 }
 
-type Stream = Pick<Checkpoint, "id">;
+type Stream = Pick<Checkpoint, "id" | "streamId">;
 
 /**
- * The files of the disk buffer. Each stream has one sparse file that is named after its id, and has the stream's bytes at
+ * The files of the disk buffer. Each stream has one sparse file that is named after its stream ID, and has the stream's bytes at
  * their own offsets. It is just one more copy of the stream: the checkpoint's hashes verify it, so it needs no index.
  */
 export class BufferFolder {
@@ -40,7 +41,7 @@ export class BufferFolder {
     this.path = path;
   }
 
-  /** By checkpoint id. */
+  /** By stream ID. */
   get all(): ReadonlyMap<string, Copy> {
     return this.#copies;
   }
@@ -49,17 +50,17 @@ export class BufferFolder {
     return this.#copies.values().reduce((sum, { diskBytes }) => sum + diskBytes, 0);
   }
 
-  diskBytesOf({ id }: Stream): number {
-    return this.#copies.get(id)?.diskBytes ?? 0;
+  diskBytesOf(stream: Stream): number {
+    return this.#copies.get(streamIdOf(stream))?.diskBytes ?? 0;
   }
 
   /** The offset at which a stream's copy ends. 0 if it has none. */
-  endOf({ id }: Stream): number {
-    return this.#copies.get(id)?.size ?? 0;
+  endOf(stream: Stream): number {
+    return this.#copies.get(streamIdOf(stream))?.size ?? 0;
   }
 
-  pathOf({ id }: Stream): string {
-    return join(this.path, id);
+  pathOf(stream: Stream): string {
+    return join(this.path, streamIdOf(stream));
   }
 
   /** Undefined unless the stream has a copy with unshipped bytes. */
@@ -124,17 +125,17 @@ export class BufferFolder {
 
   /** A file that can't be removed is tried again at the next start. */
   remove(stream: Stream): void {
-    this.#copies.delete(stream.id);
+    this.#copies.delete(streamIdOf(stream));
     unlessSystemError(() => rmSync(this.pathOf(stream)));
   }
 
   /** Updates what is known about a copy from the disk. */
   measure(stream: Stream): void {
     const stats = statOf(this.pathOf(stream));
-    if (stats?.isFile() !== true) this.#copies.delete(stream.id);
+    if (stats?.isFile() !== true) this.#copies.delete(streamIdOf(stream));
     else {
       const [size, diskBytes] = [Number(stats.size), Number(stats.blocks) * 512];
-      this.#copies.set(stream.id, { size, diskBytes, changedAtMs: Number(stats.ctimeMs) });
+      this.#copies.set(streamIdOf(stream), { size, diskBytes, changedAtMs: Number(stats.ctimeMs) });
     }
   }
 

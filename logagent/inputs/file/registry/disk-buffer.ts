@@ -168,7 +168,9 @@ export class DiskBuffer {
   }
 
   #listUnknown(): Set<string> {
-    return new Set(this.copies.all.keys().filter((id) => this.#options.checkpoints.get(id) === undefined));
+    return new Set(
+      this.copies.all.keys().filter((id) => this.#options.checkpoints.everNamed(id) === undefined),
+    );
   }
 
   #isCopied(file: OpenFile): boolean {
@@ -194,7 +196,7 @@ export class DiskBuffer {
     const finished: string[] = [];
     this.#unknown ??= this.#listUnknown();
     for (const [id, { size, diskBytes, changedAtMs }] of this.copies.all) {
-      const checkpoint = checkpoints.get(id);
+      const checkpoint = checkpoints.everNamed(id);
       if (checkpoint !== undefined) this.#unknown.delete(id);
       const unusedMs = clock.wallMs() - (checkpoint?.seenAtMs ?? changedAtMs);
       if (checkpoint === undefined ? !this.#unknown.has(id) : isShipped(checkpoint, size)) finished.push(id);

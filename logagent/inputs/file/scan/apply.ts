@@ -14,8 +14,8 @@ import {
   isDone,
   isWrittenUnseen,
   NO_BYTES,
-  shippedIdOf,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { pastOf } from "../../../state/checkpoints/stream-ids.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";
@@ -117,8 +117,13 @@ function applyCopy(
   }
   // The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped.
   const fingerprint = size < checkpoint.fingerprint.length ? tail : checkpoint.fingerprint;
-  const content = { fingerprint, seen: size, furthest: { to: size, tail }, copyOf: shippedIdOf(checkpoint) };
-  const own = createUnseen(copy, content, context);
+  const past = pastOf(checkpoint, size);
+  const original = { ...past, copyOf: past.formerIds.at(-1)?.id ?? checkpoint.id };
+  const own = createUnseen(
+    copy,
+    { fingerprint, seen: size, furthest: { to: size, tail }, ...original },
+    context,
+  );
   streams.dispatch(own, { kind: "skipped", tail });
   addFileResult(copy, own, findings);
 }

@@ -47,6 +47,8 @@ import {
   type LossReason,
   NO_BYTES,
   stableKeyOf,
+  type WithheldFrom,
+  withheldFromOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { countLoss, type Loss } from "../../../state/losses/loss.ts";
 import { neverAtPathMs } from "./blind-window.ts";
@@ -165,6 +167,8 @@ export type StreamEvent =
       readonly tail: BytesHash;
       readonly position: LinePosition;
     }
+  /** Records at or after `from` are about to be withheld, and for this cause none were before. */
+  | { readonly kind: "withheld"; readonly cause: keyof WithheldFrom; readonly from: number }
   /** More writes are possible, so its end without a trace is a loss of unknown size. */
   | { readonly kind: "inUse" }
   /** No more writes are expected. `isCyclic`: the writer will reuse the name and truncate the file. */
@@ -444,6 +448,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       changes.offset = event.to;
       changes.tail = event.tail;
       changes.position = isLineStart(event.position) ? undefined : event.position;
+      return;
+
+    case "withheld":
+      changes.withheldFrom = { [event.cause]: event.from, ...withheldFromOf(before) };
       return;
 
     case "inUse":

@@ -93,7 +93,10 @@ export function createSuccessor(
 /** Creates the checkpoint of a rotated file that was never seen at its log's path. Later searches find the file by it. */
 export function createUnseen(
   { path, stats, logPath }: NamedFile & { readonly logPath: string },
-  content: Pick<Checkpoint, "fingerprint" | "seen" | "isCompressed" | "furthest" | "copyOf">,
+  content: Pick<
+    Checkpoint,
+    "fingerprint" | "seen" | "isCompressed" | "furthest" | "copyOf" | "formerIds" | "withheldFrom"
+  >,
   { entry, deps }: SourceContext,
 ): Checkpoint {
   return deps.checkpoints.create({

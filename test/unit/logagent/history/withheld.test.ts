@@ -16,6 +16,7 @@ import { systemClock } from "../../../../base/async/clock.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Sending } from "../../../../logagent/history/send-source.ts";
+import { streamIdOf } from "../../../../logagent/state/checkpoints/stream-ids.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
 import { MemorySink } from "../../../support/fakes/memory-sink.ts";
 import type { Running } from "../../../support/source-fixture.ts";
@@ -155,7 +156,7 @@ suite("runReplay() of withheld lines", () => {
       truncateSync(log.path);
       await log.tick(15_000);
       // A new skip journal prunes the others.
-      await checkpoints.skips.append("other", { range: [0, 1], atMs: 0 });
+      await checkpoints.skips.append(streamIdOf({ id: "other" }), { range: [0, 1], atMs: 0 });
       const { lines, problems } = await log.replay();
       assert.deepEqual(lines, log.withheld(8000));
       assert.match(
@@ -171,7 +172,7 @@ suite("runReplay() of withheld lines", () => {
       assert.match(repair.problems, /so 300 bytes cannot be sent/);
     });
 
-  test("names a deleted log that the agent read only after the range", async () => {
+  test("fails for a deleted log that the agent read only after the range", async () => {
     await using log = await openLog();
     const sinceMs = log.fixture.clock.wallMs();
     log.write(1000);
@@ -180,7 +181,9 @@ suite("runReplay() of withheld lines", () => {
     const range = { sinceMs, untilMs: sinceMs + HOUR_MS / 2 };
     assert.deepEqual(await log.replay(range), { lines: log.withheld(), notes: "", problems: "" });
     rmSync(log.path);
-    assert.match((await log.replay(range)).notes, /are gone: \S+a\.log/);
+    assert.match((await log.replay(range)).problems, /a\.log .* is no longer on disk, so \d+ withheld lines/);
+    const earlier = { sinceMs: sinceMs - HOUR_MS, untilMs: sinceMs - HOUR_MS / 2 };
+    assert.equal((await log.replay(earlier)).problems, "");
   });
 
   test("reports the filtered lines of a deleted file only if they may be sent", async () => {

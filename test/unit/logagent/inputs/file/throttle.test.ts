@@ -15,6 +15,7 @@ import fc from "fast-check";
 import { hasOffset } from "../../../../../base/byte-ranges.ts";
 import { BacklogBound } from "../../../../../logagent/pipeline/rules/backlog-bound.ts";
 import { fairShares, RateLimit } from "../../../../../logagent/pipeline/rules/rate-limit.ts";
+import { streamIdOf } from "../../../../../logagent/state/checkpoints/stream-ids.ts";
 import type { SourceFixture } from "../../../../support/source-fixture.ts";
 import { openFixture } from "../../../../support/ticking-fixture.ts";
 
@@ -184,7 +185,7 @@ suite("rateLimit.maxBacklogBytes", () => {
   /** The lines of the only stream that are in no stored range. */
   async function notSkipped(fixture: SourceFixture, lines: readonly string[]) {
     const [checkpoint] = fixture.checkpoints.all();
-    const ranges = await fixture.checkpoints.skips.rangesOf(checkpoint!.id);
+    const ranges = await fixture.checkpoints.skips.rangesOf(streamIdOf(checkpoint!));
     return lines.filter((_, n) => !hasOffset(ranges, n * LINE_BYTES));
   }
 
@@ -330,7 +331,7 @@ suite("rateLimit.maxBacklogBytes", () => {
     await fixture.tick(first, 500);
     await fixture.stop(first);
     const [{ id } = { id: "" }] = fixture.checkpoints.all();
-    await fixture.checkpoints.skips.append(id, { range: [1550, 2550], atMs: 0 });
+    await fixture.checkpoints.skips.append(streamIdOf({ id }), { range: [1550, 2550], atMs: 0 });
     appendFileSync(join(fixture.checkpoints.folder, "skipped", id), "\n[3000,40");
     await fixture.checkpoints.close();
     write(path, linesOf("a", 90, 10));
