@@ -1,12 +1,18 @@
 import type { Logger } from "../../base/log/logger.ts";
-import { commit, type FileRegistry } from "../inputs/file/public.ts";
+import { isAtItsPath } from "../files/stat.ts";
+import { commit, commitWithoutTask, neverAtPathMs } from "../inputs/file/public.ts";
 import { keyPrefixOf } from "../outputs/output.ts";
 import { newAccount } from "../state/checkpoints/account.ts";
-import { type Checkpoint, isDetached, wasChangedOffline } from "../state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  isDetached,
+  wasChangedOffline,
+  wasCreatedOffline,
+} from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
-import { discardStale } from "./offline.ts";
+import { type Custody, type HeldFiles, handOverHeld, hasLeftItsPath } from "./stream-facts.ts";
 
 export interface MergeOptions {
   readonly identity: string;
@@ -15,8 +21,7 @@ export interface MergeOptions {
   readonly ownerOf: (checkpoint: SharedCheckpoint) => string;
   /** Undefined if the entry is not in the config. The topic does not cover at-least-once files. */
   readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
-  readonly isAtItsPath: (checkpoint: Checkpoint) => boolean;
-  readonly registry: Pick<FileRegistry, "forEachHeld" | "buffer">;
+  readonly registry: HeldFiles;
   readonly logger: Logger;
 }
 
@@ -47,13 +52,8 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const files = newestById(positions);
   const isKnown = (id: string) => (checkpoints.get(id) ?? checkpoints.tombstones.get(id)) !== undefined;
   const isStale = files.size === 0 || !files.keys().every(isKnown);
-  if (isStale) {
-    const committed = [...files.values()].map(({ checkpoint }) => checkpoint);
-    const applied = new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : [])));
-    discardStale({ ...options, committed, applied });
-  }
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
-  const { serial, vanished, unshippedEntries } = settleMissing(positions, files, options);
+  const { serial, vanished, unshippedEntries } = settleMissing(positions, { files, isStale }, options);
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
@@ -77,8 +77,12 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
  * Keeps or removes each checkpoint without a position. Returns the highest serial, the ids of vanished positions, and the
  * entries of removed checkpoints that had unshipped bytes.
  */
-function settleMissing(positions: readonly Decoded[], files: Merged["files"], options: MergeOptions) {
-  const { checkpoints, identity, ownerOf, isExactlyOnce, isAtItsPath } = options;
+function settleMissing(
+  positions: readonly Decoded[],
+  { files, isStale }: Omit<Sides, "unmirrored">,
+  options: MergeOptions,
+) {
+  const { checkpoints, identity, ownerOf, isExactlyOnce, registry } = options;
   const cached = [...checkpoints.all()];
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
   const head = positions.find((one) => one.kind === "head");
@@ -86,29 +90,84 @@ function settleMissing(positions: readonly Decoded[], files: Merged["files"], op
   const unreadable = new Set(
     positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
   );
+  const applied = new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : [])));
+  const byPath = Map.groupBy(
+    files.values().map(({ checkpoint }) => checkpoint),
+    ({ path }) => path,
+  );
+  // The topic does not cover files that ship at least once, or did until their entry was removed.
+  const isCovered = (one: Checkpoint) => isExactlyOnce(ownerOf(one)) ?? one.mirrored !== undefined;
+  const isProvisional = (one: Checkpoint) =>
+    isStale && isCovered(one) && wasCreatedOffline(one) && (byPath.has(one.path) || applied.has(one.entry));
+  const missing = cached.filter(({ id }) => !files.has(id));
+  const custody = handOverHeld(missing.filter(isProvisional), byPath, registry);
+  const decide = (checkpoint: Checkpoint): MergeDecision => {
+    if (!isCovered(checkpoint)) return "kept";
+    if (!isProvisional(checkpoint))
+      return decideMissing(checkpoint, {
+        identity,
+        topicSerial,
+        head,
+        isCacheStale,
+        isUnreadable: unreadable.has(checkpoint.id),
+        isAtItsPath: () => isAtItsPath(checkpoint),
+      });
+    const ofPath = byPath.get(checkpoint.path) ?? [];
+    return decideProvisional({
+      custody: custody.get(checkpoint),
+      isNewest: ofPath.every((position) => !isWrittenLater(position, checkpoint)),
+      hasLeftItsPath: hasLeftItsPath(checkpoint),
+      pathHasPositions: ofPath.length > 0,
+      topicHasPositions: files.size > 0,
+    });
+  };
   const vanished: string[] = [];
   const unshippedEntries = new Set<string>();
   let serial = topicSerial;
-  for (const checkpoint of cached.filter(({ id }) => !files.has(id))) {
-    const decision = decideMissing(checkpoint, {
-      identity,
-      topicSerial,
-      head,
-      isCacheStale,
-      isExactlyOnce: isExactlyOnce(ownerOf(checkpoint)),
-      isUnreadable: unreadable.has(checkpoint.id),
-      isAtItsPath: () => isAtItsPath(checkpoint),
-    });
+  for (const checkpoint of missing) {
+    const decision = decide(checkpoint);
     if (checkpoint.committed?.identity === identity) serial = Math.max(serial, checkpoint.committed.serial);
     if (decision === "forgotten" && checkpoint.offset < checkpoint.seen)
       unshippedEntries.add(checkpoint.entry);
-    // The mirror restamps a kept checkpoint. A forgotten one needs no tombstone.
-    if (decision === "forgotten") delete checkpoint.mirrored;
-    delete checkpoint.committed;
-    if (decision === "forgotten") forget(checkpoint, checkpoints);
     if (decision === "vanished") vanished.push(checkpoint.id);
+    carryOut(decision, checkpoint, options);
   }
   return { serial, vanished, unshippedEntries };
+}
+
+function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: MergeOptions): void {
+  const reportPossibleLoss = () =>
+    commitWithoutTask(options, checkpoint, { kind: "streamsMissed", reason: "gone while nobody held it" });
+  delete checkpoint.committed;
+  switch (decision) {
+    case "kept":
+    case "vanished":
+      return;
+
+    case "confirmed":
+      // Other files may have been at the path before this file.
+      commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) });
+      if (checkpoint.offset === 0) return;
+      // `from: end` has skipped the file's start, although the entry was not new. A copy in the disk buffer lacks that start.
+      if (options.registry.buffer.copies.endOf(checkpoint) > 0) reportPossibleLoss();
+      else commitWithoutTask(options, checkpoint, { kind: "rewound" });
+      return;
+
+    case "forgotten":
+    case "possibly lost":
+      if (decision === "possibly lost") reportPossibleLoss();
+      // The topic has no position to delete, so it needs no tombstone.
+      delete checkpoint.mirrored;
+      forget(checkpoint, options.checkpoints);
+      return;
+
+    default:
+      decision satisfies never;
+  }
+}
+
+function isWrittenLater({ writtenAtMs = 0 }: SharedCheckpoint, other: Checkpoint): boolean {
+  return other.writtenAtMs !== undefined && writtenAtMs > other.writtenAtMs;
 }
 
 function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosition> {
@@ -224,11 +283,21 @@ function settleAccount({ account, seen, offset }: Checkpoint, bytes: number): vo
   account.seen = account.acked + account.lost + seen - offset;
 }
 
+/** What happens to a checkpoint that has no position in the topic. */
+type MergeDecision =
+  | "kept"
+  /** Kept, and the agent reports that the topic has lost its position. */
+  | "vanished"
+  /** Kept, although it was provisional. Its stream is shipped from the start. */
+  | "confirmed"
+  /** Removed. Its bytes are shipped, or the next scan finds them. */
+  | "forgotten"
+  /** Removed, with a loss record of unknown size. */
+  | "possibly lost";
+
 /** What is known about a checkpoint that has no position in the topic. */
 interface MissingPositionFacts {
   readonly identity: string;
-  /** Undefined if the checkpoint's entry is not in the config. */
-  readonly isExactlyOnce: boolean | undefined;
   /** The highest serial in the topic; 0 if the topic is empty. */
   readonly topicSerial: number;
   readonly head: Stamp | undefined;
@@ -239,14 +308,9 @@ interface MissingPositionFacts {
   readonly isAtItsPath: () => boolean;
 }
 
-/** "vanished": the checkpoint is kept, and the agent reports that the topic has lost its position. */
-type MergeDecision = "kept" | "forgotten" | "vanished";
-
 /** Decides what happens to a checkpoint that has no position in the topic. */
 function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): MergeDecision {
-  const { identity, isExactlyOnce, topicSerial, isCacheStale } = facts;
-  // The topic does not cover files that ship at least once, or did until their entry was removed.
-  if (!(isExactlyOnce ?? checkpoint.mirrored !== undefined)) return "kept";
+  const { identity, topicSerial, isCacheStale } = facts;
   // The position was corrupted, not deleted.
   if (facts.isUnreadable) return "vanished";
   // Never known to be committed. A later head means the file was shipped and removed, or its content has another id.
@@ -264,4 +328,32 @@ function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): Mer
 function isBehindHead({ mirrored = {} }: Checkpoint, { identity, head }: MissingPositionFacts): boolean {
   const wasKnown = Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
   return wasKnown && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
+}
+
+/** What is known about a provisional checkpoint: one that was created without knowing what another run has committed. */
+interface ProvisionalFacts {
+  /** Undefined unless only this agent has the stream's bytes. */
+  readonly custody: Custody | undefined;
+  /** No position of its path was written to later. */
+  readonly isNewest: boolean;
+  readonly hasLeftItsPath: boolean;
+  readonly pathHasPositions: boolean;
+  readonly topicHasPositions: boolean;
+}
+
+/**
+ * Decides what happens to a provisional checkpoint. The other run may have shipped its stream under another id, so the next scan
+ * starts from the positions. The checkpoint stays only if that scan would not find the stream again.
+ */
+function decideProvisional(facts: ProvisionalFacts): MergeDecision {
+  const { custody, isNewest, hasLeftItsPath, pathHasPositions, topicHasPositions } = facts;
+  if (custody === "handed over") return "forgotten";
+  const discarded = hasLeftItsPath ? "possibly lost" : "forgotten";
+  // An older stream may have been shipped, and its position deleted.
+  if (custody === "held") return isNewest ? "confirmed" : discarded;
+  // The other run has no file that this could be.
+  if (!topicHasPositions) return "confirmed";
+  // No position would lead a scan to the rotated files of this path.
+  if (hasLeftItsPath && !pathHasPositions) return "confirmed";
+  return discarded;
 }

@@ -6,7 +6,6 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import { type Condition, type Problem, problem } from "../../conf/diagnostics/problems.ts";
-import { isAtItsPath } from "../files/stat.ts";
 import type { FileRegistry, PathOwners } from "../inputs/file/public.ts";
 import type { InputTask, TailDeps } from "../inputs/task.ts";
 import { keyPrefixOf, type SessionLoss, type TransactionalSink } from "../outputs/output.ts";
@@ -193,7 +192,6 @@ export class Sessions {
       checkpoints,
       ownerOf: (checkpoint) => owners.newOwnerOf(checkpoint) ?? checkpoint.entry,
       isExactlyOnce,
-      isAtItsPath,
       registry,
       logger,
     });

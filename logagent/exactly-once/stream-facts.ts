@@ -1,0 +1,68 @@
+// What the merge learns from the log files and the disk buffer. Its rules are in merge.ts.
+
+import { fstatSync } from "node:fs";
+import { unlessSystemError } from "../../base/errors.ts";
+import { contentOf } from "../files/hash.ts";
+import { isAtItsPath, statOf } from "../files/stat.ts";
+import { acknowledgedPart, continues, type FileRegistry } from "../inputs/file/public.ts";
+import {
+  type Checkpoint,
+  hasSeenPastHeader,
+  isDetached,
+  isDone,
+  stableKeyOf,
+} from "../state/checkpoints/checkpoint.ts";
+import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
+
+export type HeldFiles = Pick<FileRegistry, "forEachHeld" | "buffer">;
+
+/** What became of a stream that only this agent has, in a deleted file or in the disk buffer. */
+export type Custody =
+  /** No position is of this stream. */
+  | "held"
+  /** A position is of this stream, and continues in the same bytes. */
+  | "handed over";
+
+/** Gives each held stream to the position that is of the same stream, if there is one. The result lacks the streams that are not held. */
+export function handOverHeld(
+  checkpoints: readonly Checkpoint[],
+  positionsByPath: ReadonlyMap<string, readonly SharedCheckpoint[]>,
+  registry: HeldFiles,
+): ReadonlyMap<Checkpoint, Custody> {
+  const { copies } = registry.buffer;
+  const custody = new Map<Checkpoint, Custody>();
+  const continued = new Set<SharedCheckpoint>();
+  // Oldest first, because a position continues in only one stream.
+  registry.forEachHeld(checkpoints, (checkpoint, fd) => {
+    // The deleted file itself still has the start that its copy lacks.
+    if (checkpoint.offset > 0 && fstatSync(fd).nlink === 0) copies.remove(checkpoint);
+    const same = positionsByPath
+      .get(checkpoint.path)
+      ?.find((one) => !continued.has(one) && isSameStream(one, checkpoint, fd));
+    const hasRest =
+      same !== undefined && (checkpoint.offset <= same.offset || copies.endOf(checkpoint) === 0);
+    const isShared = hasRest && copies.share(checkpoint, same);
+    if (isShared) continued.add(same);
+    custody.set(checkpoint, isShared ? "handed over" : "held");
+  });
+  return custody;
+}
+
+/** Whether a scan of the checkpoint's path would no longer find the bytes that were seen. */
+export function hasLeftItsPath(checkpoint: Checkpoint): boolean {
+  return (
+    isDetached(checkpoint) ||
+    !isAtItsPath(checkpoint) ||
+    (statOf(checkpoint.path)?.size ?? 0) < checkpoint.seen
+  );
+}
+
+/** Whether a position belongs to the stream in `fd`. A header that every file of the log starts with is no evidence. */
+function isSameStream(position: SharedCheckpoint, held: Checkpoint, fd: number): boolean {
+  const isSameFile = position.birthtimeNs !== 0n && stableKeyOf(position) === stableKeyOf(held);
+  const mayHaveMore = !isDone(position) || held.seen <= position.seen;
+  const mayBeCopy = hasSeenPastHeader(position) && mayHaveMore;
+  if (position.fingerprint.length === 0) return false;
+  if (!isSameFile && !mayBeCopy) return false;
+  return unlessSystemError(() => continues(acknowledgedPart(position), contentOf(fd))) === true;
+}
