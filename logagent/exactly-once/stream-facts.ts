@@ -3,7 +3,7 @@
 import { fstatSync } from "node:fs";
 import { unlessSystemError } from "../../base/errors.ts";
 import { contentOf } from "../files/hash.ts";
-import { isAtItsPath, statOf } from "../files/stat.ts";
+import { peekKnown } from "../files/open.ts";
 import { acknowledgedPart, continues, type FileRegistry } from "../inputs/file/public.ts";
 import {
   type Checkpoint,
@@ -48,13 +48,12 @@ export function handOverHeld(
   return custody;
 }
 
-/** Whether a scan of the checkpoint's path would no longer find the bytes that were seen. */
+/** Whether a scan of the checkpoint's path may no longer find the bytes that were seen. A truncated file may have grown again. */
 export function hasLeftItsPath(checkpoint: Checkpoint): boolean {
-  return (
-    isDetached(checkpoint) ||
-    !isAtItsPath(checkpoint) ||
-    (statOf(checkpoint.path)?.size ?? 0) < checkpoint.seen
-  );
+  if (isDetached(checkpoint)) return true;
+  const hasSeenBytes = (fd: number, size: number) =>
+    size >= checkpoint.seen && continues(checkpoint, contentOf(fd, size));
+  return peekKnown(checkpoint, hasSeenBytes) !== true;
 }
 
 /** Whether a position belongs to the stream in `fd`. A header that every file of the log starts with is no evidence. */

@@ -110,6 +110,32 @@ export function peek<T>(
   }
 }
 
+/**
+ * Like {@link peek}, for a file that has passed the limits before. Any other file at the path is never opened for reading. `read` gets
+ * the size.
+ */
+export function peekKnown<T>(
+  file: FileIdentity & { readonly path: string },
+  read: (fd: number, size: number) => T,
+): T | undefined {
+  const opened: number[] = [];
+  const open = (path: string, flags: number) => {
+    const fd = openSync(path, flags);
+    opened.push(fd);
+    return fd;
+  };
+  try {
+    return unlessSystemError(() => {
+      const fd = open(file.path, O_PATH);
+      const stats = statOpenFile(fd);
+      if (!stats.isFile() || stableKeyOf(stats) !== stableKeyOf(file)) return undefined;
+      return read(open(`/proc/self/fd/${fd}`, READ), Number(stats.size));
+    });
+  } finally {
+    for (const fd of opened) closeSync(fd);
+  }
+}
+
 /** Why the file can't be opened. Undefined if it can, or if it does not exist. */
 export function openProblem(path: string, limits: OpenLimits): Problem | undefined {
   const opened = openLogFile(path, limits);

@@ -78,6 +78,15 @@ suite("during an outage, the file input", () => {
       ],
     }));
 
+  test("reports a file that was truncated and has grown again before a lost data directory could be checked", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      ops: [
+        ...[...shipped, down, { op: "lose data" } as const, { ...append, log: "b.log" }, ...seconds(3), stop],
+        { op: "truncate", log: "b.log", refill: 1.5 },
+      ],
+    }));
+
   test("keeps the copies of a truncated file whose first lines are in flight", () =>
     assertLossless({
       ops: [
