@@ -12,7 +12,7 @@ import {
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
-import { type Custody, type HeldFiles, handOverHeld, hasLeftItsPath } from "./stream-facts.ts";
+import { type Custody, follows, type HeldFiles, handOverHeld, hasLeftItsPath } from "./stream-facts.ts";
 
 export interface MergeOptions {
   readonly identity: string;
@@ -115,6 +115,7 @@ function settleMissing(
     const ofPath = byPath.get(checkpoint.path) ?? [];
     return decideProvisional({
       custody: custody.get(checkpoint),
+      isFollowed: ofPath.some((position) => follows(position, checkpoint)),
       isNewest: ofPath.every((position) => !isWrittenLater(position, checkpoint)),
       hasLeftItsPath: hasLeftItsPath(checkpoint),
       pathHasPositions: ofPath.length > 0,
@@ -334,6 +335,8 @@ function isBehindHead({ mirrored = {} }: Checkpoint, { identity, head }: Missing
 interface ProvisionalFacts {
   /** Undefined unless only this agent has the stream's bytes. */
   readonly custody: Custody | undefined;
+  /** A position leads the next scan to this file, and that scan ships or reports its bytes. */
+  readonly isFollowed: boolean;
   /** No position of its path was written to later. */
   readonly isNewest: boolean;
   readonly hasLeftItsPath: boolean;
@@ -346,14 +349,13 @@ interface ProvisionalFacts {
  * starts from the positions. The checkpoint stays only if that scan would not find the stream again.
  */
 function decideProvisional(facts: ProvisionalFacts): MergeDecision {
-  const { custody, isNewest, hasLeftItsPath, pathHasPositions, topicHasPositions } = facts;
+  const { custody, isFollowed, isNewest, hasLeftItsPath, pathHasPositions, topicHasPositions } = facts;
   if (custody === "handed over") return "forgotten";
-  const discarded = hasLeftItsPath ? "possibly lost" : "forgotten";
   // An older stream may have been shipped, and its position deleted.
-  if (custody === "held") return isNewest ? "confirmed" : discarded;
+  if (custody === "held") return isNewest ? "confirmed" : "possibly lost";
   // The other run has no file that this could be.
   if (!topicHasPositions) return "confirmed";
+  if (isFollowed || !hasLeftItsPath) return "forgotten";
   // No position would lead a scan to the rotated files of this path.
-  if (hasLeftItsPath && !pathHasPositions) return "confirmed";
-  return discarded;
+  return pathHasPositions ? "possibly lost" : "confirmed";
 }

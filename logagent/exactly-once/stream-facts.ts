@@ -4,6 +4,7 @@ import { fstatSync } from "node:fs";
 import { unlessSystemError } from "../../base/errors.ts";
 import { contentOf } from "../files/hash.ts";
 import { peekKnown } from "../files/open.ts";
+import { isAtItsPath } from "../files/stat.ts";
 import { acknowledgedPart, continues, type FileRegistry } from "../inputs/file/public.ts";
 import {
   type Checkpoint,
@@ -56,12 +57,26 @@ export function hasLeftItsPath(checkpoint: Checkpoint): boolean {
   return peekKnown(checkpoint, hasSeenBytes) !== true;
 }
 
+/** Whether a scan that starts from the position would ship or report all that the checkpoint has seen. */
+export function follows(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  if (!isSameFile(position, checkpoint)) return false;
+  if (position.fingerprint.hash === checkpoint.fingerprint.hash && checkpoint.seen <= position.seen)
+    return true;
+  // After a truncation, the two may be of different streams.
+  if (isDetached(position) || isDetached(checkpoint) || isAtItsPath(checkpoint)) return false;
+  // The scan finds the file under its new name, or reports it as gone.
+  return !isDone(position);
+}
+
+function isSameFile(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  return position.birthtimeNs !== 0n && stableKeyOf(position) === stableKeyOf(checkpoint);
+}
+
 /** Whether a position belongs to the stream in `fd`. A header that every file of the log starts with is no evidence. */
 function isSameStream(position: SharedCheckpoint, held: Checkpoint, fd: number): boolean {
-  const isSameFile = position.birthtimeNs !== 0n && stableKeyOf(position) === stableKeyOf(held);
   const mayHaveMore = !isDone(position) || held.seen <= position.seen;
   const mayBeCopy = hasSeenPastHeader(position) && mayHaveMore;
   if (position.fingerprint.length === 0) return false;
-  if (!isSameFile && !mayBeCopy) return false;
+  if (!isSameFile(position, held) && !mayBeCopy) return false;
   return unlessSystemError(() => continues(acknowledgedPart(position), contentOf(fd))) === true;
 }

@@ -107,6 +107,16 @@ suite("during an outage, the file input", () => {
     }));
 });
 
+suite("an exactly-once entry that loses its data directory during an outage", () => {
+  const delivery = "exactly-once";
+  const loseData: Operation[] = [down, { op: "lose data" }, poll];
+
+  test("raises no alarm for a committed file that is then rotated", async () => {
+    await assertLossless({ delivery, ops: [...shipped, ...loseData, rotate] });
+    await assertLossless({ delivery, ops: [...shipped, append, ...loseData, append, rotate] });
+  });
+});
+
 suite("a write to a deleted file is shipped or reported", () => {
   const deleted: Operation[] = [...shipped, { op: "delete", staysOpen: true }, poll];
   const write = { op: "append to rotated" } as const;
