@@ -97,8 +97,11 @@ function settleMissing(
   );
   // The topic does not cover files that ship at least once, or did until their entry was removed.
   const isCovered = (one: Checkpoint) => isExactlyOnce(ownerOf(one)) ?? one.mirrored !== undefined;
+  // Neither an offline task nor a session that was fenced knows what another run has committed.
+  const wasCreatedBlind = (one: Checkpoint) =>
+    wasCreatedOffline(one) || (isCacheStale && isUncommitted(one, { identity, head }));
   const isProvisional = (one: Checkpoint) =>
-    isStale && isCovered(one) && wasCreatedOffline(one) && (byPath.has(one.path) || applied.has(one.entry));
+    isStale && isCovered(one) && wasCreatedBlind(one) && (byPath.has(one.path) || applied.has(one.entry));
   const missing = cached.filter(({ id }) => !files.has(id));
   const custody = handOverHeld(missing.filter(isProvisional), byPath, registry);
   const decide = (checkpoint: Checkpoint): MergeDecision => {
@@ -325,10 +328,22 @@ function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): Mer
   return "vanished";
 }
 
+type TopicHead = Pick<MissingPositionFacts, "identity" | "head">;
+
 /** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
-function isBehindHead({ mirrored = {} }: Checkpoint, { identity, head }: MissingPositionFacts): boolean {
-  const wasKnown = Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
-  return wasKnown && head !== undefined && (mirrored[head.writer] ?? -1) < head.serial;
+function isBehindHead(checkpoint: Checkpoint, { identity, head }: TopicHead): boolean {
+  if (head === undefined || !wasMirrored(checkpoint, identity)) return false;
+  return (checkpoint.mirrored?.[head.writer] ?? -1) < head.serial;
+}
+
+/** Whether a session created the checkpoint and committed nothing of it. No other session can have removed it. */
+function isUncommitted(checkpoint: Checkpoint, topic: TopicHead): boolean {
+  if (checkpoint.committed !== undefined || checkpoint.account.acked > 0) return false;
+  return wasMirrored(checkpoint, topic.identity) && !isBehindHead(checkpoint, topic);
+}
+
+function wasMirrored({ mirrored = {} }: Checkpoint, identity: string): boolean {
+  return Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
 }
 
 /** What is known about a provisional checkpoint: one that was created without knowing what another run has committed. */

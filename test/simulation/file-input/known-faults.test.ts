@@ -17,8 +17,6 @@ import {
 } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
-const ack = { op: "ack" } as const;
-
 /** `fault` says what the agent does wrong, and which evidence it could use. At least one scenario must break `invariant`, and none another. */
 function knownFault(name: string, invariant: string, fault: string, ...scenarios: readonly Scenario[]): void {
   test(name, async () => {
@@ -63,32 +61,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
         poll,
         { op: "append to rotated" },
         { op: "shred" },
-      ],
-    },
-  );
-});
-
-suite("not yet true: a copytruncate copy continues its file", () => {
-  knownFault(
-    "after a fenced agent resumes",
-    "a line has one file id",
-    "It keeps its own id next to the committed one and ships the copy under it, although both have the same inode and fingerprint.",
-    {
-      delivery: "exactly-once",
-      ops: [
-        { op: "append", log: "b.log" },
-        poll,
-        append,
-        ackAll,
-        poll,
-        ack,
-        { op: "freeze" },
-        poll,
-        ack,
-        ack,
-        ack,
-        copytruncate,
-        { op: "thaw" },
       ],
     },
   );

@@ -679,3 +679,22 @@ test("another log's rotation to a random name raises no alarm for a path that is
     naming: "random",
     ops: [{ ...append, log: "b.log" }, poll, { ...rotate, log: "b.log", noCreate: true }, append, rotate],
   }));
+
+suite("a fenced agent that resumes does not ship a file again that its replacement committed under another id", () => {
+  const ack = { op: "ack" } as const;
+  // Both agents send the line of a.log, and only the replacement commits it.
+  const replaced = [
+    ...[{ ...append, log: "b.log" }, poll, append, ackAll, poll, ack],
+    ...[{ op: "freeze" } as const, poll, ack, ack, ack],
+  ];
+  const changes = {
+    "a copytruncate": [copytruncate],
+    "more lines and a copytruncate": [append, copytruncate, append],
+    "a copytruncate and a compression": [copytruncate, { op: "compress" } as const],
+    "a rotation": [append, rotate, append],
+    "a deletion": [append, remove],
+  };
+  for (const [name, change] of Object.entries(changes))
+    test(`after ${name}`, () =>
+      assertHolds({ delivery: "exactly-once", ops: [...replaced, ...change, { op: "thaw" }] }));
+});
