@@ -12,7 +12,14 @@ import {
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
-import { type Custody, follows, type HeldFiles, handOverHeld, hasLeftItsPath } from "./stream-facts.ts";
+import {
+  type Custody,
+  follows,
+  type HeldFiles,
+  handOverHeld,
+  hasLeftItsPath,
+  isOtherStream,
+} from "./stream-facts.ts";
 
 export interface MergeOptions {
   readonly identity: string;
@@ -119,9 +126,9 @@ function settleMissing(
     return decideProvisional({
       custody: custody.get(checkpoint),
       isFollowed: ofPath.some((position) => follows(position, checkpoint)),
+      isOtherStream: ofPath.every((position) => isOtherStream(position, checkpoint)),
       isNewest: ofPath.every((position) => !isWrittenLater(position, checkpoint)),
       hasLeftItsPath: hasLeftItsPath(checkpoint),
-      pathHasPositions: ofPath.length > 0,
       topicHasPositions: files.size > 0,
     });
   };
@@ -352,10 +359,11 @@ interface ProvisionalFacts {
   readonly custody: Custody | undefined;
   /** A position leads the next scan to this file, and that scan ships or reports its bytes. */
   readonly isFollowed: boolean;
-  /** No position of its path was written to later. */
+  /** No position of its path can be of this stream. */
+  readonly isOtherStream: boolean;
+  /** No position of its path was written to later. An older stream may have been shipped, and its position deleted. */
   readonly isNewest: boolean;
   readonly hasLeftItsPath: boolean;
-  readonly pathHasPositions: boolean;
   readonly topicHasPositions: boolean;
 }
 
@@ -364,13 +372,12 @@ interface ProvisionalFacts {
  * starts from the positions. The checkpoint stays only if that scan would not find the stream again.
  */
 function decideProvisional(facts: ProvisionalFacts): MergeDecision {
-  const { custody, isFollowed, isNewest, hasLeftItsPath, pathHasPositions, topicHasPositions } = facts;
+  const { custody, isFollowed, isOtherStream, isNewest, hasLeftItsPath, topicHasPositions } = facts;
   if (custody === "handed over") return "forgotten";
-  // An older stream may have been shipped, and its position deleted.
   if (custody === "held") return isNewest ? "confirmed" : "possibly lost";
   // The other run has no file that this could be.
   if (!topicHasPositions) return "confirmed";
   if (isFollowed || !hasLeftItsPath) return "forgotten";
-  // No position would lead a scan to the rotated files of this path.
-  return pathHasPositions ? "possibly lost" : "confirmed";
+  // Only this checkpoint knows the file's size, and that it was at the path.
+  return isOtherStream && isNewest ? "confirmed" : "possibly lost";
 }

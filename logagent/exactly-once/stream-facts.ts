@@ -5,7 +5,7 @@ import { unlessSystemError } from "../../base/errors.ts";
 import { contentOf } from "../files/hash.ts";
 import { peekKnown } from "../files/open.ts";
 import { isAtItsPath } from "../files/stat.ts";
-import { acknowledgedPart, continues, type FileRegistry } from "../inputs/file/public.ts";
+import { acknowledgedPart, continues, type FileRegistry, wasAtPath } from "../inputs/file/public.ts";
 import {
   type Checkpoint,
   hasSeenPastHeader,
@@ -66,6 +66,17 @@ export function follows(position: SharedCheckpoint, checkpoint: Checkpoint): boo
   if (isDetached(position) || isDetached(checkpoint) || isAtItsPath(checkpoint)) return false;
   // The scan finds the file under its new name, or reports it as gone.
   return !isDone(position);
+}
+
+/** Whether the position is certainly of another stream than the checkpoint, which has left its path. */
+export function isOtherStream(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  const { length, hash } = checkpoint.fingerprint;
+  // A copy or an archive has an inode of its own, whichever stream it holds.
+  if (!wasAtPath(checkpoint)) return false;
+  if (length > 0 && hash === position.fingerprint.hash) return false;
+  if (stableKeyOf(position) !== stableKeyOf(checkpoint)) return true;
+  // Hashes of different lengths cannot be compared, and a file that is not known to be truncated has only one checkpoint.
+  return length > 0 && length === position.fingerprint.length && isDetached(checkpoint);
 }
 
 function isSameFile(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {

@@ -15,7 +15,7 @@ export { ambiguousProblem, howToShip } from "./scan/ambiguous-files.ts";
 export { Scheduler } from "./scheduler.ts";
 export { AckTracker } from "./stream/acks.ts";
 export { byAge } from "./stream/age.ts";
-export { neverAtPathMs } from "./stream/blind-window.ts";
+export { neverAtPathMs, wasAtPath } from "./stream/blind-window.ts";
 export { acknowledgedPart, continues } from "./stream/compare.ts";
 export type { StreamEvent } from "./stream/transitions.ts";
 export { SourceContext } from "./task/context.ts";

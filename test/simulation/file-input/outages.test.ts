@@ -115,6 +115,26 @@ suite("an exactly-once entry that loses its data directory during an outage", ()
     await assertLossless({ delivery, ops: [...shipped, ...loseData, rotate] });
     await assertLossless({ delivery, ops: [...shipped, append, ...loseData, append, rotate] });
   });
+
+  test("ships a new file that is then rotated to a random name", () =>
+    assertLossless({ delivery, naming: "random", ops: [...shipped, rotate, append, ...loseData, rotate] }));
+
+  test("ships a new target of a symlink that then gets another", () => {
+    const log = "current";
+    const write = { ...append, log };
+    const relink = { ...rotate, log };
+    return assertLossless({
+      delivery,
+      glob: log,
+      ops: [write, poll, ackAll, relink, write, ...loseData, relink],
+    });
+  });
+
+  test("reports the range of a new file that is then truncated", async () => {
+    const truncate = { op: "truncate" } as const;
+    await assertHolds({ delivery, ops: [...shipped, rotate, append, ...loseData, poll, truncate] });
+    await assertHolds({ delivery, ops: [...shipped, copytruncate, append, ...loseData, poll, truncate] });
+  });
 });
 
 suite("a write to a deleted file is shipped or reported", () => {
