@@ -17,7 +17,6 @@ export { AckTracker } from "./stream/acks.ts";
 export { byAge } from "./stream/age.ts";
 export { neverAtPathMs, wasAtPath } from "./stream/blind-window.ts";
 export { acknowledgedPart, continues } from "./stream/compare.ts";
-export type { StreamEvent } from "./stream/transitions.ts";
 export { SourceContext } from "./task/context.ts";
 export type { ReadyFileSettings } from "./task/file-settings.ts";
 export { podOfLog, volumeSourceOf } from "./task/volume-source.ts";
