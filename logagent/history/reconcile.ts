@@ -17,7 +17,7 @@ interface End {
 
 /**
  * Makes the segments of each file consecutive, up to its checkpoint. After a crash, the log can be ahead of the
- * checkpoints, so that bytes appear twice. It can also be behind them: it is not synced, and exactly-once delivery takes
+ * checkpoints, so that bytes appear twice. It can also be behind them: a write can fail, and exactly-once delivery takes
  * its positions from Kafka.
  */
 export async function* reconciled(

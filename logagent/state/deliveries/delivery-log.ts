@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import type { Clock } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
-import { withFile } from "../../../base/fs/atomic-file.ts";
+import { withFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
@@ -11,7 +11,7 @@ import type { Delivery } from "../../outputs/output.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { idRangesOf } from "../checkpoints/stream-ids.ts";
-import { appendText, readLines, readRange, readText, replaceText } from "./log-files.ts";
+import { appendText, readLines, readRange, readText } from "./log-files.ts";
 import {
   decodeHeader,
   decodeSegment,
@@ -67,11 +67,8 @@ export interface DeliveryLogReader extends Disposable {
 }
 
 /**
- * What the sink has acknowledged, for `logctl verify` and `logctl replay --withheld`. It is written ahead of the checkpoints.
+ * What the sink has acknowledged, for `logctl verify` and `logctl replay --withheld`. It is synced ahead of the checkpoints.
  * Its errors never affect shipping: a reader detects what is missing by comparing it with the checkpoints.
- *
- * Segments with sampled or skipped records are synced, because nothing else remembers those records once their file is gone.
- * Other segments can be counted again from the file.
  */
 export class DeliveryLog {
   readonly selections: SelectionLog;
@@ -214,7 +211,7 @@ export class DeliveryLog {
       await this.selections.flush();
       await this.#append(closed);
       const text = recent.map((segment) => getOrCompute(this.#lines, segment, encodeSegment)).join("");
-      await replaceText(disk, { path: join(folder, RECENT), text, isSynced: recent.some(needsSync) });
+      await writeFileAtomically(disk, join(folder, RECENT), Buffer.from(text));
       this.#isFailing = false;
     } catch (error) {
       if (!this.#isFailing)
@@ -293,15 +290,14 @@ export class DeliveryLog {
     const path = join(folder, CURRENT);
     if (this.#bytes === 0) {
       const header = encodeHeader(this.#sinceMs);
-      // Without its header, the whole file would be discarded.
-      await replaceText(disk, { path, text: header, isSynced: true });
+      await writeFileAtomically(disk, path, Buffer.from(header));
       this.#bytes = header.length;
     }
     for (let left = count; left > 0; left -= SEGMENTS_PER_WRITE) {
       const segments = this.#closed.slice(0, Math.min(left, SEGMENTS_PER_WRITE));
       // The first newline ends the torn line that a failed write may have left.
       const text = `\n${segments.map(encodeSegment).join("")}`.trimEnd();
-      this.#bytes = await appendText(disk, { path, text, isSynced: segments.some(needsSync) });
+      this.#bytes = await appendText(disk, { path, text, isSynced: true });
       this.#closed.splice(0, segments.length);
     }
   }
@@ -346,10 +342,6 @@ async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generat
 
 function hasShipped(checkpoint: Checkpoint): boolean {
   return idRangesOf(checkpoint).some(({ from, to }) => from < to);
-}
-
-function needsSync({ sampled = 0, skipped = 0 }: FileSegment): boolean {
-  return sampled + skipped > 0;
 }
 
 function fitsInto(last: FileSegment, next: FileSegment): boolean {

@@ -1,19 +1,16 @@
-/** The file operations of the delivery log. Each throws disk errors, and is durable only with `isSynced`. */
+/** The file operations of the delivery log. They throw disk errors. */
 import { errorCode } from "../../../base/errors.ts";
-import { readWholeFile, withFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
+import { readWholeFile, withFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 const NEWLINE = 10;
 
-export interface TextWrite {
-  readonly path: string;
-  readonly text: string;
-  readonly isSynced: boolean;
-}
-
 /** Returns the file's new size. */
-export function appendText(disk: Disk, { path, text, isSynced }: TextWrite): Promise<number> {
+export function appendText(
+  disk: Disk,
+  { path, text, isSynced }: { readonly path: string; readonly text: string; readonly isSynced: boolean },
+): Promise<number> {
   return withFile(disk, { path, create: true }, async (file) => {
     const bytes = Buffer.from(text);
     const size = await file.size();
@@ -21,17 +18,6 @@ export function appendText(disk: Disk, { path, text, isSynced }: TextWrite): Pro
     if (isSynced) await file.sync();
     return size + bytes.length;
   });
-}
-
-/** The file is replaced atomically, as far as a crash of the process goes. */
-export async function replaceText(disk: Disk, { path, text, isSynced }: TextWrite): Promise<void> {
-  if (isSynced) return await writeFileAtomically(disk, path, Buffer.from(text));
-  const temporary = `${path}.tmp`;
-  await withFile(disk, { path: temporary, create: true }, async (file) => {
-    await file.truncate(0);
-    await file.write([Buffer.from(text)], 0);
-  });
-  await disk.rename(temporary, path);
 }
 
 /** Empty if the file is missing or unreadable. Readers then find a gap in the log. */

@@ -1,5 +1,6 @@
+import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { appendText, readText, replaceText } from "./log-files.ts";
+import { appendText, readText } from "./log-files.ts";
 import { decodeSegments, encodeSegment, type FileSegment } from "./segment-codec.ts";
 
 /** Beyond this many files, the oldest is forgotten. Only files whose checkpoints are gone add up. */
@@ -86,8 +87,8 @@ export class SentSegments {
         const from = this.#written;
         const text = this.#contents.slice(from).map(encodeSegment).join("");
         this.#written = this.#contents.length;
-        const write = from === undefined ? replaceText : appendText;
-        await write(this.#disk, { path: this.#path, text, isSynced: false });
+        if (from === undefined) await writeFileAtomically(this.#disk, this.#path, Buffer.from(text));
+        else await appendText(this.#disk, { path: this.#path, text, isSynced: false });
       } while (this.#written !== this.#contents.length);
     } catch {
       // The delivery log is in the same folder, and reports the failure.
