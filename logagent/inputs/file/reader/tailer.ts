@@ -235,22 +235,31 @@ export class Tailer {
       if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeFile(file, streams);
     } else if (file.hasUnread) {
       if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
-      if (mayRead(file, nowMs) && streams.series.mayRead(file, nowMs) && !cursor.isPaused(nowMs))
-        this.ship(file, NO_FLUSH);
-      else this.#observeEnd(file);
+      const hasTurn = mayRead(file, nowMs) && streams.series.mayRead(file, nowMs) && !cursor.isPaused(nowMs);
+      // A file that was just reopened reads its unfinished end twice. A third read may come after its turn.
+      const isReread = stream.isActive && cursor.caughtUpAtMs >= file.grownAtMs;
+      if (!hasTurn) this.#observeEnd(file);
+      else if (isReread && this.#dueFlush(file, nowMs) !== undefined) this.#flush(file, nowMs);
+      else this.ship(file, NO_FLUSH);
     } else if (stream.isActive) this.#flush(file, nowMs);
     else if (stream.state === "lingering" || mayRead(file, nowMs)) this.#finishRotated(file, nowMs);
   }
 
   /** Ships the unfinished line or record at the end of an active file once its timeout has expired. */
   #flush(file: OpenFile, nowMs: number): void {
-    const { cursor, grownAtMs, flushed } = file;
-    if (file.size === cursor.offset || !mayRead(file, nowMs)) return;
-    const rules = this.#context.settings.rulesOf(file.checkpoint);
-    const flush = flushDue(timeoutsOfFile(rules, file.checkpoint.path), nowMs - grownAtMs);
-    if (flush.partialLine === flushed.partialLine && flush.group === flushed.group) return;
+    const { cursor, grownAtMs } = file;
+    const flush = this.#dueFlush(file, nowMs);
+    if (flush === undefined || !mayRead(file, nowMs)) return;
     this.ship(file, flush);
     if (file.stream.shipment !== undefined) cursor.flushed = { grownAtMs, flush };
+  }
+
+  /** Undefined unless a timeout of the file's unfinished line or record has expired since it was last flushed. */
+  #dueFlush({ size, cursor, checkpoint, grownAtMs, flushed }: OpenFile, nowMs: number): Flush | undefined {
+    if (size === cursor.offset) return undefined;
+    const rules = this.#context.settings.rulesOf(checkpoint);
+    const flush = flushDue(timeoutsOfFile(rules, checkpoint.path), nowMs - grownAtMs);
+    return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;
   }
 
   #finishRotated(file: OpenFile, nowMs: number): void {
@@ -302,6 +311,8 @@ export class Tailer {
         if (end !== "stopped" || cursor.offset > offset) this.#recovered(file);
         if (end === "stopped") cursor.flushed = undefined;
         if (end === "at end") cursor.caughtUp(clock.monotonicMs());
+        // A file that was reopened for its timeout must not wait for its next poll, which may come after its turn.
+        if (end === "at end" && stream.isActive && this.#dueFlush(file, clock.monotonicMs())) file.pollAt(0);
         if (end === "at end" && shipment.flush.final) this.#linger(file, clock.monotonicMs());
         if (end === "replaced") replaceStream(file, "rewritten in place", this.#streams);
       }
