@@ -114,11 +114,12 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
       candidate.checkpoints.filter((one) => idRangesOf(one).some(({ id }) => history?.get(id)?.owed)),
       search,
     );
+  const isWantedPath = pathMatcher(selection.path);
   const sourcesOf = async (file: StoredFile | undefined, dated: Dated) => {
+    if (file === undefined || !isWantedPath(file.logPath)) return [];
     const sources: ReplaySource[] = [];
-    for (const range of file?.idRanges ?? [])
-      if (file !== undefined && !examined.has(range.id) && range.from < file.size)
-        sources.push(await sourceOf({ ...file, ...range }, dated, { ...selection, ...search, history }));
+    for (const range of file.idRanges.filter(({ id, from }) => !examined.has(id) && from < file.size))
+      sources.push(await sourceOf({ ...file, ...range }, dated, { ...selection, ...search, history }));
     return sources;
   };
   let errors: string[] = [];

@@ -3,6 +3,8 @@ import { hash } from "node:crypto";
 import { fstatSync } from "node:fs";
 import type { Abortable } from "../../base/async/abort.ts";
 import { CodedError } from "../../base/errors.ts";
+import { getOrCompute } from "../../base/memoize.ts";
+import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { FINGERPRINT_BYTES, hashBefore, holdsBefore, isSameBytes } from "../files/hash.ts";
 import { bytesAt } from "../files/probe.ts";
@@ -50,7 +52,7 @@ export interface StoredFile extends Disposable, IdRange {
   checkUnchanged(): void;
 }
 
-/** The files of the logs whose paths are wanted. */
+/** The files that may belong to the logs whose paths are wanted. Only the `logPath` of an open file is certain. */
 export async function listCandidates(
   context: SourceContext,
   isWanted: (logPath: string) => boolean,
@@ -59,11 +61,17 @@ export async function listCandidates(
   const known = [...context.deps.checkpoints.ofEntry(context.entry.path)].filter(({ path }) =>
     isWanted(path),
   );
-  const byPath = Map.groupBy(known, ({ path }) => path);
+  // A glob such as `app.log*` may have first matched a file under its rotated name, which is then its checkpoint's path.
+  const byLog = new Map<string, Checkpoint[]>();
+  for (const checkpoint of known)
+    for (const log of [checkpoint.path, ...unambiguousActivePaths(checkpoint.path)])
+      getOrCompute(byLog, log, () => []).push(checkpoint);
   return (await listGenerations(context, known, options)).flatMap((file) => {
     const own = context.deps.checkpoints.find(file.stats).filter(({ entry }) => entry === context.entry.path);
-    const checkpoints = [...own, ...(byPath.get(file.logPath) ?? [])];
-    return isWanted(own[0]?.path ?? file.logPath) ? { ...file, checkpoints } : [];
+    const ofLog = byLog.get(file.logPath) ?? [];
+    const mayBeWanted =
+      own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
+    return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog] } : [];
   });
 }
 

@@ -118,6 +118,8 @@ export class WithheldRecords {
       keys?.length === records && (await keysUnder(NO_FILTERS, []))?.length === records + withheld;
     // If other records were made, repeating all is better than leaving some out.
     const isWrong = keys === undefined || (logged?.to === to && !(await matches(logged, withheldOf(logged))));
+    // A truncation is not a mismatch. The replay continues in the file's copy.
+    this.#file.checkUnchanged();
     this.isInexact ||= isWrong || logged === undefined;
     const offsetsOf = (some: readonly number[] = []) =>
       new Set(some.map((key) => splitRecordKey(key).offset));
