@@ -269,8 +269,10 @@ function forget(checkpoint: Checkpoint, checkpoints: CheckpointStore): void {
 }
 
 /** Takes the offset from the topic if it is further along. */
-function advance(checkpoint: Checkpoint, { offset, tail, position }: SharedCheckpoint): void {
+function advance(checkpoint: Checkpoint, { offset, tail, position, withheldFrom }: SharedCheckpoint): void {
   if (offset <= checkpoint.offset) return;
+  if (withheldFrom)
+    Object.assign(checkpoint, { withheldFrom: { ...withheldFrom, ...checkpoint.withheldFrom } });
   const bytes = offset - checkpoint.offset;
   Object.assign(checkpoint, { offset, tail, seen: Math.max(checkpoint.seen, offset) });
   if (position === undefined) Reflect.deleteProperty(checkpoint, "position");
