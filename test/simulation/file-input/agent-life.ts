@@ -4,7 +4,7 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { entrySchema, type FileEntry } from "../../../conf/collect/entry.ts";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { MountTable } from "../../../logagent/files/mounts.ts";
 import { compileAllowList } from "../../../logagent/files/open.ts";
 import { PathOwners } from "../../../logagent/inputs/file/discovery/owners.ts";
@@ -14,6 +14,7 @@ import { SourceContext, type TailDeps } from "../../../logagent/inputs/file/task
 import { ChunkPool } from "../../../logagent/inputs/shared/chunk-pool.ts";
 import { FlushSchedule } from "../../../logagent/outputs/flush-schedule.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { DeliveryLog } from "../../../logagent/state/deliveries/delivery-log.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
 
@@ -21,8 +22,6 @@ import { DyingDisk } from "./dying-disk.ts";
 const QUIET_TURNS = 6;
 const TURNS_MAX = 100_000;
 const BUFFER_BYTES_MAX = 1024 ** 3;
-
-export type ModelEntry = Pick<FileEntry, "path" | "topic" | "from">;
 
 export interface LifeOptions {
   readonly disk: Disk;
@@ -43,22 +42,29 @@ export interface LifeOptions {
   readonly activity: () => number;
 }
 
-/** One agent process: the real checkpoint store, and the real file input while there is an entry. */
+/** One agent process: the real checkpoint store and delivery log, and the real file input while there is an entry. */
 export class AgentLife {
   readonly checkpoints: CheckpointStore;
+  readonly deliveries: DeliveryLog;
   readonly disk: DyingDisk;
   source: TailSource | undefined;
   context: SourceContext | undefined;
+  /** Whether the source has finished a poll. */
+  hasPolled = false;
   readonly owners = new PathOwners();
   readonly #options: LifeOptions;
   readonly #scans: CountedScans;
   readonly #deps: TailDeps;
   readonly registry: FileRegistry;
 
-  private constructor(options: LifeOptions, disk: DyingDisk, checkpoints: CheckpointStore) {
+  private constructor(
+    options: LifeOptions,
+    { disk, checkpoints, deliveries }: Pick<AgentLife, "disk" | "checkpoints" | "deliveries">,
+  ) {
     this.#options = options;
     this.disk = disk;
     this.checkpoints = checkpoints;
+    this.deliveries = deliveries;
     const { sink, clock, logger, logs } = options;
     this.#scans = new CountedScans(
       new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${options.isWide ? "ext4" : "overlay"} disk rw` }),
@@ -78,6 +84,7 @@ export class AgentLife {
       sink,
       flush: new FlushSchedule(clock, options.flushIntervalMs),
       checkpoints,
+      deliveries,
       owners,
       chunks: new ChunkPool(options.chunkPoolBytes),
       registry: this.registry,
@@ -98,16 +105,18 @@ export class AgentLife {
       random,
       logger,
     });
-    return new AgentLife(options, disk, checkpoints);
+    const deliveries = await DeliveryLog.beside(checkpoints, { clock, logger });
+    return new AgentLife(options, { disk, checkpoints, deliveries });
   }
 
-  addEntry(entry: ModelEntry): void {
-    if (this.source === undefined) this.startSource(entrySchema.parse(entry), this.#deps.sink);
+  addEntry(entry: FileEntry): void {
+    if (this.source === undefined) this.startSource(entry, this.#deps.sink);
   }
 
   startSource(entry: FileEntry, sink: TailDeps["sink"]): TailSource {
     this.context = new SourceContext(entry, { ...this.#deps, sink });
     this.owners.setOrder([entry.path]);
+    this.hasPolled = false;
     this.source = new TailSource(this.context);
     return this.source;
   }
@@ -124,9 +133,11 @@ export class AgentLife {
   }
 
   async poll(): Promise<void> {
-    if (this.source === undefined) return this.rest();
+    const { source } = this;
+    if (source === undefined) return this.rest();
     // If the data disk is dead, the poll never finishes.
-    await this.finish(Promise.all([this.source.poll(), this.#pollDuringScan(this.source)]));
+    await this.finish(Promise.all([source.poll(), this.#pollDuringScan(source)]));
+    this.hasPolled = this.source === source;
     if (!this.disk.isDead) await this.finish(this.registry.buffer.pass());
   }
 

@@ -3,12 +3,16 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { ManualClock } from "../../support/fakes/manual-clock.ts";
-import { AgentLife, type LifeOptions, type ModelEntry } from "./agent-life.ts";
-import { quickDisk } from "./data-folder.ts";
+import type { MemoryDisk } from "../../support/fakes/memory-disk.ts";
+import { AgentLife, type LifeOptions } from "./agent-life.ts";
+import { DataDisk } from "./data-disk.ts";
 import type { History } from "./history.ts";
 import { ModelSink, type Parcel, type SteeredSink } from "./model-sink.ts";
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
-import { checkWritten, writtenOffsets } from "./written-accounts.ts";
+import { configOf, type ModelEntry } from "./records/entry.ts";
+import { RecordOracle } from "./records/record-oracle.ts";
+import type { Rules } from "./scenario.ts";
+import { checkWritten, writtenLosses, writtenOffsets } from "./written-accounts.ts";
 
 export interface AgentsOptions {
   readonly history: History;
@@ -24,21 +28,33 @@ export abstract class Agents {
   abstract readonly sink: SteeredSink;
   current: AgentLife | undefined;
   protected readonly options: AgentsOptions;
-  protected dataDisk = quickDisk();
-  protected hasEntry = false;
-  readonly #bufferFolders = new Map<object, string>();
+  /** The entry that the running agent has. */
+  entry: ModelEntry | undefined;
+  readonly records: RecordOracle;
+  protected dataDisk: DataDisk;
+  #disks = 0;
   #topic: "t" | "u" = "t";
+  #rules: Rules;
+  #agentIds = 1;
   #isDiskFull = false;
   /** Whether the running agent has ever found its data disk full. */
   protected wasDiskFull = false;
 
   constructor(options: AgentsOptions) {
     this.options = options;
+    this.records = new RecordOracle(options.history, () => this.sink.parcels);
+    this.dataDisk = this.newDataDisk();
+    this.#rules = options.history.settings.rules;
   }
 
   /** Whether a task runs whose work counts. */
   get isShipping(): boolean {
-    return this.hasEntry && this.current?.disk.isDead === false;
+    return this.entry !== undefined && this.current?.disk.isDead === false;
+  }
+
+  /** Whether a replay or a verification would find what the task has delivered. */
+  get canRespond(): boolean {
+    return this.isShipping && this.sink.isOpen && this.current?.hasPolled === true;
   }
 
   get canWrite(): boolean {
@@ -50,37 +66,64 @@ export abstract class Agents {
     const { world, settings } = this.options.history;
     this.current ??= await this.launch();
     this.setDiskFull(this.#isDiskFull);
-    if (!this.hasEntry)
-      await this.addEntry({ path: world.path(settings.glob), topic: this.#topic, from: settings.from });
-    this.hasEntry = true;
+    if (this.entry !== undefined) return;
+    if (this.dataDisk.owner !== this.identity) await this.#renewIds(this.current);
+    const { glob, from, format, isContainer } = settings;
+    this.entry = {
+      path: world.path(glob),
+      topic: this.#topic,
+      from,
+      format,
+      isContainer,
+      rules: this.#rules,
+    };
+    await this.addEntry(this.entry);
   }
 
   async stop(): Promise<void> {
     if (this.current === undefined) return;
     if (!this.#isDiskFull) this.options.history.stopping();
     await this.ending((life) => this.shutDown(life));
-    if (this.#isDiskFull) this.options.history.crashed();
+    if (this.#isDiskFull) this.#crashed();
     else this.options.history.stopped();
     this.exited();
   }
 
   async crash({ powerFailure = false }: { readonly powerFailure?: boolean } = {}): Promise<void> {
-    if (this.current === undefined) return;
-    await this.ending((life) => this.kill(life));
-    if (powerFailure) this.dataDisk.crash({ random: this.options.random });
-    this.options.history.crashed();
-    this.exited();
+    if (this.current !== undefined) {
+      await this.ending(async (life) => {
+        await this.kill(life);
+        this.options.history.closeDescriptors();
+      });
+      this.#crashed();
+      this.exited();
+    }
+    if (powerFailure) this.dataDisk.cutPower(this.options.random);
   }
 
   async removeEntry(): Promise<void> {
     await this.ending((life) => this.stopTask(life));
-    this.hasEntry = false;
+    this.entry = undefined;
   }
 
   async changeTopic(): Promise<void> {
     await this.removeEntry();
     this.#topic = this.#topic === "t" ? "u" : "t";
     await this.start();
+  }
+
+  async changeRules(rules: Rules): Promise<void> {
+    await this.removeEntry();
+    this.#rules = rules;
+    await this.start();
+  }
+
+  async changeAgentId(): Promise<void> {
+    const hadEntry = this.entry !== undefined;
+    await this.removeEntry();
+    this.#agentIds += 1;
+    await this.agentIdChanged();
+    if (hadEntry) await this.start();
   }
 
   setDiskFull(isFull: boolean): void {
@@ -98,6 +141,10 @@ export abstract class Agents {
     return writtenOffsets(this.dataDisk.forProcess(), this.dataFolder);
   }
 
+  writtenLosses(): Promise<readonly LossRecord[]> {
+    return writtenLosses(this.dataDisk.forProcess(), this.dataFolder);
+  }
+
   audit(): Promise<void> {
     return checkWritten(this.dataDisk.forProcess(), this.dataFolder);
   }
@@ -112,16 +159,24 @@ export abstract class Agents {
     return `${this.options.history.world.folder}.c`;
   }
 
-  /** Each data disk has its own. */
-  protected get bufferFolder(): string {
-    const folder = this.#bufferFolders.get(this.dataDisk) ?? `${this.dataFolder}/${this.#bufferFolders.size}`;
-    this.#bufferFolders.set(this.dataDisk, folder);
-    return folder;
+  protected get identity(): string {
+    return `10.0.0.${this.#agentIds}`;
+  }
+
+  /** No task runs. */
+  protected agentIdChanged(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  protected newDataDisk(memory?: MemoryDisk): DataDisk {
+    const disk = new DataDisk(`${this.dataFolder}/${this.#disks++}`, memory);
+    disk.owner = this.identity;
+    return disk;
   }
 
   protected exited(): void {
     this.current = undefined;
-    this.hasEntry = false;
+    this.entry = undefined;
     this.wasDiskFull = false;
     this.sink.forget();
   }
@@ -134,7 +189,7 @@ export abstract class Agents {
       ...{
         disk: this.dataDisk.forProcess(),
         logs: history.world.folder,
-        bufferFolder: this.bufferFolder,
+        bufferFolder: this.dataDisk.bufferFolder,
         logger: this.logger(() => life),
         clock,
         random,
@@ -146,7 +201,7 @@ export abstract class Agents {
     return life;
   }
 
-  /** The oracle gets the loss records. Everything else only goes to the transcript. */
+  /** The oracle learns from it when a loss was noticed. The rest only goes to the transcript. */
   protected logger(life: () => AgentLife | undefined): Logger {
     const { history, oracle, transcript } = this.options;
     const write = (line: string) => {
@@ -154,7 +209,7 @@ export abstract class Agents {
       if (history.isEnding && this.current?.disk.isDead === true) return;
       if (life() !== undefined && life() !== this.current) return;
       const { level, time, msg, entry, topic, ...fields } = JSON.parse(line) as Record<string, unknown>;
-      if (fields.loss !== undefined) oracle.reported(fields.loss as LossRecord);
+      if (fields.loss !== undefined) oracle.noticed(fields.loss as LossRecord);
       transcript.push(`    ${msg} ${JSON.stringify(fields)}`);
     };
     return pino({ base: null }, { write });
@@ -163,21 +218,39 @@ export abstract class Agents {
   protected sent(parcel: Parcel): void {
     this.options.transcript.push(`    sent ${show(batchOf(parcel))} as ${parcel.file.path}`);
     this.options.oracle.sent(batchOf(parcel), parcel.file.path);
+    this.records.sent(parcel, this.entry as ModelEntry);
   }
 
   async ending(end: (life: AgentLife) => Promise<void>): Promise<void> {
     this.options.history.isEnding = true;
     if (this.current !== undefined) await end(this.current);
     this.options.history.isEnding = false;
+    this.records.taskEnded();
+  }
+
+  #crashed(): void {
+    this.records.crashed(this.options.history.durableAt);
+    this.options.history.crashed();
+  }
+
+  /** As in fleet-member.ts, the new owner is stored only after the new file IDs. */
+  async #renewIds(life: AgentLife): Promise<void> {
+    this.options.oracle.renewedIds(
+      new Map(Array.from(life.checkpoints.all(), ({ id, offset }) => [id, offset])),
+    );
+    life.checkpoints.renewIds();
+    await life.finish(life.checkpoints.persisted());
+    if (life.checkpoints.failure === undefined) this.dataDisk.owner = this.identity;
   }
 }
 
 export class AtLeastOnceAgents extends Agents {
   readonly sink = new ModelSink({
     delivered: (parcel) => this.sent(parcel),
-    settles: (parcel) => {
+    settles: (parcel, outcome) => {
       this.options.transcript.push(`    acked ${parcel.file.id}:${parcel.from}-${parcel.to}`);
       this.options.oracle.acked(batchOf(parcel));
+      this.records.acked(parcel, outcome);
     },
   });
 
@@ -187,7 +260,7 @@ export class AtLeastOnceAgents extends Agents {
 
   protected async addEntry(entry: ModelEntry): Promise<void> {
     this.options.oracle.taskStarted(await this.writtenOffsets());
-    this.current?.addEntry(entry);
+    this.current?.addEntry(configOf(entry));
   }
 
   protected stopTask(life: AgentLife): Promise<void> {

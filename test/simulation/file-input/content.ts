@@ -1,4 +1,5 @@
 import type { Inode } from "./inode.ts";
+import type { LogEvent } from "./records/events.ts";
 
 const LF = 10;
 
@@ -21,6 +22,8 @@ export class Content {
   source: Source | undefined;
   /** The first content to which a program wrote the same lines. */
   repeats: Content | undefined;
+  /** The events that begin in it, in order. Empty if the lines are plain. */
+  events: LogEvent[] = [];
   #buffer = Buffer.alloc(256);
   #size = 0;
 
@@ -41,6 +44,12 @@ export class Content {
   /** The offset after the last newline. */
   get completeLinesTo(): number {
     return this.bytes.lastIndexOf(LF) + 1;
+  }
+
+  /** The part of its last event that is not written yet. */
+  get unwritten(): Buffer {
+    const last = this.events.at(-1);
+    return last?.bytes.subarray(this.#size - last.offset) ?? Buffer.alloc(0);
   }
 
   get isTruncated(): boolean {

@@ -29,6 +29,7 @@ export class DyingDisk implements Disk {
       read: (target, position) => this.#do(() => file.read(target, position)),
       write: (buffers, position) => this.#do(() => this.#write(file, buffers, position)),
       truncate: (length) => this.#do(() => file.truncate(length)),
+      setMtime: async (mtimeMs) => this.#do(async () => file.setMtime?.(mtimeMs)),
       sync: () => this.#do(() => file.sync()),
       close: () => file.close(),
     };

@@ -15,12 +15,13 @@ import {
   CheckpointStore,
   type CheckpointStoreOptions,
 } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import type { Operation } from "./scenario.ts";
 
 type Mock = TestContext["mock"];
 
-/** Deliberate bugs, by name. Each replaces a method of the agent for the time of one test. */
-export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
+/** A deliberate bug. It replaces a method of the agent for the time of one test. */
+export type Fault = (mock: Mock) => void;
+
+export const FAULTS: Readonly<Record<string, Fault>> = {
   "an offset that moves before the acknowledgement": (mock) => {
     const { advance } = Cursor.prototype;
     mock.method(Cursor.prototype, "advance", function (this: Cursor, ...args: Parameters<typeof advance>) {
@@ -109,25 +110,6 @@ export const FAULTS: Readonly<Record<string, (mock: Mock) => void>> = {
     mock.method(MountTable.prototype, "mountOf", () => undefined),
   "preallocated zeros that count as written": (mock) =>
     mock.method(WrittenEnd.prototype, "find", (_fd: number, size: number) => size),
-};
-
-/** Some faults show only in sequences with a rare operation. The others need not be played. */
-export const NEEDED_OPS: Readonly<Record<string, Operation["op"]>> = {
-  "a file that is not held because it can't be read": "fail reads",
-  "a copy-up that is taken for a new file": "copy up",
-};
-
-/** The search for a fault begins at the seed that showed it last, which saves time. If that shows it no more, all others are tried. */
-export const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "hashes that are forgotten at a restart": 68,
-  "a successor that ships before its turn": 153,
-  "a deleted file that gives way before it is read": 77,
-  "unread bytes that are seen and forgotten": 1083,
-  "an id that is used before it is on disk": 303,
-  "a file that is not held because it can't be read": 890,
-  "a copy-up that is taken for a new file": 329,
-  "noise that is not passed over": 70,
-  "preallocated zeros that count as written": 48,
 };
 
 /** Changes each event on its way to the state machine. */

@@ -156,6 +156,10 @@ export class FileOperations {
   }
 
   #append(inode: Inode, { text, lines = 1, width = DEFAULT_WIDTH, part = 1 }: Partial<Text>): void {
+    if (text === undefined && this.#world.events !== undefined) {
+      this.#world.appendEvents(inode, { lines, width }, (length) => Math.ceil(part * length));
+      return;
+    }
     const bytes =
       text === undefined
         ? Buffer.concat(Array.from({ length: lines }, () => this.#world.line(inode.content, width)))
@@ -172,15 +176,26 @@ export class FileOperations {
   #repeat(old: Content, inode: Inode | undefined): void {
     if (inode?.content.size !== 0 || old.completeLinesTo === 0 || old.size > REWRITE_BYTES_MAX) return;
     this.#world.append(inode, old.bytes);
+    inode.content.events = [...old.events];
     inode.content.repeats = old.repeats ?? old;
   }
 
   #truncate(inode: Inode, { keep = 0, refill = 0 }: { keep?: number; refill?: number }): void {
     const { size } = inode.content;
     if (size === 0) return;
-    this.#world.truncate(inode, Math.floor(keep * size));
+    const length = Math.floor(keep * size);
+    // The next write would restore the rest of an event that is cut.
+    this.#world.truncate(
+      inode,
+      inode.content.events.findLast(({ offset }) => offset <= length)?.offset ?? length,
+    );
     const missing = size > REWRITE_BYTES_MAX ? 0 : Math.floor(refill * size) - inode.content.size;
     if (missing <= 0) return;
+    if (this.#world.events !== undefined) {
+      const cut = (length: number) => (refill === 1 ? missing : length);
+      this.#world.appendEvents(inode, { bytes: missing, width: DEFAULT_WIDTH }, cut);
+      return;
+    }
     let text = "";
     while (text.length < missing) text += this.#world.line(inode.content, DEFAULT_WIDTH);
     this.#append(inode, { text: refill === 1 ? `${text.slice(0, missing - 1)}\n` : text });

@@ -1,4 +1,4 @@
-import type { BigIntStats, Stats } from "node:fs";
+import { type BigIntStats, closeSync, type Stats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { CodedError } from "../../../base/errors.ts";
@@ -8,7 +8,7 @@ import type { Inode } from "./inode.ts";
 import type { Settings } from "./scenario.ts";
 import { showAsWorld } from "./shown-stats.ts";
 import { UnobservedChanges } from "./unobserved.ts";
-import { type FsWatcher, real } from "./watched-fs.ts";
+import { type FsWatcher, readUnwatched, real } from "./watched-fs.ts";
 import type { World } from "./world.ts";
 
 /** The agent writes checkpoints about once a second. What it saw this long before a crash, it must remember. */
@@ -59,7 +59,7 @@ export interface Trace {
   /** Its size when its last name was removed, if the agent had it open then, and has not crashed since. */
   heldSize?: number | undefined;
   isDeleted?: true;
-  /** What the agent had seen of it when it stopped cleanly with the deleted file open. */
+  /** What the agent had seen of the deleted file when it stopped cleanly with it open, or closed it for a copy in its data directory. */
   keptTo?: number | undefined;
 }
 
@@ -80,6 +80,8 @@ export class History implements FsWatcher {
   /** The running agent has been replaced, and does not know it yet. What it sees is lost, as in a crash. */
   isFenced = false;
   hasClockJumped = false;
+  /** A replay or a verification is running. What it reads, the agent's task has not seen. */
+  isQuerying = false;
   /** Called when a running task closes the last descriptor of a file that it had open before this poll. */
   onRelease: (content: Content) => void = () => undefined;
   readonly #glob;
@@ -108,6 +110,11 @@ export class History implements FsWatcher {
 
   get openFiles(): number {
     return this.#fds.size;
+  }
+
+  /** After a crash, the agent must remember what it knew before this operation. */
+  get durableAt(): number {
+    return this.#memories[0]?.at ?? 0;
   }
 
   /** Whether no poll of the entry is remembered. The next one decides where `from: end` starts. */
@@ -144,7 +151,11 @@ export class History implements FsWatcher {
   }
 
   isOpen(content: Content): boolean {
-    return !content.isTruncated && this.#fds.values().some((inode) => inode === content.inode);
+    const isOfTask = (fd: number) => !this.isQuerying || this.#fdsBeforePoll.has(fd);
+    return (
+      !content.isTruncated &&
+      this.#fds.entries().some(([fd, inode]) => inode === content.inode && isOfTask(fd))
+    );
   }
 
   /** Whether it has a name in the directory of its log, or in an immediate subdirectory. The agent searches nowhere else. */
@@ -315,7 +326,7 @@ export class History implements FsWatcher {
   lostData(): void {
     this.#hasLostData = true;
     for (const trace of this.#traces.values()) trace.keptTo = undefined;
-    this.#restore({ atMs: 0, views: new Map(this.#committed), entryPoll: undefined });
+    this.#restore({ ...NO_MEMORY, views: new Map(this.#committed), entryPoll: undefined });
   }
 
   committed(content: Content, to: number): void {
@@ -326,6 +337,11 @@ export class History implements FsWatcher {
     this.#committed.clear();
     // What the agent knows may have come from the positions only.
     if (this.#hasLostData) this.#restore(NO_MEMORY);
+  }
+
+  /** The kernel closes the files that a killed agent was still copying. */
+  closeDescriptors(): void {
+    for (const fd of [...this.#fds.keys()]) closeSync(fd);
   }
 
   /** The open files now belong to a frozen agent. Returns a function that makes it the running agent again. */
@@ -339,7 +355,7 @@ export class History implements FsWatcher {
 
   #memory(atMs: number): Memory {
     const views = new Map([...this.#traces].map(([content, { seen }]) => [content, seen]));
-    return { atMs, views, entryPoll: this.#entryPoll };
+    return { at: this.now, atMs, views, entryPoll: this.#entryPoll };
   }
 
   #restore(memory: Memory): void {
@@ -370,7 +386,7 @@ export class History implements FsWatcher {
 
   looked(stats: BigIntStats | Stats, path: string | undefined, fd?: number): void {
     const content = showAsWorld(stats, path, this.world)?.content;
-    if (content === undefined) return;
+    if (content === undefined || this.isQuerying) return;
     const trace = this.of(content);
     trace.firstSize ??= content.size;
     trace.largestSize = Math.max(trace.largestSize, Number(stats.size));
@@ -418,6 +434,7 @@ export class History implements FsWatcher {
   read(fd: number, position: number, bytes: number): void {
     const content = this.#fds.get(fd)?.content;
     if (content === undefined || content.source?.kind === "compressed" || position >= content.size) return;
+    if (this.isQuerying) return;
     const to = Math.min(position + bytes, content.size);
     this.of(content).everReadTo = Math.max(this.of(content).everReadTo, to);
     this.#served.push({ fd, content, size: to, readTo: to });
@@ -425,21 +442,14 @@ export class History implements FsWatcher {
 }
 
 interface Memory {
+  /** The number of the operation. */
+  readonly at: number;
   readonly atMs: number;
   readonly views: ReadonlyMap<Content, View | undefined>;
   readonly entryPoll: number | undefined;
 }
 
-const NO_MEMORY: Memory = { atMs: 0, views: new Map(), entryPoll: undefined };
-
-/** `readFileSync` would open the file through the watched `fs`. */
-function readUnwatched(path: string): Buffer {
-  const fd = real.openSync(path, "r");
-  const bytes = Buffer.alloc(real.fstatSync(fd).size);
-  real.readSync(fd, bytes, 0, bytes.length, 0);
-  real.closeSync(fd);
-  return bytes;
-}
+const NO_MEMORY: Memory = { at: 0, atMs: 0, views: new Map(), entryPoll: undefined };
 
 function merge(a: View | undefined, b: View): View {
   return { size: Math.max(a?.size ?? 0, b.size), readTo: Math.max(a?.readTo ?? 0, b.readTo) };

@@ -1,13 +1,14 @@
 import type { Delivery, ShippedFile, Sink, TopicStatus } from "../../../logagent/outputs/output.ts";
 import { waitingTopic } from "../../support/fakes/waiting-topic.ts";
+import { bytesReadFor } from "./read-bytes.ts";
+import { type KafkaRecord, recordsOf } from "./records/topics.ts";
 
 /** Bytes that were handed over, and are not settled. */
 export interface Parcel {
-  readonly topic: string;
   readonly file: ShippedFile;
   readonly from: number;
   readonly to: number;
-  readonly lines: number;
+  readonly records: readonly KafkaRecord[];
   /** The file's bytes [from, to), including newlines. */
   readonly bytes: Buffer;
 }
@@ -16,16 +17,21 @@ export interface SinkWatcher {
   /** Before `deliver` resolves. */
   delivered(parcel: Parcel): void;
   /** Before the file is told. */
-  settles(parcel: Parcel): void;
+  settles(parcel: Parcel, outcome: { readonly isRejected: boolean }): void;
 }
 
 /** What the operations of a plan do to a destination. */
 export type SteeredSink = Pick<
   ModelSink,
-  "deliveries" | "parcels" | "settle" | "settleAll" | "reject" | "forget" | "close" | "open"
+  "deliveries" | "isOpen" | "parcels" | "settle" | "settleAll" | "reject" | "forget" | "close" | "open"
 >;
 
-const LF = 10;
+export function parcelOf<File extends ShippedFile>(
+  delivery: Delivery & { readonly file: File },
+): Parcel & { readonly file: File } {
+  const { file, spans } = delivery;
+  return { file, from: spans.from, to: spans.to, records: recordsOf(delivery), bytes: bytesReadFor(spans) };
+}
 
 /** A destination that takes, delays, settles in any order and in parts, refuses for good, or takes nothing: as it is told. */
 export class ModelSink implements Sink {
@@ -44,6 +50,10 @@ export class ModelSink implements Sink {
     return this.#parcels.reduce((sum, one) => sum + one.to - one.from, 0);
   }
 
+  get isOpen(): boolean {
+    return this.#isOpen;
+  }
+
   /** In the order of their delivery. */
   get parcels(): readonly Parcel[] {
     return this.#parcels;
@@ -60,10 +70,7 @@ export class ModelSink implements Sink {
     } finally {
       signal.removeEventListener("abort", onAbort);
     }
-    const { topic, file, spans } = delivery;
-    const { from, to, count, base } = spans;
-    const bytes = Buffer.from(spans.bytes.subarray(from - base, to - base));
-    const parcel = { topic, file, from, to, lines: count, bytes };
+    const parcel = parcelOf(delivery);
     this.deliveries += 1;
     this.#parcels.push(parcel);
     this.#watcher.delivered(parcel);
@@ -73,20 +80,23 @@ export class ModelSink implements Sink {
   settle(index: number, part?: number): void {
     const [parcel] = this.#parcels.splice(index, 1);
     if (parcel === undefined) return;
-    const { from, lines, bytes } = parcel;
-    const middle = bytes.indexOf(LF, Math.floor((part ?? 0) * bytes.byteLength)) + 1;
-    if (part === undefined || lines < 2 || middle <= 0 || middle >= bytes.byteLength) {
+    const { from, records, bytes } = parcel;
+    const next = records.findIndex(
+      ({ offset }) => offset > from + Math.floor((part ?? 1) * bytes.byteLength),
+    );
+    const middle = records[next]?.offset;
+    if (middle === undefined || next === 0) {
       this.#acked(parcel);
       return;
     }
-    const first = bytes.subarray(0, middle).filter((byte) => byte === LF).byteLength;
-    this.#parcels.splice(index, 0, {
+    const first = { to: middle, records: records.slice(0, next), bytes: bytes.subarray(0, middle - from) };
+    this.#parcels.splice(index, 0, { ...parcel, ...first });
+    this.#acked({
       ...parcel,
-      to: from + middle,
-      lines: first,
-      bytes: bytes.subarray(0, middle),
+      from: middle,
+      records: records.slice(next),
+      bytes: bytes.subarray(middle - from),
     });
-    this.#acked({ ...parcel, from: from + middle, lines: lines - first, bytes: bytes.subarray(middle) });
   }
 
   settleAll(): void {
@@ -96,8 +106,8 @@ export class ModelSink implements Sink {
   reject(index: number): void {
     const [parcel] = this.#parcels.splice(index, 1);
     if (parcel === undefined) return;
-    this.#watcher.settles(parcel);
-    parcel.file.rejected(parcel.from, parcel.to, parcel.lines, {
+    this.#watcher.settles(parcel, { isRejected: true });
+    parcel.file.rejected(parcel.from, parcel.to, parcel.records.length, {
       code: "MESSAGE_TOO_LARGE",
       message: "the line is too large",
     });
@@ -134,7 +144,7 @@ export class ModelSink implements Sink {
   }
 
   #acked(parcel: Parcel): void {
-    this.#watcher.settles(parcel);
-    parcel.file.acked(parcel.from, parcel.to, parcel.lines);
+    this.#watcher.settles(parcel, { isRejected: false });
+    parcel.file.acked(parcel.from, parcel.to, parcel.records.length);
   }
 }

@@ -27,11 +27,19 @@ interface Loss extends LossRecord {
   readonly lastSent: Batch | undefined;
 }
 
+function keyOf({ file, from, to, reason, noticedAtMs }: LossRecord): string {
+  return [file, from, to, reason, noticedAtMs].join(" ");
+}
+
 export class Oracle {
   /** The first one. It is not thrown, because the agent would catch it. */
   violation: Violation | undefined;
   readonly exceptionsUsed = new Set<string>();
+  /** What the agent has noticed. It counts as a false alarm from then on, but as a report only once it is in the journal. */
   readonly losses: Loss[] = [];
+  /** The loss records in the journal on disk, and in the journals of lost data directories. */
+  #journaled = new Set<string>();
+  #inLostJournals = new Set<string>();
   readonly #history: History;
   readonly #sent: Batch[] = [];
   readonly #acked: Batch[] = [];
@@ -51,6 +59,12 @@ export class Oracle {
 
   get #contents(): readonly Content[] {
     return this.#history.world.contents;
+  }
+
+  get #reported(): readonly Loss[] {
+    return this.losses.filter(
+      (loss) => this.#journaled.has(keyOf(loss)) || this.#inLostJournals.has(keyOf(loss)),
+    );
   }
 
   // Observations.
@@ -93,9 +107,27 @@ export class Oracle {
     this.checkOffsets(positions);
   }
 
-  reported(loss: LossRecord): void {
+  noticed(loss: LossRecord): void {
     const lastSent = this.#sent.findLast((batch) => batch.id === loss.file && endOf(batch) <= loss.from);
     this.losses.push({ ...loss, at: this.#history.now, lastSent });
+  }
+
+  /** Call with all loss records of the journal on disk. */
+  journaled(losses: readonly LossRecord[]): void {
+    const known = new Set(this.losses.map(keyOf));
+    for (const loss of losses) if (!known.has(keyOf(loss))) this.noticed(loss);
+    this.#journaled = new Set(losses.map(keyOf));
+  }
+
+  /** The data directory is gone, so only the agent's log can tell of the losses so far. */
+  lostJournal(): void {
+    this.#inLostJournals = new Set(this.losses.map(keyOf));
+  }
+
+  /** "It resends lines that are not in its checkpoints with a new `pos`." */
+  renewedIds(checkpoints: Offsets): void {
+    for (const [id, lines] of this.#received)
+      for (const from of lines.keys()) if (from >= (checkpoints.get(id) ?? 0)) lines.delete(from);
   }
 
   /** The only record of which lines were sent, and under which ids, is gone: the data disk was full, or the positions were deleted. */
@@ -170,7 +202,7 @@ export class Oracle {
     const isRepeated = (one: Content) => one.copyOf === undefined && (one.repeats ?? one) === repeats;
     const replaced = this.#contents.slice(0, number).filter((one) => isRepeated(one) && !one.exists);
     const sinceAt = Math.min(...replaced.map((one) => this.#firstAtRisk(one)));
-    return this.losses.some(
+    return this.#reported.some(
       ({ to, at, path }) => to === "unknown" && at >= sinceAt && inode.pastPaths.has(path),
     );
   }
@@ -183,9 +215,11 @@ export class Oracle {
       return gap && new Violation(invariant, `[${gap.from}, ${gap.to}) of ${content}`);
     };
     if (unreachableAt === undefined) return debt("a file that can be found is shipped", content.size);
-    const kept = hadReadError ? undefined : debt("a deleted file that is open at a stop is shipped", keptTo);
+    const kept = hadReadError
+      ? undefined
+      : debt("a deleted file that is open at a stop, or buffered, is shipped", keptTo);
     if (kept !== undefined) return kept;
-    const losses = this.losses.filter(
+    const losses = this.#reported.filter(
       (loss) => loss.at >= this.#firstAtRisk(content) && content.inode.pastPaths.has(loss.path),
     );
     for (const loss of losses)
@@ -204,7 +238,12 @@ export class Oracle {
     const [gap] = covered(content, [...this.#acked, ...this.#preexisting]).gaps(
       this.#history.of(content).seenSinceCrash,
     );
-    if (gap === undefined || this.#history.isInDataDirectory(content)) return;
+    if (gap === undefined) return;
+    if (this.#history.isInDataDirectory(content)) {
+      const trace = this.#history.of(content);
+      trace.keptTo = trace.seenSinceCrash;
+      return;
+    }
     // It may go on in a copy, and a task that has ended leaves its deleted files behind.
     const isHandedOver =
       this.#history.copiesOf(content).some(({ exists }) => exists) ||
@@ -241,7 +280,7 @@ export class Oracle {
       if (loss.to === "unknown")
         this.#check(
           "a possible loss is reported only if one was possible",
-          ofPath.some((one) => this.#history.unobserved.affects(one) || this.#mayHaveLost(one, loss)),
+          ofPath.some((one) => this.#isUnobserved(one, loss) || this.#mayHaveLost(one, loss)),
           detail,
         );
       else
@@ -269,6 +308,10 @@ export class Oracle {
         Math.max(one.size, this.#history.of(one).largestSize) >= to,
     );
     return hadSize && !isSafe && this.#mayBeAbout(loss, content);
+  }
+
+  #isUnobserved(content: Content, loss: Loss): boolean {
+    return this.#history.unobserved.affects(content) && this.#mayBeAbout(loss, content);
   }
 
   #mayHaveLost(content: Content, loss: Loss): boolean {

@@ -6,6 +6,7 @@ import {
   ENOUGH,
   type FileOperation,
   type Operation,
+  type Rules,
   type Scenario,
   type Settings,
 } from "./scenario.ts";
@@ -55,7 +56,13 @@ const OPS_MAX = 80;
 const MANY_LINES = 2_000;
 const HOUR_MS = 3_600_000;
 const CALLS_PER_POLL = 30;
-const CALLS_PER_CHECKPOINT_WRITE = 12;
+const CALLS_PER_REPLAY = 150;
+/** With the delivery log. */
+const CALLS_PER_CHECKPOINT_WRITE = 30;
+const FORMATS = ["plain", "plain", "plain", "text", "multiline", "json"] as const;
+/** Twice the backlog that a rate limit allows. */
+const FLOOD = { lines: 110, width: 0.85 };
+const POWER_CUT: Operation = { op: "crash", powerFailure: true };
 /** Written, commit requested, committed, acknowledged. */
 const TRANSACTION_STAGES = 4;
 
@@ -63,10 +70,14 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
   const rng = new Rng(seed);
   const specialty = rng.pick(SPECIALTIES);
   const layout = rng.pick(LAYOUTS);
+  const format = rng.pick(FORMATS);
   const settings: Settings = {
     delivery,
     glob: layout.glob,
     from: rng.chance(0.1) ? "end" : "beginning",
+    format,
+    isContainer: format !== "plain" && rng.chance(0.3),
+    rules: format === "plain" ? {} : rulesOf(rng),
     naming: rng.pick(NAMINGS),
     otherFiles: rng.chance(0.02) ? LARGE_FOLDER_FILES : 0,
     hasBirthTimes: rng.chance(0.8),
@@ -84,6 +95,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
   const choices = [
     ...writes,
     ...agentChoices(rng, writes),
+    ...(format === "plain" ? [] : ruleChoices(rng, writes)),
     ...(delivery === "exactly-once" ? exactlyOnceChoices(rng) : []),
   ];
   const length = OPS_MIN + rng.below(OPS_MAX - OPS_MIN);
@@ -100,7 +112,7 @@ export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"])
   const isOrdinary = ({ op }: Operation) => !UNUSUAL_OPERATIONS.has(op) && op !== "jump clock";
   const ops = scenario.ops
     .filter(isOrdinary)
-    .map((op) => (op.op === "poll" && op.during ? { ...op, during: op.during.filter(isOrdinary) } : op));
+    .map((op) => ("during" in op && op.during ? { ...op, during: op.during.filter(isOrdinary) } : op));
   return { ...scenario, hasBirthTimes: true, ops };
 }
 
@@ -186,8 +198,6 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
     ...afterAcks({ op: "poll" }),
     ...IDLE_POLLS_MS.map((ms): Operation => ({ op: "poll", ms })),
   ];
-  // Appends would otherwise be most of what happens during a poll.
-  const races = writes.map(([weight, make]): Choice<FileOperation> => [Math.min(weight, 1), make]);
   return [
     [20, () => ({ op: "poll", ms: rng.pick(POLL_MS) })],
     [
@@ -196,8 +206,7 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
         op: "poll",
         ms: rng.pick(POLL_MS),
         afterCalls: rng.below(CALLS_PER_POLL),
-        // A size that is gone before the read may have been text, even if it was zeros.
-        during: choose(rng, races).filter(({ op }) => op !== "preallocate"),
+        during: raceOf(rng, writes),
       }),
     ],
     [1, idle],
@@ -217,6 +226,10 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
     [6, () => ({ op: "start" })],
     [0.3, () => afterAcks({ op: "remove entry" })],
     [0.3, () => afterAcks({ op: "change topic" })],
+    [0.4, () => afterAcks({ op: "new agent id" })],
+    [0.5, () => ({ op: "verify", ...(rng.chance(0.5) && { lost: share() }) })],
+    // Nothing that was synced may be lost.
+    [0.5, () => [...settle(), ...(rng.chance(0.5) ? [{ op: "stop" } as const] : []), POWER_CUT]],
     [0.3, () => ({ op: "jump clock", ms: rng.below(3 * HOUR_MS) - 1.5 * HOUR_MS })],
     [0.3, () => ({ op: "fill data disk" })],
     [2, () => ({ op: "free data disk" })],
@@ -227,6 +240,45 @@ function agentChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choic
     [0.7, () => [{ op: "brokers down" }, { op: rng.pick(["stop", "crash"] as const) }, { op: "start" }]],
     [4, () => ({ op: "brokers up" })],
   ];
+}
+
+function rulesOf(rng: Rng): Rules {
+  return {
+    ...(rng.chance(0.4) && { parse: true }),
+    ...(rng.chance(0.4) && { filter: rng.pick(["exclude", "excludeWhen"] as const) }),
+    ...(rng.chance(0.6) && { oneIn: rng.pick([2, 5]) }),
+    ...(rng.chance(0.4) && { limit: true }),
+    ...(rng.chance(0.4) && { routes: true }),
+    ...(rng.chance(0.5) && { redact: true }),
+    ...(rng.chance(0.1) && { replayFiltered: true }),
+  };
+}
+
+function ruleChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choice<Operation>[] {
+  const flood = () => choose(rng, writes).map((op) => (op.op === "append" ? { ...op, ...FLOOD } : op));
+  return [
+    [2, () => ({ op: "change rules", rules: rulesOf(rng) })],
+    [3, flood],
+    [3, settle],
+    [1, () => ({ op: "replay withheld" })],
+    [
+      1,
+      () => ({ op: "replay withheld", afterCalls: rng.below(CALLS_PER_REPLAY), during: raceOf(rng, writes) }),
+    ],
+  ];
+}
+
+/** Long enough for the agent to ship what it has, and to write its checkpoints. */
+function settle(): Operation[] {
+  return Array.from({ length: 4 }, (): Operation[] => [{ op: "poll" }, { op: "ack all" }]).flat();
+}
+
+/** A change between two calls of the agent. */
+function raceOf(rng: Rng, writes: readonly Choice<FileOperation>[]): FileOperation[] {
+  // Appends would otherwise be most of them.
+  const races = writes.map(([weight, make]): Choice<FileOperation> => [Math.min(weight, 1), make]);
+  // A size that is gone before the read may have been text, even if it was zeros.
+  return choose(rng, races).filter(({ op }) => op !== "preallocate");
 }
 
 function exactlyOnceChoices(rng: Rng): Choice<Operation>[] {

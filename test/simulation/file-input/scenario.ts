@@ -8,6 +8,11 @@ export interface Settings {
   /** `path` and `from` of the one entry. */
   readonly glob: string;
   readonly from: "beginning" | "end";
+  /** What programs write. A `plain` line is only a number, and takes no rules. `multiline` is `text` with stack traces. */
+  readonly format: "plain" | "text" | "multiline" | "json";
+  /** A container runtime wraps the lines in the CRI format, and splits some into rows. */
+  readonly isContainer: boolean;
+  readonly rules: Rules;
   /** What rotation calls the old file: `a.log.1`, `a.log-20270101`, `a.log.1` to `a.log.3` in turn, `a-5f3e….txt`, or `old/a.log.1`. */
   readonly naming: "numbered" | "dated" | "cyclic" | "random" | "subfolder";
   /** The number of unrelated files next to the logs. */
@@ -31,6 +36,22 @@ export interface Settings {
   readonly randomSeed: number;
 }
 
+/** The options of the entry. records/entry.ts has their values. */
+export interface Rules {
+  /** `excludeWhen` and `routes` imply it. */
+  readonly parse?: boolean;
+  /** Drops debug lines. */
+  readonly filter?: "exclude" | "excludeWhen";
+  /** The sample rate. If lines are parsed, errors are exempt. */
+  readonly oneIn?: number;
+  /** A rate limit that skips. */
+  readonly limit?: boolean;
+  /** Errors go to a topic of their own. */
+  readonly routes?: boolean;
+  readonly redact?: boolean;
+  readonly replayFiltered?: boolean;
+}
+
 /** A limit of open files that no scenario reaches. */
 export const ENOUGH = 1_000;
 
@@ -38,6 +59,9 @@ export const DEFAULTS: Settings = {
   delivery: "at-least-once",
   glob: "*.log",
   from: "beginning",
+  format: "plain",
+  isContainer: false,
+  rules: {},
   naming: "numbered",
   otherFiles: 0,
   hasBirthTimes: true,
@@ -53,7 +77,12 @@ export const DEFAULTS: Settings = {
 };
 
 /** An operation that does not apply, such as deleting a missing file, does nothing. So any subset of a scenario is one too. */
-export type Operation = FileOperation | AgentOperation | BrokerOperation | ExactlyOnceOperation;
+export type Operation =
+  | FileOperation
+  | AgentOperation
+  | QueryOperation
+  | BrokerOperation
+  | ExactlyOnceOperation;
 
 type Op<Name extends string, Fields = unknown> = { readonly op: Name } & Readonly<Partial<Fields>>;
 
@@ -133,8 +162,17 @@ type AgentOperation =
   /** Time passes without a poll. */
   | Op<"wait" | "jump clock", { ms: number }>
   | Op<"start" | "stop" | "remove entry" | "change topic" | "fill data disk" | "free data disk">
-  /** `afterDiskCalls` first polls, and dies at that call to the data disk. */
+  | Op<"change rules", { rules: Rules }>
+  /** As after a change of address. A running agent notices it at once, and any other at its next start. */
+  | Op<"new agent id">
+  /** `afterDiskCalls` first polls, and dies at that call to the data disk. The power can also fail while no agent runs. */
   | Op<"crash", { powerFailure: boolean; afterDiskCalls: number }>;
+
+/** These cover the whole run. They do nothing unless a task has scanned, and the brokers are up. */
+export type QueryOperation =
+  | Op<"replay withheld", { during: readonly FileOperation[]; afterCalls: number }>
+  /** With `lost`, Kafka seems to have lost the record at that share of the acknowledged ones. */
+  | Op<"verify", { lost: number }>;
 
 type BrokerOperation =
   | Op<"ack all" | "brokers down" | "brokers up">

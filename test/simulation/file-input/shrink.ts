@@ -29,6 +29,8 @@ export async function shrink(failure: Outcome): Promise<Outcome> {
     if (isDefault) best = { ...best, scenario: without(best.scenario, key) };
     else await attempt(without(best.scenario, key));
   }
+  for (const key of Object.keys(best.scenario.rules ?? {}))
+    await attempt({ ...best.scenario, rules: without(best.scenario.rules ?? {}, key) });
   for (const [at, op] of best.scenario.ops.entries()) {
     for (const key of Object.keys(op).filter((one) => one !== "op"))
       await replace(at, 1, without(best.scenario.ops[at] ?? op, key));

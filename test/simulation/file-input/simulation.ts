@@ -8,7 +8,17 @@ import { History } from "./history.ts";
 import { ExactlyOnceAgents } from "./once/agents.ts";
 import { Oracle } from "./oracle.ts";
 import { inOwnFolder } from "./own-folder.ts";
-import { DEFAULTS, type FileOperation, isFileOperation, type Operation, type Scenario } from "./scenario.ts";
+import { Events } from "./records/events.ts";
+import { replayWithheld, verifyAgainst } from "./records/queries.ts";
+import { posOf } from "./records/topics.ts";
+import {
+  DEFAULTS,
+  type FileOperation,
+  isFileOperation,
+  type Operation,
+  type QueryOperation,
+  type Scenario,
+} from "./scenario.ts";
 import { watchFs } from "./watched-fs.ts";
 import { World } from "./world.ts";
 
@@ -31,6 +41,8 @@ export interface Outcome {
   readonly contents: number;
   readonly deliveries: number;
   readonly losses: number;
+  /** The withheld lines that replays have sent. */
+  readonly replayed: number;
 }
 
 /** Runs a scenario, then repairs everything and lets the agent finish. Only one can run at a time in a process. */
@@ -51,7 +63,14 @@ class Simulation {
   constructor(scenario: Scenario, folder: string, takesSnapshots: boolean) {
     const settings = { ...DEFAULTS, ...scenario };
     const [clock, transcript] = [this.#clock, this.#transcript];
-    const world = new World({ ...settings, folder, wallMs: () => clock.wallMs(), lanes: logsOf(scenario) });
+    const events = settings.format === "plain" ? undefined : new Events(settings);
+    const world = new World({
+      ...settings,
+      folder,
+      events,
+      wallMs: () => clock.wallMs(),
+      lanes: logsOf(scenario),
+    });
     this.#scenario = scenario;
     this.#snapshots = takesSnapshots ? [] : undefined;
     this.#files = new FileOperations(world, settings);
@@ -95,6 +114,7 @@ class Simulation {
       contents: world.contents.length,
       deliveries: this.#agents.sink.deliveries,
       losses: this.#oracle.losses.length,
+      replayed: this.#agents.records.replayedEvents,
     };
   }
 
@@ -111,6 +131,8 @@ class Simulation {
     if (["start", "stop", "poll"].includes(op.op)) this.#snapshots?.push(this.#history.world.snapshot());
     if (this.#agents instanceof ExactlyOnceAgents) await this.#agents.current?.rest();
     this.#history.rested();
+    this.#agents.records.rested();
+    this.#oracle.journaled(await this.#agents.writtenLosses());
     this.#oracle.checkLosses();
     if (op.op === "stop" || op.op === "crash") await this.#agents.audit();
     this.#throwViolation();
@@ -143,6 +165,13 @@ class Simulation {
         return agents.removeEntry();
       case "change topic":
         return agents.changeTopic();
+      case "change rules":
+        return agents.changeRules(op.rules ?? {});
+      case "new agent id":
+        return agents.changeAgentId();
+      case "replay withheld":
+      case "verify":
+        return this.#query(op);
       case "fill data disk":
       case "free data disk":
         return agents.setDiskFull(op.op === "fill data disk");
@@ -161,8 +190,8 @@ class Simulation {
     }
   }
 
-  #change(op: FileOperation): void {
-    this.#clock.advance(this.#history.settings.pauseMs);
+  #change(op: FileOperation, pauseMs = this.#history.settings.pauseMs): void {
+    if (pauseMs > 0) this.#clock.advance(pauseMs);
     this.#files.apply(op);
     this.#history.update();
     const { settings, hasClockJumped, unobserved } = this.#history;
@@ -199,6 +228,43 @@ class Simulation {
     if (!wasInterrupted) change();
   }
 
+  async #query(op: QueryOperation): Promise<void> {
+    const history = this.#history;
+    const { current: life, entry, records } = this.#agents;
+    await life?.rest();
+    if (life === undefined || entry === undefined || !this.#agents.canRespond) return;
+    history.rested();
+    records.rested();
+    history.isQuerying = true;
+    if (op.op === "replay withheld") {
+      const endInterruption = history.interrupt(op.afterCalls ?? 0, () =>
+        this.#changeDuringQuery(op.during ?? []),
+      );
+      const replayed = await replayWithheld(life);
+      endInterruption();
+      const { problems, notes } = replayed;
+      this.#transcript.push(
+        `    replayed ${replayed.records.map(posOf)} ${JSON.stringify({ problems, notes })}`,
+      );
+      records.replayed(replayed, entry);
+    } else {
+      const lostPos = op.lost === undefined ? undefined : records.verifiablePos(op.lost);
+      const host = await verifyAgainst(
+        life,
+        records.records.filter((record) => posOf(record) !== lostPos),
+      );
+      const losses = await this.#agents.writtenLosses();
+      const lostBytes = losses.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
+      records.verified(host, { lostPos, lostBytes });
+    }
+    history.isQuerying = false;
+  }
+
+  /** No time passes, or the task's timers would fire while its calls count as the query's. */
+  #changeDuringQuery(ops: readonly FileOperation[]): void {
+    for (const op of ops) this.#change(op, 0);
+  }
+
   /** Repairs everything, the log disk last, and checks that the agent has delivered what it owes. */
   async #finish(): Promise<void> {
     const agents = this.#agents;
@@ -209,7 +275,7 @@ class Simulation {
       await this.#step({ op: "heal reads" });
     }
     await this.#drain();
-    await this.#step({ op: "stop" });
+    for (const op of ["replay withheld", "verify", "stop"] as const) await this.#step({ op });
     if (agents instanceof ExactlyOnceAgents)
       this.#oracle.checkMirrored(await agents.writtenOffsets(), agents.positions);
     this.#throwViolation();
@@ -234,11 +300,12 @@ class Simulation {
   }
 
   #throwViolation(): void {
-    if (this.#oracle.violation !== undefined) throw this.#oracle.violation;
+    const violation = this.#oracle.violation ?? this.#agents.records.violation;
+    if (violation !== undefined) throw violation;
   }
 }
 
 function logsOf({ ops }: Scenario): string[] {
-  const all = ops.flatMap((op): readonly Operation[] => (op.op === "poll" ? (op.during ?? []) : [op]));
+  const all = ops.flatMap((op): readonly Operation[] => ("during" in op ? (op.during ?? []) : [op]));
   return [...new Set([DEFAULT_LOG, ...all.flatMap((op) => ("log" in op ? (op.log ?? []) : []))])];
 }

@@ -1,5 +1,6 @@
-// Which logs have had a change that no agent could observe. After one, the agent may report a possible loss, and with at-least-once
-// delivery it may ship lines again. Every other history is ordinary, whether an agent runs or not.
+// Which files have had a change that no agent could observe. The agent may report a possible loss for them, and with at-least-once
+// delivery it may ship their lines again. Every other history is ordinary, whether an agent runs or not.
+import { getOrCompute } from "../../../base/memoize.ts";
 import type { Content } from "./content.ts";
 import { DEFAULT_LOG } from "./file-operations.ts";
 import type { Inode } from "./inode.ts";
@@ -27,26 +28,33 @@ export const UNUSUAL_OPERATIONS: ReadonlySet<string> = new Set<FileOperation["op
  * - another file gets an unknown name while the path is empty, so that it may have been there;
  * - a file is truncated and refilled at once, or is touched, which looks the same;
  * - one of the log's files is unreadable, which hides what is written to it.
+ *
+ * They concern the contents that have changed or have been at the log's path since the last poll, and the one that was there then.
+ * The log's other files, older and newer, stay ordinary.
  */
 export class UnobservedChanges {
   readonly #world: World;
+  /** Originals only. */
+  readonly #concerned = new Set<Content>();
+  /** The logs with an unobserved change since their last poll. */
   readonly #logs = new Set<string>();
+  /** By log: the contents that have changed, or have been at its path, since the last poll. */
+  readonly #involved = new Map<string, Set<Content>>();
   /** By log: whether each change since the last poll was unusual. */
   readonly #sincePoll = new Map<string, boolean[]>();
   /** By log: the last file that an agent saw at its path. */
   readonly #lastPolled = new Map<string, Inode>();
   /** The last size of each content without preallocated zeros. */
   readonly #sizes = new Map<Content, number>();
-  #states: ReadonlyMap<Inode, string>;
+  #states: ReadonlyMap<Inode, FileState>;
 
   constructor(world: World) {
     this.#world = world;
     this.#states = statesOf(world);
   }
 
-  /** Whether the content's file has ever been at the path of such a log. */
-  affects({ inode }: Content): boolean {
-    return !this.#logs.isDisjointFrom(inode.pastPaths);
+  affects({ original }: Content): boolean {
+    return this.#concerned.has(original);
   }
 
   /** Call after each file operation. `hasUsableTimes`: files have creation times, and the clock has not jumped. */
@@ -60,12 +68,19 @@ export class UnobservedChanges {
     const [before, after] = [this.#states, statesOf(world)];
     this.#states = after;
     this.#noteTouches(operation);
-    const changed = [...before.keys(), ...after.keys()].filter((one) => before.get(one) !== after.get(one));
+    const changed = [...before.keys(), ...after.keys()].filter(
+      (one) => before.get(one)?.key !== after.get(one)?.key,
+    );
     for (const log of world.logs) {
       // Another program's file could be a rotated file of any log.
       const isOfLog = ({ pastPaths, content }: Inode) => pastPaths.has(log) || content.kind === "foreign";
-      if (world.inodes.some((one) => one.pastPaths.has(log) && one.badRange !== undefined))
-        this.#logs.add(log);
+      const unreadable = world.inodes.filter((one) => one.pastPaths.has(log) && one.badRange !== undefined);
+      if (unreadable.length > 0) this.#logs.add(log);
+      const involved = getOrCompute(this.#involved, log, () => new Set());
+      for (const inode of [...changed.filter(isOfLog), ...unreadable, world.at(log) ?? []].flat()) {
+        involved.add(inode.content);
+        involved.add(before.get(inode)?.content ?? inode.content);
+      }
       const wasLeft = this.#lastPolled.has(log) && world.at(log) === undefined;
       if (isUnknownName && wasLeft && !changed.some(({ pastPaths }) => pastPaths.has(log)))
         this.#logs.add(log);
@@ -77,6 +92,8 @@ export class UnobservedChanges {
       const isSeries = changes.length > 1 && (changes.includes(true) || isDropped);
       if (isSeries || isRefilled) this.#logs.add(log);
     }
+    for (const log of this.#logs)
+      for (const { original } of this.#involved.get(log) ?? []) this.#concerned.add(original);
   }
 
   /** Call after a poll during which no file changed. It counts for a log unless it was too short to find the file at the path. */
@@ -86,6 +103,12 @@ export class UnobservedChanges {
       if (live !== undefined && !isSeen(live.content)) continue;
       this.#sincePoll.delete(log);
       if (live !== undefined) this.#lastPolled.set(log, live);
+      const isUnreadable = this.#world.inodes.some(
+        (one) => one.pastPaths.has(log) && one.badRange !== undefined,
+      );
+      if (isUnreadable) continue;
+      this.#logs.delete(log);
+      this.#involved.set(log, new Set([this.#lastPolled.get(log)?.content ?? []].flat()));
     }
   }
 
@@ -108,7 +131,18 @@ export class UnobservedChanges {
   }
 }
 
-function statesOf({ inodes }: World): ReadonlyMap<Inode, string> {
+interface FileState {
+  readonly content: Content;
+  /** Differs after a change. */
+  readonly key: string;
+}
+
+function statesOf({ inodes }: World): ReadonlyMap<Inode, FileState> {
   const named = inodes.filter(({ paths }) => paths.size > 0);
-  return new Map(named.map((inode) => [inode, `${inode.content.number} ${[...inode.paths]}`]));
+  return new Map(
+    named.map((inode) => [
+      inode,
+      { content: inode.content, key: `${inode.content.number} ${[...inode.paths]}` },
+    ]),
+  );
 }

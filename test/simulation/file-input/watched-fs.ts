@@ -27,6 +27,15 @@ export function watchFs(next: FsWatcher | undefined): void {
   watcher = next;
 }
 
+/** `readFileSync` would open the file through the watched `fs`. */
+export function readUnwatched(path: string): Buffer {
+  const fd = real.openSync(path, "r");
+  const bytes = Buffer.alloc(real.fstatSync(fd).size);
+  real.readSync(fd, bytes, 0, bytes.length, 0);
+  real.closeSync(fd);
+  return bytes;
+}
+
 function readSync(fd: number, bytes: Buffer, offset: number, length: number, position: number): number {
   watcher?.beforeCall?.();
   const readable = watcher?.readable?.(fd, position, length) ?? length;

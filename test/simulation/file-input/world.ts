@@ -3,6 +3,7 @@ import { dirname, join } from "node:path";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { Content, type Source } from "./content.ts";
 import type { Inode } from "./inode.ts";
+import type { Events, LogEvent } from "./records/events.ts";
 import { real } from "./watched-fs.ts";
 
 const NS_PER_MS = 1_000_000n;
@@ -24,6 +25,8 @@ export interface WorldOptions {
   readonly hasBirthTimes: boolean;
   /** The names that programs log to. */
   readonly lanes: readonly string[];
+  /** Absent if programs write plain lines. */
+  readonly events?: Events | undefined;
 }
 
 /** The simulated disk: real files in a temporary folder, with simulated inode numbers and times, and every byte ever written. */
@@ -32,6 +35,7 @@ export class World {
   readonly folder: string;
   /** The paths that programs log to. */
   readonly logs: readonly string[];
+  readonly events: Events | undefined;
   /** Symlink → target. */
   readonly links = new Map<string, string>();
   readonly #options: WorldOptions;
@@ -43,6 +47,7 @@ export class World {
   constructor(options: WorldOptions) {
     this.#options = options;
     this.folder = options.folder;
+    this.events = options.events;
     this.logs = options.lanes.map((name) => this.path(name));
     for (const name of ["", "old", "sub", "app"]) real.mkdirSync(this.path(name), { recursive: true });
     real.mkdirSync(`${this.folder}.c`);
@@ -101,6 +106,30 @@ export class World {
     return Buffer.from(
       `c${content.number} line ${this.#lines} ${padding}${width > CRLF_FROM ? "\r\n" : "\n"}`,
     );
+  }
+
+  /**
+   * Finishes the file's last event, and adds at least `lines` events and `bytes` bytes. `cut` chooses how many of all those
+   * bytes are written.
+   */
+  appendEvents(
+    inode: Inode,
+    { lines = 0, bytes = 0, width }: { lines?: number; bytes?: number; width: number },
+    cut: (length: number) => number,
+  ): void {
+    const { content } = inode;
+    const rest = content.unwritten;
+    const added: LogEvent[] = [];
+    let offset = content.size + rest.length;
+    while (this.events !== undefined && (added.length < lines || offset - content.size < bytes)) {
+      const message = `${this.line(content, width)}`.replace(/\r?\n$/, "");
+      const event = this.events.add({ number: this.#lines, message, offset, atMs: this.#options.wallMs() });
+      added.push(event);
+      offset += event.bytes.length;
+    }
+    const all = Buffer.concat([rest, ...added.map((event) => event.bytes)]);
+    this.append(inode, all.subarray(0, cut(all.length)));
+    content.events.push(...added.filter((event) => event.offset < content.size));
   }
 
   create(path: string, log: string = path): Inode {
@@ -298,5 +327,6 @@ export class World {
 
 function inherit(content: Content, source: Source): void {
   content.source = source;
+  content.events = source.content.events.filter(({ offset }) => offset < source.length);
   content.append(source.content.bytes.subarray(0, source.length));
 }

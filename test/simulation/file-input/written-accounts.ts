@@ -7,14 +7,20 @@ import {
   decodeCheckpoints,
 } from "../../../logagent/state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
+import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import { decodeJournal } from "../../../logagent/state/losses/loss-codec.ts";
 import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
+import { readLosses } from "../../../logagent/state/losses/read-losses.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 
 /** File id → offset, in the newest checkpoint file. */
 export async function writtenOffsets(disk: Disk, folder: string): Promise<ReadonlyMap<string, number>> {
   const checkpoints = await readCheckpoints(disk, folder);
   return new Map(checkpoints?.files.map(({ id, offset }) => [id, offset]));
+}
+
+export function writtenLosses(disk: Disk, folder: string): Promise<readonly LossRecord[]> {
+  return readLosses({ disk, folder });
 }
 
 /** Checks that `logagent audit` finds no problem in a data directory. */

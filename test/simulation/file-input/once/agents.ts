@@ -2,22 +2,24 @@ import { ALONE_MS } from "../../../../logagent/exactly-once/sessions.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { ProcessClock } from "../../shared/world-clock.ts";
-import type { AgentLife, ModelEntry } from "../agent-life.ts";
+import type { AgentLife } from "../agent-life.ts";
 import { Agents, batchOf } from "../agents.ts";
-import { copyOfFolder, quickDisk } from "../data-folder.ts";
+import type { DataDisk } from "../data-disk.ts";
+import { copyOfFolder } from "../data-folder.ts";
 import type { Offsets } from "../oracle.ts";
+import type { ModelEntry } from "../records/entry.ts";
 import type { ExactlyOnceOperation } from "../scenario.ts";
 import { ModelLog } from "./model-log.ts";
 import { ModelProducer, type Transaction } from "./model-producer.ts";
-import { OnceLife } from "./once-life.ts";
+import { OnceLife, type OnceLifeParts } from "./once-life.ts";
 
 const RESUME_WITHIN_MS = 2 * ALONE_MS;
 const WAIT_STEP_MS = 1_000;
 
 interface FrozenAgent {
   readonly once: OnceLife;
-  readonly dataDisk: MemoryDisk;
-  readonly hasEntry: boolean;
+  readonly dataDisk: DataDisk;
+  readonly entry: ModelEntry | undefined;
   readonly thawDescriptors: () => void;
 }
 
@@ -30,11 +32,17 @@ export class ExactlyOnceAgents extends Agents {
   #once: OnceLife | undefined;
   #frozen: FrozenAgent | undefined;
   #backup: MemoryDisk | undefined;
+  /** The agent has a new ID, and has not copied its checkpoints to the positions of that ID yet. */
+  #awaitsPositions = false;
 
   override get isShipping(): boolean {
     // Without a session, only an agent that has not been replaced counts.
     const isOffline = this.current?.source !== undefined && !this.options.history.isFenced;
     return super.isShipping && (this.sink.hasSession || isOffline);
+  }
+
+  override get canRespond(): boolean {
+    return super.canRespond && this.sink.hasSession;
   }
 
   /** File id → offset. A second position of an id is listed as "<id> again". The format is in docs/internals/file-formats.md. */
@@ -54,14 +62,11 @@ export class ExactlyOnceAgents extends Agents {
       case "lose session":
         return this.#loseSession();
       case "lose positions":
-        // A commit that is on its way goes to the old topic.
-        if (this.sink.producer !== undefined) this.sink.left(this.sink.producer);
-        this.sink.positions.clear();
-        this.options.history.lostPositions();
+        this.#clearPositions();
         this.options.oracle.forgetReceived();
         return this.#loseSession();
       case "back up data":
-        this.#backup = await copyOfFolder(this.dataDisk, this.dataFolder);
+        this.#backup = await copyOfFolder(this.dataDisk.memory, this.dataFolder);
         return;
       case "lose data":
       case "restore data":
@@ -101,25 +106,27 @@ export class ExactlyOnceAgents extends Agents {
     await super.close();
   }
 
+  /** A frozen agent would be another host from then on. */
+  override async changeAgentId(): Promise<void> {
+    if (this.#frozen === undefined) await super.changeAgentId();
+  }
+
   protected async launch(): Promise<AgentLife> {
-    const { history, oracle, random } = this.options;
     const [producer, clock] = [new ModelProducer(this.sink), new ProcessClock(this.options.clock)];
     const life = await this.begin({ sink: producer, clock });
-    const onSource = () => {
-      history.isFenced &&= !this.sink.hasSession;
-      oracle.taskStarted(this.positions);
-    };
-    this.#once = new OnceLife({
-      life,
-      producer,
-      facts: history,
-      clock,
-      random,
-      logger: this.logger(() => life),
-      onSource,
-    });
-    this.sink.producer = producer;
+    this.#startSessions({ life, producer, clock });
     return life;
+  }
+
+  /** Each agent ID has its own producer and positions. */
+  protected override async agentIdChanged(): Promise<void> {
+    const once = this.#once;
+    await once?.parts.producer.close();
+    await this.ending(async () => once?.close());
+    this.#clearPositions();
+    this.#backup = undefined;
+    this.#awaitsPositions = true;
+    if (once !== undefined) this.#startSessions({ ...once.parts, producer: new ModelProducer(this.sink) });
   }
 
   protected async addEntry(entry: ModelEntry): Promise<void> {
@@ -147,7 +154,29 @@ export class ExactlyOnceAgents extends Agents {
     super.exited();
   }
 
-  #committed({ parcels, writes }: Transaction): void {
+  #startSessions({ life, producer, clock }: Pick<OnceLifeParts, "life" | "producer" | "clock">): void {
+    const { history, oracle, random } = this.options;
+    const onSource = () => {
+      history.isFenced &&= !this.sink.hasSession;
+      oracle.taskStarted(this.positions);
+    };
+    const logger = this.logger(() => life);
+    const { identity } = this;
+    this.#once = new OnceLife({ life, identity, producer, facts: history, clock, random, logger, onSource });
+    this.sink.producer = producer;
+  }
+
+  #clearPositions(): void {
+    // A commit that is on its way goes to the old positions.
+    if (this.sink.producer !== undefined) this.sink.left(this.sink.producer);
+    this.sink.positions.clear();
+    this.options.history.lostPositions();
+    this.records.lostPositions();
+  }
+
+  #committed({ parcels, staged, writes }: Transaction): void {
+    this.#awaitsPositions &&= staged.length === 0;
+    for (const parcel of parcels) this.records.acked(parcel, { isRejected: parcel.isRefused });
     const { oracle, transcript } = this.options;
     for (const { key, value } of writes) transcript.push(`    committed ${key} ${value ?? "deleted"}`);
     oracle.committed(parcels.map(batchOf), this.positions);
@@ -158,20 +187,28 @@ export class ExactlyOnceAgents extends Agents {
   }
 
   async #startWith(data: MemoryDisk | undefined): Promise<void> {
-    this.dataDisk = data === undefined ? quickDisk() : await copyOfFolder(data, this.dataFolder);
-    this.options.history.lostData();
+    this.dataDisk = this.newDataDisk(data && (await copyOfFolder(data, this.dataFolder)));
+    this.#lostData();
     await this.start();
   }
 
+  #lostData(): void {
+    const { history, oracle } = this.options;
+    history.lostData();
+    oracle.lostJournal();
+    this.records.lostData();
+    if (this.#awaitsPositions) oracle.forgetReceived();
+  }
+
   async #freeze(sharesData: boolean): Promise<void> {
-    const { dataDisk, hasEntry } = this;
+    const { dataDisk, entry } = this;
     const once = this.#once;
     if (once === undefined || this.#frozen !== undefined || !this.sink.hasSession) return;
     once.parts.clock.freeze();
     this.sink.left(once.parts.producer);
-    this.#frozen = { once, dataDisk, hasEntry, thawDescriptors: this.options.history.freezeDescriptors() };
+    this.#frozen = { once, dataDisk, entry, thawDescriptors: this.options.history.freezeDescriptors() };
     this.exited();
-    await this.#startWith(sharesData ? dataDisk : undefined);
+    await this.#startWith(sharesData ? dataDisk.memory : undefined);
   }
 
   /** The old agent goes on as if nothing had happened, until it starts a transaction. */
@@ -185,10 +222,10 @@ export class ExactlyOnceAgents extends Agents {
     this.sink.producer = producer;
     this.current = life;
     this.dataDisk = frozen.dataDisk;
-    this.hasEntry = frozen.hasEntry;
+    this.entry = frozen.entry;
     frozen.thawDescriptors();
     this.options.history.isFenced = true;
-    this.options.history.lostData();
+    this.#lostData();
     clock.thaw();
     await life.rest();
   }

@@ -5,9 +5,6 @@ import { waitingTopic } from "../../../support/fakes/waiting-topic.ts";
 import type { SteeredSink } from "../model-sink.ts";
 import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";
 
-/** The share of transactions that try a topic by itself. */
-const TRIALS = 0.15;
-
 /** Judges what reaches the brokers. */
 export interface LogJudge {
   /** The holder of the epoch has delivered them. */
@@ -37,6 +34,10 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
 
   get parcels(): readonly Lines[] {
     return this.producer?.parcels ?? [];
+  }
+
+  get isOpen(): boolean {
+    return this.#door === undefined;
   }
 
   /** Can the agent that runs commit anything? */
@@ -76,12 +77,12 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
 
   /** One stage. A transaction that begins takes the parcels up to this index. */
   settle(index: number): void {
-    this.#advance({ count: index + 1, isTrial: this.parcels.length > 0 && this.#random.next() < TRIALS });
+    this.#advance(index + 1);
   }
 
   settleAll(): void {
     while (this.producer?.hasWork === true && this.#door === undefined)
-      this.#advance({ count: this.parcels.length, isTrial: false });
+      this.#advance(this.parcels.length);
   }
 
   /** Too late once the commit is asked for. */
@@ -114,13 +115,13 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
     return waitingTopic(`Cannot deliver to topic ${name}: the brokers are away`);
   }
 
-  #advance(cut: { readonly count: number; readonly isTrial: boolean }): void {
+  #advance(count: number): void {
     const { producer } = this;
     if (producer?.hasWork !== true || this.#door !== undefined) return;
     const { transaction } = producer;
     if (transaction?.stage === "committed") producer.acknowledge();
     else if (!this.hasSession) producer.lose({ kind: "superseded", reason: "Another agent has taken over." });
-    else if (transaction === undefined) producer.begin(cut);
+    else if (transaction === undefined) producer.begin(count);
     else if (transaction.stage === "written") transaction.stage = "asked";
     else this.#commit(transaction);
   }

@@ -11,7 +11,7 @@ import type {
   TopicStatus,
   TransactionalSink,
 } from "../../../../logagent/outputs/output.ts";
-import type { Parcel } from "../model-sink.ts";
+import { type Parcel, parcelOf } from "../model-sink.ts";
 import type { ModelLog } from "./model-log.ts";
 
 export interface Lines extends Parcel {
@@ -64,14 +64,12 @@ export class ModelProducer implements TransactionalSink {
   }
 
   async deliver(delivery: Delivery & { readonly file: PositionedFile }, options: Abortable): Promise<void> {
-    const { topic, file, spans } = delivery;
-    const { from, to, count, base } = spans;
+    const { file } = delivery;
     if (!this.#sessionOf.has(file)) this.#sessionOf.set(file, this.#lost);
     await this.#log.whenOpen(options);
     if (this.#lost === undefined || this.#sessionOf.get(file) !== this.#lost)
       await untilAborted(new Promise(() => undefined), options);
-    const bytes = Buffer.from(spans.bytes.subarray(from - base, to - base));
-    const parcel = { topic, file, from, to, lines: count, bytes, isRefused: false };
+    const parcel = { ...parcelOf<PositionedFile>(delivery), isRefused: false };
     this.#log.delivered(this, parcel);
     this.parcels.push(parcel);
   }
@@ -89,10 +87,10 @@ export class ModelProducer implements TransactionalSink {
     this.parcels = this.parcels.filter(({ file }) => !files.includes(file));
   }
 
-  /** It takes so many of the oldest deliveries. One that tries a topic by itself has no staged changes. */
-  begin({ count, isTrial }: { readonly count: number; readonly isTrial: boolean }): void {
+  /** It takes so many of the oldest deliveries, and all staged changes, as committer.ts does. */
+  begin(count: number): void {
     const parcels = this.parcels.slice(0, count);
-    const staged = isTrial ? [] : [...this.#staged];
+    const staged = [...this.#staged];
     for (const changes of staged) this.#staged.delete(changes);
     const ends = new Map(parcels.map(({ file, to }) => [file, to]));
     const writes = [
@@ -114,7 +112,8 @@ export class ModelProducer implements TransactionalSink {
     this.transaction = undefined;
     this.parcels = this.parcels.filter((parcel) => !parcels.includes(parcel));
     for (const changes of staged) changes.committed();
-    for (const { file, from, to, lines, isRefused } of parcels) {
+    for (const { file, from, to, records, isRefused } of parcels) {
+      const lines = records.length;
       if (isRefused)
         file.rejected(from, to, lines, { code: "MESSAGE_TOO_LARGE", message: "the line is too large" });
       else file.acked(from, to, lines);

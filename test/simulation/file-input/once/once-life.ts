@@ -1,17 +1,19 @@
 import type { Logger } from "../../../../base/log/logger.ts";
 import type { Random } from "../../../../base/random.ts";
-import { entrySchema, type FileEntry } from "../../../../conf/collect/entry.ts";
+import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { Sessions } from "../../../../logagent/exactly-once/sessions.ts";
 import { initialStatus } from "../../../../logagent/inputs/lazy-task.ts";
 import type { InputTask, TailDeps } from "../../../../logagent/inputs/task.ts";
 import type { ProcessClock } from "../../shared/world-clock.ts";
-import type { AgentLife, ModelEntry } from "../agent-life.ts";
+import type { AgentLife } from "../agent-life.ts";
+import { configOf, type ModelEntry } from "../records/entry.ts";
 import type { ModelProducer } from "./model-producer.ts";
 
 const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 
 export interface OnceLifeParts {
   readonly life: AgentLife;
+  readonly identity?: string;
   readonly producer: ModelProducer;
   readonly facts: { isEnding: boolean };
   readonly clock: ProcessClock;
@@ -32,7 +34,7 @@ export class OnceLife {
     const { life, producer, clock, random, logger } = parts;
     this.parts = parts;
     this.#sessions = new Sessions({
-      identity: "10.0.0.1",
+      identity: parts.identity ?? "10.0.0.1",
       sink: producer,
       checkpoints: life.checkpoints,
       registry: life.registry,
@@ -46,7 +48,7 @@ export class OnceLife {
   }
 
   async addEntry(fields: ModelEntry): Promise<void> {
-    const entry = entrySchema.parse({ ...fields, delivery: "exactly-once" });
+    const entry = configOf(fields, "exactly-once");
     this.parts.life.owners.setOrder([entry.path]);
     this.#hasEntry = true;
     this.#task ??= this.#sessions.startTask(entry, (sink) => this.#tailTask(entry, sink));

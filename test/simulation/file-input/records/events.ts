@@ -1,0 +1,82 @@
+// What programs log when the entry has rules. The oracle recognizes an event by the markers in its text.
+import type { Settings } from "../scenario.ts";
+
+export type Level = "error" | "debug" | "info";
+
+/** The lines that make one record: a log line, with its stack trace and its container rows if it has any. */
+export interface LogEvent {
+  readonly number: number;
+  readonly level: Level;
+  /** One for each of its lines. No other event has them. */
+  readonly markers: readonly string[];
+  readonly bytes: Buffer;
+  /** Where it was written. Copies have it at the same offset. */
+  readonly offset: number;
+}
+
+/** Every event has a password. */
+export const SECRET = /hunter\d+z/;
+
+const LEVELS: readonly Level[] = ["error", "debug", "info", "info", "info"];
+const STACK_TRACE_EVERY = 3;
+const SPLIT_ROW_EVERY = 4;
+
+export class Events {
+  readonly #settings: Pick<Settings, "format" | "isContainer">;
+  readonly #byNumber = new Map<number, LogEvent>();
+
+  constructor(settings: Pick<Settings, "format" | "isContainer">) {
+    this.#settings = settings;
+  }
+
+  /** `message` has the event's number. */
+  add({
+    number,
+    message,
+    offset,
+    atMs,
+  }: {
+    number: number;
+    message: string;
+    offset: number;
+    atMs: number;
+  }): LogEvent {
+    const { format, isContainer } = this.#settings;
+    const time = new Date(atMs).toISOString();
+    const level = LEVELS[number % LEVELS.length] as Level;
+    const password = `hunter${number}z`;
+    const hasStackTrace = format === "multiline" && number % STACK_TRACE_EVERY === 0;
+    const frames = hasStackTrace ? [`frame ${number}.1;`, `frame ${number}.2;`] : [];
+    const lines = [
+      format === "json"
+        ? JSON.stringify({ time, level, password, message })
+        : `${time} ${level} password=${password} ${message}`,
+      ...frames.map((frame) => `  at ${frame}`),
+    ];
+    const rowsOf = (line: string) => {
+      // The runtime may split a line anywhere, also in the password.
+      const cut = number % SPLIT_ROW_EVERY === 0 ? line.indexOf("hunter") + 3 : 0;
+      const first = cut > 2 ? `${time} stdout P ${line.slice(0, cut)}\n` : "";
+      return `${first}${time} stdout F ${line.slice(first === "" ? 0 : cut)}\n`;
+    };
+    const bytes = Buffer.from(lines.map((line) => (isContainer ? rowsOf(line) : `${line}\n`)).join(""));
+    const event = { number, level, markers: [` line ${number} `, ...frames], bytes, offset };
+    this.#byNumber.set(number, event);
+    return event;
+  }
+
+  /** The events whose first marker is in the text. */
+  mentionedIn(text: string): LogEvent[] {
+    return [...text.matchAll(/ line (\d+) /g)].flatMap(
+      ([, number]) => this.#byNumber.get(Number(number)) ?? [],
+    );
+  }
+
+  /** The events that are wholly in these bytes of a file. */
+  wholeIn({ from, bytes }: { readonly from: number; readonly bytes: Buffer }): LogEvent[] {
+    return this.mentionedIn(bytes.toString("latin1")).filter(
+      ({ offset, bytes: own }) =>
+        offset >= from && own.equals(bytes.subarray(offset - from, offset - from + own.length)),
+    );
+  }
+}

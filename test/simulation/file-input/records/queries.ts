@@ -1,0 +1,97 @@
+// The wiring of the real `logctl replay --withheld` and `logctl verify` to a simulated agent. The store between them is left out.
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Clock } from "../../../../base/async/clock.ts";
+import { CodedError, errorCode, errorMessage } from "../../../../base/errors.ts";
+import { HISTORY_RESULTS } from "../../../../conf/fleet/history-query.ts";
+import { NOT_STARTED, type ReplayProgress } from "../../../../conf/fleet/replay.ts";
+import type { AskAgent } from "../../../../ctl/fleet/queries/ask-agent.ts";
+import type { HostReport } from "../../../../ctl/fleet/verify/report.ts";
+import { verify } from "../../../../ctl/fleet/verify/verify.ts";
+import { respondToHistoryQuery } from "../../../../logagent/history/respond.ts";
+import { runReplay } from "../../../../logagent/history/run-replay.ts";
+import type { Delivery } from "../../../../logagent/outputs/output.ts";
+import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
+import type { AgentLife } from "../agent-life.ts";
+import { consumerOf, type KafkaRecord, recordsOf } from "./topics.ts";
+
+/** Longer than any run, whatever its clock does. */
+const RANGE_MS = 10 * 86_400_000;
+const { signal } = new AbortController();
+
+export interface Replayed extends Pick<ReplayProgress, "problems" | "notes"> {
+  readonly records: readonly KafkaRecord[];
+}
+
+/** Replays the withheld lines of the whole run. A problem makes `logctl` fail. */
+export async function replayWithheld(life: AgentLife): Promise<Replayed> {
+  const records: KafkaRecord[] = [];
+  const runtime = runtimeOf(life, (delivery) => records.push(...recordsOf(delivery)));
+  const { clock } = runtime.sink.deps;
+  const progress = structuredClone(NOT_STARTED);
+  const request = { ...selectionOf(clock), isWithheld: true, deadlineMs: Number.POSITIVE_INFINITY };
+  const ignored = { isResumed: false, missingTopics: async () => [], onTopics: () => undefined };
+  try {
+    await runReplay({ id: "replay", request, runtime, clock, progress, signal, ...ignored });
+  } catch (error) {
+    if (errorCode(error) === undefined) throw error;
+    progress.problems.push(errorMessage(error));
+  }
+  return { records, problems: progress.problems, notes: progress.notes };
+}
+
+/** Verifies the whole run against these records. */
+export async function verifyAgainst(life: AgentLife, records: readonly KafkaRecord[]): Promise<HostReport> {
+  const runtime = runtimeOf(life, () => undefined);
+  const { clock, logger: log } = runtime.sink.deps;
+  const ask: AskAgent = async (_agent, query) => {
+    const { run } = respondToHistoryQuery(query, {
+      sinks: [runtime],
+      isConfigRejected: () => false,
+      clock,
+      log,
+    });
+    const { result, error } = JSON.parse((await run(signal)) ?? "{}");
+    if (error !== undefined) throw new CodedError("ENORESPONSE", error);
+    return HISTORY_RESULTS[query.kind].parse(result) as never;
+  };
+  const target = { agent: "agent", state: "online", knowsTopics: true } as const;
+  const deps = { ask, topics: consumerOf(records), nowMs: () => clock.wallMs() };
+  const { hosts } = await verify([target], selectionOf(clock), deps);
+  return hosts[0] as HostReport;
+}
+
+function selectionOf(clock: Clock) {
+  return { sink: "default", sinceMs: clock.wallMs() - RANGE_MS, untilMs: clock.wallMs() + RANGE_MS };
+}
+
+/** No simulated time passes during a query, and its records are acknowledged at once. */
+function runtimeOf(
+  { context, checkpoints, deliveries }: AgentLife,
+  take: (delivery: Delivery) => void,
+): SinkRuntime {
+  if (context === undefined) throw new Error("a query needs a running task");
+  const { entry, deps } = context;
+  const clock: Clock = {
+    monotonicMs: () => deps.clock.monotonicMs(),
+    wallMs: () => deps.clock.wallMs(),
+    sleep: () => nextTurn(),
+  };
+  const deliver = async (delivery: Delivery) => {
+    take(delivery);
+    delivery.file.acked(delivery.spans.from, delivery.spans.to, delivery.spans.count);
+  };
+  const runtime = {
+    ...{ name: "default", checkpoints, deliveries },
+    config: { sink: { type: "kafka", clusterId: "any" } },
+    scanned: new Map([[entry.path, context]]),
+    supervisor: { tasks: [{ entry }], statuses: [] },
+    sink: {
+      deliver,
+      abandon: () => undefined,
+      heldBytes: 0,
+      limitBytes: 1,
+      deps: { clock, logger: deps.logger },
+    },
+  };
+  return runtime as unknown as SinkRuntime;
+}

@@ -1,0 +1,317 @@
+// The invariants of records: the promises of docs/guides/filter-and-redact.md, route.md, volume.md and verify.md. oracle.ts shows that
+// every byte passes through a delivery or is reported. These show what became of each event in those deliveries.
+import { fileVerdict, type HostReport } from "../../../../ctl/fleet/verify/report.ts";
+import { Violation } from "../../../support/simulation/violation.ts";
+import type { History } from "../history.ts";
+import type { Parcel } from "../model-sink.ts";
+import { isFiltered, type ModelEntry, mayBeSampled, topicOf } from "./entry.ts";
+import { type LogEvent, SECRET } from "./events.ts";
+import type { Replayed } from "./queries.ts";
+import { type KafkaRecord, posOf } from "./topics.ts";
+
+/** A delivery that the brokers have acknowledged. */
+interface Settled {
+  readonly parcel: Parcel;
+  readonly isRejected: boolean;
+  readonly events: readonly { readonly event: LogEvent; readonly disposition: Disposition }[];
+  /** The number of the operation since which the agent has known that all bytes up to its end are acknowledged. */
+  knownAt?: number;
+  /** A crash or the loss of the data directory may have erased the agent's account of it. */
+  mayBeForgotten?: true;
+}
+
+type Disposition = "shipped" | "filtered" | "withheld";
+
+export class RecordOracle {
+  /** The first one. */
+  violation: Violation | undefined;
+  /** What the brokers have, in order of arrival. */
+  readonly records: KafkaRecord[] = [];
+  /** How many withheld events replays have sent. */
+  replayedEvents = 0;
+  readonly #history: History;
+  readonly #inFlight: () => readonly Parcel[];
+  readonly #entries = new WeakMap<Parcel["file"], ModelEntry>();
+  /** The files of the running task. */
+  #ofTask = new Set<Parcel["file"]>();
+  #settled: Settled[] = [];
+  /** The entry of each delivery that had the whole event. */
+  readonly #reads = new Map<LogEvent, ModelEntry[]>();
+  /** The events that a consumer or the dead letters got from live shipping. */
+  readonly #shipped = new Set<LogEvent>();
+  /** The events that a delivery had only a part of, after a timeout or at the end of a file. The rules saw other records then. */
+  readonly #torn = new Set<LogEvent>();
+  /** A skipped range stays skipped after the limit is removed. */
+  #hadLimit = false;
+  /** Why the agent may be unable to reproduce what it has done. */
+  readonly #doubts = new Set<"torn event" | "repeated delivery" | "forgotten delivery" | "lost data">();
+
+  constructor(history: History, inFlight: () => readonly Parcel[]) {
+    this.#history = history;
+    this.#inFlight = inFlight;
+  }
+
+  // Observations.
+
+  sent(parcel: Parcel, entry: ModelEntry): void {
+    this.#entries.set(parcel.file, entry);
+    this.#ofTask.add(parcel.file);
+    this.#hadLimit ||= entry.rules?.limit === true;
+    const events = this.#wholeEvents(parcel);
+    for (const event of this.#eventsTouchedBy(parcel).difference(new Set(events))) {
+      this.#torn.add(event);
+      this.#doubts.add("torn event");
+    }
+    for (const event of events) {
+      const reads = this.#reads.get(event) ?? [];
+      if (reads.length > 0) this.#doubts.add("repeated delivery");
+      this.#reads.set(event, [...reads, entry]);
+    }
+    this.#checkMasked(parcel.records, entry);
+    for (const { event, disposition } of this.#dispositionsIn(parcel, entry)) {
+      const isAllowed = disposition !== "withheld" || this.#hadLimit || mayBeSampled(event, entry);
+      this.#check("only sampling and limits withhold a line", isAllowed, () => show(event));
+    }
+  }
+
+  acked(parcel: Parcel, { isRejected }: { readonly isRejected: boolean }): void {
+    const entry = this.#entries.get(parcel.file) as ModelEntry;
+    const events = this.#dispositionsIn(parcel, entry);
+    if (!isRejected) this.records.push(...parcel.records);
+    for (const { event, disposition } of events) if (disposition === "shipped") this.#shipped.add(event);
+    // With at-least-once delivery, the next task reads these bytes again.
+    if (this.#isExactlyOnce || this.#ofTask.has(parcel.file))
+      this.#settled.push({ parcel, isRejected, events });
+  }
+
+  /** Call when the agent is idle, and before a task ends. */
+  rested(): void {
+    const inFlight = this.#inFlight();
+    for (const settled of this.#settled) {
+      const { file, from } = settled.parcel;
+      const isWaiting = inFlight.some((other) => other.file === file && other.from <= from);
+      if (!isWaiting) settled.knownAt ??= this.#history.now;
+    }
+  }
+
+  taskEnded(): void {
+    this.#ofTask = new Set();
+    if (!this.#isExactlyOnce) this.#settled = this.#settled.filter(({ knownAt }) => knownAt !== undefined);
+  }
+
+  /** The agent has died, and must remember only what it knew before the operation `durableAt`. */
+  crashed(durableAt: number): void {
+    const isRecent = ({ knownAt = Number.POSITIVE_INFINITY }: Settled) => knownAt >= durableAt;
+    for (const settled of this.#settled.filter(isRecent)) {
+      if (!settled.mayBeForgotten) this.#doubts.add("forgotten delivery");
+      settled.mayBeForgotten = true;
+    }
+    if (!this.#isExactlyOnce) this.#settled = this.#settled.filter((settled) => !isRecent(settled));
+  }
+
+  /** The positions no longer say what was delivered, so the next task reads the forgotten deliveries again. */
+  lostPositions(): void {
+    this.#settled = this.#settled.filter(
+      ({ knownAt, mayBeForgotten }) => knownAt !== undefined && !mayBeForgotten,
+    );
+  }
+
+  lostData(): void {
+    this.#doubts.add("lost data");
+    for (const settled of this.#settled) settled.mayBeForgotten = true;
+  }
+
+  // 8. An event is one record in its topic, unless the rules filter or withhold it. No record has a secret.
+
+  #dispositionsIn(parcel: Parcel, entry: ModelEntry): Settled["events"] {
+    const recordOf = this.#recordsByEvent(parcel.records);
+    return this.#wholeEvents(parcel).map((event) => {
+      const record = recordOf.get(event);
+      if (record === undefined)
+        return { event, disposition: isFiltered(event, entry) ? "filtered" : "withheld" };
+      this.#check("a filtered line stays on the host", !isFiltered(event, entry), () => show(event));
+      this.#checkRecord(record, { event, entry });
+      return { event, disposition: "shipped" };
+    });
+  }
+
+  #checkRecord(record: KafkaRecord, { event, entry }: { event: LogEvent; entry: ModelEntry }): void {
+    const detail = () => `${show(event)} is ${JSON.stringify(record)}`;
+    const isWhole = event.markers.every((marker) => record.value.includes(marker));
+    this.#check("an event is one record at its offset", isWhole && record.offset === event.offset, detail);
+    this.#check("a record is in its topic", record.topic === topicOf(event, entry), detail);
+  }
+
+  #checkMasked(records: readonly KafkaRecord[], { rules }: ModelEntry): void {
+    const leak = rules?.redact === true ? records.find(({ value }) => SECRET.test(value)) : undefined;
+    this.#check("no secret is in Kafka", leak === undefined, () => JSON.stringify(leak));
+  }
+
+  // 9. A replay sends the withheld lines whose files exist, and no others. If it leaves one out, it fails.
+
+  /** `entry` is the current one. */
+  replayed({ records, problems, notes }: Replayed, entry: ModelEntry): void {
+    const releasesFiltered = entry.rules?.replayFiltered === true;
+    const isInexact = notes.some((note) => note.startsWith("inexact"));
+    const recordOf = this.#recordsByEvent(records);
+    this.#checkMasked(records, entry);
+    for (const [event, record] of recordOf) {
+      const reads = this.#reads.get(event) ?? [];
+      if (this.#torn.has(event)) continue;
+      const mustStay =
+        isFiltered(event, entry) || (reads.length > 0 && reads.every((former) => isFiltered(event, former)));
+      this.#check("a filtered line stays on the host", releasesFiltered || !mustStay, () => show(event));
+      const mayRepeat = isInexact || reads.length > 1 || !this.#shipped.has(event);
+      this.#check("a replay repeats no line without saying so", mayRepeat, () => show(event));
+      this.#checkRecord(record, { event, entry });
+    }
+
+    const isOwed = ({ event, disposition }: Settled["events"][number]) => {
+      if (disposition === "shipped" || this.#shipped.has(event)) return false;
+      const entries = [entry, ...(this.#reads.get(event) ?? [])];
+      return releasesFiltered || !entries.some((one) => isFiltered(event, one));
+    };
+    for (const settled of this.#settled.filter(({ knownAt }) => knownAt !== undefined))
+      for (const { event } of settled.events.filter(isOwed)) {
+        if (recordOf.has(event)) this.replayedEvents += 1;
+        else this.#checkLeftOut(event, { settled, problems });
+      }
+    this.#check(
+      "a replay is exact unless the agent may not know",
+      !isInexact || this.#doubts.size > 0,
+      () => `${notes}`,
+    );
+    const mayLackFile = [...this.#reads.keys()].some((event) => !this.#isOnDisk(event));
+    const mayFail = mayLackFile || this.#doubts.size > 0 || this.#hadReadErrors;
+    this.#check("a replay fails only for a cause", problems.length === 0 || mayFail, () => `${problems}`);
+    this.records.push(...records);
+  }
+
+  #checkLeftOut(
+    event: LogEvent,
+    { settled, problems }: { settled: Settled; problems: readonly string[] },
+  ): void {
+    const detail = () => `${show(event)} as ${settled.parcel.file.id}; problems: [${problems}]`;
+    const isOnDisk = this.#isOnDisk(event);
+    // Then neither the file nor the agent's account of it is left.
+    if (!isOnDisk && settled.mayBeForgotten) return;
+    this.#check("a replay that leaves out a withheld line fails", problems.length > 0, detail);
+    const mayNotKnow =
+      settled.mayBeForgotten === true || this.#doubts.has("lost data") || this.#hadReadErrors;
+    this.#check("a withheld line is replayed while its file exists", !isOnDisk || mayNotKnow, detail);
+  }
+
+  /** Whether every stream with the event still has it in a file that the agent was able to follow. */
+  #isOnDisk({ bytes, offset }: LogEvent): boolean {
+    const history = this.#history;
+    const holders = history.world.contents.filter((content) => content.has(bytes, offset));
+    return Map.groupBy(holders, ({ original }) => original)
+      .values()
+      .every((copies) =>
+        copies.some(
+          (one) =>
+            (history.isMatched(one) || history.isNearItsLog(one)) &&
+            history.of(one).unreachableAt === undefined &&
+            !history.unobserved.affects(one),
+        ),
+      );
+  }
+
+  // 10. `verify` agrees.
+
+  /** The `pos` of a record that `verify` must miss if Kafka loses it. `at` is in [0, 1). */
+  verifiablePos(at: number): string | undefined {
+    const records = this.#accounted().flatMap(({ parcel, isRejected }) => (isRejected ? [] : parcel.records));
+    const record = records[Math.floor(at * records.length)];
+    return record && posOf(record);
+  }
+
+  /** `lostPos` is that of the records that Kafka has lost, if any. `lostBytes` is the sum of the ranges in the loss journal. */
+  verified(
+    host: HostReport,
+    { lostPos, lostBytes }: { lostPos: string | undefined; lostBytes: number },
+  ): void {
+    const { files, unknown } = host;
+    const detail = () => `${JSON.stringify(host)}, with ${lostPos ?? "nothing"} lost`;
+    const sum = (count: (file: HostReport["files"][number]) => number) =>
+      files.reduce((total, file) => total + count(file), 0);
+    const [lostId, lostOffset] = lostPos?.split(":") ?? [];
+    const hasLostPos = ({ from, to }: { from: number; to: number }) =>
+      Number(lostOffset) >= from && Number(lostOffset) < to;
+    for (const file of files) {
+      const isTrue = [...file.missing, ...file.expired].every(
+        (range) => file.id === lostId && hasLostPos(range),
+      );
+      this.#check("verify misses no record that Kafka has", isTrue, detail);
+    }
+    const isUnknown = unknown.length > 0 || files.some((file) => file.unknown.length > 0);
+    const mayNotKnow = this.#doubts.size > 0 || this.#hadReadErrors || lostPos !== undefined;
+    this.#check("verify is sure unless the agent may not know", !isUnknown || mayNotKnow, detail);
+    if (unknown.length > 0) return;
+    const reportedBytes = sum(({ lost }) =>
+      lost.reduce((bytes, { from, to }) => bytes + (to === "unknown" ? 0 : to - from), 0),
+    );
+    this.#check("verify has the loss records", reportedBytes === lostBytes, detail);
+    if (lostPos !== undefined) {
+      const file = files.find(({ id }) => id === lostId);
+      this.#check(
+        "verify notices a missing record",
+        file !== undefined && fileVerdict(file) !== "complete",
+        detail,
+      );
+    } else if (this.#doubts.size === 0) {
+      const accounted = this.#accounted();
+      const withheld = accounted
+        .flatMap(({ events }) => events)
+        .filter(({ disposition }) => disposition !== "shipped");
+      const counted = sum(({ filtered, sampled, skipped }) => filtered + sampled + skipped);
+      this.#check(
+        "verify counts the withheld lines",
+        counted === withheld.length,
+        () => `${withheld.length}: ${detail()}`,
+      );
+    }
+  }
+
+  /** The deliveries that the agent must have an account of. */
+  #accounted(): readonly Settled[] {
+    return this.#settled.filter(({ knownAt, mayBeForgotten }) => knownAt !== undefined && !mayBeForgotten);
+  }
+
+  get #isExactlyOnce(): boolean {
+    return this.#history.settings.delivery === "exactly-once";
+  }
+
+  get #hadReadErrors(): boolean {
+    return this.#history.world.contents.some(
+      (content) => this.#history.of(content).hadReadError || content.inode.badRange,
+    );
+  }
+
+  #wholeEvents(parcel: Parcel): readonly LogEvent[] {
+    return this.#history.world.events?.wholeIn(parcel) ?? [];
+  }
+
+  #eventsTouchedBy({ from, to, bytes }: Parcel): ReadonlySet<LogEvent> {
+    const holders = this.#history.world.contents.filter((content) => content.has(bytes, from));
+    const events = holders.flatMap((content) => content.events);
+    return new Set(events.filter(({ offset, bytes: own }) => offset < to && offset + own.length > from));
+  }
+
+  #recordsByEvent(records: readonly KafkaRecord[]): ReadonlyMap<LogEvent, KafkaRecord> {
+    const { events } = this.#history.world;
+    return new Map(
+      records.flatMap(
+        (record) => events?.mentionedIn(record.value).map((event) => [event, record] as const) ?? [],
+      ),
+    );
+  }
+
+  #check(invariant: string, holds: boolean, detail: () => string): void {
+    if (!holds) this.violation ??= new Violation(invariant, detail());
+  }
+}
+
+function show({ number, level, offset }: LogEvent): string {
+  return `line ${number} (${level}) at ${offset}`;
+}
