@@ -1,13 +1,12 @@
 // Open bugs: scenarios in which the agent still breaks an invariant. Each test is an expected failure. It fails when the bug is
 // fixed, and the scenario then moves to regressions.test.ts.
-import assert from "node:assert/strict";
-import { suite, test } from "node:test";
-import { invariantOf } from "../../support/simulation/violation.ts";
+import { suite } from "node:test";
 import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
   append,
   copytruncate,
+  knownFault,
   longLine,
   poll,
   rotate,
@@ -15,20 +14,6 @@ import {
   start,
   stop,
 } from "./scenario-test.ts";
-import { simulate } from "./simulation.ts";
-
-/** `fault` says what the agent does wrong, and which evidence it could use. At least one scenario must break `invariant`, and none another. */
-function knownFault(name: string, invariant: string, fault: string, ...scenarios: readonly Scenario[]): void {
-  test(name, async () => {
-    const broken = new Set<string>();
-    for (const scenario of scenarios) {
-      const { violation } = await simulate(scenario);
-      if (violation !== undefined) broken.add(invariantOf(violation));
-    }
-    assert.notEqual(broken.size, 0, `This bug seems to be fixed: ${fault}`);
-    assert.deepEqual([...broken], [invariant]);
-  });
-}
 
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
   knownFault(

@@ -1,5 +1,7 @@
 // Building blocks for tests that spell out a scenario.
 import assert from "node:assert/strict";
+import { test } from "node:test";
+import { invariantOf } from "../../support/simulation/violation.ts";
 import type { Operation, Scenario } from "./scenario.ts";
 import { report } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
@@ -29,4 +31,22 @@ export async function assertHolds(scenario: Scenario, { isLossless = false } = {
     if (outcome.violation !== undefined) assert.fail(report(outcome));
     if (isLossless) assert.equal(outcome.losses, 0, outcome.transcript.join("\n"));
   }
+}
+
+/** `fault` says what the agent does wrong, and which evidence it could use. At least one scenario must break `invariant`, and none another. */
+export function knownFault(
+  name: string,
+  invariant: string,
+  fault: string,
+  ...scenarios: readonly Scenario[]
+): void {
+  test(name, async () => {
+    const broken = new Set<string>();
+    for (const scenario of scenarios) {
+      const { violation } = await simulate(scenario);
+      if (violation !== undefined) broken.add(invariantOf(violation));
+    }
+    assert.notEqual(broken.size, 0, `This bug seems to be fixed: ${fault}`);
+    assert.deepEqual([...broken], [invariant]);
+  });
 }
