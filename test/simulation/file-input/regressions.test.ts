@@ -698,3 +698,10 @@ suite("a fenced agent that resumes does not ship a file again that its replaceme
     test(`after ${name}`, () =>
       assertHolds({ delivery: "exactly-once", ops: [...replaced, ...change, { op: "thaw" }] }));
 });
+
+test("an archive that waits for its turn leaves a descriptor to decompress it", () =>
+  assertHolds({
+    glob: "a.log",
+    openFilesMax: 1,
+    ops: [poll, append, copytruncate, { op: "compress" }, append, poll, copytruncate, stop],
+  }));

@@ -24,11 +24,11 @@ export class HeldArchives {
     return held && { path: held.path, stats: held.stats };
   }
 
-  /** Does nothing once half of the descriptors are in use. */
+  /** Leaves half of the descriptors free, because decompressing an archive takes another one. */
   hold(stream: Stream, archive: NamedFile): void {
     const { deps, openLimits } = this.#context;
     const { descriptors } = deps.registry;
-    if (this.#held.has(stream) || !descriptors.hasRoomFor(descriptors.limit / 2)) return;
+    if (this.#held.has(stream) || !descriptors.hasRoomFor(descriptors.limit / 2 + 1)) return;
     const opened = openAgain({ ...archive, logPath: stream.logPath }, openLimits);
     if (opened.kind !== "open") return;
     const { fd, stats } = opened;
