@@ -11,7 +11,11 @@ import type { TaskSession } from "./session-task.ts";
 /** Stands in for a session. Nothing is ever in flight, so its tasks need not drain. */
 export function offlineSession(sink: Pick<TransactionalSink, "topic">): TaskSession {
   return {
-    sink: { deliver: (_, options) => rejectWhenAborted(options), topic: (name) => sink.topic(name) },
+    sink: {
+      deliver: (_, options) => rejectWhenAborted(options),
+      topic: (name) => sink.topic(name),
+      isOffline: true,
+    },
     ended: AbortSignal.abort(),
   };
 }

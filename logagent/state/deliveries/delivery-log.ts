@@ -152,15 +152,15 @@ export class DeliveryLog {
 
   /**
    * Call this before the sink gets a delivery. Returns the segment to {@link add} when it is acknowledged, or undefined
-   * if the log has it already.
+   * if the log has it already. `mayCommitUnseen`: it goes into a transaction, which can commit without an acknowledgment.
    */
   prepare(
     delivery: Delivery,
     {
       rules,
-      isExactlyOnce,
+      mayCommitUnseen,
       ...withheld
-    }: Withheld & { readonly rules?: FileEntry; readonly isExactlyOnce: boolean },
+    }: Withheld & { readonly rules?: FileEntry; readonly mayCommitUnseen: boolean },
   ): FileSegment | undefined {
     const loggedTo = this.#aheadTo.get(delivery.file.id) ?? 0;
     if (loggedTo > 0 && delivery.spans.to <= loggedTo) return undefined;
@@ -169,7 +169,7 @@ export class DeliveryLog {
       selection: rules && this.selections.idOf(rules),
       loggedTo,
     });
-    if (isExactlyOnce) {
+    if (mayCommitUnseen) {
       this.#isDirty = true;
       this.#sent.add(segment);
     }
@@ -295,8 +295,8 @@ export class DeliveryLog {
     }
     for (let left = count; left > 0; left -= SEGMENTS_PER_WRITE) {
       const segments = this.#closed.slice(0, Math.min(left, SEGMENTS_PER_WRITE));
-      // The first newline ends the torn line that a failed write may have left.
-      const text = `\n${segments.map(encodeSegment).join("")}`.trimEnd();
+      // The first newline ends the torn line that a failed write may have left. The last keeps the next one from damaging this line.
+      const text = `\n${segments.map(encodeSegment).join("")}`;
       this.#bytes = await appendText(disk, { path, text, isSynced: true });
       this.#closed.splice(0, segments.length);
     }

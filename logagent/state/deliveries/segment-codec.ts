@@ -35,7 +35,7 @@ const lineSchema = z.tuple([
 ]);
 
 export function encodeHeader(sinceMs: number): string {
-  return JSON.stringify({ version: VERSION, sinceMs });
+  return `${JSON.stringify({ version: VERSION, sinceMs })}\n`;
 }
 
 /** Returns the time at which the file begins. */

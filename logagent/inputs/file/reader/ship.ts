@@ -312,14 +312,14 @@ async function deliver(
   const { spans, position } = output;
   const settings = settingsOf(shipment, shipping);
   const delivery = deliveryOf(settings, { file: cursor.acks, spans, readAtMs });
-  const isExactlyOnce = shipping.context.entry.delivery === "exactly-once";
+  const mayCommitUnseen = shipping.context.entry.delivery === "exactly-once" && !sink.isOffline;
   const withheld = withheldIn(output);
   noteWithheld(shipment, shipping, withheld);
   const segment = deliveries?.prepare(delivery, {
     ...withheld,
     writtenSinceMs: writtenSinceMs(shipment, clock),
     rules: settings.rules,
-    isExactlyOnce,
+    mayCommitUnseen,
   });
   const nowMs = clock.monotonicMs();
   stream.offeredAtMs ??= nowMs;

@@ -42,7 +42,10 @@ export interface TailDeps {
   readonly machineName?: string | undefined;
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
-  readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon">;
+  readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon"> & {
+    /** It accepts nothing, so no transaction can commit what it is offered. */
+    readonly isOffline?: true;
+  };
   /** The schedule of `sink`. Undefined: lines are read and sent at once. */
   readonly flush?: FlushSchedule | undefined;
   /** The supervisor closes the store after the last task has stopped. */

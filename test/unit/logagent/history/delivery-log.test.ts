@@ -78,6 +78,17 @@ test("the delivery log merges a minute's deliveries, and has what was flushed be
   });
 });
 
+for (const closed of [0, 1])
+  test(`a write that a power failure leaves as zeros damages none of the ${closed} segments before it, nor the header`, async () => {
+    const { folder, time, open } = fixture();
+    const log = await open();
+    log.add(segment(0, 30));
+    time.nowMs = closed * 61_000;
+    await log.flush();
+    appendFileSync(path.join(folder, "deliveries.jsonl"), Buffer.alloc(40));
+    assert.deepEqual(await contents(await open(true)), { sinceMs: 0, ranges: [[0, 30, 1]] });
+  });
+
 test("the delivery log says from when it is complete, after an upgrade and after rotations", async () => {
   const { time, open } = fixture({ fileBytesMax: 60 });
   time.nowMs = 5_000;
@@ -142,12 +153,15 @@ test("reconciled() accounts for each acknowledged byte once, and marks what the 
 });
 
 /** Prepares a delivery with a record at every tenth offset. */
-function send(log: DeliveryLog, [from, to]: readonly [number, number], { isExactlyOnce = true } = {}) {
+function send(log: DeliveryLog, [from, to]: readonly [number, number], { mayCommitUnseen = true } = {}) {
   const count = (to - from) / 10;
   const starts = Uint32Array.from({ length: count }, (_, record) => record * 10);
   const spans = { bytes: Buffer.alloc(to - from), base: from, count, starts, ends: starts, from, to };
   const file = { id: "a", path: "/a.log" } as ShippedFile;
-  return log.prepare({ topic: "t", file, spans, readAtMs: 0, headers: true }, { filtered: 0, isExactlyOnce });
+  return log.prepare(
+    { topic: "t", file, spans, readAtMs: 0, headers: true },
+    { filtered: 0, mayCommitUnseen },
+  );
 }
 
 test("the delivery log has the transactions that committed just before a crash, and not the aborted ones", async () => {
@@ -173,7 +187,7 @@ test("the delivery log has the transactions that committed just before a crash, 
     [50, 60, 1],
   ];
   assert.deepEqual((await contents(next)).ranges, committed);
-  next.add(send(next, [60, 100], { isExactlyOnce: false })!);
+  next.add(send(next, [60, 100], { mayCommitUnseen: false })!);
   checkpoint.offset = 100;
   await next.flush();
   assert.deepEqual((await contents(await open(true))).ranges, [...committed, [60, 100, 4]]);
@@ -192,7 +206,7 @@ test("the delivery log has a transaction whose acknowledgment was lost with the 
 
 test("the delivery log has no gap if a crash left it ahead of the checkpoint", async () => {
   const { open } = fixture({ offsetOf: () => 20 });
-  const atLeastOnce = { isExactlyOnce: false };
+  const atLeastOnce = { mayCommitUnseen: false };
   const log = await open();
   log.add(send(log, [0, 50], atLeastOnce)!);
   await log.flush();
@@ -208,7 +222,7 @@ test("the delivery log has no gap if a crash left it ahead of the checkpoint", a
 
 test("the delivery log has no gap if the segment that is ahead of the checkpoint was closed", async () => {
   const { open, time } = fixture({ offsetOf: () => 20 });
-  const atLeastOnce = { isExactlyOnce: false };
+  const atLeastOnce = { mayCommitUnseen: false };
   const log = await open();
   log.add(send(log, [0, 50], atLeastOnce)!);
   time.nowMs = 61_000;
