@@ -10,8 +10,7 @@ import { type Sending, sendSource } from "./send-source.ts";
 const WAIT_MS = 250;
 /** How often a replay starts over from its cursor, because a file or an entry changed under it. */
 const RESTARTS_MAX = 20;
-const INEXACT =
-  "the agent cannot tell exactly which lines it has withheld, so some may be repeated or left out";
+const INEXACT = "the agent cannot tell exactly which lines it has withheld, so it may have sent others again";
 
 /** What a replay would send. Throws CodedError "ETOOMANY". */
 export async function planReplay(

@@ -72,9 +72,9 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
     const former = selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
     const isUnknown = isGap || (selection !== undefined && former === undefined);
     const found = rulesToRun(segment, { rules, former: former ?? current, allSkipped });
+    const mayBeAnyRecord = isGap || (isUnknown && found !== "none");
     if (found === "regrouped" || (isUnknown && needsFormerFilters)) refused.push(range);
-    // Any record of a gap may have been withheld, by any rules.
-    else if (isGap) stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
+    else if (mayBeAnyRecord) stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
     else if (found !== "none") stretches.push({ ...found, range, logged: segment });
   }
 

@@ -64,7 +64,7 @@ function selectionOf(clock: Clock) {
   return { sink: "default", sinceMs: clock.wallMs() - RANGE_MS, untilMs: clock.wallMs() + RANGE_MS };
 }
 
-/** No simulated time passes during a query, and its records are acknowledged at once. */
+/** A query comes a millisecond after the last read. No simulated time passes during it, and its records are acknowledged at once. */
 function runtimeOf(
   { context, checkpoints, deliveries }: AgentLife,
   take: (delivery: Delivery) => void,
@@ -73,7 +73,7 @@ function runtimeOf(
   const { entry, deps } = context;
   const clock: Clock = {
     monotonicMs: () => deps.clock.monotonicMs(),
-    wallMs: () => deps.clock.wallMs(),
+    wallMs: () => deps.clock.wallMs() + 1,
     sleep: () => nextTurn(),
   };
   const deliver = async (delivery: Delivery) => {

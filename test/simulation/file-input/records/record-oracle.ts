@@ -235,12 +235,14 @@ export class RecordOracle {
     const detail = () => `${JSON.stringify(host)}, with ${lostPos ?? "nothing"} lost`;
     const sum = (count: (file: HostReport["files"][number]) => number) =>
       files.reduce((total, file) => total + count(file), 0);
-    const [lostId, lostOffset] = lostPos?.split(":") ?? [];
-    const hasLostPos = ({ from, to }: { from: number; to: number }) =>
-      Number(lostOffset) >= from && Number(lostOffset) < to;
+    const [lostId] = lostPos?.split(":") ?? [];
+    const rejected = this.#settled.flatMap(({ parcel, isRejected }) => (isRejected ? parcel.records : []));
+    const absent = [...rejected.map(posOf), ...(lostPos === undefined ? [] : [lostPos])].map((pos) =>
+      pos.split(":"),
+    );
     for (const file of files) {
-      const isTrue = [...file.missing, ...file.expired].every(
-        (range) => file.id === lostId && hasLostPos(range),
+      const isTrue = [...file.missing, ...file.expired].every(({ from, to }) =>
+        absent.some(([id, offset]) => id === file.id && Number(offset) >= from && Number(offset) < to),
       );
       this.#check("verify misses no record that Kafka has", isTrue, detail);
     }

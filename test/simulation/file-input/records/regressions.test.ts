@@ -1,0 +1,82 @@
+// Scenarios in which the agent once broke an invariant where rules, replays or verify meet a fault.
+import { suite, test } from "node:test";
+import { ackAll, append, assertHolds, poll, rotate, start, stop } from "../scenario-test.ts";
+
+const crash = { op: "crash" } as const;
+const powerFailure = { op: "crash", powerFailure: true } as const;
+const checkpointWritten = { op: "poll", ms: 2500 } as const;
+const newAgentId = { op: "new agent id" } as const;
+const replay = { op: "replay withheld" } as const;
+const flood = { op: "append", lines: 110, width: 0.85 } as const;
+const lines = { op: "append", lines: 4 } as const;
+
+test("the last event of a file is flushed while files take turns to be open", () =>
+  assertHolds({ format: "multiline", openFilesMax: 1, ops: [append, { ...append, log: "b.log" }] }));
+
+suite("a new agent ID keeps", () => {
+  test("the lines in the disk buffer", () =>
+    assertHolds(
+      { ops: [{ op: "brokers down" }, lines, poll, { op: "delete" }, poll, poll, stop, newAgentId] },
+      { isLossless: true },
+    ));
+
+  test("the sampled lines of each former ID", () =>
+    assertHolds({
+      format: "json",
+      rules: { oneIn: 2 },
+      ops: [lines, poll, ackAll, newAgentId, lines, poll, ackAll, newAgentId, lines, rotate],
+    }));
+
+  test("the skipped lines", () =>
+    assertHolds({ format: "text", rules: { limit: true }, ops: [flood, poll, ackAll, poll, newAgentId] }));
+});
+
+suite("a replay sends the withheld lines", () => {
+  test("of a file that was first matched under its rotated name, and then compressed", () =>
+    assertHolds({
+      glob: "*.log*",
+      format: "multiline",
+      rules: { oneIn: 2 },
+      ops: [{ ...append, log: "b.log" }, { ...rotate, log: "b.log" }, append, poll, { op: "compress" }],
+    }));
+
+  test("exactly, if their file is truncated meanwhile", async () => {
+    const during = [{ op: "truncate", keep: 0.18, refill: 1.5 }] as const;
+    for (let afterCalls = 100; afterCalls < 160; afterCalls += 3)
+      await assertHolds({
+        delivery: "at-least-once",
+        glob: "a.log",
+        format: "multiline",
+        rules: { oneIn: 5 },
+        ops: [lines, poll, ackAll, { ...replay, afterCalls, during }],
+      });
+  });
+
+  test("that a transaction committed just before a crash, after their rules have changed", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      format: "json",
+      rules: { oneIn: 2 },
+      ops: [
+        ...[{ ...append, lines: 2, width: 0.84 }, poll, ackAll, crash],
+        { op: "change rules", rules: { parse: true, filter: "exclude" } },
+      ],
+    }));
+
+  test("that were committed before a crash, and read again under other rules during an outage", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      format: "json",
+      rules: { oneIn: 5 },
+      ops: [
+        ...[lines, poll, { op: "fill data disk" } as const, ackAll, { op: "brokers down" } as const, crash],
+        ...[{ op: "free data disk" } as const, { op: "change rules", rules: {} } as const, start, poll, poll],
+      ],
+    }));
+});
+
+test("the delivery log has the records of a deleted file after a power failure", async () => {
+  const ops = [append, poll, { op: "delete" } as const, ackAll, poll, checkpointWritten, powerFailure];
+  for (let randomSeed = 1; randomSeed <= 8; randomSeed += 1)
+    await assertHolds({ delivery: "at-least-once", format: "text", randomSeed, ops });
+});
