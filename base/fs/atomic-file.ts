@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { Disk, DiskFile } from "./disk.ts";
+import type { Disk, DiskFile, OpenOptions } from "./disk.ts";
 
 /**
  * Replaces a file atomically: writes a temporary file, fsyncs it, renames it and fsyncs the folder. The content is
@@ -32,7 +32,7 @@ function writeWhole(disk: Disk, path: string, content: readonly Uint8Array[]): P
 
 /** Throws ENOENT if the file does not exist. */
 export function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
-  return withFile(disk, { path, create: false }, async (file) => {
+  return withFile(disk, { path, create: false, isReadOnly: true }, async (file) => {
     const content = Buffer.alloc(await file.size());
     const bytes = await file.read(content, 0);
     return content.subarray(0, bytes);
@@ -42,10 +42,10 @@ export function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
 /** Opens a file for the duration of `use`. */
 export async function withFile<Result>(
   disk: Disk,
-  { path, create }: { readonly path: string; readonly create: boolean },
+  { path, ...options }: OpenOptions & { readonly path: string },
   use: (file: DiskFile) => Promise<Result>,
 ): Promise<Result> {
-  const file = await disk.open(path, { create });
+  const file = await disk.open(path, options);
   try {
     return await use(file);
   } finally {

@@ -3,8 +3,8 @@
  * unsynced data, tears writes, fills up or fails.
  */
 export interface Disk {
-  /** Opens a file for reading and writing. Throws Node's errors (ENOENT, EACCES, …). */
-  open(path: string, options: { readonly create: boolean }): Promise<DiskFile>;
+  /** Throws Node's errors (ENOENT, EACCES, …). */
+  open(path: string, options: OpenOptions): Promise<DiskFile>;
   /** The sorted names in a folder. Throws ENOENT if it does not exist. */
   list(folder: string): Promise<readonly string[]>;
   /** Like `mkdir -p`, with mode 0700. */
@@ -13,6 +13,14 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /** fsyncs a folder, which makes creations, renames and removals in it durable. */
   syncFolder(folder: string): Promise<void>;
+}
+
+export interface OpenOptions {
+  readonly create: boolean;
+  /** Works on a file system that an error has made read-only. */
+  readonly isReadOnly?: boolean;
+  /** Fail with ELOOP if the path is a symlink. */
+  readonly noFollow?: boolean;
 }
 
 /** An open file. Positions and lengths are in bytes. Calls must not overlap unless documented otherwise. */
@@ -25,7 +33,7 @@ export interface DiskFile {
   /** One synchronous write, which blocks if the disk is busy. Returns the bytes written. */
   writeNow?(bytes: Uint8Array, position: number): number;
   truncate(length: number): Promise<void>;
-  /** Absent on a disk that keeps no times. */
+  /** The next sync makes the time durable too. Absent on a disk that keeps no times. */
   setMtime?(mtimeMs: number): Promise<void>;
   /** fdatasync. After an error the state on disk is unknown, so the caller must exit, not retry ("fsyncgate"). */
   sync(): Promise<void>;
@@ -35,7 +43,7 @@ export interface DiskFile {
 
 /** A disk whose files other processes may lock, rename or remove. */
 export interface SharedDisk extends Disk {
-  open(path: string, options: { readonly create: boolean }): Promise<SharedFile>;
+  open(path: string, options: OpenOptions): Promise<SharedFile>;
 }
 
 export interface SharedFile extends DiskFile {

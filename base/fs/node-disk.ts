@@ -5,8 +5,9 @@ import type { SharedDisk, SharedFile } from "./disk.ts";
 import { tryFlock } from "./flock.ts";
 
 export const nodeDisk: SharedDisk = {
-  open: async (path, { create }) => {
-    const flags = constants.O_RDWR | (create ? constants.O_CREAT : 0);
+  open: async (path, { create, isReadOnly, noFollow }) => {
+    const access = isReadOnly ? constants.O_RDONLY : constants.O_RDWR;
+    const flags = access | (create ? constants.O_CREAT : 0) | (noFollow ? constants.O_NOFOLLOW : 0);
     return nodeFile(await open(path, flags, 0o600), path);
   },
   list: async (folder) => (await readdir(folder)).sort(),
@@ -23,6 +24,7 @@ export const nodeDisk: SharedDisk = {
 
 function nodeFile(handle: FileHandle, path: string): SharedFile {
   let closed = false;
+  let hasSetMtime = false;
   return {
     size: async () => (await handle.stat()).size,
     read: async (target, position) => {
@@ -37,8 +39,11 @@ function nodeFile(handle: FileHandle, path: string): SharedFile {
     write: (buffers, position) => writeAll(handle, buffers, position),
     writeNow: (bytes, position) => writeSync(handle.fd, bytes, 0, bytes.length, position),
     truncate: (length) => handle.truncate(length),
-    setMtime: (mtimeMs) => handle.utimes(mtimeMs / 1000, mtimeMs / 1000),
-    sync: () => handle.datasync(),
+    setMtime: (mtimeMs) => {
+      hasSetMtime = true;
+      return handle.utimes(mtimeMs / 1000, mtimeMs / 1000);
+    },
+    sync: () => (hasSetMtime ? handle.sync() : handle.datasync()),
     claim: async () => (await tryFlock(handle.fd, "exclusive")).kind !== "taken",
     isAtItsPath: async () => {
       const { dev, ino } = await handle.stat({ bigint: true });

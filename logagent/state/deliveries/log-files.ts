@@ -32,7 +32,7 @@ export async function readText(disk: Disk, path: string): Promise<string> {
 
 /** The lines in a file's first `bytes` bytes. */
 export async function* readLines(disk: Disk, path: string, bytes: number): AsyncGenerator<string> {
-  const file = await disk.open(path, { create: false });
+  const file = await disk.open(path, { create: false, isReadOnly: true });
   try {
     let rest = Buffer.alloc(0);
     for (let position = 0; position < bytes; position += CHUNK_BYTES) {

@@ -51,16 +51,16 @@ export class BufferFolder {
   }
 
   diskBytesOf(stream: Stream): number {
-    return this.#copies.get(streamIdOf(stream))?.diskBytes ?? 0;
+    return this.#copies.get(this.#nameOf(stream))?.diskBytes ?? 0;
   }
 
   /** The offset at which a stream's copy ends. 0 if it has none. */
   endOf(stream: Stream): number {
-    return this.#copies.get(streamIdOf(stream))?.size ?? 0;
+    return this.#copies.get(this.#nameOf(stream))?.size ?? 0;
   }
 
   pathOf(stream: Stream): string {
-    return join(this.path, streamIdOf(stream));
+    return join(this.path, this.#nameOf(stream));
   }
 
   /** Undefined unless the stream has a copy with unshipped bytes. */
@@ -105,7 +105,7 @@ export class BufferFolder {
     ];
     file.retain();
     try {
-      await withFile(disk, { path: this.pathOf(checkpoint), create: true }, async (copy) => {
+      await withFile(disk, { path: this.pathOf(checkpoint), create: true, noFollow: true }, async (copy) => {
         await copyRanges(fd, copy, ranges);
         await copy.setMtime?.(file.archiveMtimeMs ?? file.mtimeMs);
         await copy.sync();
@@ -125,18 +125,25 @@ export class BufferFolder {
 
   /** A file that can't be removed is tried again at the next start. */
   remove(stream: Stream): void {
-    this.#copies.delete(streamIdOf(stream));
-    unlessSystemError(() => rmSync(this.pathOf(stream)));
+    const name = this.#nameOf(stream);
+    this.#copies.delete(name);
+    unlessSystemError(() => rmSync(join(this.path, name)));
   }
 
   /** Updates what is known about a copy from the disk. */
   measure(stream: Stream): void {
-    const stats = statOf(this.pathOf(stream));
-    if (stats?.isFile() !== true) this.#copies.delete(streamIdOf(stream));
+    const name = this.#nameOf(stream);
+    const stats = statOf(join(this.path, name));
+    if (stats?.isFile() !== true) this.#copies.delete(name);
     else {
       const [size, diskBytes] = [Number(stats.size), Number(stats.blocks) * 512];
-      this.#copies.set(streamIdOf(stream), { size, diskBytes, changedAtMs: Number(stats.ctimeMs) });
+      this.#copies.set(name, { size, diskBytes, changedAtMs: Number(stats.ctimeMs) });
     }
+  }
+
+  /** After a downgrade, 0.4.0 names a copy after the file ID. */
+  #nameOf(stream: Stream): string {
+    return this.#copies.has(stream.id) ? stream.id : streamIdOf(stream);
   }
 
   /** Listed on first use. Most agents never have the folder. */
