@@ -59,7 +59,7 @@ export interface ReplaySource extends PlannedFile {
 /** Complete once the sources are exhausted. */
 export interface Findings {
   readonly problems: string[];
-  readonly notes: string[];
+  readonly notes: Set<string>;
 }
 
 interface Search extends Abortable {
@@ -111,7 +111,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
   const mayHaveWithheld = (candidate: Candidate) =>
     startsLike(
       candidate,
-      candidate.checkpoints.filter((one) => idRangesOf(one).some(({ id }) => history?.get(id)?.owed)),
+      candidate.checkpoints.filter((one) => idRangesOf(one).some(({ id }) => history?.byId.get(id)?.owed)),
       search,
     );
   const isWantedPath = pathMatcher(selection.path);
@@ -164,10 +164,14 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
     if (!isSettled && errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, search);
   }
   findings.problems.push(...errors);
-  findings.notes.push(...beginnings(selection, oldestMs));
-  if (history === undefined) findings.notes.push(...(await goneFiles(selection, { ...search, examined })));
+  const gone = history === undefined ? await goneFiles(selection, { ...search, examined }) : [];
+  for (const note of [...beginnings(selection, oldestMs), ...gone]) findings.notes.add(note);
+  if (history !== undefined && history.coveredSinceMs > selection.sinceMs)
+    findings.problems.push(
+      `the delivery log begins at ${timeText(history.coveredSinceMs)}, so lines that were withheld earlier may be left out. Start the range later, or replay it without --withheld`,
+    );
   // Whatever has kept a file from being examined, its withheld lines were not sent.
-  for (const [id, { path, owed }] of history ?? [])
+  for (const [id, { path, owed }] of history?.byId ?? [])
     if (owed !== undefined && !examined.has(id))
       findings.problems.push(unsentText({ id, path }, owed, runtime));
 }
@@ -265,7 +269,7 @@ async function sourceOf(
   search: Selection & Search & { readonly history: WithheldHistory | undefined },
 ): Promise<ReplaySource> {
   const { sinceMs, untilMs, runtime, findings } = search;
-  const history = search.history && (search.history.get(file.id) ?? emptyHistory(file.logPath));
+  const history = search.history && (search.history.byId.get(file.id) ?? emptyHistory(file.logPath));
   const reader = new RecordReader(file, history && releasingRules);
   const whole: ByteRange = [0, file.size];
   const within = memoize(
@@ -291,7 +295,7 @@ async function sourceOf(
       searched,
       nearby: [beginsInRange ? 0 : within(DISORDER_MS)[0], within(DISORDER_MS)[1]],
     }));
-  findings.notes.push(...(found?.notes ?? []).filter((note) => !findings.notes.includes(note)));
+  for (const note of found?.notes ?? []) findings.notes.add(note);
   const problems = [...(found?.problems ?? [])];
   const missingBytes = (history?.owed?.to ?? 0) - file.size;
   if (missingBytes > 0)

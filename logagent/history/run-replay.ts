@@ -18,7 +18,7 @@ export async function planReplay(
   selection: Selection & { readonly topic?: string | undefined },
   { signal, missingTopics }: Pick<Sending, "signal" | "missingTopics">,
 ): Promise<ResultOf<"plan">> {
-  const findings: Findings = { problems: [], notes: [] };
+  const findings: Findings = { problems: [], notes: new Set() };
   const files: PlannedFile[] = [];
   const topics = new Set<string>();
   for await (const { path, bytes, chosenBy, reader, problems = [] } of timeSources(selection, {
@@ -41,12 +41,14 @@ export async function planReplay(
     ...(await missingTopics(selection.topic === undefined ? [...topics] : [selection.topic])),
   );
   const untimed = files.flatMap(({ path, chosenBy }) => (chosenBy === "file times" ? path : []));
+  const notes = [...findings.notes];
   if (untimed.length > 0)
-    findings.notes.unshift(
+    notes.unshift(
       `chosen by ${selection.isWithheld ? "the minute in which the agent read them, which an adjacent range may share" : "file times and sent whole"}, because their lines have no timestamps: ${someOf(untimed)}`,
     );
   return {
-    ...findings,
+    problems: findings.problems,
+    notes,
     files,
     fileCount: files.length,
     bytes: files.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -67,7 +69,7 @@ export async function runReplay(sending: Sending): Promise<void> {
   }
   const finished = new Set(progress.finished);
   for (let restarts = 0; ; restarts += 1) {
-    const findings: Findings = { problems: [], notes: [] };
+    const findings: Findings = { problems: [], notes: new Set() };
     const search = { runtime, finished, findings, signal };
     try {
       for await (const source of request.files

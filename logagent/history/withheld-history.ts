@@ -7,14 +7,24 @@ import { pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
 import { withheldOf } from "../../conf/fleet/segment.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
-import { type Checkpoint, type WithheldFrom, withheldFromOf } from "../state/checkpoints/checkpoint.ts";
+import {
+  type Checkpoint,
+  earliestWithheld,
+  WITHHELD_CAUSES,
+  type WithheldFrom,
+  withheldFromOf,
+} from "../state/checkpoints/checkpoint.ts";
 import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import { type FileSegment, LAG_MS } from "../state/deliveries/segment-codec.ts";
 import { eachSegment } from "./delivered.ts";
 import { contextOf } from "./stored-files.ts";
 
-/** By file ID, as of one instant. */
-export type WithheldHistory = ReadonlyMap<string, Readonly<IdHistory>>;
+/** As of one instant. */
+export interface WithheldHistory {
+  readonly byId: ReadonlyMap<string, Readonly<IdHistory>>;
+  /** A file that was read before this time, and has no checkpoint any more, is unknown. */
+  readonly coveredSinceMs: number;
+}
 
 /** The bytes of a stream under one file ID. */
 export interface IdHistory {
@@ -51,16 +61,20 @@ export async function readWithheldHistory(
     for (const checkpoint of runtime.checkpoints.all())
       if (isWanted(checkpoint.path)) addCheckpoint(histories, checkpoint);
   };
-  await eachSegment(runtime, { ...options, isWanted: () => true, snapshot }, (segment) => {
-    if (!isWanted(segment.path)) return;
-    const history = getOrCompute(histories, segment.file, () => emptyHistory(segment.path));
-    addSegment(history, segment);
-  });
+  const { coveredSinceMs } = await eachSegment(
+    runtime,
+    { ...options, isWanted: () => true, snapshot },
+    (segment) => {
+      if (!isWanted(segment.path)) return;
+      const history = getOrCompute(histories, segment.file, () => emptyHistory(segment.path));
+      addSegment(history, segment);
+    },
+  );
   for (const history of histories.values()) {
     const releasesFiltered = contextOf(runtime.scanned, history.path)?.entry.replayFiltered === true;
     history.owed = owedLines(history, { ...selection, releasesFiltered });
   }
-  return histories;
+  return { byId: histories, coveredSinceMs };
 }
 
 export function emptyHistory(path: string): IdHistory {
@@ -96,7 +110,9 @@ function addSegment(history: IdHistory, segment: FileSegment): void {
   if (withheldOf(segment) > 0 || segment.unknown === "gap") history.segments.push(segment);
   // After a crash, the log can be ahead of the checkpoint.
   history.end = Math.max(history.end, to);
-  if (segment.filtered > 0) history.withheldFrom = { filtered: from, ...history.withheldFrom };
+  // Its checkpoint may be gone.
+  for (const cause of WITHHELD_CAUSES)
+    if (segment[cause]) history.withheldFrom = earliestWithheld(history.withheldFrom, { [cause]: from });
 }
 
 function owedLines(
@@ -109,12 +125,14 @@ function owedLines(
   let lines = 0;
   let to = hasUnlogged ? unlogged[1] : 0;
   for (const segment of segments) {
-    const { firstMs, lastMs, writtenSinceMs = firstMs - LAG_MS } = segment;
+    const { firstMs, lastMs, unknown } = segment;
+    // The lines of a gap may have waited for any time.
+    const { writtenSinceMs = unknown === "gap" ? 0 : firstMs - LAG_MS } = segment;
     if (lastMs < sinceMs || writtenSinceMs >= untilMs) continue;
     const { topics, filtered, sampled = 0, skipped = 0 } = segment;
     const isReleased = releasesFiltered && !topics.includes(NO_TOPIC);
     const sendable = sampled + skipped + (isReleased ? filtered : 0);
-    const isUnknown = segment.unknown === "gap" && segment.to > firstSendable;
+    const isUnknown = unknown === "gap" && segment.to > firstSendable;
     if (sendable === 0 && !isUnknown) continue;
     isCounted &&= !isUnknown;
     lines += sendable;

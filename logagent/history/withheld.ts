@@ -80,7 +80,8 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
 
   // These bytes can be days of a log, so they are not all sent again as those of a gap are.
   const isUnloggedInRange = isInRange(0, Math.min(file.mtimeMs, history.unloggedUntilMs));
-  const [unlogged] = isUnloggedInRange ? clip(clip([history.unlogged], [firstSendable, end]), nearby) : [];
+  const unloggedNearby = clip(clip([history.unlogged], [firstSendable, end]), nearby);
+  const [unlogged] = isUnloggedInRange ? unloggedNearby : [];
   if (unlogged !== undefined && needsFormerFilters) refused.push(unlogged);
   else if (unlogged !== undefined && current !== undefined)
     stretches.push(...unloggedStretches(unlogged, current));
@@ -91,7 +92,15 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
     allSkipped,
     stretches: stretches.filter(({ range }) => range[0] < range[1]).sort((a, b) => a.range[0] - b.range[0]),
   });
-  const problems = [...(refused.length > 0 ? [REFUSED] : []), ...(unlogged ? [unloggedText(unlogged)] : [])];
+  const problems = refused.length > 0 ? [REFUSED] : [];
+  if (unlogged !== undefined) {
+    const firstByRules = firstSendableOffset(
+      { ...withheldFrom, skipped: unlogged[1] },
+      rules.replayFiltered === true,
+    );
+    const isJournalEnough = firstByRules >= unlogged[1] && overlaps(allSkipped, history.unlogged);
+    if (!isJournalEnough) problems.push(unloggedText(unlogged));
+  }
   return {
     records,
     problems: problems.map((text) => `${file.logPath}: ${text}`),

@@ -140,7 +140,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
 /** The fields of a checkpoint that its creator provides. */
 export type NewCheckpoint = Omit<Checkpoint, "id" | "account" | keyof Lifecycle>;
 
-export type WithheldFrom = Readonly<Partial<Record<"filtered" | "sampled" | "skipped", number>>>;
+export const WITHHELD_CAUSES = ["filtered", "sampled", "skipped"] as const;
+export type WithheldFrom = Readonly<Partial<Record<(typeof WITHHELD_CAUSES)[number], number>>>;
 
 /** A type of its own, so that local state can't be keyed by a file ID by mistake. */
 export type StreamId = string & { readonly brand: "StreamId" };
@@ -186,6 +187,15 @@ export function withheldFromOf({ withheldFrom, offset, account }: Checkpoint): W
     ...(account.linesSkipped > 0 && { skipped: start }),
     ...withheldFrom,
   };
+}
+
+/** The lower offset of each cause. */
+export function earliestWithheld(a: WithheldFrom, b: WithheldFrom): WithheldFrom {
+  const offsets = WITHHELD_CAUSES.map(
+    (cause) =>
+      [cause, Math.min(a[cause] ?? Number.POSITIVE_INFINITY, b[cause] ?? Number.POSITIVE_INFINITY)] as const,
+  );
+  return Object.fromEntries(offsets.filter(([, offset]) => Number.isFinite(offset)));
 }
 
 /** Drops the other fields of a stat result or a checkpoint. */

@@ -27,11 +27,12 @@ export function pastOf(
   checkpoint: Checkpoint,
   end = checkpoint.offset,
 ): Required<Pick<Checkpoint, "formerIds" | "withheldFrom">> {
-  const ranges = idRangesOf(checkpoint);
-  const formerIds = ranges
-    .map((range) => ({ ...range, to: range.id === checkpoint.id ? end : Math.min(range.to, end) }))
-    // An unfinished stream may have sent more than its checkpoint says.
-    .filter(({ id, from, to }) => from < to || id !== checkpoint.id || !isDone(checkpoint))
+  const { id, isUnsure, seen, offset } = checkpoint;
+  const mayHaveSentMore = !isDone(checkpoint) && (isUnsure === true || seen > offset);
+  const isUsed = (range: IdRange) => range.from < range.to || range.id !== id || mayHaveSentMore;
+  const formerIds = idRangesOf(checkpoint)
+    .map((range) => ({ ...range, to: range.id === id ? end : Math.min(range.to, end) }))
+    .filter(isUsed)
     .slice(-FORMER_IDS_MAX);
   return { formerIds, withheldFrom: withheldFromOf(checkpoint) };
 }

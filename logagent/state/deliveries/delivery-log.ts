@@ -14,11 +14,11 @@ import { idRangesOf } from "../checkpoints/stream-ids.ts";
 import { appendText, readLines, readRange, readText } from "./log-files.ts";
 import {
   decodeHeader,
-  decodeSegment,
   decodeSegments,
   encodeHeader,
   encodeSegment,
   type FileSegment,
+  segmentDecoder,
 } from "./segment-codec.ts";
 import { segmentOf, type Withheld } from "./segment-of.ts";
 import { SelectionLog } from "./selection-log.ts";
@@ -254,8 +254,9 @@ export class DeliveryLog {
       coveredSinceMs: this.#previousSinceMs ?? this.#sinceMs,
       async *segments(isWanted = () => true) {
         for (const { name, bytes } of files) {
+          const decode = segmentDecoder(isWanted);
           for await (const line of readLines(disk, join(folder, name), bytes)) {
-            const segment = decodeSegment(line, isWanted);
+            const segment = decode(line);
             if (segment !== undefined) yield segment;
           }
         }
@@ -326,7 +327,7 @@ interface Generation {
 
 async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generation | undefined> {
   try {
-    return await withFile(disk, { path, create: false }, async (file) => {
+    return await withFile(disk, { path, create: false, isReadOnly: true }, async (file) => {
       const head = await readRange(file, { position: 0, length: HEADER_BYTES_MAX });
       const sinceMs = decodeHeader(head.toString().split("\n")[0] ?? "");
       if (sinceMs === undefined) return undefined;

@@ -23,8 +23,10 @@ const headerSchema = z.object({ version: z.literal(VERSION), sinceMs: z.number()
 const numbers = z.tuple([count, count, z.number(), z.number(), count, count, count, count]);
 /** Why the records can't be counted, or else their counts by topic. */
 const detail = z.union([z.string(), z.array(z.tuple([count, count]))]);
-/** The sampled and the skipped records, the ID of the selection, and `writtenSinceMs`. */
-const withheld = z.tuple([count, count, z.string(), z.number().optional()]);
+/** The sampled and the skipped records, and the ID of the selection. */
+const withheld = z.tuple([count, count, z.string()]);
+/** It is about the next line. 0.4.0 skips it, but would also skip a segment with one more element. */
+const prefaceSchema = z.object({ writtenSinceMs: z.number() });
 const lineSchema = z.tuple([
   z.string(),
   z.string(),
@@ -48,24 +50,39 @@ export function encodeSegment(segment: FileSegment): string {
   const last = segment.unknown ?? segment.byTopic;
   const values = [from, to, firstMs, lastMs - firstMs, records, checksum, filtered, rejected];
   const { sampled = 0, skipped = 0, selection = "", writtenSinceMs } = segment;
-  const rest: unknown[] = last === undefined ? [] : [last];
-  if (withheldOf(segment) > 0 && (skipped > 0 || selection !== "")) {
-    const lag = writtenSinceMs === undefined ? [] : [writtenSinceMs];
-    rest.splice(0, 1, last ?? null, [sampled, skipped, selection, ...lag]);
-  }
-  return `${JSON.stringify([file, path, topics, values, ...rest])}\n`;
+  const fields: unknown[] = [file, path, topics, values];
+  const hasWithheld = withheldOf(segment) > 0 && (skipped > 0 || selection !== "");
+  if (hasWithheld) fields.push(last ?? null, [sampled, skipped, selection]);
+  else if (last !== undefined) fields.push(last);
+  const preface =
+    hasWithheld && writtenSinceMs !== undefined ? `${JSON.stringify({ writtenSinceMs })}\n` : "";
+  return `${preface}${JSON.stringify(fields)}\n`;
 }
 
 export function decodeSegments(text: string, isWanted?: (file: string) => boolean): FileSegment[] {
-  return text.split("\n").flatMap((line) => decodeSegment(line, isWanted) ?? []);
+  const decode = segmentDecoder(isWanted);
+  return text.split("\n").flatMap((line) => decode(line) ?? []);
 }
 
-/** Undefined for a header, a damaged line or an unwanted file, which is skipped without parsing. */
-export function decodeSegment(line: string, isWanted?: (file: string) => boolean): FileSegment | undefined {
+/** Decodes consecutive lines. It returns undefined for a header, a damaged line or an unwanted file, which is not parsed. */
+export function segmentDecoder(
+  isWanted?: (file: string) => boolean,
+): (line: string) => FileSegment | undefined {
+  let previous = "";
+  return (line) => {
+    const segment = decodeSegment(line, isWanted);
+    const preface =
+      segment && previous.startsWith("{") ? prefaceSchema.safeParse(tryParseJson(previous)).data : undefined;
+    previous = line;
+    return preface === undefined ? segment : segment && { ...segment, ...preface };
+  };
+}
+
+function decodeSegment(line: string, isWanted?: (file: string) => boolean): FileSegment | undefined {
   if (!line.startsWith('["') || isWanted?.(line.slice(2, line.indexOf('"', 2))) === false) return undefined;
   const { data } = lineSchema.safeParse(tryParseJson(line));
   if (data === undefined) return undefined;
-  const [file, path, topics, values, last, [sampled, skipped, selection, writtenSinceMs] = []] = data;
+  const [file, path, topics, values, last, [sampled, skipped, selection] = []] = data;
   const [from, to, firstMs, forMs, records, checksum, filtered, rejected] = values;
   const lastMs = firstMs + forMs;
   const more = {
@@ -73,7 +90,6 @@ export function decodeSegment(line: string, isWanted?: (file: string) => boolean
     ...(sampled && { sampled }),
     ...(skipped && { skipped }),
     ...(selection && { selection }),
-    ...(writtenSinceMs !== undefined && { writtenSinceMs }),
   };
   return { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected, ...more };
 }

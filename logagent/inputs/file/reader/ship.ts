@@ -16,7 +16,7 @@ import { type DropCounts, withheldIn } from "../../../pipeline/rules/selection.t
 import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../pipeline/scheduling/rule-scheduler.ts";
-import { type BytesHash, HOLE_TAIL, isHole } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, HOLE_TAIL, isHole, WITHHELD_CAUSES } from "../../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -37,8 +37,6 @@ export type ShipEnd =
 
 /** With round-robin, a file moves on to the next partition after this many bytes. It is the default `batch.size` of Kafka. */
 const STRIPE_BYTES = 16 * 1024;
-
-const WITHHELD_CAUSES = ["filtered", "sampled", "skipped"] as const;
 
 type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
@@ -356,7 +354,8 @@ function noteWithheld(
   counts: ReturnType<typeof withheldIn>,
 ): void {
   for (const cause of WITHHELD_CAUSES) {
-    const isFirst = counts[cause] > 0 && checkpoint.withheldFrom?.[cause] === undefined;
+    const isFirst =
+      counts[cause] > 0 && cursor.offset < (checkpoint.withheldFrom?.[cause] ?? Number.POSITIVE_INFINITY);
     if (isFirst) streams.dispatch(checkpoint, { kind: "withheld", cause, from: cursor.offset });
   }
 }

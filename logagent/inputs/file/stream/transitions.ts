@@ -39,6 +39,7 @@ import {
   type BytesHash,
   type Checkpoint,
   type CheckpointChanges,
+  earliestWithheld,
   type FileIdentity,
   hasEndedInPlace,
   identityOf,
@@ -451,7 +452,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "withheld":
-      changes.withheldFrom = { [event.cause]: event.from, ...withheldFromOf(before) };
+      changes.withheldFrom = earliestWithheld(withheldFromOf(before), { [event.cause]: event.from });
       return;
 
     case "inUse":

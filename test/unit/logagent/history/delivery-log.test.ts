@@ -89,6 +89,26 @@ for (const closed of [0, 1])
     assert.deepEqual(await contents(await open(true)), { sinceMs: 0, ranges: [[0, 30, 1]] });
   });
 
+test("a segment of a backlog keeps the time since which its lines waited, on a line that 0.4.0 skips", async () => {
+  const { folder, time, open } = fixture();
+  const log = await open();
+  log.add({ ...segment(10, 20), sampled: 5, selection: "s", writtenSinceMs: 3 });
+  log.add(segment(10, 20, "b"));
+  time.nowMs = 100_000;
+  await log.flush();
+  using reader = await (await open(true)).read(() => undefined);
+  const segments = await collected(reader.segments());
+  assert.deepEqual(
+    segments.map(({ writtenSinceMs }) => writtenSinceMs),
+    [3, undefined],
+  );
+  const lines = readFileSync(path.join(folder, "deliveries.jsonl"), "utf8").split("\n");
+  assert.equal(
+    lines.find((line) => line.startsWith('["a"')),
+    '["a","/a.log",["t"],[10,20,10000,0,1,10,0,0],null,[5,0,"s"]]',
+  );
+});
+
 test("the delivery log says from when it is complete, after an upgrade and after rotations", async () => {
   const { time, open } = fixture({ fileBytesMax: 60 });
   time.nowMs = 5_000;

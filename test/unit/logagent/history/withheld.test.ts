@@ -186,6 +186,39 @@ suite("runReplay() of withheld lines", () => {
     assert.equal((await log.replay(earlier)).problems, "");
   });
 
+  test("fails for a range that begins before the delivery log", async () => {
+    await using log = await openLog();
+    log.write(100);
+    await log.collect({ sample });
+    await log.loseDeliveryLog({ beginsNow: true });
+    const { problems } = await log.replay();
+    assert.match(problems, /the delivery log begins at/);
+    assert.match(problems, /a\.log: the delivery log lacks bytes 0-10000/);
+  });
+
+  test("fails for a gap in the delivery log, if its file and its checkpoint are gone", async () => {
+    await using log = await openLog();
+    await log.collect({ sample });
+    const deliveries = await log.loseDeliveryLog({ beginsNow: false });
+    const nowMs = log.fixture.clock.wallMs();
+    const counts = { records: 1, checksum: 0, filtered: 0, rejected: 0, sampled: 9, unknown: undefined };
+    for (const [from, atMs] of [
+      [0, nowMs - 2 * HOUR_MS],
+      [5000, nowMs + HOUR_MS],
+    ] as const)
+      deliveries.add({
+        file: "gone",
+        path: log.path,
+        topics: ["t"],
+        from,
+        to: from + 1000,
+        firstMs: atMs,
+        lastMs: atMs,
+        ...counts,
+      });
+    assert.match((await log.replay()).problems, /file gone\) is no longer on disk, so its withheld lines/);
+  });
+
   test("reports the filtered lines of a deleted file only if they may be sent", async () => {
     await using log = await openLog();
     log.write(100);

@@ -142,6 +142,17 @@ suite("checkpoints on disk", () => {
       assert.equal([...(await open()).all()][0]?.id, checkpoint.id);
     });
 
+    test("renewIds() remembers the IDs that have shipped something, however many others follow", async () => {
+      const store = await open();
+      const checkpoint = store.create({ ...fields("/var/log/a"), offset: 0, seen: 0 });
+      const { id } = checkpoint;
+      Object.assign(checkpoint, { offset: 100, seen: 100, account: { ...checkpoint.account, acked: 100 } });
+      for (let n = 0; n < 100; n++) store.renewIds();
+      assert.notEqual(checkpoint.id, id);
+      assert.deepEqual(checkpoint.formerIds, [{ id, stream: id, from: 0, to: 100 }]);
+      assert.equal(store.everNamed(id), checkpoint);
+    });
+
     test("close() writes pending changes", async () => {
       const store = await open();
       store.create(fields("/var/log/a"));
