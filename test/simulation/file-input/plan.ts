@@ -261,6 +261,7 @@ function ruleChoices(rng: Rng, writes: readonly Choice<FileOperation>[]): Choice
     [3, flood],
     [3, settle],
     [1, () => ({ op: "replay withheld" })],
+    [2, () => ({ op: "replay withheld", range: [rng.below(100) / 100, rng.below(100) / 100] })],
     [
       1,
       () => ({ op: "replay withheld", afterCalls: rng.below(CALLS_PER_REPLAY), during: raceOf(rng, writes) }),

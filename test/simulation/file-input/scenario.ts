@@ -170,7 +170,11 @@ type AgentOperation =
 
 /** These cover the whole run. They do nothing unless a task has scanned, and the brokers are up. */
 export type QueryOperation =
-  | Op<"replay withheld", { during: readonly FileOperation[]; afterCalls: number }>
+  /** `range` narrows it to the times of the events at these shares, unless the clock has jumped. */
+  | Op<
+      "replay withheld",
+      { during: readonly FileOperation[]; afterCalls: number; range: readonly [number, number] }
+    >
   /** With `lost`, Kafka seems to have lost the record at that share of the acknowledged ones. */
   | Op<"verify", { lost: number }>;
 

@@ -231,6 +231,8 @@ class Simulation {
   async #query(op: QueryOperation): Promise<void> {
     const history = this.#history;
     const { current: life, entry, records } = this.#agents;
+    // A replayed record has a later timestamp than any that was read before.
+    this.#clock.advance(1);
     await life?.rest();
     if (life === undefined || entry === undefined || !this.#agents.canRespond) return;
     history.rested();
@@ -240,13 +242,14 @@ class Simulation {
       const endInterruption = history.interrupt(op.afterCalls ?? 0, () =>
         this.#changeDuringQuery(op.during ?? []),
       );
-      const replayed = await replayWithheld(life);
+      const range = op.range && !history.hasClockJumped ? history.world.events?.rangeAt(op.range) : undefined;
+      const replayed = await replayWithheld(life, range);
       endInterruption();
       const { problems, notes } = replayed;
       this.#transcript.push(
         `    replayed ${replayed.records.map(posOf)} ${JSON.stringify({ problems, notes })}`,
       );
-      records.replayed(replayed, entry);
+      records.replayed(replayed, { entry, range });
     } else {
       const lostPos = op.lost === undefined ? undefined : records.verifiablePos(op.lost);
       const host = await verifyAgainst(

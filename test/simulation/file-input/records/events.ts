@@ -12,6 +12,13 @@ export interface LogEvent {
   readonly bytes: Buffer;
   /** Where it was written. Copies have it at the same offset. */
   readonly offset: number;
+  /** Its timestamp. */
+  readonly atMs: number;
+}
+
+export interface TimeRange {
+  readonly sinceMs: number;
+  readonly untilMs: number;
 }
 
 /** Every event has a password. */
@@ -60,9 +67,23 @@ export class Events {
       return `${first}${time} stdout F ${line.slice(first === "" ? 0 : cut)}\n`;
     };
     const bytes = Buffer.from(lines.map((line) => (isContainer ? rowsOf(line) : `${line}\n`)).join(""));
-    const event = { number, level, markers: [` line ${number} `, ...frames], bytes, offset };
+    const event = {
+      number,
+      level,
+      markers: [` line ${number} `, ...frames],
+      bytes,
+      offset,
+      atMs: Math.floor(atMs),
+    };
     this.#byNumber.set(number, event);
     return event;
+  }
+
+  /** From the time of the event at one share of all events, through that of the event at another. */
+  rangeAt(shares: readonly [number, number]): TimeRange | undefined {
+    const times = [...this.#byNumber.values()].map(({ atMs }) => atMs);
+    const ends = shares.flatMap((share) => times[Math.floor(share * times.length)] ?? []);
+    return ends.length === 0 ? undefined : { sinceMs: Math.min(...ends), untilMs: Math.max(...ends) + 1 };
   }
 
   /** The events whose first marker is in the text. */

@@ -1,5 +1,6 @@
 import type { TestContext } from "node:test";
 import { Tally } from "../../../../ctl/fleet/verify/tally.ts";
+import { LineSearch } from "../../../../logagent/history/line-search.ts";
 import { WithheldRecords } from "../../../../logagent/history/withheld-records.ts";
 import { Redactor } from "../../../../logagent/pipeline/redact/redactor.ts";
 import { ContainerPipeline } from "../../../../logagent/pipeline/rules/container-pipeline.ts";
@@ -52,6 +53,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a replay that leaves out withheld lines": (mock) =>
     mock.method(WithheldRecords.prototype, "has", () => false),
   "a replay that repeats shipped lines": (mock) => mock.method(WithheldRecords.prototype, "has", () => true),
+  "a replay that misreads the time at which a file begins": (mock) =>
+    mock.method(LineSearch.prototype, "firstMs", () => Number.MAX_SAFE_INTEGER),
   "a delivery that is not logged": (mock) => mock.method(DeliveryLog.prototype, "add", () => undefined),
   "a verification that confirms any count": (mock) => mock.getter(Tally.prototype, "matches", () => true),
   "a new file ID that orphans the disk buffer": (mock) => forgetAtRenewal(mock, "streamId"),

@@ -12,6 +12,7 @@ import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Delivery } from "../../../../logagent/outputs/output.ts";
 import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
 import type { AgentLife } from "../agent-life.ts";
+import type { TimeRange } from "./events.ts";
 import { consumerOf, type KafkaRecord, recordsOf } from "./topics.ts";
 
 /** Longer than any run, whatever its clock does. */
@@ -22,13 +23,13 @@ export interface Replayed extends Pick<ReplayProgress, "problems" | "notes"> {
   readonly records: readonly KafkaRecord[];
 }
 
-/** Replays the withheld lines of the whole run. A problem makes `logctl` fail. */
-export async function replayWithheld(life: AgentLife): Promise<Replayed> {
+/** Replays the withheld lines of a time range, or of the whole run. A problem makes `logctl` fail. */
+export async function replayWithheld(life: AgentLife, range: TimeRange | undefined): Promise<Replayed> {
   const records: KafkaRecord[] = [];
   const runtime = runtimeOf(life, (delivery) => records.push(...recordsOf(delivery)));
   const { clock } = runtime.sink.deps;
   const progress = structuredClone(NOT_STARTED);
-  const request = { ...selectionOf(clock), isWithheld: true, deadlineMs: Number.POSITIVE_INFINITY };
+  const request = { ...selectionOf(clock), ...range, isWithheld: true, deadlineMs: Number.POSITIVE_INFINITY };
   const ignored = { isResumed: false, missingTopics: async () => [], onTopics: () => undefined };
   try {
     await runReplay({ id: "replay", request, runtime, clock, progress, signal, ...ignored });
@@ -64,7 +65,7 @@ function selectionOf(clock: Clock) {
   return { sink: "default", sinceMs: clock.wallMs() - RANGE_MS, untilMs: clock.wallMs() + RANGE_MS };
 }
 
-/** A query comes a millisecond after the last read. No simulated time passes during it, and its records are acknowledged at once. */
+/** No simulated time passes during a query, and its records are acknowledged at once. */
 function runtimeOf(
   { context, checkpoints, deliveries }: AgentLife,
   take: (delivery: Delivery) => void,
@@ -73,7 +74,7 @@ function runtimeOf(
   const { entry, deps } = context;
   const clock: Clock = {
     monotonicMs: () => deps.clock.monotonicMs(),
-    wallMs: () => deps.clock.wallMs() + 1,
+    wallMs: () => deps.clock.wallMs(),
     sleep: () => nextTurn(),
   };
   const deliver = async (delivery: Delivery) => {

@@ -1,11 +1,12 @@
 // The invariants of records: the promises of docs/guides/filter-and-redact.md, route.md, volume.md and verify.md. oracle.ts shows that
 // every byte passes through a delivery or is reported. These show what became of each event in those deliveries.
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { fileVerdict, type HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import type { History } from "../history.ts";
 import type { Parcel } from "../model-sink.ts";
 import { isFiltered, type ModelEntry, mayBeSampled, topicOf } from "./entry.ts";
-import { type LogEvent, SECRET } from "./events.ts";
+import { type LogEvent, SECRET, type TimeRange } from "./events.ts";
 import type { Replayed } from "./queries.ts";
 import { type KafkaRecord, posOf } from "./topics.ts";
 
@@ -43,8 +44,11 @@ export class RecordOracle {
   readonly #torn = new Set<LogEvent>();
   /** A skipped range stays skipped after the limit is removed. */
   #hadLimit = false;
-  /** Why the agent may be unable to reproduce what it has done. */
-  readonly #doubts = new Set<"torn event" | "repeated delivery" | "forgotten delivery" | "lost data">();
+  /** The `path` headers under which each event was read. */
+  readonly #paths = new Map<LogEvent, Set<string>>();
+  /** The logs with a torn event, or a repeated or forgotten delivery. The agent may be unable to reproduce what it did with them. */
+  readonly #doubtfulPaths = new Set<string>();
+  #hasLostData = false;
 
   constructor(history: History, inFlight: () => readonly Parcel[]) {
     this.#history = history;
@@ -58,15 +62,13 @@ export class RecordOracle {
     this.#ofTask.add(parcel.file);
     this.#hadLimit ||= entry.rules?.limit === true;
     const events = this.#wholeEvents(parcel);
-    for (const event of this.#eventsTouchedBy(parcel).difference(new Set(events))) {
-      this.#torn.add(event);
-      this.#doubts.add("torn event");
+    for (const event of this.#eventsTouchedBy(parcel)) {
+      const paths = getOrCompute(this.#paths, event, () => new Set()).add(parcel.file.path);
+      if (!events.includes(event)) this.#torn.add(event);
+      if (this.#torn.has(event) || this.#reads.has(event))
+        for (const path of paths) this.#doubtfulPaths.add(path);
     }
-    for (const event of events) {
-      const reads = this.#reads.get(event) ?? [];
-      if (reads.length > 0) this.#doubts.add("repeated delivery");
-      this.#reads.set(event, [...reads, entry]);
-    }
+    for (const event of events) getOrCompute(this.#reads, event, () => []).push(entry);
     this.#checkMasked(parcel.records, entry);
     for (const { event, disposition } of this.#dispositionsIn(parcel, entry)) {
       const isAllowed = disposition !== "withheld" || this.#hadLimit || mayBeSampled(event, entry);
@@ -103,7 +105,7 @@ export class RecordOracle {
   crashed(durableAt: number): void {
     const isRecent = ({ knownAt = Number.POSITIVE_INFINITY }: Settled) => knownAt >= durableAt;
     for (const settled of this.#settled.filter(isRecent)) {
-      if (!settled.mayBeForgotten) this.#doubts.add("forgotten delivery");
+      this.#doubtfulPaths.add(settled.parcel.file.path);
       settled.mayBeForgotten = true;
     }
     if (!this.#isExactlyOnce) this.#settled = this.#settled.filter((settled) => !isRecent(settled));
@@ -117,7 +119,7 @@ export class RecordOracle {
   }
 
   lostData(): void {
-    this.#doubts.add("lost data");
+    this.#hasLostData = true;
     for (const settled of this.#settled) settled.mayBeForgotten = true;
   }
 
@@ -150,9 +152,14 @@ export class RecordOracle {
   // 9. A replay sends the withheld lines whose files exist, and no others. If it leaves one out, it fails.
 
   /** `entry` is the current one. */
-  replayed({ records, problems, notes }: Replayed, entry: ModelEntry): void {
+  replayed(
+    { records, problems, notes }: Replayed,
+    { entry, range }: { entry: ModelEntry; range: TimeRange | undefined },
+  ): void {
+    const isInRange = ({ atMs }: LogEvent) =>
+      range === undefined || (atMs >= range.sinceMs && atMs < range.untilMs);
     const releasesFiltered = entry.rules?.replayFiltered === true;
-    const isInexact = notes.some((note) => note.startsWith("inexact"));
+    const inexact = notes.filter((note) => note.startsWith("inexact"));
     const recordOf = this.#recordsByEvent(records);
     this.#checkMasked(records, entry);
     for (const [event, record] of recordOf) {
@@ -161,13 +168,15 @@ export class RecordOracle {
       const mustStay =
         isFiltered(event, entry) || (reads.length > 0 && reads.every((former) => isFiltered(event, former)));
       this.#check("a filtered line stays on the host", releasesFiltered || !mustStay, () => show(event));
-      const mayRepeat = isInexact || reads.length > 1 || !this.#shipped.has(event);
+      this.#check("a replay sends only lines of its range", isInRange(event), () => show(event));
+      const mayRepeat =
+        inexact.some((note) => this.#isAbout(note, event)) || reads.length > 1 || !this.#shipped.has(event);
       this.#check("a replay repeats no line without saying so", mayRepeat, () => show(event));
       this.#checkRecord(record, { event, entry });
     }
 
     const isOwed = ({ event, disposition }: Settled["events"][number]) => {
-      if (disposition === "shipped" || this.#shipped.has(event)) return false;
+      if (disposition === "shipped" || this.#shipped.has(event) || !isInRange(event)) return false;
       const entries = [entry, ...(this.#reads.get(event) ?? [])];
       return releasesFiltered || !entries.some((one) => isFiltered(event, one));
     };
@@ -176,14 +185,16 @@ export class RecordOracle {
         if (recordOf.has(event)) this.replayedEvents += 1;
         else this.#checkLeftOut(event, { settled, problems });
       }
-    this.#check(
-      "a replay is exact unless the agent may not know",
-      !isInexact || this.#doubts.size > 0,
-      () => `${notes}`,
-    );
-    const mayLackFile = [...this.#reads.keys()].some((event) => !this.#isOnDisk(event));
-    const mayFail = mayLackFile || this.#doubts.size > 0 || this.#hadReadErrors;
-    this.#check("a replay fails only for a cause", problems.length === 0 || mayFail, () => `${problems}`);
+    for (const note of inexact)
+      this.#check("a replay is exact unless the agent may not know", this.#mayNotKnow(note), () => note);
+    const gone = [...this.#reads.keys()].filter((event) => !this.#isOnDisk(event));
+    for (const problem of problems) {
+      const hasCause =
+        this.#mayNotKnow(problem) ||
+        this.#hadReadErrors ||
+        gone.some((event) => this.#isAbout(problem, event));
+      this.#check("a replay fails only for a cause", hasCause, () => problem);
+    }
     this.records.push(...records);
   }
 
@@ -195,9 +206,12 @@ export class RecordOracle {
     const isOnDisk = this.#isOnDisk(event);
     // Then neither the file nor the agent's account of it is left.
     if (!isOnDisk && settled.mayBeForgotten) return;
-    this.#check("a replay that leaves out a withheld line fails", problems.length > 0, detail);
-    const mayNotKnow =
-      settled.mayBeForgotten === true || this.#doubts.has("lost data") || this.#hadReadErrors;
+    this.#check(
+      "a replay that leaves out a withheld line fails",
+      problems.some((problem) => this.#isAbout(problem, event)),
+      detail,
+    );
+    const mayNotKnow = settled.mayBeForgotten === true || this.#hasLostData || this.#hadReadErrors;
     this.#check("a withheld line is replayed while its file exists", !isOnDisk || mayNotKnow, detail);
   }
 
@@ -246,9 +260,15 @@ export class RecordOracle {
       );
       this.#check("verify misses no record that Kafka has", isTrue, detail);
     }
-    const isUnknown = unknown.length > 0 || files.some((file) => file.unknown.length > 0);
-    const mayNotKnow = this.#doubts.size > 0 || this.#hadReadErrors || lostPos !== undefined;
-    this.#check("verify is sure unless the agent may not know", !isUnknown || mayNotKnow, detail);
+    const mayNotKnow = (path: string) => this.#mayNotKnow(path) || this.#hadReadErrors;
+    const unsure = files
+      .filter((file) => file.unknown.length > 0 && file.id !== lostId)
+      .map(({ path }) => path);
+    this.#check(
+      "verify is sure unless the agent may not know",
+      [...unknown, ...unsure].every(mayNotKnow),
+      detail,
+    );
     if (unknown.length > 0) return;
     const reportedBytes = sum(({ lost }) =>
       lost.reduce((bytes, { from, to }) => bytes + (to === "unknown" ? 0 : to - from), 0),
@@ -261,18 +281,36 @@ export class RecordOracle {
         file !== undefined && fileVerdict(file) !== "complete",
         detail,
       );
-    } else if (this.#doubts.size === 0) {
-      const accounted = this.#accounted();
-      const withheld = accounted
-        .flatMap(({ events }) => events)
-        .filter(({ disposition }) => disposition !== "shipped");
-      const counted = sum(({ filtered, sampled, skipped }) => filtered + sampled + skipped);
-      this.#check(
-        "verify counts the withheld lines",
-        counted === withheld.length,
-        () => `${withheld.length}: ${detail()}`,
-      );
     }
+    const isSure = (path: string) => lostPos === undefined && !this.#mayNotKnow(path);
+    const withheld = this.#accounted()
+      .flatMap(({ parcel, events }) => (isSure(parcel.file.path) ? events : []))
+      .filter(({ disposition }) => disposition !== "shipped");
+    const counted = sum(({ path, filtered, sampled, skipped }) =>
+      isSure(path) ? filtered + sampled + skipped : 0,
+    );
+    this.#check(
+      "verify counts the withheld lines",
+      counted === withheld.length,
+      () => `${withheld.length}: ${detail()}`,
+    );
+  }
+
+  /** Whether the agent may be unable to reproduce what it did with the log that a path or a message names. */
+  #mayNotKnow(text: string): boolean {
+    return this.#hasLostData || this.#doubtfulPaths.values().some((path) => this.#names(text, path));
+  }
+
+  /** Whether a message names the event's log, under any name that its files have had. */
+  #isAbout(text: string, event: LogEvent): boolean {
+    return [...(this.#paths.get(event) ?? [])].some((path) => this.#names(text, path));
+  }
+
+  #names(text: string, log: string): boolean {
+    const files = this.#history.world.contents.filter(
+      (one) => one.log === log || one.inode.pastPaths.has(log),
+    );
+    return [log, ...files.flatMap(({ inode }) => [...inode.pastPaths])].some((path) => text.includes(path));
   }
 
   /** The deliveries that the agent must have an account of. */
@@ -302,11 +340,14 @@ export class RecordOracle {
 
   #recordsByEvent(records: readonly KafkaRecord[]): ReadonlyMap<LogEvent, KafkaRecord> {
     const { events } = this.#history.world;
-    return new Map(
-      records.flatMap(
-        (record) => events?.mentionedIn(record.value).map((event) => [event, record] as const) ?? [],
-      ),
-    );
+    const recordOf = new Map<LogEvent, KafkaRecord>();
+    for (const record of records)
+      for (const event of events?.mentionedIn(record.value) ?? []) {
+        const isRepeat = recordOf.get(event)?.id === record.id && !this.#torn.has(event);
+        this.#check("a delivery or a replay has a line once", !isRepeat, () => show(event));
+        recordOf.set(event, record);
+      }
+    return recordOf;
   }
 
   #check(invariant: string, holds: boolean, detail: () => string): void {
