@@ -49,6 +49,76 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
+  knownFault(
+    "if it is moved away after a crash, and the clock has gone back",
+    "unseen bytes are shipped or reported as a possible loss",
+    "The file has no checkpoint yet, and the times that would show it are wrong.",
+    {
+      pauseMs: 0,
+      ops: [
+        append,
+        start,
+        poll,
+        append,
+        { op: "jump clock", ms: -1076083 },
+        {
+          op: "poll",
+          ms: 2500,
+          afterCalls: 7,
+          during: [
+            { op: "rotate", log: "a.log" },
+            { op: "append", log: "a.log", lines: 3, width: 0.62 },
+          ],
+        },
+        { op: "crash", afterDiskCalls: 7 },
+        append,
+        { op: "rename", to: "old/moved-94x" },
+      ],
+    },
+  );
+  knownFault(
+    "if it replaces a deleted file during the last poll, and is then moved away",
+    "unseen bytes are shipped or reported as a possible loss",
+    "The stop keeps nothing of a file that no scan has found, although the folder has changed since.",
+    {
+      ops: [
+        append,
+        poll,
+        ackAll,
+        {
+          op: "poll",
+          afterCalls: 13,
+          during: [
+            { op: "delete", log: "a.log" },
+            { op: "create", log: "a.log" },
+            { op: "append", log: "a.log", lines: 1, width: 0.7 },
+          ],
+        },
+        stop,
+        { op: "poll", during: [{ op: "link", log: "a.log", to: "linked" }] },
+        { op: "delete" },
+      ],
+    },
+  );
+  knownFault(
+    "if its path stays empty, after a crash has lost its checkpoint",
+    "a file that can be found is shipped",
+    "It searches for rotated files only once the path has a file again, and ships it then.",
+    {
+      ops: [
+        append,
+        poll,
+        poll,
+        { op: "crash", afterDiskCalls: 17 },
+        rotate,
+        start,
+        { op: "shred" },
+        poll,
+        append,
+        { op: "rotate", noCreate: true },
+      ],
+    },
+  );
 });
 
 suite("not yet true: there is no false alarm", () => {
@@ -81,6 +151,72 @@ suite("not yet true: there is no false alarm", () => {
       };
     }),
   );
+  knownFault(
+    "if the clock goes back before a rotation in a large folder",
+    "a possible loss is reported only if one was possible",
+    "The times can't rule out a file in between.",
+    { otherFiles: 450, tickMs: 0, ops: [append, poll, { op: "jump clock", ms: -2149372 }, rotate] },
+  );
+  knownFault(
+    "if it crashes right after it has closed a deleted file",
+    "a possible loss is reported only if one was possible",
+    "The checkpoint says that a writer may be left until the next write, although inotify has said otherwise.",
+    {
+      ops: [
+        append,
+        poll,
+        rotate,
+        { op: "append", log: "sub/c.log" },
+        { op: "rotate", log: "sub/c.log" },
+        ackAll,
+        { op: "poll", during: [{ op: "delete rotated", file: 2 }] },
+        { op: "compress" },
+        poll,
+        { op: "change topic" },
+        { op: "crash" },
+      ],
+    },
+  );
+  knownFault(
+    "if a preallocated file that waits for a descriptor is truncated",
+    "a range is reported only if it was lost",
+    "It reports the preallocated zeros as lost.",
+    {
+      openFilesMax: 1,
+      ops: [
+        append,
+        poll,
+        rotate,
+        append,
+        poll,
+        ackAll,
+        poll,
+        poll,
+        poll,
+        { op: "preallocate" },
+        { op: "poll", afterCalls: 11, during: [{ op: "copytruncate", gap: false }] },
+      ],
+    },
+  );
+  knownFault(
+    "if a file with two names loses one, and the data directory is lost, without creation times",
+    "a range is reported only if it was lost",
+    "It reports the position's bytes as lost, although the other name has them.",
+    {
+      delivery: "exactly-once",
+      glob: "**/*.log",
+      format: "multiline",
+      hasBirthTimes: false,
+      ops: [
+        { op: "append", log: "sub/c.log" },
+        poll,
+        { op: "replay withheld", during: [{ op: "link", log: "sub/c.log", to: "a.log" }] },
+        ackAll,
+        { op: "rename", log: "sub/c.log" },
+        { op: "lose data" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: a file keeps its id", () => {
@@ -103,6 +239,25 @@ suite("not yet true: a file keeps its id", () => {
       ops: [poll, ackAll, poll, stop, { op: "copy up" }, { op: "rename", to: "b.log" }],
     },
   );
+  knownFault(
+    "if it is deleted right after a copytruncate, beside a log with a numbered name",
+    "a line has one file id",
+    "It gives the stream up before it has matched the copy, and then ships the copy as a new file.",
+    {
+      delivery: "exactly-once",
+      ops: [
+        append,
+        { op: "append to foreign", name: "a-1.log" },
+        poll,
+        { op: "ack" },
+        { op: "ack" },
+        { op: "ack" },
+        { op: "ack" },
+        copytruncate,
+        { op: "delete" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: the files of a log keep their order", () => {
@@ -112,6 +267,21 @@ suite("not yet true: the files of a log keep their order", () => {
     "It reads the newer file first, because closing it would lose lines.",
     { openFilesMax: 1, ops: [append, poll, append, copytruncate, append, { op: "delete" }] },
   );
+  knownFault(
+    "if a copy has an unfinished last line, and files take turns to be open",
+    "the files of a log arrive in order",
+    "The newer file gets the only descriptor while that line waits for its timeout.",
+    {
+      glob: "current",
+      openFilesMax: 1,
+      ops: [
+        { op: "append", log: "current", part: 0.64 },
+        { op: "poll", afterCalls: 16, during: [{ op: "copytruncate", log: "current", gap: false }] },
+        { op: "append", log: "current" },
+        { op: "rotate", log: "current" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: seen bytes are shipped or in a loss record", () => {
@@ -120,5 +290,70 @@ suite("not yet true: seen bytes are shipped or in a loss record", () => {
     "seen bytes are shipped or in a loss record",
     "It takes the rewrite for growth, although it could have hashed the readable end.",
     { ops: [longLine, { op: "fail reads", isLocal: true }, poll, { op: "truncate", refill: 1.5 }] },
+  );
+  knownFault(
+    "if an unreadable file is truncated, refilled and truncated again",
+    "seen bytes are shipped or in a loss record",
+    "The loss record begins at the old content's offset, because the refill looked like growth.",
+    {
+      ops: [
+        append,
+        poll,
+        { op: "fail reads", isLocal: true },
+        copytruncate,
+        { op: "append", width: 0.94 },
+        poll,
+        { op: "truncate" },
+      ],
+    },
+  );
+});
+
+suite("not yet true: a copytruncate loses no line", () => {
+  knownFault(
+    "if a program appends to the copy",
+    "a file that can be found is shipped",
+    "It takes a copy for complete, because no rotation tool leaves a writer on one.",
+    {
+      ops: [
+        append,
+        poll,
+        copytruncate,
+        append,
+        ackAll,
+        poll,
+        poll,
+        { op: "append to rotated" },
+        { op: "compress" },
+      ],
+    },
+    {
+      delivery: "exactly-once",
+      glob: "**/*.log",
+      ops: [
+        { op: "append", log: "sub/c.log" },
+        poll,
+        { op: "copytruncate", log: "sub/c.log", repeat: true },
+        poll,
+        poll,
+        { op: "append to rotated" },
+      ],
+    },
+  );
+  knownFault(
+    "if the log repeats its first line between two polls, and the copy is in another folder",
+    "repeated lines are shipped or reported",
+    "It takes the refill for growth, and names the copy in a problem instead of a loss record.",
+    {
+      naming: "subfolder",
+      ops: [
+        { op: "poll", ms: 2500 },
+        append,
+        poll,
+        { op: "copytruncate", repeat: true },
+        append,
+        { op: "change rules" },
+      ],
+    },
   );
 });

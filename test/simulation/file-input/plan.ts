@@ -106,7 +106,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
   return { ...settings, ops };
 }
 
-/** The scenario of a seed without its unusual changes. Most other scenarios soon have one, and may raise a false alarm from then on. */
+/** The scenario of a seed without its unusual changes. Those excuse a false alarm about the files that they concern. */
 export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = scenarioOf(seed, delivery);
   const isOrdinary = ({ op }: Operation) => !UNUSUAL_OPERATIONS.has(op) && op !== "jump clock";

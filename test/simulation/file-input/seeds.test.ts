@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
 import { ordinaryScenarioOf, scenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
@@ -12,7 +13,15 @@ const SEEDS = {
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
 /** A run proves something only if this much happens per seed, on average. */
-const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2 };
+const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2, replayed: 5 };
+/** The seeds that meet a fault of known-faults.test.ts, with the invariant that they must break. */
+const KNOWN_FAULTS: Readonly<Record<string, Readonly<Record<number, string>>>> = {
+  "at-least-once": {
+    255: "seen bytes are shipped or in a loss record",
+    600: "unseen bytes are shipped or reported as a possible loss",
+  },
+  "exactly-once": { 178: "a possible loss is reported only if one was possible" },
+};
 const firstSeed = Number(process.env.MODEL_SEED ?? 1);
 
 for (const delivery of ["at-least-once", "exactly-once"] as const) {
@@ -22,10 +31,14 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
         const outcomes = [];
         for (let seed = from; seed < from + SEEDS_PER_TEST; seed += 1) {
           const outcome = await simulate(scenarioOf(seed, delivery));
-          if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+          const known = KNOWN_FAULTS[delivery]?.[seed];
+          if (known !== undefined)
+            assert.equal(outcome.violation && invariantOf(outcome.violation), known, `seed ${seed}`);
+          else if (outcome.violation !== undefined)
+            assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
           outcomes.push(outcome);
         }
-        for (const key of ["contents", "deliveries", "losses"] as const) {
+        for (const key of ["contents", "deliveries", "losses", "replayed"] as const) {
           const sum = outcomes.reduce((total, outcome) => total + outcome[key], 0);
           assert.ok(sum > ACTIVITY_MIN[key] * SEEDS_PER_TEST, `only ${sum} ${key}`);
         }

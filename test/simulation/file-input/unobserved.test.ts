@@ -3,7 +3,7 @@ import { suite, type TestContext, test } from "node:test";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import { changeEvents } from "./faults.ts";
 import type { Operation } from "./scenario.ts";
-import { append, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
+import { ackAll, append, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
 /** Runs a history with an agent that reports a possible loss at each search. Returns the invariant that it breaks. */
@@ -30,6 +30,10 @@ suite("the oracle forbids a false alarm", () => {
       start,
     ],
     "after an unusual change that a poll saw": [{ op: "rename" }, poll, append],
+    "about a later file of a log that had unobserved changes": [
+      ...[{ op: "rename" } as const, append, poll, ackAll, poll, { op: "poll", ms: 70_000 } as const, poll],
+      ...[rotate, poll, append, poll, ackAll, poll, rotate],
+    ],
     "after unobserved changes of another log": [
       ...[{ op: "create", log: "b.log" } as const, { op: "delete", log: "b.log" } as const],
       rotate,
