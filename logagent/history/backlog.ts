@@ -10,6 +10,7 @@ import { isIgnoredByAge } from "../pipeline/rules/ignore-older.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { isWrittenUnseen } from "../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../state/data-files.ts";
+import { eachSegment } from "./delivered.ts";
 import { messageEntries, startingEntries } from "./scope.ts";
 
 /** A journal task learns of its backlog every 5 s, and syslog messages may still be in a socket's buffer. */
@@ -42,6 +43,20 @@ export async function whyNotDrained(
       reasons.push(`${path}: its task is not running yet`);
   }
   return reasons;
+}
+
+/** The sampled and skipped lines of the files that have a checkpoint. */
+export async function countWithheld(runtime: SinkRuntime, options: Abortable): Promise<number> {
+  const checkpoints = [...runtime.checkpoints.all()];
+  let lines = checkpoints.reduce((sum, { account }) => sum + account.linesSampled + account.linesSkipped, 0);
+  // An account begins anew with each file ID.
+  const formerIds = new Set(checkpoints.flatMap(({ formerIds = [] }) => formerIds.map(({ id }) => id)));
+  const isWanted = (id: string) => formerIds.has(id) && runtime.checkpoints.get(id) === undefined;
+  if (formerIds.size > 0)
+    await eachSegment(runtime, { ...options, isWanted }, ({ sampled = 0, skipped = 0 }) => {
+      lines += sampled + skipped;
+    });
+  return lines;
 }
 
 /** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */

@@ -25,12 +25,17 @@ export async function* reconciled(
   known: { readonly progress: ReadonlyMap<string, Progress>; readonly coveredSinceMs: number },
 ): AsyncGenerator<FileSegment> {
   const ends = new Map<string, End>();
+  /** Where the accounts begin. The log may have earlier bytes, if a checkpoint was taken from the positions topic. */
+  const starts = new Map<string, End>();
   for (const [file, { offset, ackedBytes, foundAtMs }] of known.progress)
     if (foundAtMs !== undefined && foundAtMs >= known.coveredSinceMs)
-      ends.set(file, { offset: offset - ackedBytes, atMs: foundAtMs });
+      starts.set(file, { offset: offset - ackedBytes, atMs: foundAtMs });
   for await (const segment of segments) {
     const { file, from, to, firstMs, lastMs } = segment;
-    const end = ends.get(file) ?? { offset: from, atMs: firstMs };
+    const start = starts.get(file);
+    const end =
+      ends.get(file) ??
+      (start !== undefined && start.offset < from ? start : { offset: from, atMs: firstMs });
     if (to <= end.offset) continue;
     if (from < end.offset) yield gap(segment, end, { offset: to, atMs: lastMs });
     else {
@@ -40,7 +45,7 @@ export async function* reconciled(
     ends.set(file, { offset: to, atMs: lastMs });
   }
   for (const [file, { path, offset, seenAtMs }] of known.progress) {
-    const end = ends.get(file);
+    const end = ends.get(file) ?? starts.get(file);
     if (end !== undefined && end.offset < offset) yield gap({ file, path }, end, { offset, atMs: seenAtMs });
   }
 }

@@ -21,7 +21,7 @@ import { pinFile, pinnedId } from "../../kafka/cluster/cluster-pin.ts";
 import type { LongRunningResponse } from "../control/queries/responder.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { dataPath } from "../state/data-files.ts";
-import { whyNotDrained } from "./backlog.ts";
+import { countWithheld, whyNotDrained } from "./backlog.ts";
 import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
 import { missingTopicsOf } from "./missing-topics.ts";
 import { recordKeys } from "./read-records.ts";
@@ -69,9 +69,8 @@ async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Pro
     const reasons = (await Promise.all(deps.sinks.map((runtime) => whyNotDrained(runtime, deps)))).flat();
     if (deps.isConfigRejected())
       reasons.unshift("the agent has rejected its config, so it may not collect every log");
-    const withheldLines = deps.sinks
-      .flatMap(({ checkpoints }) => [...checkpoints.all()])
-      .reduce((sum, { account }) => sum + account.linesSampled + account.linesSkipped, 0);
+    let withheldLines = 0;
+    for (const runtime of deps.sinks) withheldLines += await countWithheld(runtime, deps);
     return { reasons: shortened(reasons), ...(withheldLines > 0 && { withheldLines }) };
   }
   const runtime = sinkNamed(deps.sinks, query.sink);

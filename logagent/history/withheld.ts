@@ -112,7 +112,7 @@ const REFUSED =
   'its former filters are unknown, or do not fit because "maxLineBytes" or "multiline" has changed. Restore those options, or set "replayFiltered"';
 
 function unloggedText([from, to]: ByteRange): string {
-  return `the delivery log lacks bytes ${from}-${to}, so the current rules choose their withheld lines, and may leave some out. A replay without --withheld sends all lines`;
+  return `the delivery log lacks bytes ${from}-${to}, so the current rules choose their withheld lines, and may leave some out. A replay without --withheld sends all lines, also those that Kafka has`;
 }
 
 function notesOn({ logPath }: StoredFile, search: WithheldSearch): readonly string[] {

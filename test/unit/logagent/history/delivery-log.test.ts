@@ -172,6 +172,13 @@ test("reconciled() accounts for each acknowledged byte once, and marks what the 
   );
 });
 
+test("reconciled() keeps the segments from before a checkpoint's account began", async () => {
+  const checkpoint = { path: "/a.log", offset: 20, seen: 20, ackedBytes: 0, foundAtMs: 1, seenAtMs: 2 };
+  const logged = [segment(0, 10), segment(10, 20)];
+  const known = { progress: new Map([["a", checkpoint]]), coveredSinceMs: 0 };
+  assert.deepEqual(await collected(reconciled(logged, known)), logged);
+});
+
 /** Prepares a delivery with a record at every tenth offset. */
 function send(log: DeliveryLog, [from, to]: readonly [number, number], { mayCommitUnseen = true } = {}) {
   const count = (to - from) / 10;

@@ -14,8 +14,10 @@ import { setTimeout } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { systemClock } from "../../../../base/async/clock.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
+import { countWithheld } from "../../../../logagent/history/backlog.ts";
 import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Sending } from "../../../../logagent/history/send-source.ts";
+import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
 import { streamIdOf } from "../../../../logagent/state/checkpoints/stream-ids.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
 import { MemorySink } from "../../../support/fakes/memory-sink.ts";
@@ -70,6 +72,8 @@ async function openLog(agoMs = 0) {
     withheld: (count?: number) => [
       ...new Set(written.slice(0, count)).difference(new Set(fixture.sink.lines())),
     ],
+    countWithheld: () =>
+      countWithheld({ checkpoints, deliveries } as SinkRuntime, { signal: new AbortController().signal }),
     async replay(more = {}) {
       const sink = Object.assign(new MemorySink(), {
         deps: { clock: systemClock },
@@ -356,4 +360,14 @@ suite("runReplay() of withheld lines", () => {
     assert.equal(lines.length, 8010);
     assert.match(notes, /inexact/);
   });
+});
+
+test("countWithheld() includes the lines of a file's former IDs", async () => {
+  await using log = await openLog();
+  log.write(100);
+  await log.collect({ sample });
+  assert.ok(log.withheld().length > 50);
+  assert.equal(await log.countWithheld(), log.withheld().length);
+  log.fixture.checkpoints.renewIds();
+  assert.equal(await log.countWithheld(), log.withheld().length);
 });
