@@ -208,6 +208,9 @@ function mergeFile(
   // The checkpoint was removed after this position was written. The mirror will delete the position.
   if ((checkpoints.tombstones.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
   let checkpoint = checkpoints.get(shared.id);
+  // An earlier merge has rewound what `from: end` skipped, but could not write the checkpoint.
+  if (checkpoint !== undefined && wasCreatedOffline(checkpoint) && checkpoint.offset > shared.offset)
+    commitWithoutTask(options, checkpoint, { kind: "rewound" });
   // An offline task has followed the file further than the position shows, even if it missed the last commits.
   const isNewer = (own: Checkpoint) => hasSeen(own, position) || (!isStale && wasChangedOffline(own));
   if (checkpoint !== undefined && isNewer(checkpoint)) advance(checkpoint, shared);

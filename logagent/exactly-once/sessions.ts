@@ -12,7 +12,7 @@ import { keyPrefixOf, type SessionLoss, type TransactionalSink } from "../output
 import { sinkProblem } from "../outputs/problems.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, decodePosition } from "./format.ts";
-import { mergePositions } from "./merge.ts";
+import { type Merged, mergePositions } from "./merge.ts";
 import { Mirror } from "./mirror.ts";
 import { offlineSession, offlineStamper } from "./offline.ts";
 import { SessionSink } from "./session-sink.ts";
@@ -151,7 +151,7 @@ export class Sessions {
   }
 
   async #runSession(signal: AbortSignal): Promise<SessionLoss> {
-    const { sink } = this.#deps;
+    const { sink, checkpoints } = this.#deps;
     const { positions, lost } = await sink.open({ signal });
     const decoded = positions.map(decodePosition);
     this.#isMerging = true;
@@ -160,8 +160,11 @@ export class Sessions {
     // A draining task still changes its checkpoints, although the config already gives them another delivery mode.
     await untilAborted(Promise.resolve(this.#deps.whenNoTaskStops?.()), { signal });
     signal.throwIfAborted();
+    const merged = this.#merge(decoded);
+    // The merge may have moved an offset back, and a crash must not restore it once its lines are on their way.
+    await untilAborted(checkpoints.persisted(), { signal });
     this.#isMerging = false;
-    const mirror = this.#merge(decoded);
+    const mirror = this.#newMirror(decoded, merged);
     const end = new AbortController();
     const session = { sink: new SessionSink(sink, mirror, end.signal), ended: end.signal, mirror };
     this.#current = session;
@@ -179,8 +182,8 @@ export class Sessions {
     }
   }
 
-  #merge(positions: readonly Decoded[]): Mirror {
-    const { identity, sink, checkpoints, registry, owners, isExactlyOnce, random, logger } = this.#deps;
+  #merge(positions: readonly Decoded[]): Merged {
+    const { identity, checkpoints, registry, owners, isExactlyOnce, logger } = this.#deps;
     const unreadable = positions.filter(({ kind }) => kind === "unreadable");
     if (unreadable.length > 0)
       logger.error(
@@ -202,6 +205,11 @@ export class Sessions {
         "committed positions are missing; resuming from the checkpoints, so lines may be duplicated",
       );
     logger.info({ files: merged.files.size }, "committed positions loaded");
+    return merged;
+  }
+
+  #newMirror(positions: readonly Decoded[], merged: Merged): Mirror {
+    const { identity, sink, checkpoints, isExactlyOnce, random } = this.#deps;
     const writer = `${keyPrefixOf(identity)}${random.uint64().toString(36)}`;
     return new Mirror(
       { identity, writer, checkpoints, isExactlyOnce, stage: (changes) => sink.stage(changes) },
