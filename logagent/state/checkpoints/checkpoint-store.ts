@@ -278,6 +278,11 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#writer.persisted(checkpoint && this.#pending.versionOf(checkpoint));
   }
 
+  /** Starts a write if a loss record is only in memory, and returns it. Undefined if none is, or if writes are failing. */
+  writeLosses(): Promise<void> | undefined {
+    return this.#losses.hasPending && this.failure === undefined ? this.persisted() : undefined;
+  }
+
   /** Writes the pending changes. Idempotent. */
   close(): Promise<void> {
     return this.#writer.close();

@@ -90,6 +90,11 @@ export class LossJournal {
     return this.#recent.values().reduce((total, bytes) => total + bytes, 0);
   }
 
+  /** Whether some losses are only in memory. */
+  get hasPending(): boolean {
+    return this.#pending.length > 0;
+  }
+
   get state(): LossState {
     return this.#last;
   }
