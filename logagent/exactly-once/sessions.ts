@@ -8,7 +8,12 @@ import type { FileEntry } from "../../conf/collect/entry.ts";
 import { type Condition, type Problem, problem } from "../../conf/diagnostics/problems.ts";
 import type { FileRegistry, PathOwners } from "../inputs/file/public.ts";
 import type { InputTask, TailDeps } from "../inputs/task.ts";
-import { keyPrefixOf, type SessionLoss, type TransactionalSink } from "../outputs/output.ts";
+import {
+  keyPrefixOf,
+  type SessionLoss,
+  type StagedChanges,
+  type TransactionalSink,
+} from "../outputs/output.ts";
 import { sinkProblem } from "../outputs/problems.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, decodePosition } from "./format.ts";
@@ -152,7 +157,8 @@ export class Sessions {
 
   async #runSession(signal: AbortSignal): Promise<SessionLoss> {
     const { sink, checkpoints } = this.#deps;
-    const { positions, lost } = await sink.open({ signal });
+    // Once a position has passed a loss, no later run finds that loss again. So its record must be on disk first.
+    const { positions, lost } = await sink.open({ signal, barrier: () => checkpoints.writeLosses() });
     const decoded = positions.map(decodePosition);
     this.#isMerging = true;
     // The old tasks kept their files open until now, in case these were deleted while the brokers were unavailable.
@@ -211,11 +217,12 @@ export class Sessions {
   #newMirror(positions: readonly Decoded[], merged: Merged): Mirror {
     const { identity, sink, checkpoints, isExactlyOnce, random } = this.#deps;
     const writer = `${keyPrefixOf(identity)}${random.uint64().toString(36)}`;
-    return new Mirror(
-      { identity, writer, checkpoints, isExactlyOnce, stage: (changes) => sink.stage(changes) },
-      positions,
-      merged,
-    );
+    const stage = (changes: StagedChanges) => {
+      // The write runs while the transaction lingers, so that the barrier rarely has to wait.
+      void checkpoints.writeLosses();
+      sink.stage(changes);
+    };
+    return new Mirror({ identity, writer, checkpoints, isExactlyOnce, stage }, positions, merged);
   }
 
   /** Reopening now would fence the successor, and the two agents would fence each other forever. */

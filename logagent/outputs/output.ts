@@ -103,7 +103,7 @@ export interface TransactionalSink extends Sink {
    * ends silently. If a successor has taken over since the last session, nothing is fenced and the new session is
    * `superseded` immediately. The call after a `superseded` session always fences.
    */
-  open(options: { readonly signal: AbortSignal }): Promise<Session>;
+  open(options: SessionOptions): Promise<Session>;
   deliver(
     delivery: Delivery & { readonly file: PositionedFile },
     options: { readonly signal: AbortSignal },
@@ -134,6 +134,15 @@ export interface PositionedFile extends ShippedFile {
    * attempt may still abort.
    */
   positionAt(to: number): readonly PositionWrite[];
+}
+
+export interface SessionOptions {
+  readonly signal: AbortSignal;
+  /**
+   * Called right before a transaction takes its positions. If it returns a promise, the transaction waits and then asks
+   * again. The promise must not reject.
+   */
+  readonly barrier?: (() => Promise<void> | undefined) | undefined;
 }
 
 /** Position changes that are not tied to a line. */

@@ -1,8 +1,9 @@
 import { setMaxListeners } from "node:events";
+import { untilAborted } from "../../../base/async/abort.ts";
 import { TIMER_MS_MAX } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { CodedError } from "../../../base/errors.ts";
-import type { SessionFailure, SessionLoss, ShippedFile } from "../output.ts";
+import type { SessionFailure, SessionLoss, SessionOptions, ShippedFile } from "../output.ts";
 import { Backlog } from "./backlog.ts";
 import type { SessionContext, SinkContext } from "./context.ts";
 import { Schedule } from "./schedule.ts";
@@ -26,6 +27,7 @@ export class Committer {
   readonly backlog: Backlog;
   readonly #context: SessionContext;
   readonly #onLoss: (loss: SessionLoss) => void;
+  readonly #barrier: SessionOptions["barrier"];
   readonly #ending = new AbortController();
   readonly #producers: SessionProducers;
   readonly #schedule = new Schedule();
@@ -35,11 +37,12 @@ export class Committer {
   /** False if every transaction batch of this session was closed at the minimum size. */
   #mayHaveLargeBatches: boolean;
 
-  constructor(context: SinkContext, onLoss: (loss: SessionLoss) => void) {
+  constructor(context: SinkContext, onLoss: (loss: SessionLoss) => void, barrier: SessionOptions["barrier"]) {
     this.#context = { ...context, signal: this.#ending.signal };
     // Every waiting topic adds a listener.
     setMaxListeners(0, this.#ending.signal);
     this.#onLoss = onLoss;
+    this.#barrier = barrier;
     this.#mayHaveLargeBatches = !context.history.isAtSmallestSize;
     this.#pause = new Wakeable(context.deps.clock);
     this.#producers = new SessionProducers(this.#context);
@@ -100,6 +103,8 @@ export class Committer {
       const waitMs = plan.untilMs === undefined ? TIMER_MS_MAX : Math.ceil(plan.untilMs - state.nowMs);
       return await this.#pause.pause(waitMs, this.#context.signal);
     }
+    const barrier = this.#barrier?.();
+    if (barrier !== undefined) return await untilAborted(barrier, this.#context);
     await this.#transact(plan.txnBatches, { isTrial: plan.kind === "trial", isFull: plan.isFull });
     this.#transaction = undefined;
   }

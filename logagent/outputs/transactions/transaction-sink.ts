@@ -11,6 +11,7 @@ import type {
   PositionedFile,
   Session,
   SessionLoss,
+  SessionOptions,
   SessionState,
   ShippedFile,
   StagedChanges,
@@ -83,7 +84,7 @@ export class TransactionSink implements TransactionalSink {
     return this.#committer?.backlog.inFlightBytes ?? 0;
   }
 
-  async open({ signal }: Abortable): Promise<Session> {
+  async open({ signal, barrier }: SessionOptions): Promise<Session> {
     signal.throwIfAborted();
     this.#closing.signal.throwIfAborted();
     const lost = Promise.withResolvers<SessionLoss>();
@@ -94,7 +95,7 @@ export class TransactionSink implements TransactionalSink {
       this.#enter("closed", loss);
       lost.resolve(loss);
     };
-    const committer = new Committer(this.#context, lose);
+    const committer = new Committer(this.#context, lose, barrier);
     this.#committer = committer;
     this.#session += 1;
     this.#enter("opening");

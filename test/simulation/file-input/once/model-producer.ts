@@ -5,6 +5,7 @@ import type {
   PositionedFile,
   Session,
   SessionLoss,
+  SessionOptions,
   SessionState,
   ShippedFile,
   StagedChanges,
@@ -41,6 +42,7 @@ export class ModelProducer implements TransactionalSink {
   readonly #staged = new Set<StagedChanges>();
   /** It stands for the session. */
   #lost: PromiseWithResolvers<SessionLoss> | undefined;
+  #barrier: SessionOptions["barrier"];
   readonly #sessionOf = new WeakMap<ShippedFile, object | undefined>();
 
   constructor(log: ModelLog) {
@@ -51,11 +53,14 @@ export class ModelProducer implements TransactionalSink {
     return this.parcels.reduce((sum, { from, to }) => sum + to - from, 0);
   }
 
+  /** Whether a transaction is open, or can begin. */
   get hasWork(): boolean {
-    return this.transaction !== undefined || this.parcels.length + this.#staged.size > 0;
+    if (this.transaction !== undefined) return true;
+    return this.parcels.length + this.#staged.size > 0 && this.#barrier?.() === undefined;
   }
 
-  async open({ signal }: Abortable): Promise<Session> {
+  async open({ signal, barrier }: SessionOptions): Promise<Session> {
+    this.#barrier = barrier;
     this.#end({ kind: "opening", failure: undefined });
     const positions = await this.#log.fence(this, { signal });
     this.#lost = Promise.withResolvers();
@@ -129,6 +134,7 @@ export class ModelProducer implements TransactionalSink {
 
   /** The model lets no time pass for it: all is committed at once, or nothing. */
   async flush(): Promise<void> {
+    await this.#barrier?.();
     this.#log.settleAll();
   }
 

@@ -47,6 +47,21 @@ describe("TransactionSink", () => {
     assert.equal(fixture.broker.commits, commits);
   });
 
+  it("begins no transaction while the session's barrier holds", async () => {
+    const fixture = new Fixture();
+    const { sink } = await fixture.opened();
+    const write = Promise.withResolvers<void>();
+    let pending: Promise<void> | undefined = write.promise;
+    await sink.open({ ...NEVER, barrier: () => pending });
+    await sink.deliver(new FakePositionedFile("a").next("t", ["a1"]), NEVER);
+    await fixture.clock.advance(10 * LINGER_MS);
+    assert.deepEqual(fixture.broker.lines("t"), []);
+    pending = undefined;
+    write.resolve();
+    await sink.flush(NEVER);
+    assert.deepEqual(fixture.broker.lines("t"), ["a1"]);
+  });
+
   it("advances the position over a delivery whose lines are all filtered", async () => {
     const fixture = new Fixture();
     const { sink } = await fixture.opened();
