@@ -1,6 +1,6 @@
 import type { Logger } from "../../base/log/logger.ts";
 import { isAtItsPath } from "../files/stat.ts";
-import { commit, commitWithoutTask, neverAtPathMs } from "../inputs/file/public.ts";
+import { commit, commitWithoutTask, neverAtPathMs, wasAtPath } from "../inputs/file/public.ts";
 import { keyPrefixOf } from "../outputs/output.ts";
 import { newAccount } from "../state/checkpoints/account.ts";
 import {
@@ -19,6 +19,9 @@ import {
   handOverHeld,
   hasLeftItsPath,
   isOtherStream,
+  mayBeSameStream,
+  renamedFileFinder,
+  sizeAfterTruncation,
 } from "./stream-facts.ts";
 
 export interface MergeOptions {
@@ -48,6 +51,8 @@ interface Sides {
   readonly unmirrored: ReadonlySet<Checkpoint>;
   /** The topic may know streams that the checkpoints don't. */
   readonly isStale: boolean;
+  /** The provisional checkpoints that stay, because no position is of their stream. */
+  readonly confirmed: ReadonlySet<Checkpoint>;
 }
 
 /**
@@ -60,7 +65,8 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const isKnown = (id: string) => (checkpoints.get(id) ?? checkpoints.tombstones.get(id)) !== undefined;
   const isStale = files.size === 0 || !files.keys().every(isKnown);
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
-  const { serial, vanished, unshippedEntries } = settleMissing(positions, { files, isStale }, options);
+  const settled = settleMissing(positions, { files, isStale }, options);
+  const { serial, vanished, unshippedEntries, confirmed, seenSizes } = settled;
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
@@ -68,7 +74,12 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   );
   for (const position of oldestFirst)
     if (isExactlyOnce(ownerOf(position.checkpoint)) !== false)
-      mergeFile(position, { files, unmirrored, isStale }, options);
+      mergeFile(position, { files, unmirrored, isStale, confirmed }, options);
+  // No hash of the position verifies these sizes. If the bytes are in no file, the loss record still has their range.
+  for (const { id, size } of seenSizes) {
+    const checkpoint = checkpoints.get(id);
+    if (checkpoint !== undefined) commitWithoutTask(options, checkpoint, { kind: "unreadable", size });
+  }
   for (const mark of positions) {
     if (mark.kind !== "entry" || isExactlyOnce(mark.path) === false) continue;
     // A later local mark would hide the files of forgotten checkpoints from the search for rotated files.
@@ -81,12 +92,13 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
 }
 
 /**
- * Keeps or removes each checkpoint without a position. Returns the highest serial, the ids of vanished positions, and the
- * entries of removed checkpoints that had unshipped bytes.
+ * Keeps or removes each checkpoint without a position. Returns the highest serial, the ids of vanished positions, the
+ * entries of removed checkpoints that had unshipped bytes, the confirmed checkpoints, and the sizes that removed
+ * checkpoints have seen of the positions' files.
  */
 function settleMissing(
   positions: readonly Decoded[],
-  { files, isStale }: Omit<Sides, "unmirrored">,
+  { files, isStale }: Pick<Sides, "files" | "isStale">,
   options: MergeOptions,
 ) {
   const { checkpoints, identity, ownerOf, isExactlyOnce, registry } = options;
@@ -111,6 +123,7 @@ function settleMissing(
     isStale && isCovered(one) && wasCreatedBlind(one) && (byPath.has(one.path) || applied.has(one.entry));
   const missing = cached.filter(({ id }) => !files.has(id));
   const custody = handOverHeld(missing.filter(isProvisional), byPath, registry);
+  const isRenamed = renamedFileFinder();
   const decide = (checkpoint: Checkpoint): MergeDecision => {
     if (!isCovered(checkpoint)) return "kept";
     if (!isProvisional(checkpoint))
@@ -121,6 +134,7 @@ function settleMissing(
         isCacheStale,
         isUnreadable: unreadable.has(checkpoint.id),
         isAtItsPath: () => isAtItsPath(checkpoint),
+        isRenamed: () => isRenamed(checkpoint),
       });
     const ofPath = byPath.get(checkpoint.path) ?? [];
     return decideProvisional({
@@ -129,11 +143,14 @@ function settleMissing(
       isOtherStream: ofPath.every((position) => isOtherStream(position, checkpoint)),
       isNewest: ofPath.every((position) => !isWrittenLater(position, checkpoint)),
       hasLeftItsPath: hasLeftItsPath(checkpoint),
+      isFoundAgain: !wasAtPath(checkpoint) && isRenamed(checkpoint),
       topicHasPositions: files.size > 0,
     });
   };
   const vanished: string[] = [];
   const unshippedEntries = new Set<string>();
+  const confirmed = new Set<Checkpoint>();
+  const seenSizes: { readonly id: string; readonly size: number }[] = [];
   let serial = topicSerial;
   for (const checkpoint of missing) {
     const decision = decide(checkpoint);
@@ -141,9 +158,15 @@ function settleMissing(
     if (decision === "forgotten" && checkpoint.offset < checkpoint.seen)
       unshippedEntries.add(checkpoint.entry);
     if (decision === "vanished") vanished.push(checkpoint.id);
+    if (decision === "confirmed") confirmed.add(checkpoint);
+    else if (isProvisional(checkpoint)) {
+      const same = byPath.get(checkpoint.path)?.find((position) => mayBeSameStream(position, checkpoint));
+      if (same !== undefined && !isWrittenLater(same, checkpoint))
+        seenSizes.push({ id: same.id, size: checkpoint.seen });
+    }
     carryOut(decision, checkpoint, options);
   }
-  return { serial, vanished, unshippedEntries };
+  return { serial, vanished, unshippedEntries, confirmed, seenSizes };
 }
 
 function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: MergeOptions): void {
@@ -156,6 +179,8 @@ function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: Merg
       return;
 
     case "confirmed":
+      // A position may be of the same file, and only one of the two can stay attached to it.
+      noteTruncation(checkpoint, sizeAfterTruncation(checkpoint), options);
       // Other files may have been at the path before this file.
       commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) });
       if (checkpoint.offset === 0) return;
@@ -175,6 +200,13 @@ function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: Merg
     default:
       decision satisfies never;
   }
+}
+
+/** Detaches a stream from its file, which now has `size` bytes of another stream. Undefined: it has not. */
+function noteTruncation(checkpoint: Checkpoint, size: number | undefined, options: MergeOptions): void {
+  if (size === undefined) return;
+  const reason = "replaced while the agent was down";
+  commitWithoutTask(options, checkpoint, { kind: "truncated", reason, isComplete: false, size });
 }
 
 function isWrittenLater({ writtenAtMs = 0 }: SharedCheckpoint, other: Checkpoint): boolean {
@@ -200,7 +232,7 @@ function hasMissedWriter(cached: readonly Pick<Checkpoint, "mirrored">[], files:
 
 function mergeFile(
   position: FilePosition,
-  { files, unmirrored, isStale }: Sides,
+  { files, unmirrored, isStale, confirmed }: Sides,
   options: MergeOptions,
 ): void {
   const { checkpoints, identity, ownerOf } = options;
@@ -219,12 +251,15 @@ function mergeFile(
     const wins = (rival: Checkpoint) =>
       isShippedSince(rival, shared) || (unmirrored.has(rival) && hasOvertaken(rival, shared));
     if (checkpoint === undefined && rivals.some(wins)) return;
-    for (const rival of rivals) forget(rival, checkpoints);
+    // A confirmed rival is a later stream in the same file, and no other checkpoint accounts for its bytes.
+    const successor = rivals.find((rival) => confirmed.has(rival));
+    for (const rival of rivals) if (rival !== successor) forget(rival, checkpoints);
     if (checkpoint === undefined) {
       checkpoint = { ...shared, account: checkpoints.tombstones.restore(shared.id) ?? newAccount(0, 0) };
       settleAccount(checkpoint, 0);
       checkpoints.adopt(checkpoint);
     } else overwrite(checkpoint, shared, checkpoints);
+    noteTruncation(checkpoint, successor?.seen, options);
   }
   // The topic shows exactly what was sent.
   const isUnsure = checkpoint.isUnsure === true && checkpoint.offset !== shared.offset;
@@ -322,6 +357,8 @@ interface MissingPositionFacts {
   /** The topic has this checkpoint's key, but the value cannot be decoded. */
   readonly isUnreadable: boolean;
   readonly isAtItsPath: () => boolean;
+  /** The file has another name in its folder, and still has the seen bytes. */
+  readonly isRenamed: () => boolean;
 }
 
 /** Decides what happens to a checkpoint that has no position in the topic. */
@@ -329,9 +366,13 @@ function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): Mer
   const { identity, topicSerial, isCacheStale } = facts;
   // The position was corrupted, not deleted.
   if (facts.isUnreadable) return "vanished";
-  // Never known to be committed. A later head means the file was shipped and removed, or its content has another id.
-  if (checkpoint.committed?.identity !== identity)
-    return isBehindHead(checkpoint, facts) ? "forgotten" : "kept";
+  if (checkpoint.committed?.identity !== identity) {
+    if (!isBehindHead(checkpoint, facts)) return "kept";
+    // A position stays as long as its file does, so the head's writer has never found this file, unless it has a rival.
+    if (facts.isRenamed()) return "kept";
+    // The file was shipped and removed, its content has another id, or the next scan finds it.
+    return "forgotten";
+  }
   // Nothing was written after the position, so no session can have deleted it.
   if (checkpoint.committed.serial >= topicSerial) return "vanished";
   // A later session deleted the position, or the last one did when the file disappeared.
@@ -369,6 +410,8 @@ interface ProvisionalFacts {
   /** No position of its path was written to later. An older stream may have been shipped, and its position deleted. */
   readonly isNewest: boolean;
   readonly hasLeftItsPath: boolean;
+  /** A search has found the file under a rotated name, and it is still there for the search from the positions. */
+  readonly isFoundAgain: boolean;
   readonly topicHasPositions: boolean;
 }
 
@@ -377,12 +420,13 @@ interface ProvisionalFacts {
  * starts from the positions. The checkpoint stays only if that scan would not find the stream again.
  */
 function decideProvisional(facts: ProvisionalFacts): MergeDecision {
-  const { custody, isFollowed, isOtherStream, isNewest, hasLeftItsPath, topicHasPositions } = facts;
+  const { custody, isFollowed, isOtherStream, isNewest, hasLeftItsPath, isFoundAgain, topicHasPositions } =
+    facts;
   if (custody === "handed over") return "forgotten";
   if (custody === "held") return isNewest ? "confirmed" : "possibly lost";
   // The other run has no file that this could be.
   if (!topicHasPositions) return "confirmed";
-  if (isFollowed || !hasLeftItsPath) return "forgotten";
+  if (isFollowed || isFoundAgain || !hasLeftItsPath) return "forgotten";
   // Only this checkpoint knows the file's size, and that it was at the path.
   return isOtherStream && isNewest ? "confirmed" : "possibly lost";
 }

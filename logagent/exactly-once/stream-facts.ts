@@ -1,10 +1,12 @@
 // What the merge learns from the log files and the disk buffer. Its rules are in merge.ts.
 
-import { fstatSync } from "node:fs";
+import { fstatSync, readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { unlessSystemError } from "../../base/errors.ts";
+import { getOrCompute } from "../../base/memoize.ts";
 import { contentOf } from "../files/hash.ts";
 import { peekKnown } from "../files/open.ts";
-import { isAtItsPath } from "../files/stat.ts";
+import { isAtItsPath, statOf } from "../files/stat.ts";
 import { acknowledgedPart, continues, type FileRegistry, wasAtPath } from "../inputs/file/public.ts";
 import {
   type Checkpoint,
@@ -51,10 +53,45 @@ export function handOverHeld(
 
 /** Whether a scan of the checkpoint's path may no longer find the bytes that were seen. A truncated file may have grown again. */
 export function hasLeftItsPath(checkpoint: Checkpoint): boolean {
-  if (isDetached(checkpoint)) return true;
+  return !hasSeenBytesAt(checkpoint.path, checkpoint);
+}
+
+/** Returns a test for whether a stream's file has another name in its folder, and still has the seen bytes. It lists each folder once. */
+export function renamedFileFinder(): (checkpoint: Checkpoint) => boolean {
+  const pathsByFolder = new Map<string, ReadonlyMap<string, string>>();
+  return (checkpoint) => {
+    if (isAtItsPath(checkpoint)) return false;
+    const folder = checkpoint.folder ?? dirname(checkpoint.path);
+    const path = getOrCompute(pathsByFolder, folder, pathsByStableKey).get(stableKeyOf(checkpoint));
+    return path !== undefined && hasSeenBytesAt(path, checkpoint);
+  };
+}
+
+function pathsByStableKey(folder: string): ReadonlyMap<string, string> {
+  const paths = new Map<string, string>();
+  for (const name of unlessSystemError(() => readdirSync(folder)) ?? []) {
+    const stats = statOf(join(folder, name));
+    if (stats !== undefined) paths.set(stableKeyOf(stats), join(folder, name));
+  }
+  return paths;
+}
+
+function hasSeenBytesAt(path: string, checkpoint: Checkpoint): boolean {
+  if (isDetached(checkpoint)) return false;
   const hasSeenBytes = (fd: number, size: number) =>
     size >= checkpoint.seen && continues(checkpoint, contentOf(fd, size));
-  return peekKnown(checkpoint, hasSeenBytes) !== true;
+  return peekKnown({ ...checkpoint, path }, hasSeenBytes) === true;
+}
+
+/** The size of the checkpoint's file if that no longer has the stream. Undefined if it has, or is not at its path. */
+export function sizeAfterTruncation(checkpoint: Checkpoint): number | undefined {
+  if (isDetached(checkpoint)) return undefined;
+  return peekKnown(checkpoint, (fd, size) => (continues(checkpoint, contentOf(fd, size)) ? undefined : size));
+}
+
+/** Whether the position's stream is in the checkpoint's file, and nothing shows that the file was truncated in between. */
+export function mayBeSameStream(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  return hasSameInode(position, checkpoint) && !hasOtherBytes(position, checkpoint);
 }
 
 /** Whether a scan that starts from the position would ship or report all that the checkpoint has seen. */
@@ -75,8 +112,18 @@ export function isOtherStream(position: SharedCheckpoint, checkpoint: Checkpoint
   if (!wasAtPath(checkpoint)) return false;
   if (length > 0 && hash === position.fingerprint.hash) return false;
   if (stableKeyOf(position) !== stableKeyOf(checkpoint)) return true;
-  // Hashes of different lengths cannot be compared, and a file that is not known to be truncated has only one checkpoint.
-  return length > 0 && length === position.fingerprint.length && isDetached(checkpoint);
+  return hasOtherBytes(position, checkpoint);
+}
+
+/** Hashes of different lengths cannot be compared, but a stream does not get shorter. The checkpoint must be the later of the two. */
+function hasOtherBytes(position: SharedCheckpoint, { fingerprint, seen }: Checkpoint): boolean {
+  if (fingerprint.length === 0 || fingerprint.hash === position.fingerprint.hash) return false;
+  return fingerprint.length === position.fingerprint.length || seen < position.fingerprint.length;
+}
+
+/** Without creation times, this may be a later file that reuses the inode number. */
+function hasSameInode(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  return !isDetached(position) && stableKeyOf(position) === stableKeyOf(checkpoint);
 }
 
 function isSameFile(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
@@ -87,7 +134,8 @@ function isSameFile(position: SharedCheckpoint, checkpoint: Checkpoint): boolean
 function isSameStream(position: SharedCheckpoint, held: Checkpoint, fd: number): boolean {
   const mayHaveMore = !isDone(position) || held.seen <= position.seen;
   const mayBeCopy = hasSeenPastHeader(position) && mayHaveMore;
-  if (position.fingerprint.length === 0) return false;
-  if (!isSameFile(position, held) && !mayBeCopy) return false;
+  const isInSameFile = isSameFile(position, held) || hasSameInode(position, held);
+  if (position.fingerprint.length === 0) return hasSameInode(position, held) && !isDetached(held);
+  if (!isInSameFile && !mayBeCopy) return false;
   return unlessSystemError(() => continues(acknowledgedPart(position), contentOf(fd))) === true;
 }

@@ -57,3 +57,69 @@ suite("a loss record survives a crash right after the commit that passes the los
       await holds({ ops: [...shipped, append, truncate, ...polls, ackAll, crash] });
   });
 });
+
+suite("after a start without checkpoints during an outage", () => {
+  const blind: Operation[] = [down, loseData, poll];
+  const remove = { op: "delete" } as const;
+
+  test("the seen bytes of a partly committed file are reported with their range", async () => {
+    const grown = [...shipped, append, ...blind];
+    await holds({ ops: [...grown, truncate] });
+    await holds({ ops: [...grown, copytruncate, { op: "shred" }] });
+    await holds({ ops: [...grown, { op: "rename", to: "far/away/a" }] });
+  });
+
+  test("so are those of a file that is deleted between the merge and the next scan", () =>
+    holds({ ops: [{ op: "create" }, poll, ackAll, append, ...blind, up, remove] }));
+
+  test("so are those of a shorter stream that has replaced the committed one", () =>
+    holds({ ops: [{ ...append, lines: 4 }, poll, ackAll, copytruncate, append, ...blind, truncate] }));
+
+  test("a deleted file is shipped on a file system without creation times", () =>
+    holds({ hasBirthTimes: false, ops: [...shipped, append, ...blind, remove, stop] }));
+
+  test("a deleted file is shipped if its position is of the stream before a truncation", () =>
+    holds({
+      ops: [
+        ...shipped,
+        ...blind,
+        truncate,
+        poll,
+        append,
+        remove,
+        poll,
+        { op: "poll", ms: 30_000 },
+        { op: "poll", ms: 35_000 },
+      ],
+    }));
+
+  test("two rotations between polls raise no alarm", async () => {
+    await isLossless({ ops: [...shipped, ...blind, rotate, rotate, poll] });
+    await isLossless({ ops: [...shipped, ...blind, rotate, append, rotate, append, rotate, append, poll] });
+    await isLossless({ ops: [...shipped, ...blind, poll, poll, crash, rotate, rotate, start, poll] });
+  });
+
+  test("a file that is copied up from an image layer and then rotated raises no alarm", () =>
+    isLossless({
+      glob: "*.log*",
+      hasImage: true,
+      ops: [poll, ackAll, ...blind, { op: "copy up" }, rotate, poll],
+    }));
+});
+
+suite("a fenced agent ships an uncommitted file that its replacement has never found", () => {
+  const replaced = (log: string, change: Operation): Operation[] => [
+    ...[{ ...append, log }, poll, { op: "freeze" } as const],
+    ...[change, poll, ack, ack, { op: "thaw" } as const],
+  ];
+
+  test("because it was rotated without a new file", () => {
+    const log = "app-2027-01-01.log";
+    return isLossless({ ops: replaced(log, { ...rotate, log, noCreate: true }) });
+  });
+
+  test("because its symlink got another target", () => {
+    const log = "current";
+    return isLossless({ glob: log, ops: replaced(log, { ...rotate, log }) });
+  });
+});
