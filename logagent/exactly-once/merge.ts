@@ -13,6 +13,7 @@ import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts"
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
 import {
+  beganAfter,
   type Custody,
   follows,
   type HeldFiles,
@@ -123,6 +124,9 @@ function settleMissing(
     isStale && isCovered(one) && wasCreatedBlind(one) && (byPath.has(one.path) || applied.has(one.entry));
   const missing = cached.filter(({ id }) => !files.has(id));
   const custody = handOverHeld(missing.filter(isProvisional), byPath, registry);
+  const provisionalByPath = Map.groupBy(missing.filter(isProvisional), ({ path }) => path);
+  const isSuccessor = (checkpoint: Checkpoint, position: SharedCheckpoint) =>
+    beganAfter(checkpoint, position, provisionalByPath.get(checkpoint.path) ?? []);
   const isRenamed = renamedFileFinder();
   const decide = (checkpoint: Checkpoint): MergeDecision => {
     if (!isCovered(checkpoint)) return "kept";
@@ -140,7 +144,9 @@ function settleMissing(
     return decideProvisional({
       custody: custody.get(checkpoint),
       isFollowed: ofPath.some((position) => follows(position, checkpoint)),
-      isOtherStream: ofPath.every((position) => isOtherStream(position, checkpoint)),
+      isOtherStream: ofPath.every(
+        (position) => isOtherStream(position, checkpoint) || isSuccessor(checkpoint, position),
+      ),
       isNewest: ofPath.every((position) => !isWrittenLater(position, checkpoint)),
       hasLeftItsPath: hasLeftItsPath(checkpoint),
       isFoundAgain: !wasAtPath(checkpoint) && isRenamed(checkpoint),
@@ -161,7 +167,7 @@ function settleMissing(
     if (decision === "confirmed") confirmed.add(checkpoint);
     else if (isProvisional(checkpoint)) {
       const same = byPath.get(checkpoint.path)?.find((position) => mayBeSameStream(position, checkpoint));
-      if (same !== undefined && !isWrittenLater(same, checkpoint))
+      if (same !== undefined && !isWrittenLater(same, checkpoint) && !isSuccessor(checkpoint, same))
         seenSizes.push({ id: same.id, size: checkpoint.seen });
     }
     carryOut(decision, checkpoint, options);

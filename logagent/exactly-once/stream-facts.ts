@@ -115,6 +115,19 @@ export function isOtherStream(position: SharedCheckpoint, checkpoint: Checkpoint
   return hasOtherBytes(position, checkpoint);
 }
 
+/** Whether the stream began with a truncation after the position was written: its predecessor in `ofPath` was found later than that. */
+export function beganAfter(
+  checkpoint: Checkpoint,
+  position: SharedCheckpoint,
+  ofPath: readonly Checkpoint[],
+): boolean {
+  const { followsTruncation, rewrittenAtMs, foundAtMs = 0 } = checkpoint;
+  if (followsTruncation !== true || rewrittenAtMs !== undefined) return false;
+  if (checkpoint.fingerprint.hash === position.fingerprint.hash) return false;
+  const sinceMs = Math.max(position.seenAtMs, position.foundAtMs ?? 0);
+  return ofPath.some(({ foundAtMs: atMs = 0 }) => atMs > sinceMs && atMs < foundAtMs);
+}
+
 /** Hashes of different lengths cannot be compared, but a stream does not get shorter. The checkpoint must be the later of the two. */
 function hasOtherBytes(position: SharedCheckpoint, { fingerprint, seen }: Checkpoint): boolean {
   if (fingerprint.length === 0 || fingerprint.hash === position.fingerprint.hash) return false;

@@ -93,6 +93,9 @@ suite("after a start without checkpoints during an outage", () => {
       ],
     }));
 
+  test("a stream that began after an observed truncation is not taken for the committed one", () =>
+    isLossless({ ops: [...shipped, ...blind, copytruncate, { ...append, lines: 2 }, poll, copytruncate] }));
+
   test("two rotations between polls raise no alarm", async () => {
     await isLossless({ ops: [...shipped, ...blind, rotate, rotate, poll] });
     await isLossless({ ops: [...shipped, ...blind, rotate, append, rotate, append, rotate, append, poll] });
