@@ -6,6 +6,7 @@ import { newAccount } from "../state/checkpoints/account.ts";
 import {
   type Checkpoint,
   isDetached,
+  stableKeyOf,
   wasChangedOffline,
   wasCreatedOffline,
 } from "../state/checkpoints/checkpoint.ts";
@@ -67,7 +68,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const isStale = files.size === 0 || !files.keys().every(isKnown);
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
   const settled = settleMissing(positions, { files, isStale }, options);
-  const { serial, vanished, unshippedEntries, confirmed, seenSizes } = settled;
+  const { serial, vanished, unshippedEntries, confirmed, seenSizes, custody } = settled;
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
@@ -76,6 +77,7 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   for (const position of oldestFirst)
     if (isExactlyOnce(ownerOf(position.checkpoint)) !== false)
       mergeFile(position, { files, unmirrored, isStale, confirmed }, options);
+  for (const [held, one] of custody) if (one.kind === "handed over") moveToHeldCopy(one.to, held, options);
   // No hash of the position verifies these sizes. If the bytes are in no file, the loss record still has their range.
   for (const { id, size } of seenSizes) {
     const checkpoint = checkpoints.get(id);
@@ -94,8 +96,8 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
 
 /**
  * Keeps or removes each checkpoint without a position. Returns the highest serial, the ids of vanished positions, the
- * entries of removed checkpoints that had unshipped bytes, the confirmed checkpoints, and the sizes that removed
- * checkpoints have seen of the positions' files.
+ * entries of removed checkpoints that had unshipped bytes, the confirmed checkpoints, the sizes that removed
+ * checkpoints have seen of the positions' files, and what became of the held streams.
  */
 function settleMissing(
   positions: readonly Decoded[],
@@ -172,7 +174,7 @@ function settleMissing(
     }
     carryOut(decision, checkpoint, options);
   }
-  return { serial, vanished, unshippedEntries, confirmed, seenSizes };
+  return { serial, vanished, unshippedEntries, confirmed, seenSizes, custody };
 }
 
 function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: MergeOptions): void {
@@ -206,6 +208,15 @@ function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: Merg
     default:
       decision satisfies never;
   }
+}
+
+/** The next task finds an open, deleted file by its inode. So a position must name that copy, unless the disk buffer has its bytes. */
+function moveToHeldCopy(position: SharedCheckpoint, held: Checkpoint, options: MergeOptions): void {
+  const checkpoint = options.checkpoints.get(position.id);
+  if (checkpoint === undefined || stableKeyOf(checkpoint) === stableKeyOf(held)) return;
+  if (isDetached(held) || options.registry.buffer.copies.endOf(checkpoint) > 0) return;
+  commitWithoutTask(options, checkpoint, { kind: "renumbered", identity: held });
+  commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(held) });
 }
 
 /** Detaches a stream from its file, which now has `size` bytes of another stream. Undefined: it has not. */
@@ -428,8 +439,8 @@ interface ProvisionalFacts {
 function decideProvisional(facts: ProvisionalFacts): MergeDecision {
   const { custody, isFollowed, isOtherStream, isNewest, hasLeftItsPath, isFoundAgain, topicHasPositions } =
     facts;
-  if (custody === "handed over") return "forgotten";
-  if (custody === "held") return isNewest ? "confirmed" : "possibly lost";
+  if (custody?.kind === "handed over") return "forgotten";
+  if (custody?.kind === "held") return isNewest ? "confirmed" : "possibly lost";
   // The other run has no file that this could be.
   if (!topicHasPositions) return "confirmed";
   if (isFollowed || isFoundAgain || !hasLeftItsPath) return "forgotten";

@@ -22,9 +22,9 @@ export type HeldFiles = Pick<FileRegistry, "forEachHeld" | "buffer">;
 /** What became of a stream that only this agent has, in a deleted file or in the disk buffer. */
 export type Custody =
   /** No position is of this stream. */
-  | "held"
+  | { readonly kind: "held" }
   /** A position is of this stream, and continues in the same bytes. */
-  | "handed over";
+  | { readonly kind: "handed over"; readonly to: SharedCheckpoint };
 
 /** Gives each held stream to the position that is of the same stream, if there is one. The result lacks the streams that are not held. */
 export function handOverHeld(
@@ -41,12 +41,12 @@ export function handOverHeld(
     if (checkpoint.offset > 0 && fstatSync(fd).nlink === 0) copies.remove(checkpoint);
     const same = positionsByPath
       .get(checkpoint.path)
-      ?.find((one) => !continued.has(one) && isSameStream(one, checkpoint, fd));
+      ?.find((one) => !continued.has(one) && isSameStream(one, checkpoint, { fd, provisional: checkpoints }));
     const hasRest =
       same !== undefined && (checkpoint.offset <= same.offset || copies.endOf(checkpoint) === 0);
     const isShared = hasRest && copies.share(checkpoint, same);
     if (isShared) continued.add(same);
-    custody.set(checkpoint, isShared ? "handed over" : "held");
+    custody.set(checkpoint, isShared ? { kind: "handed over", to: same } : { kind: "held" });
   });
   return custody;
 }
@@ -144,9 +144,18 @@ function isSameFile(position: SharedCheckpoint, checkpoint: Checkpoint): boolean
 }
 
 /** Whether a position belongs to the stream in `fd`. A header that every file of the log starts with is no evidence. */
-function isSameStream(position: SharedCheckpoint, held: Checkpoint, fd: number): boolean {
+function isSameStream(
+  position: SharedCheckpoint,
+  held: Checkpoint,
+  { fd, provisional }: { readonly fd: number; readonly provisional: readonly Checkpoint[] },
+): boolean {
   const mayHaveMore = !isDone(position) || held.seen <= position.seen;
-  const mayBeCopy = hasSeenPastHeader(position) && mayHaveMore;
+  // A stream that has moved to a `copytruncate` copy has the copy's inode, but its successor still has the original's.
+  const isSuccessor = (one: Checkpoint) =>
+    one.followsTruncation === true &&
+    isSameFile(position, one) &&
+    (one.foundAtMs ?? 0) > (held.foundAtMs ?? 0);
+  const mayBeCopy = mayHaveMore && (hasSeenPastHeader(position) || provisional.some(isSuccessor));
   const isInSameFile = isSameFile(position, held) || hasSameInode(position, held);
   if (position.fingerprint.length === 0) return hasSameInode(position, held) && !isDetached(held);
   if (!isInSameFile && !mayBeCopy) return false;

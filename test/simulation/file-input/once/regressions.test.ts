@@ -96,6 +96,29 @@ suite("after a start without checkpoints during an outage", () => {
   test("a stream that began after an observed truncation is not taken for the committed one", () =>
     isLossless({ ops: [...shipped, ...blind, copytruncate, { ...append, lines: 2 }, poll, copytruncate] }));
 
+  test("the `copytruncate` copy of a small committed file is not shipped again once it is compressed or deleted", async () => {
+    for (const op of ["compress", "delete rotated"] as const)
+      for (const more of [[], [append, poll]])
+        await holds({ ops: [...shipped, ...blind, ...more, copytruncate, poll, poll, { op }, poll] });
+  });
+
+  test("a large `copytruncate` copy that is deleted just before the brokers return is shipped", () =>
+    holds({
+      ops: [
+        { ...append, lines: 300 },
+        poll,
+        ackAll,
+        ...blind,
+        append,
+        poll,
+        copytruncate,
+        poll,
+        poll,
+        { op: "delete rotated" },
+        poll,
+      ],
+    }));
+
   test("two rotations between polls raise no alarm", async () => {
     await isLossless({ ops: [...shipped, ...blind, rotate, rotate, poll] });
     await isLossless({ ops: [...shipped, ...blind, rotate, append, rotate, append, rotate, append, poll] });
