@@ -1,0 +1,85 @@
+// Open bugs of exactly-once delivery. Each needs at least three rare events at once. Each test is an expected failure. It fails when
+// the bug is fixed, and the scenario then moves to regressions.test.ts.
+import { suite } from "node:test";
+import type { Operation } from "../scenario.ts";
+import {
+  ackAll,
+  append,
+  clockBack,
+  copytruncate,
+  knownFault,
+  longLine,
+  poll,
+  rotate,
+  shipped,
+  start,
+  stop,
+  truncate,
+} from "../scenario-test.ts";
+
+const delivery = "exactly-once";
+const blind: Operation[] = [{ op: "brokers down" }, { op: "lose data" }];
+
+suite("not yet true after the data directory is lost during an outage", () => {
+  knownFault(
+    "a file is reported that came and went between two polls, with a random rotated name",
+    "unseen bytes are shipped or reported as a possible loss",
+    "The merge marks a confirmed file as never seen at its path, so the search doesn't take a file with an unrelated name for its successor.",
+    { delivery, naming: "random", ops: [poll, ackAll, ...blind, append, poll, rotate, append, rotate] },
+  );
+
+  knownFault(
+    "a symlink's earlier target is shipped if the clock was set back",
+    "a file that can be found is shipped",
+    "The position's mtime is later than that of the newer target, so the merge reports a possible loss and drops the target's checkpoint.",
+    {
+      delivery,
+      glob: "current",
+      ops: [
+        ...[{ ...append, log: "current" }, clockBack, poll, ackAll],
+        ...[rotate, append].map((op) => ({ ...op, log: "current" })),
+        ...[...blind, poll, { ...rotate, log: "current" }],
+      ],
+    },
+  );
+
+  knownFault(
+    "the lost range is right if the file was truncated before the start, outgrew its position, and is truncated again",
+    "seen bytes are shipped or in a loss record",
+    "Hashes of different lengths can't be compared, so the loss is reported from the position's offset, and not from 0.",
+    { delivery, ops: [...shipped, copytruncate, ...blind, { ...append, lines: 3 }, poll, truncate] },
+  );
+
+  knownFault(
+    "a loss is reported for the right file if it has reused a position's inode number, without creation times",
+    "a range is reported only if it was lost",
+    "Hashes of different lengths can't be compared, so the truncated file's size is reported as a loss of the position's file.",
+    {
+      delivery,
+      hasBirthTimes: false,
+      ops: [append, poll, ackAll, ...blind, rotate, rotate, rotate, rotate, rotate, longLine, poll, truncate],
+    },
+  );
+});
+
+suite("not yet true while the data disk is full", () => {
+  knownFault(
+    "a loss record survives a crash",
+    "unseen bytes are shipped or reported as a possible loss",
+    "Shipping continues although the loss journal can't be written, so the position passes a loss that only the agent's log has.",
+    {
+      delivery,
+      ops: [
+        ...shipped,
+        stop,
+        append,
+        { op: "delete" },
+        start,
+        { op: "fill data disk" },
+        poll,
+        ackAll,
+        { op: "crash" },
+      ],
+    },
+  );
+});
