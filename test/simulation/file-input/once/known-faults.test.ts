@@ -60,6 +60,33 @@ suite("not yet true after the data directory is lost during an outage", () => {
       ops: [append, poll, ackAll, ...blind, rotate, rotate, rotate, rotate, rotate, longLine, poll, truncate],
     },
   );
+
+  knownFault(
+    "a shredded `copytruncate` copy is reported with its range, at the limit of open files",
+    "seen bytes are shipped or in a loss record",
+    "The offline checkpoint has the copy's inode, so the position doesn't get its size, and the loss is reported without a range.",
+    {
+      delivery,
+      openFilesMax: 1,
+      pollsDuringScan: 3,
+      ops: [append, poll, append, ackAll, ...blind, poll, copytruncate, poll, { op: "shred" }],
+    },
+  );
+
+  knownFault(
+    "a committed file is shipped once if `copytruncate` runs during the first scan, and the copy is compressed at once",
+    "a line has one file id",
+    "The offline task knows the stream only as an archive, and the merge keeps that checkpoint beside the position.",
+    {
+      delivery,
+      hasImage: true,
+      ops: [
+        ...[{ ...append, log: "b.log" }, poll, ackAll, ...blind],
+        { op: "poll", afterCalls: 11, during: [{ op: "copytruncate", log: "b.log", gap: false }] },
+        { op: "poll", during: [{ op: "compress", file: 0, zstd: true }] },
+      ],
+    },
+  );
 });
 
 suite("not yet true while the data disk is full", () => {

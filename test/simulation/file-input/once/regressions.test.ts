@@ -1,4 +1,5 @@
 // Scenarios in which exactly-once delivery once broke an invariant.
+import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Operation, Scenario } from "../scenario.ts";
 import {
@@ -13,6 +14,7 @@ import {
   stop,
   truncate,
 } from "../scenario-test.ts";
+import { simulate } from "../simulation.ts";
 
 const down = { op: "brokers down" } as const;
 const up = { op: "brokers up" } as const;
@@ -33,14 +35,17 @@ suite("`from: end` skips no line of an entry that only seems new during an outag
 
   test("after the data directory is lost", () => isLossless({ from: "end", ops: [...skipped, up, soon] }));
 
-  test("if the agent crashes after it has committed a position without lines", () =>
-    isLossless({ from: "end", ops: [...skipped, up, ack, ack, ack, crash] }));
+  /** The oracle lets `from: end` skip lines once the data directory is lost. */
+  async function shipsAfterCrash(...beforeMerge: Operation[]): Promise<void> {
+    const ops = [...skipped, poll, poll, ...beforeMerge, up, ack, ack, ack, crash];
+    const { violation, transcript } = await simulate({ delivery: "exactly-once", from: "end", ops });
+    assert.equal(violation, undefined);
+    assert.match(transcript.join("\n"), /sent \w+:0-21 /);
+  }
 
-  test("if the data disk is full at that time", () =>
-    isLossless({
-      from: "end",
-      ops: [...skipped, poll, poll, { op: "fill data disk" }, up, ack, ack, ack, crash],
-    }));
+  test("if the agent crashes after it has committed a position without lines", () => shipsAfterCrash());
+
+  test("if the data disk is full at that time", () => shipsAfterCrash({ op: "fill data disk" }));
 });
 
 suite("a loss record survives a crash right after the commit that passes the loss", () => {
