@@ -256,6 +256,7 @@ function mergeFile(
   const { checkpoint: shared, writer, serial } = position;
   // The checkpoint was removed after this position was written. The mirror will delete the position.
   if ((checkpoints.tombstones.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
+  if (isOfFormerId(shared, checkpoints)) return;
   let checkpoint = checkpoints.get(shared.id);
   // An earlier merge has rewound what `from: end` skipped, but could not write the checkpoint.
   if (checkpoint !== undefined && wasCreatedOffline(checkpoint) && checkpoint.offset > shared.offset)
@@ -284,6 +285,12 @@ function mergeFile(
   checkpoint.committed = { identity, serial };
   checkpoints.update(checkpoint, { isUnsure, entry: ownerOf(checkpoint) });
   checkpoints.touch(checkpoint);
+}
+
+/** An agent that returns to an earlier agent ID finds the positions of that time. Their streams have got new file IDs since. */
+function isOfFormerId(position: SharedCheckpoint, checkpoints: CheckpointStore): boolean {
+  const renamed = checkpoints.everNamed(position.id);
+  return renamed !== undefined && renamed.id !== position.id && renamed.offset >= position.offset;
 }
 
 /** Whether the checkpoint is newer than this position. It then has newer file state, but may lack the commit. */

@@ -160,7 +160,8 @@ export abstract class Agents {
   }
 
   protected get identity(): string {
-    return `10.0.0.${this.#agentIds}`;
+    // A host often gets an earlier address back.
+    return `10.0.0.${2 - (this.#agentIds % 2)}`;
   }
 
   /** No task runs. */

@@ -34,6 +34,8 @@ export class ExactlyOnceAgents extends Agents {
   #backup: MemoryDisk | undefined;
   /** The agent has a new ID, and has not copied its checkpoints to the positions of that ID yet. */
   #awaitsPositions = false;
+  /** The positions of the agent ID that is not in use. */
+  #otherPositions: ReadonlyMap<string, Buffer> = new Map();
 
   override get isShipping(): boolean {
     // Without a session, only an agent that has not been replaced counts.
@@ -123,7 +125,9 @@ export class ExactlyOnceAgents extends Agents {
     const once = this.#once;
     await once?.parts.producer.close();
     await this.ending(async () => once?.close());
-    this.#clearPositions();
+    const restored = this.#otherPositions;
+    this.#otherPositions = this.#clearPositions();
+    for (const [key, value] of restored) this.sink.positions.set(key, value);
     this.#backup = undefined;
     this.#awaitsPositions = true;
     if (once !== undefined) this.#startSessions({ ...once.parts, producer: new ModelProducer(this.sink) });
@@ -166,12 +170,15 @@ export class ExactlyOnceAgents extends Agents {
     this.sink.producer = producer;
   }
 
-  #clearPositions(): void {
+  /** Returns what they were. */
+  #clearPositions(): ReadonlyMap<string, Buffer> {
     // A commit that is on its way goes to the old positions.
     if (this.sink.producer !== undefined) this.sink.left(this.sink.producer);
+    const cleared = new Map(this.sink.positions);
     this.sink.positions.clear();
     this.options.history.lostPositions();
     this.records.lostPositions();
+    return cleared;
   }
 
   #committed({ parcels, staged, writes }: Transaction): void {

@@ -53,8 +53,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a replay that leaves out withheld lines": (mock) =>
     mock.method(WithheldRecords.prototype, "has", () => false),
   "a replay that repeats shipped lines": (mock) => mock.method(WithheldRecords.prototype, "has", () => true),
-  "a replay that misreads the time at which a file begins": (mock) =>
-    mock.method(LineSearch.prototype, "firstMs", () => Number.MAX_SAFE_INTEGER),
+  "a replay that ignores the timestamps of lines": (mock) =>
+    mock.method(LineSearch.prototype, "firstMs", () => undefined),
   "a delivery that is not logged": (mock) => mock.method(DeliveryLog.prototype, "add", () => undefined),
   "a verification that confirms any count": (mock) => mock.getter(Tally.prototype, "matches", () => true),
   "a new file ID that orphans the disk buffer": (mock) => forgetAtRenewal(mock, "streamId"),

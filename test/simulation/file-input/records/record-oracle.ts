@@ -36,6 +36,7 @@ export class RecordOracle {
   /** The files of the running task. */
   #ofTask = new Set<Parcel["file"]>();
   #settled: Settled[] = [];
+  readonly #rejected: KafkaRecord[] = [];
   /** The entry of each delivery that had the whole event. */
   readonly #reads = new Map<LogEvent, ModelEntry[]>();
   /** The events that a consumer or the dead letters got from live shipping. */
@@ -79,7 +80,7 @@ export class RecordOracle {
   acked(parcel: Parcel, { isRejected }: { readonly isRejected: boolean }): void {
     const entry = this.#entries.get(parcel.file) as ModelEntry;
     const events = this.#dispositionsIn(parcel, entry);
-    if (!isRejected) this.records.push(...parcel.records);
+    (isRejected ? this.#rejected : this.records).push(...parcel.records);
     for (const { event, disposition } of events) if (disposition === "shipped") this.#shipped.add(event);
     // With at-least-once delivery, the next task reads these bytes again.
     if (this.#isExactlyOnce || this.#ofTask.has(parcel.file))
@@ -250,8 +251,7 @@ export class RecordOracle {
     const sum = (count: (file: HostReport["files"][number]) => number) =>
       files.reduce((total, file) => total + count(file), 0);
     const [lostId] = lostPos?.split(":") ?? [];
-    const rejected = this.#settled.flatMap(({ parcel, isRejected }) => (isRejected ? parcel.records : []));
-    const absent = [...rejected.map(posOf), ...(lostPos === undefined ? [] : [lostPos])].map((pos) =>
+    const absent = [...this.#rejected.map(posOf), ...(lostPos === undefined ? [] : [lostPos])].map((pos) =>
       pos.split(":"),
     );
     for (const file of files) {

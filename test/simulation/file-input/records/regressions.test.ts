@@ -31,6 +31,26 @@ suite("a new agent ID keeps", () => {
     assertHolds({ format: "text", rules: { limit: true }, ops: [flood, poll, ackAll, poll, newAgentId] }));
 });
 
+suite("a return to the first agent ID keeps the deliveries and the withheld lines", () => {
+  const shipped = [lines, poll, ackAll, poll] as const;
+  const changes = {
+    "of an idle file": [],
+    "of a file that has grown": shipped,
+    "of a file that was compressed": [rotate, poll, { op: "compress" }, poll, ackAll],
+  } as const;
+  for (const [name, change] of Object.entries(changes))
+    test(name, () =>
+      assertHolds({
+        format: "json",
+        rules: { oneIn: 2 },
+        ops: [
+          ...[...shipped, newAgentId, poll, ackAll, ...change, newAgentId, poll, ackAll],
+          ...[{ op: "change rules", rules: { oneIn: 5 } } as const, poll, { op: "verify", lost: 0 } as const],
+        ],
+      }),
+    );
+});
+
 suite("a replay sends the withheld lines", () => {
   test("of a file that was first matched under its rotated name, and then compressed", () =>
     assertHolds({
