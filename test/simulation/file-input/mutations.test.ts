@@ -54,6 +54,15 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "recent deliveries that are not synced": 37,
   "former rules that are not synced": 1337,
   "a loss journal that is not synced": 16,
+  "a replay that ignores the timestamps of lines": 25,
+  "an id that is used before it is on disk": 1375,
+  "a position that runs ahead of its lines": 10,
+  "a lost data folder that is not filled from the topic": 2,
+  "a stale checkpoint that wins over the topic": 2,
+  "a change without a line that is not mirrored": 2,
+  "a task that outlives its session": 2,
+  "lines that are committed after their task has ended": 25,
+  "a removed record that comes back from the topic": 11,
 };
 
 suite("the oracle finds", () => {
