@@ -81,8 +81,7 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
   }
 
   settleAll(): void {
-    while (this.producer?.hasWork === true && this.#door === undefined)
-      this.#advance(this.parcels.length);
+    while (this.producer?.hasWork === true && this.#door === undefined) this.#advance(this.parcels.length);
   }
 
   /** Too late once the commit is asked for. */

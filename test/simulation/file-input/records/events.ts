@@ -1,7 +1,7 @@
 // What programs log when the entry has rules. The oracle recognizes an event by the markers in its text.
 import type { Settings } from "../scenario.ts";
 
-export type Level = "error" | "debug" | "info";
+type Level = "error" | "debug" | "info";
 
 /** The lines that make one record: a log line, with its stack trace and its container rows if it has any. */
 export interface LogEvent {
