@@ -73,7 +73,11 @@ export class SentSegments {
   #remember(segment: FileSegment): void {
     const unsettled = this.#unsettled.get(segment.file) ?? [];
     // Bytes are only sent again after an abort.
-    while ((unsettled.at(-1)?.to ?? 0) > segment.from) unsettled.pop();
+    while ((unsettled.at(-1)?.to ?? 0) > segment.from) {
+      unsettled.pop();
+      // Replace the file, which syncs it. After a power failure, the aborted segment would otherwise count as committed.
+      this.#written = undefined;
+    }
     unsettled.push(segment);
     this.#unsettled.set(segment.file, unsettled);
     this.#contents.push(segment);

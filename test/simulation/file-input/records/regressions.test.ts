@@ -83,6 +83,14 @@ suite("a replay sends the withheld lines", () => {
       ],
     }));
 
+  test("that were committed just before a power failure, after an abort under other rules", async () => {
+    const ack = { op: "ack" } as const;
+    const changeRules = { op: "change rules", rules: { oneIn: 2 } } as const;
+    const ops = [{ ...append, lines: 2000, width: 0.89 }, poll, changeRules, poll, ack, ack, powerFailure];
+    for (let randomSeed = 1; randomSeed <= 3; randomSeed += 1)
+      await assertHolds({ delivery: "exactly-once", format: "multiline", randomSeed, ops });
+  });
+
   test("that were committed before a crash, and read again under other rules during an outage", () =>
     assertHolds({
       delivery: "exactly-once",
