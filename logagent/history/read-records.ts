@@ -107,7 +107,7 @@ export class RecordReader {
       const base = offset;
       const precedingBytes = Math.min(base, pipeline.precedingBytes(position));
       const preceding = bytesAt(fd, base - precedingBytes, precedingBytes);
-      const chunk = buffer.subarray(0, await readInPool(fd, buffer.subarray(0, size - base), base));
+      const chunk = await readFully(fd, buffer.subarray(0, size - base), base);
       this.#file.checkUnchanged();
       const isAtEnd = base + chunk.length >= size;
       const readAtMs = clock.wallMs();
@@ -181,4 +181,15 @@ export async function recordKeys(
     throw error;
   }
   return keys;
+}
+
+/** A read ends early before a bad block, and only the next one fails. The result is short only at the end of the file. */
+async function readFully(fd: number, target: Buffer, position: number): Promise<Buffer> {
+  let length = 0;
+  while (length < target.length) {
+    const bytes = await readInPool(fd, target.subarray(length), position + length);
+    if (bytes === 0) break;
+    length += bytes;
+  }
+  return target.subarray(0, length);
 }

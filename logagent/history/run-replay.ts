@@ -79,8 +79,11 @@ export async function runReplay(sending: Sending): Promise<void> {
         const isResumed = progress.cursor?.file === source.key;
         addProblems(progress, source.problems ?? []);
         await sendSource(source, sending).catch((error) => {
-          if (errorCode(error) !== "ENOTSENT") throw error;
-          addProblems(progress, [errorMessage(error)]);
+          const code = errorCode(error);
+          if (code !== "ENOTSENT" && code !== "EIO") throw error;
+          addProblems(progress, [
+            code === "EIO" ? `${source.path}: ${errorMessage(error)}` : errorMessage(error),
+          ]);
         });
         if (source.withheld?.isInexact) progress.notes.unshift(`inexact: ${source.path}: ${INEXACT}`);
         // A file that gave no record costs little to read again, and there can be many.

@@ -108,3 +108,14 @@ test("the delivery log has the records of a deleted file after a power failure",
   for (let randomSeed = 1; randomSeed <= 8; randomSeed += 1)
     await assertHolds({ delivery: "at-least-once", format: "text", randomSeed, ops });
 });
+
+test("a replay fails with the read error of a bad block in the middle of a file", () =>
+  assertHolds({
+    delivery: "at-least-once",
+    format: "text",
+    rules: { filter: "exclude", oneIn: 5 },
+    ops: [
+      ...[poll, { ...append, lines: 2000 }, { op: "copytruncate" } as const, poll, ackAll],
+      ...[{ op: "fail reads", file: 1, at: 0.6, isLocal: true } as const, replay],
+    ],
+  }));
