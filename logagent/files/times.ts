@@ -73,7 +73,7 @@ export function mayBeGrowing(archive: FileTimes, wallMs: number): boolean {
 }
 
 /** Whether the compressor preserved the original's mtime. If not, the mtime is the time of compression. */
-function keepsMtime({ birthtimeNs, mtimeNs }: FileTimes): boolean {
+export function keepsMtime({ birthtimeNs, mtimeNs }: FileTimes): boolean {
   return mtimeNs < birthtimeNs;
 }
 

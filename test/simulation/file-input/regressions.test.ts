@@ -705,3 +705,12 @@ test("an archive that waits for its turn leaves a descriptor to decompress it", 
     openFilesMax: 1,
     ops: [poll, append, copytruncate, { op: "compress" }, append, poll, copytruncate, stop],
   }));
+
+test("a finished file that is written again and compressed while no agent runs is shipped", () => {
+  const idle = { op: "poll", ms: 2500 } as const;
+  const late = [
+    { op: "append to rotated", file: 1 },
+    { op: "compress", file: 1 },
+  ] as const;
+  return assertHolds({ ops: [...shipped, rotate, idle, idle, idle, rotate, append, idle, stop, ...late] });
+});

@@ -7,7 +7,7 @@ import {
 import type { ListedFile } from "../../../files/directory-cache.ts";
 import { contentOf, isSameBytes } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
-import { createdNs, fileKeyOf, hasMtimeOf, msOf, type NamedFile } from "../../../files/times.ts";
+import { createdNs, fileKeyOf, hasMtimeOf, keepsMtime, msOf, type NamedFile } from "../../../files/times.ts";
 import {
   type BytesHash,
   type Checkpoint,
@@ -110,8 +110,9 @@ export class CandidateSearch {
     const { truncated, unreadable = [] } = compareKnown();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
     const hasNewArchive =
-      unknown.some((file) => isCompressedName(file.path) && isInWindow(file)) ||
-      facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
+      unknown.some(
+        (file) => isCompressedName(file.path) && (isInWindow(file) || this.#mayHaveLateWrites(file, facts)),
+      ) || facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
     const fresh: Traced[] = [];
     for (const file of unknown) {
@@ -225,6 +226,13 @@ export class CandidateSearch {
     if (isWrittenAgain(checkpoint, place.stats)) return true;
     if (checkpoint.birthtimeNs !== 0n) return false;
     return !isDistinct(checkpoint) || this.context.startsWith(place, checkpoint.fingerprint) === false;
+  }
+
+  /** Whether an archive may be that of a finished file which was written again and compressed before the agent looked. */
+  #mayHaveLateWrites({ stats }: NamedFile, { checkpoints }: PathFacts): boolean {
+    if (!keepsMtime(stats) || checkpoints.some((one) => hasMtimeOf(stats, one))) return false;
+    const isGone = (one: Checkpoint) => this.places.get(one)?.kind === "gone" && one.archiveKey === undefined;
+    return checkpoints.some((one) => isDone(one) && isGone(one) && msOf(stats.mtimeNs) > one.seenAtMs);
   }
 
   /** Whether a file may hold an unshipped stream. An archive may be that of a missing file that was empty when last seen. */
