@@ -217,6 +217,37 @@ suite("not yet true: there is no false alarm", () => {
       ],
     },
   );
+  knownFault(
+    "if an entry is removed while it holds a file that was matched under its rotated name and compressed",
+    "a range is reported only if it was lost",
+    "It reports the unacknowledged bytes as lost, although the archive has them.",
+    {
+      glob: "*.log*",
+      ops: [
+        append,
+        rotate,
+        poll,
+        { op: "compress" },
+        { op: "remove entry" },
+        { op: "poll", ms: 30000 },
+        { op: "poll", ms: 35000 },
+      ],
+    },
+  );
+  knownFault(
+    "if another program creates a file in the kernel tick of a rotation",
+    "a possible loss is reported only if one was possible",
+    "The times can't rule out that this file was at the path.",
+    {
+      pauseMs: 0,
+      ops: [
+        append,
+        poll,
+        { op: "append to foreign" },
+        { op: "poll", ms: 1, during: [{ op: "rotate", log: "a.log" }] },
+      ],
+    },
+  );
 });
 
 suite("not yet true: a file keeps its id", () => {
@@ -315,19 +346,6 @@ suite("not yet true: a copytruncate loses no line", () => {
     "a file that can be found is shipped",
     "It takes a copy for complete, because no rotation tool leaves a writer on one.",
     {
-      ops: [
-        append,
-        poll,
-        copytruncate,
-        append,
-        ackAll,
-        poll,
-        poll,
-        { op: "append to rotated" },
-        { op: "compress" },
-      ],
-    },
-    {
       delivery: "exactly-once",
       glob: "**/*.log",
       ops: [
@@ -353,6 +371,24 @@ suite("not yet true: a copytruncate loses no line", () => {
         { op: "copytruncate", repeat: true },
         append,
         { op: "change rules" },
+      ],
+    },
+  );
+});
+
+suite("not yet true: every file gets its turn", () => {
+  knownFault(
+    "if two preallocated files have unfinished events, and only one may be open",
+    "a file that can be found is shipped",
+    "The second file's event is never flushed.",
+    {
+      format: "multiline",
+      openFilesMax: 1,
+      ops: [
+        { op: "poll", during: [{ op: "create", log: "app-2027-01-01.log" }] },
+        { op: "preallocate", log: "app-2027-01-01.log" },
+        { op: "append", log: "app-2027-01-04.log" },
+        { op: "preallocate", log: "app-2027-01-04.log" },
       ],
     },
   );

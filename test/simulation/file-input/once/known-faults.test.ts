@@ -87,6 +87,27 @@ suite("not yet true after the data directory is lost during an outage", () => {
       ],
     },
   );
+
+  knownFault(
+    "if a new file is truncated between the merge and the next scan",
+    "seen bytes are shipped or in a loss record",
+    "The merge forgets the provisional checkpoint, which alone knows the file's size.",
+    {
+      delivery: "exactly-once",
+      glob: "**/*.log",
+      ops: [
+        { op: "append", log: "sub/c.log" },
+        poll,
+        ackAll,
+        { op: "brokers down" },
+        { op: "lose data" },
+        append,
+        poll,
+        { op: "brokers up" },
+        { op: "truncate" },
+      ],
+    },
+  );
 });
 
 suite("not yet true while the data disk is full", () => {
