@@ -95,6 +95,8 @@ suite("while no agent runs", () => {
       write(fixture, "app.log", 1);
       copyTruncate(fixture.path("app.log"), fixture.path("app.log.1"));
       for (const turn of [0, 2]) write(fixture, "app.log", turn);
+      // A copy with the mtime of the log's last write may precede a truncation, and is shipped two seconds later.
+      await kernelTick();
       for (const name of ["app.log.20261201", "app.log.20261202"])
         copyFileSync(fixture.path("app.log"), fixture.path(name));
       compress(fixture.path("app.log.20261202"), "gz");
