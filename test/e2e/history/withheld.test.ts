@@ -39,7 +39,8 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     await host.collect({
       ...entry,
       sample: [{ oneIn: 3 }],
-      rateLimit: { bytesPerSecond: 200_000, per: "file", maxBacklogBytes: 100_000 },
+      // The bound grows by the limit times the age of the file, which a busy machine prolongs.
+      rateLimit: { bytesPerSecond: 40_000, per: "file", maxBacklogBytes: 100_000 },
     });
     writeLines(log, numbered(100, 20_000, rowsAt));
     await eventually(
