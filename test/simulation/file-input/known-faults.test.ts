@@ -119,6 +119,61 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
+  knownFault(
+    "if it is one of two numbered logs of the same kernel tick, and is written and deleted while no agent runs",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It reports no possible loss, although the file is gone.",
+    {
+      pauseMs: 0,
+      ops: [
+        { op: "append", log: "app-1.log" },
+        { op: "append", log: "app-2.log" },
+        poll,
+        ackAll,
+        stop,
+        { op: "append", log: "app-2.log" },
+        { op: "delete", log: "app-2.log" },
+      ],
+    },
+  );
+  knownFault(
+    "if it gets a random name between two polls of an exactly-once agent that started in an outage",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It neither ships the file nor reports it, although the folder has it.",
+    {
+      delivery: "exactly-once",
+      naming: "random",
+      ops: [
+        poll,
+        ackAll,
+        { op: "brokers down" },
+        stop,
+        start,
+        { op: "poll", during: [{ op: "append", log: "a.log", lines: 2, width: 0.03 }] },
+        poll,
+        rotate,
+        append,
+        rotate,
+      ],
+    },
+  );
+  knownFault(
+    "if it replaces a truncated file of the image, and is written and deleted while no agent runs",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It reports no possible loss, although the path has another file.",
+    {
+      hasImage: true,
+      ops: [
+        { op: "truncate" },
+        poll,
+        { op: "poll", ms: 3000 },
+        { op: "crash" },
+        append,
+        { op: "delete" },
+        append,
+      ],
+    },
+  );
 });
 
 suite("not yet true: there is no false alarm", () => {
@@ -310,6 +365,23 @@ suite("not yet true: the files of a log keep their order", () => {
         { op: "poll", afterCalls: 16, during: [{ op: "copytruncate", log: "current", gap: false }] },
         { op: "append", log: "current" },
         { op: "rotate", log: "current" },
+      ],
+    },
+  );
+  knownFault(
+    "if a file with an unfinished last line is rotated and compressed at once",
+    "the files of a log arrive in order",
+    "It ships the unfinished line only after the next file's first lines.",
+    {
+      ops: [
+        { op: "append", part: 0.78 },
+        poll,
+        rotate,
+        { op: "compress" },
+        poll,
+        { op: "poll", ms: 30000 },
+        { op: "poll", ms: 35000 },
+        append,
       ],
     },
   );
