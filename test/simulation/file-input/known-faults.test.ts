@@ -368,23 +368,6 @@ suite("not yet true: the files of a log keep their order", () => {
       ],
     },
   );
-  knownFault(
-    "if a file with an unfinished last line is rotated and compressed at once",
-    "the files of a log arrive in order",
-    "It ships the unfinished line only after the next file's first lines.",
-    {
-      ops: [
-        { op: "append", part: 0.78 },
-        poll,
-        rotate,
-        { op: "compress" },
-        poll,
-        { op: "poll", ms: 30000 },
-        { op: "poll", ms: 35000 },
-        append,
-      ],
-    },
-  );
 });
 
 suite("not yet true: seen bytes are shipped or in a loss record", () => {

@@ -41,6 +41,20 @@ suite("the file input", () => {
     for (const before of [[{ op: "create" } as const, poll], shipped])
       await assertHolds({ hasBirthTimes: false, ops: [...before, stop, remove, foreign] });
   });
+
+  test("ships the unfinished last line of a file in the disk buffer before the next file", () =>
+    assertHolds({
+      ops: [
+        { op: "append", part: 0.78 },
+        poll,
+        rotate,
+        { op: "compress" },
+        poll,
+        { op: "poll", ms: 30000 },
+        { op: "poll", ms: 35000 },
+        append,
+      ],
+    }));
 });
 
 suite("an exactly-once entry", () => {

@@ -496,12 +496,14 @@ function isLongQuiet({ stream, mtimeMs, paddedTo }: OpenFile, { files }: Streams
 
 /** Whether a rotated file has delayed its successor too long, by growing or being unreadable. A backlog does not count. */
 function isOverdue(
-  { stream: { movedAtMs }, cursor, failedReads, grownAtMs }: OpenFile,
+  { stream: { movedAtMs }, cursor, failedReads, grownAtMs, openedAtMs }: OpenFile,
   nowMs: number,
 ): boolean {
   if (movedAtMs === undefined || nowMs - movedAtMs < ROTATE_WAIT_MAX_MS) return false;
-  // Rereading an unfinished line is not growth.
-  return failedReads > 0 || (cursor.caughtUpAtMs >= movedAtMs && grownAtMs >= cursor.caughtUpAtMs);
+  if (failedReads > 0) return true;
+  // Neither rereading an unfinished line nor opening a copy of the file is growth.
+  const hasGrownAgain = grownAtMs > openedAtMs && grownAtMs >= cursor.caughtUpAtMs;
+  return cursor.caughtUpAtMs >= movedAtMs && hasGrownAgain;
 }
 
 /** Node runs a tick only after the pending microtasks. */
