@@ -120,23 +120,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
     },
   );
   knownFault(
-    "if it is one of two numbered logs of the same kernel tick, and is written and deleted while no agent runs",
-    "unseen bytes are shipped or reported as a possible loss",
-    "It reports no possible loss, although the file is gone.",
-    {
-      pauseMs: 0,
-      ops: [
-        { op: "append", log: "app-1.log" },
-        { op: "append", log: "app-2.log" },
-        poll,
-        ackAll,
-        stop,
-        { op: "append", log: "app-2.log" },
-        { op: "delete", log: "app-2.log" },
-      ],
-    },
-  );
-  knownFault(
     "if it gets a random name between two polls of an exactly-once agent that started in an outage",
     "unseen bytes are shipped or reported as a possible loss",
     "It neither ships the file nor reports it, although the folder has it.",

@@ -55,6 +55,20 @@ suite("the file input", () => {
         append,
       ],
     }));
+
+  test("reports a worker's log that is written and deleted while no agent runs, if the workers started together", () =>
+    assertHolds({
+      pauseMs: 0,
+      ops: [
+        { op: "append", log: "app-1.log" },
+        { op: "append", log: "app-2.log" },
+        poll,
+        ackAll,
+        stop,
+        { op: "append", log: "app-2.log" },
+        { op: "delete", log: "app-2.log" },
+      ],
+    }));
 });
 
 suite("an exactly-once entry", () => {

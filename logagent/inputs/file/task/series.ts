@@ -136,7 +136,7 @@ export class Series {
     if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
     // An empty file may be waiting for its first line, unless its container has been replaced.
     if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
-    if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
+    if (!beganBefore(next.before, next) || !hasEndedBefore(file, next)) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
     const isCyclicWriter = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
     // `worker-1.log` may only be quiet for a moment, so its truncation is still reported.
@@ -221,6 +221,12 @@ function breakCycle(start: Member): void {
   for (; member?.isWaiting === true && !cycle.has(member); member = member.before) cycle.add(member);
   if (member?.isWaiting === true)
     [...cycle].reduce((a, b) => (b.file.mtimeMs < a.file.mtimeMs ? b : a)).isWaiting = false;
+}
+
+/** Only a date orders two files of the same kernel tick. Numbered files may be the logs of workers that were started together. */
+function beganBefore(member: Member, next: Member): boolean {
+  if (beganAtMs(member) === beganAtMs(next)) return member.date !== next.date;
+  return beganAtMs(member) < beganAtMs(next);
 }
 
 /** Whether the writer has moved on from a file to the next. */
