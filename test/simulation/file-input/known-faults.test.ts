@@ -120,27 +120,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
     },
   );
   knownFault(
-    "if it gets a random name between two polls of an exactly-once agent that started in an outage",
-    "unseen bytes are shipped or reported as a possible loss",
-    "It neither ships the file nor reports it, although the folder has it.",
-    {
-      delivery: "exactly-once",
-      naming: "random",
-      ops: [
-        poll,
-        ackAll,
-        { op: "brokers down" },
-        stop,
-        start,
-        { op: "poll", during: [{ op: "append", log: "a.log", lines: 2, width: 0.03 }] },
-        poll,
-        rotate,
-        append,
-        rotate,
-      ],
-    },
-  );
-  knownFault(
     "if it replaces a truncated file of the image, and is written and deleted while no agent runs",
     "unseen bytes are shipped or reported as a possible loss",
     "It reports no possible loss, although the path has another file.",

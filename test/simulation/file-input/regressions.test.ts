@@ -168,6 +168,24 @@ suite("a file that was rotated unseen is shipped or reported", () => {
 
   test("after the clock was set back", () =>
     assertHolds({ ops: [...shipped, clockBack, rotate, append, rotate] }));
+
+  test("if it gets a random name between two polls of an exactly-once agent that started in an outage", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      naming: "random",
+      ops: [
+        poll,
+        ackAll,
+        { op: "brokers down" },
+        stop,
+        start,
+        { op: "poll", during: [{ op: "append", log: "a.log", lines: 2, width: 0.03 }] },
+        poll,
+        rotate,
+        append,
+        rotate,
+      ],
+    }));
 });
 
 suite("a copytruncate copy continues its file", () => {

@@ -60,7 +60,7 @@ interface Interval {
 
 /** What is known about the files that have been at one path. */
 interface History extends PathFacts {
-  /** The last stream that was at the path before the active file, or else the active one. */
+  /** See {@link lastKnownStream}. */
   readonly last: Checkpoint;
   /** The target, if the path is a symlink. */
   readonly target: string | undefined;
@@ -86,8 +86,8 @@ export class MissedFiles {
 
   async find(facts: PathFacts, isInWindow: IsInWindow): Promise<void> {
     const { findings, context, origins, options } = this.#search;
-    const { path, checkpoints, active } = facts;
-    const last = lastPredecessor(facts) ?? active?.checkpoint;
+    const { path, checkpoints } = facts;
+    const last = lastKnownStream(facts);
     if (last === undefined || findings.racedPaths.has(path)) return;
     const candidates = this.#candidates.get(path) ?? [];
     const history = this.#historyOf(facts, last, candidates);
@@ -264,11 +264,18 @@ export class MissedFiles {
   }
 }
 
-function lastPredecessor({ checkpoints, active }: PathFacts): Checkpoint | undefined {
+/** The stream that a missed file would follow. One that was seen at the path is the best evidence, but any rotated file will do. */
+function lastKnownStream({ checkpoints, active }: PathFacts): Checkpoint | undefined {
   const activeKey = active && stableKeyOf(active.place.stats);
-  return checkpoints
-    .filter((one) => wasAtPath(one) && stableKeyOf(one) !== activeKey)
-    .reduce<Checkpoint | undefined>((a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b), undefined);
+  const rotated = checkpoints.filter((one) => one.isCompressed !== true && stableKeyOf(one) !== activeKey);
+  return lastAtPath(rotated.filter(wasAtPath)) ?? active?.checkpoint ?? lastAtPath(rotated);
+}
+
+function lastAtPath(checkpoints: readonly Checkpoint[]): Checkpoint | undefined {
+  return checkpoints.reduce<Checkpoint | undefined>(
+    (a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b),
+    undefined,
+  );
 }
 
 function isRotated({ classification }: Candidate): boolean {

@@ -22,13 +22,6 @@ const blind: Operation[] = [{ op: "brokers down" }, { op: "lose data" }];
 
 suite("not yet true after the data directory is lost during an outage", () => {
   knownFault(
-    "a file is reported that came and went between two polls, with a random rotated name",
-    "unseen bytes are shipped or reported as a possible loss",
-    "The merge marks a confirmed file as never seen at its path, so the search doesn't take a file with an unrelated name for its successor.",
-    { delivery, naming: "random", ops: [poll, ackAll, ...blind, append, poll, rotate, append, rotate] },
-  );
-
-  knownFault(
     "a symlink's earlier target is shipped if the clock was set back",
     "a file that can be found is shipped",
     "The position's mtime is later than that of the newer target, so the merge reports a possible loss and drops the target's checkpoint.",

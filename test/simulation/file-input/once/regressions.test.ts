@@ -136,6 +136,9 @@ suite("after a start without checkpoints during an outage", () => {
       hasImage: true,
       ops: [poll, ackAll, ...blind, { op: "copy up" }, rotate, poll],
     }));
+
+  test("a file is reported that came and went between two polls, with a random rotated name", () =>
+    holds({ naming: "random", ops: [poll, ackAll, down, loseData, append, poll, rotate, append, rotate] }));
 });
 
 suite("a fenced agent ships an uncommitted file that its replacement has never found", () => {
