@@ -37,6 +37,7 @@ export class FileOperations {
     if (!hasImage) return;
     const inode = world.create(world.path(DEFAULT_LOG));
     this.#append(inode, {});
+    world.imageIno = inode.ino;
     if (inode.btimeNs !== 0n) inode.btimeNs = IMAGE_BTIME_NS;
   }
 

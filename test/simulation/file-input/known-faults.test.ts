@@ -119,23 +119,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
-  knownFault(
-    "if it replaces a truncated file of the image, and is written and deleted while no agent runs",
-    "unseen bytes are shipped or reported as a possible loss",
-    "It reports no possible loss, although the path has another file.",
-    {
-      hasImage: true,
-      ops: [
-        { op: "truncate" },
-        poll,
-        { op: "poll", ms: 3000 },
-        { op: "crash" },
-        append,
-        { op: "delete" },
-        append,
-      ],
-    },
-  );
 });
 
 suite("not yet true: there is no false alarm", () => {

@@ -69,6 +69,20 @@ suite("the file input", () => {
         { op: "delete", log: "app-2.log" },
       ],
     }));
+
+  test("reports an empty file of the image that is written and replaced while no agent runs", () =>
+    assertHolds({
+      hasImage: true,
+      ops: [
+        { op: "truncate" },
+        poll,
+        { op: "poll", ms: 3000 },
+        { op: "crash" },
+        append,
+        { op: "delete" },
+        append,
+      ],
+    }));
 });
 
 suite("an exactly-once entry", () => {

@@ -38,6 +38,8 @@ export class World {
   readonly events: Events | undefined;
   /** Symlink → target. */
   readonly links = new Map<string, string>();
+  /** A file of the image stays in the lower layer when it is deleted, so its inode number is never reused. */
+  imageIno: bigint | undefined;
   readonly #options: WorldOptions;
   #inodes: Inode[] = [];
   #changes = 0n;
@@ -312,7 +314,7 @@ export class World {
   #freeIno(): bigint {
     const used = new Set(this.#inodes.map((inode) => inode.ino));
     let ino = FIRST_INO;
-    while (used.has(ino)) ino += 1n;
+    while (used.has(ino) || ino === this.imageIno) ino += 1n;
     return ino;
   }
 

@@ -5,7 +5,7 @@ import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { contentOf, hashHead } from "../../../files/hash.ts";
-import { hasUnstableInodes, mayRenumber } from "../../../files/mounts.ts";
+import { hasUnstableInodes, type Mount, mayRenumber } from "../../../files/mounts.ts";
 import { statOf } from "../../../files/stat.ts";
 import { fileKeyOf, hasMtimeOf } from "../../../files/times.ts";
 import {
@@ -247,7 +247,7 @@ function identityIfSame(
       stats.ino === checkpoint.ino && (checkpoint.birthtimeNs === 0n || stats.birthtimeNs === 0n);
     const mount = context.deps.scans.mounts.mountOf(realPath);
     const mayBeRenumbered =
-      isCopied || hasLostBtime || (mount !== undefined && mayRenumber(mount, checkpoint));
+      isCopied || hasLostBtime || (mount !== undefined && mayBeRenumberedAs(stats, checkpoint, mount));
     // A copy that preserves times has an mtime before its btime. A new file's btime may be earlier if the clock was set back.
     const isWrittenAnew =
       checkpoint.birthtimeNs !== 0n &&
@@ -262,6 +262,12 @@ function identityIfSame(
     });
     return isSame ? stats : undefined;
   });
+}
+
+/** Any file continues an empty one, so only the inode number tells a copy-up from a replacement. overlayfs usually keeps it. */
+function mayBeRenumberedAs({ ino }: FileIdentity, checkpoint: Checkpoint, mount: Mount): boolean {
+  if (checkpoint.seen === 0 && ino !== checkpoint.ino) return hasUnstableInodes(mount);
+  return mayRenumber(mount, checkpoint);
 }
 
 function afterRenumbering(checkpoint: Checkpoint, { deps, logger }: SourceContext): void {
