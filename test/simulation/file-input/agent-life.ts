@@ -134,10 +134,12 @@ export class AgentLife {
 
   async poll(): Promise<void> {
     const { source } = this;
-    if (source === undefined) return this.rest();
-    // If the data disk is dead, the poll never finishes.
-    await this.finish(Promise.all([source.poll(), this.#pollDuringScan(source)]));
-    this.hasPolled = this.source === source;
+    if (source === undefined) await this.rest();
+    else {
+      // If the data disk is dead, the poll never finishes.
+      await this.finish(Promise.all([source.poll(), this.#pollDuringScan(source)]));
+      this.hasPolled = this.source === source;
+    }
     if (!this.disk.isDead) await this.finish(this.registry.buffer.pass());
   }
 

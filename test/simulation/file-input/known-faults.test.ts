@@ -218,23 +218,6 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
-    "if an entry is removed while it holds a file that was matched under its rotated name and compressed",
-    "a range is reported only if it was lost",
-    "It reports the unacknowledged bytes as lost, although the archive has them.",
-    {
-      glob: "*.log*",
-      ops: [
-        append,
-        rotate,
-        poll,
-        { op: "compress" },
-        { op: "remove entry" },
-        { op: "poll", ms: 30000 },
-        { op: "poll", ms: 35000 },
-      ],
-    },
-  );
-  knownFault(
     "if another program creates a file in the kernel tick of a rotation",
     "a possible loss is reported only if one was possible",
     "The times can't rule out that this file was at the path.",

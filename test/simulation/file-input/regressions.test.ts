@@ -266,6 +266,37 @@ suite("there is no false alarm", () => {
 
   test("if an unreadable file is reopened, without creation times", () =>
     assertHolds({ hasBirthTimes: false, ops: [append, failReads, poll, { op: "change topic" }] }));
+
+  test("if an entry is removed while it holds a file that was matched under its rotated name and compressed", () =>
+    assertHolds({
+      glob: "*.log*",
+      ops: [
+        append,
+        rotate,
+        poll,
+        { op: "compress" },
+        { op: "remove entry" },
+        { op: "poll", ms: 30000 },
+        { op: "poll", ms: 35000 },
+      ],
+    }));
+
+  test("if an entry is removed while it holds a deleted file whose archive it has found", () =>
+    assertHolds(
+      {
+        ops: [
+          append,
+          poll,
+          rotate,
+          { op: "compress" },
+          poll,
+          { op: "remove entry" },
+          { op: "poll", ms: 30000 },
+          { op: "poll", ms: 35000 },
+        ],
+      },
+      { isLossless: true },
+    ));
 });
 
 suite("with copies, unseen files and reused inode numbers, the agent", () => {

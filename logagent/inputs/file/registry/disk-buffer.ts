@@ -42,6 +42,8 @@ interface Wait {
   readonly size: number;
   /** The file is about to be closed, so it is copied at once, even if it has an archive. */
   isUrgent?: true;
+  /** The size up to which the last pass found the file's bytes under a name, as in an archive. */
+  namedTo?: number;
   /** Why the last pass could not copy all of it. */
   failure?: string | undefined;
 }
@@ -103,6 +105,11 @@ export class DiskBuffer {
       if (!file.isBuffered && this.#isCopied(file)) yield [file, sinceMs];
   }
 
+  /** Whether all bytes of a file outlast its descriptor, in the buffer or in an archive. */
+  isSafe(file: OpenFile): boolean {
+    return this.#isCopied(file) || (this.#waiting.get(file)?.namedTo ?? 0) >= file.size;
+  }
+
   /** What a stop would lose of a file. Undefined if nothing. */
   riskOf(file: OpenFile): Risk | undefined {
     const reason = this.#waiting.get(file)?.failure;
@@ -124,12 +131,13 @@ export class DiskBuffer {
       if (clock.monotonicMs() - wait.sinceMs < waitMs && !wait.isUrgent) continue;
       // Someone may have removed the copy to free space.
       if (this.copies.endOf(file.checkpoint) > 0) this.copies.measure(file.checkpoint);
-      let isSafe = this.#isCopied(file);
-      if (!isSafe && !wait.isUrgent)
+      let namedTo = 0;
+      if (!this.#isCopied(file) && !wait.isUrgent)
         await failureOf(async () => {
-          isSafe = hasAllBytes(await locate(file.checkpoint), file);
+          if (hasAllBytes(await locate(file.checkpoint), file)) namedTo = file.size;
         });
-      if (isSafe) wait.failure = undefined;
+      wait.namedTo = namedTo;
+      if (this.isSafe(file)) wait.failure = undefined;
       else due.set(file, wait);
     }
     if (due.size === 0) return;

@@ -213,8 +213,9 @@ export class FileRegistry {
 
   /** An archive or a copy in the disk buffer waits for an entry, as a rotated file does. */
   #giveUp({ file, checkpoint }: Orphan): void {
-    if (file.isDeleted && this.buffer.copies.endOf(checkpoint) < file.size)
-      commitWithoutTask(this.#options, checkpoint, { kind: "unowned" });
+    // A merge may have given the copy to another checkpoint than the file's.
+    const isSafe = this.buffer.isSafe(file) || this.buffer.copies.endOf(checkpoint) >= file.size;
+    if (file.isDeleted && !isSafe) commitWithoutTask(this.#options, checkpoint, { kind: "unowned" });
     this.#closeOrphan(file, checkpoint);
   }
 
