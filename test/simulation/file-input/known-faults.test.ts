@@ -253,25 +253,6 @@ suite("not yet true: a file keeps its id", () => {
       ops: [poll, ackAll, poll, stop, { op: "copy up" }, { op: "rename", to: "b.log" }],
     },
   );
-  knownFault(
-    "if it is deleted right after a copytruncate, beside a log with a numbered name",
-    "a line has one file id",
-    "It gives the stream up before it has matched the copy, and then ships the copy as a new file.",
-    {
-      delivery: "exactly-once",
-      ops: [
-        append,
-        { op: "append to foreign", name: "a-1.log" },
-        poll,
-        { op: "ack" },
-        { op: "ack" },
-        { op: "ack" },
-        { op: "ack" },
-        copytruncate,
-        { op: "delete" },
-      ],
-    },
-  );
 });
 
 suite("not yet true: the files of a log keep their order", () => {

@@ -219,6 +219,22 @@ suite("a copytruncate copy continues its file", () => {
       otherFiles: 600,
       ops: [{ op: "create" }, poll, poll, append, copytruncate, append, { op: "poll", ms: 250 }],
     }));
+
+  test("if the file is deleted right after it, beside a log with a numbered name", () =>
+    assertHolds({
+      delivery: "exactly-once",
+      ops: [
+        append,
+        { op: "append to foreign", name: "a-1.log" },
+        poll,
+        { op: "ack" },
+        { op: "ack" },
+        { op: "ack" },
+        { op: "ack" },
+        copytruncate,
+        { op: "delete" },
+      ],
+    }));
 });
 
 suite("repeated lines are shipped or reported", () => {

@@ -368,7 +368,7 @@ export class CandidateSearch {
       : active.key !== fileKeyOf(now);
   }
 
-  /** Compares the path's active and unshipped files with their checkpoints, which may not know of a truncation yet. */
+  /** Compares the path's active, open and unshipped files with their checkpoints, which may not know of a truncation yet. */
   #compareKnown({
     checkpoints,
     active,
@@ -379,7 +379,8 @@ export class CandidateSearch {
       if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "skipped";
       // A poll has found the truncation since this search located the file.
       if (checkpoint.truncatedBy !== undefined) return "truncated";
-      if (!isActive && (isDone(checkpoint) || place.kind === "live")) return "skipped";
+      const isFinished = place.kind === "moved" && isDone(checkpoint);
+      if (!isActive && (isFinished || place.kind === "live")) return "skipped";
       const isIntact = readPlace(place, this.context, (fd) => continues(checkpoint, contentOf(fd)));
       return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";
     });
