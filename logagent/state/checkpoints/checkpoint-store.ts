@@ -47,8 +47,8 @@ export class CheckpointStore implements AsyncDisposable {
   readonly hadUncleanShutdown: boolean;
   /** Called with each added, changed or removed checkpoint, and with the path of each applied entry. */
   onChange: ((changed: Checkpoint | string) => void) | undefined;
-  /** Runs before each write, which includes this hook's changes. */
-  beforeWrite: (() => Promise<void>) | undefined;
+  /** These hooks run before each write, which includes their changes. */
+  readonly beforeWrite: (() => Promise<void>)[] = [];
   /** Called at the instant that a write captures the checkpoints. The write waits for this hook, which must not reject. */
   onSnapshot: (() => Promise<void>) | undefined;
   readonly tombstones: Tombstones;
@@ -84,7 +84,9 @@ export class CheckpointStore implements AsyncDisposable {
       path: join(options.folder, CURRENT_FILE),
       clock: options.clock,
       logger: options.logger,
-      prepare: async () => this.beforeWrite?.(),
+      prepare: async () => {
+        for (const hook of this.beforeWrite) await hook();
+      },
       write: (how) => this.#write(how),
       onFinished: (version) => this.#pending.written(version),
     });

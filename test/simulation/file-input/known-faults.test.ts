@@ -158,26 +158,6 @@ suite("not yet true: there is no false alarm", () => {
     { otherFiles: 450, tickMs: 0, ops: [append, poll, { op: "jump clock", ms: -2149372 }, rotate] },
   );
   knownFault(
-    "if it crashes right after it has closed a deleted file",
-    "a possible loss is reported only if one was possible",
-    "The checkpoint says that a writer may be left until the next write, although inotify has said otherwise.",
-    {
-      ops: [
-        append,
-        poll,
-        rotate,
-        { op: "append", log: "sub/c.log" },
-        { op: "rotate", log: "sub/c.log" },
-        ackAll,
-        { op: "poll", during: [{ op: "delete rotated", file: 2 }] },
-        { op: "compress" },
-        poll,
-        { op: "change topic" },
-        { op: "crash" },
-      ],
-    },
-  );
-  knownFault(
     "if a preallocated file that waits for a descriptor is truncated",
     "a range is reported only if it was lost",
     "It reports the preallocated zeros as lost.",

@@ -313,6 +313,23 @@ suite("there is no false alarm", () => {
       },
       { isLossless: true },
     ));
+
+  test("if the agent crashes right after it has closed a deleted file", () =>
+    assertHolds({
+      ops: [
+        append,
+        poll,
+        rotate,
+        { op: "append", log: "sub/c.log" },
+        { op: "rotate", log: "sub/c.log" },
+        ackAll,
+        { op: "poll", during: [{ op: "delete rotated", file: 2 }] },
+        { op: "compress" },
+        poll,
+        { op: "change topic" },
+        { op: "crash" },
+      ],
+    }));
 });
 
 suite("with copies, unseen files and reused inode numbers, the agent", () => {

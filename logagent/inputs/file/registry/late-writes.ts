@@ -34,9 +34,13 @@ export class LateWrites {
   readonly #deps: LateWritesDeps;
   /** By checkpoint id. */
   readonly #watched = new Map<string, Watched>();
+  /** Resolves when it is known whether the files closed so far have a writer. */
+  #writersKnown: Promise<void> = Promise.resolve();
 
   constructor(deps: LateWritesDeps) {
     this.#deps = deps;
+    // Most files have no writer left. A stored `mayHaveWriter` would be a false alarm after a crash.
+    deps.checkpoints.beforeWrite.push(() => this.#writersKnown);
   }
 
   isWatching({ id }: Checkpoint): boolean {
@@ -65,6 +69,7 @@ export class LateWrites {
       this.#commit(id, { kind: "writerGone" });
     });
     this.#watched.set(id, watched);
+    this.#writersKnown = this.settled();
     this.#commit(id, { kind: "writerPresent" });
     if (file.hasGrown()) this.#report(watched);
   }

@@ -26,7 +26,7 @@ export function startPruning(deps: PrunerDeps): void {
   const { checkpoints, clock, logger } = deps;
   const startedAtMs = clock.wallMs();
   let prunedAtMs = clock.monotonicMs();
-  checkpoints.beforeWrite = async () => {
+  checkpoints.beforeWrite.push(async () => {
     if (clock.monotonicMs() - prunedAtMs < PRUNE_INTERVAL_MS) return;
     prunedAtMs = clock.monotonicMs();
     const retentionMs = (path: string) =>
@@ -44,5 +44,5 @@ export function startPruning(deps: PrunerDeps): void {
       commitWithoutTask(deps, checkpoint, { kind: "expired" });
       logger.info({ file: checkpoint.id, path: checkpoint.path }, "pruned the checkpoint of a missing file");
     }
-  };
+  });
 }
