@@ -1,7 +1,4 @@
-import type { Logger } from "../../base/log/logger.ts";
-import { isAtItsPath } from "../files/stat.ts";
-import { commit, commitWithoutTask, neverAtPathMs, wasAtPath } from "../inputs/file/public.ts";
-import { keyPrefixOf } from "../outputs/output.ts";
+import { commit, commitWithoutTask, neverAtPathMs } from "../inputs/file/public.ts";
 import { newAccount } from "../state/checkpoints/account.ts";
 import {
   type Checkpoint,
@@ -12,30 +9,9 @@ import {
 } from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
-import { type Decoded, type FilePosition, idOfKey, type Stamp } from "./format.ts";
-import {
-  beganAfter,
-  type Custody,
-  follows,
-  type HeldFiles,
-  handOverHeld,
-  hasLeftItsPath,
-  isOtherStream,
-  mayBeSameStream,
-  renamedFileFinder,
-  sizeAfterTruncation,
-} from "./stream-facts.ts";
-
-export interface MergeOptions {
-  readonly identity: string;
-  readonly checkpoints: CheckpointStore;
-  /** The path of the entry that owns this file in the current config. */
-  readonly ownerOf: (checkpoint: SharedCheckpoint) => string;
-  /** Undefined if the entry is not in the config. The topic does not cover at-least-once files. */
-  readonly isExactlyOnce: (entryPath: string) => boolean | undefined;
-  readonly registry: HeldFiles;
-  readonly logger: Logger;
-}
+import type { Decoded, FilePosition } from "./format.ts";
+import { decideMissing, type MergeDecision, type MergeOptions } from "./missing-positions.ts";
+import { sizeAfterTruncation } from "./stream-facts.ts";
 
 export interface Merged {
   /** The newest position for each checkpoint id. */
@@ -62,13 +38,24 @@ interface Sides {
  * place, because a deleted file that is held open for its next task refers to its checkpoint.
  */
 export function mergePositions(positions: readonly Decoded[], options: MergeOptions): Merged {
-  const { checkpoints, ownerOf, isExactlyOnce } = options;
+  const { checkpoints, identity, ownerOf, isExactlyOnce } = options;
   const files = newestById(positions);
   const isKnown = (id: string) => (checkpoints.get(id) ?? checkpoints.tombstones.get(id)) !== undefined;
   const isStale = files.size === 0 || !files.keys().every(isKnown);
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
-  const settled = settleMissing(positions, { files, isStale }, options);
-  const { serial, vanished, unshippedEntries, confirmed, seenSizes, custody } = settled;
+  const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
+  const missing = decideMissing({ positions, files, serial: topicSerial, isStale }, options);
+  const decided = (wanted: MergeDecision) =>
+    missing.filter(({ decision }) => decision === wanted).map(({ checkpoint }) => checkpoint);
+  const confirmed = new Set(decided("confirmed"));
+  const unshippedEntries = new Set(
+    decided("forgotten").flatMap(({ offset, seen, entry }) => (offset < seen ? entry : [])),
+  );
+  let serial = topicSerial;
+  for (const { checkpoint, decision } of missing) {
+    if (checkpoint.committed?.identity === identity) serial = Math.max(serial, checkpoint.committed.serial);
+    carryOut(decision, checkpoint, options);
+  }
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
   const oldestFirst = [...files.values()].sort(
@@ -77,9 +64,10 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   for (const position of oldestFirst)
     if (isExactlyOnce(ownerOf(position.checkpoint)) !== false)
       mergeFile(position, { files, unmirrored, isStale, confirmed }, options);
-  for (const [held, one] of custody) if (one.kind === "handed over") moveToHeldCopy(one.to, held, options);
+  for (const { checkpoint, custody } of missing)
+    if (custody?.kind === "handed over") moveToHeldCopy(custody.to, checkpoint, options);
   // No hash of the position verifies these sizes. If the bytes are in no file, the loss record still has their range.
-  for (const { id, size } of seenSizes) {
+  for (const { id, size } of missing.flatMap(({ seenSize }) => seenSize ?? [])) {
     const checkpoint = checkpoints.get(id);
     if (checkpoint !== undefined) commitWithoutTask(options, checkpoint, { kind: "unreadable", size });
   }
@@ -91,90 +79,8 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
   // A conflicting position may have replaced a checkpoint in the meantime.
-  return { files, serial, vanished: vanished.filter((id) => checkpoints.get(id) !== undefined).length };
-}
-
-/**
- * Keeps or removes each checkpoint without a position. Returns the highest serial, the ids of vanished positions, the
- * entries of removed checkpoints that had unshipped bytes, the confirmed checkpoints, the sizes that removed
- * checkpoints have seen of the positions' files, and what became of the held streams.
- */
-function settleMissing(
-  positions: readonly Decoded[],
-  { files, isStale }: Pick<Sides, "files" | "isStale">,
-  options: MergeOptions,
-) {
-  const { checkpoints, identity, ownerOf, isExactlyOnce, registry } = options;
-  const cached = [...checkpoints.all()];
-  const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
-  const head = positions.find((one) => one.kind === "head");
-  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.tombstones.all()], files);
-  const unreadable = new Set(
-    positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
-  );
-  const applied = new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : [])));
-  const byPath = Map.groupBy(
-    files.values().map(({ checkpoint }) => checkpoint),
-    ({ path }) => path,
-  );
-  // The topic does not cover files that ship at least once, or did until their entry was removed.
-  const isCovered = (one: Checkpoint) => isExactlyOnce(ownerOf(one)) ?? one.mirrored !== undefined;
-  // Neither an offline task nor a session that was fenced knows what another run has committed.
-  const wasCreatedBlind = (one: Checkpoint) =>
-    wasCreatedOffline(one) || (isCacheStale && isUncommitted(one, { identity, head }));
-  const isProvisional = (one: Checkpoint) =>
-    isStale && isCovered(one) && wasCreatedBlind(one) && (byPath.has(one.path) || applied.has(one.entry));
-  const missing = cached.filter(({ id }) => !files.has(id));
-  const custody = handOverHeld(missing.filter(isProvisional), byPath, registry);
-  const provisionalByPath = Map.groupBy(missing.filter(isProvisional), ({ path }) => path);
-  const isSuccessor = (checkpoint: Checkpoint, position: SharedCheckpoint) =>
-    beganAfter(checkpoint, position, provisionalByPath.get(checkpoint.path) ?? []);
-  const isRenamed = renamedFileFinder();
-  const decide = (checkpoint: Checkpoint): MergeDecision => {
-    if (!isCovered(checkpoint)) return "kept";
-    if (!isProvisional(checkpoint))
-      return decideMissing(checkpoint, {
-        identity,
-        topicSerial,
-        head,
-        isCacheStale,
-        isUnreadable: unreadable.has(checkpoint.id),
-        isAtItsPath: () => isAtItsPath(checkpoint),
-        isRenamed: () => isRenamed(checkpoint),
-      });
-    const ofPath = byPath.get(checkpoint.path) ?? [];
-    return decideProvisional({
-      custody: custody.get(checkpoint),
-      isFollowed: ofPath.some((position) => follows(position, checkpoint)),
-      isOtherStream: ofPath.every(
-        (position) => isOtherStream(position, checkpoint) || isSuccessor(checkpoint, position),
-      ),
-      isNewest: ofPath.every((position) => !isWrittenLater(position, checkpoint)),
-      hasLeftItsPath: hasLeftItsPath(checkpoint),
-      isFoundAgain: !wasAtPath(checkpoint) && isRenamed(checkpoint),
-      topicHasPositions: files.size > 0,
-    });
-  };
-  const vanished: string[] = [];
-  const unshippedEntries = new Set<string>();
-  const confirmed = new Set<Checkpoint>();
-  const seenSizes: { readonly id: string; readonly size: number }[] = [];
-  let serial = topicSerial;
-  for (const checkpoint of missing) {
-    const decision = decide(checkpoint);
-    if (checkpoint.committed?.identity === identity) serial = Math.max(serial, checkpoint.committed.serial);
-    if (decision === "forgotten" && checkpoint.offset < checkpoint.seen)
-      unshippedEntries.add(checkpoint.entry);
-    if (decision === "vanished") vanished.push(checkpoint.id);
-    if (decision === "confirmed") confirmed.add(checkpoint);
-    else if (isProvisional(checkpoint)) {
-      const same = byPath.get(checkpoint.path)?.find((position) => mayBeSameStream(position, checkpoint));
-      if (same !== undefined && !isWrittenLater(same, checkpoint) && !isSuccessor(checkpoint, same))
-        seenSizes.push({ id: same.id, size: checkpoint.seen });
-    }
-    carryOut(decision, checkpoint, options);
-  }
-  return { serial, vanished, unshippedEntries, confirmed, seenSizes, custody };
+  const vanished = decided("vanished").filter(({ id }) => checkpoints.get(id) !== undefined);
+  return { files, serial, vanished: vanished.length };
 }
 
 function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: MergeOptions): void {
@@ -226,10 +132,6 @@ function noteTruncation(checkpoint: Checkpoint, size: number | undefined, option
   commitWithoutTask(options, checkpoint, { kind: "truncated", reason, isComplete: false, size });
 }
 
-function isWrittenLater({ writtenAtMs = 0 }: SharedCheckpoint, other: Checkpoint): boolean {
-  return other.writtenAtMs !== undefined && writtenAtMs > other.writtenAtMs;
-}
-
 function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosition> {
   const files = new Map<string, FilePosition>();
   for (const position of positions) {
@@ -238,13 +140,6 @@ function newestById(positions: readonly Decoded[]): ReadonlyMap<string, FilePosi
       files.set(position.checkpoint.id, position);
   }
   return files;
-}
-
-/** Whether the newest position was written by a session that the checkpoints do not know. */
-function hasMissedWriter(cached: readonly Pick<Checkpoint, "mirrored">[], files: Merged["files"]): boolean {
-  if (files.size === 0) return false;
-  const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
-  return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);
 }
 
 function mergeFile(
@@ -356,101 +251,4 @@ function settleAccount({ account, seen, offset }: Checkpoint, bytes: number): vo
   account.framed = Math.max(account.framed, account.acked);
   account.read = Math.max(account.read, account.framed);
   account.seen = account.acked + account.lost + seen - offset;
-}
-
-/** What happens to a checkpoint that has no position in the topic. */
-type MergeDecision =
-  | "kept"
-  /** Kept, and the agent reports that the topic has lost its position. */
-  | "vanished"
-  /** Kept, although it was provisional. Its stream is shipped from the start. */
-  | "confirmed"
-  /** Removed. Its bytes are shipped, or the next scan finds them. */
-  | "forgotten"
-  /** Removed, with a loss record of unknown size. */
-  | "possibly lost";
-
-/** What is known about a checkpoint that has no position in the topic. */
-interface MissingPositionFacts {
-  readonly identity: string;
-  /** The highest serial in the topic; 0 if the topic is empty. */
-  readonly topicSerial: number;
-  readonly head: Stamp | undefined;
-  /** The newest position was written by a session that the checkpoints do not know. */
-  readonly isCacheStale: boolean;
-  /** The topic has this checkpoint's key, but the value cannot be decoded. */
-  readonly isUnreadable: boolean;
-  readonly isAtItsPath: () => boolean;
-  /** The file has another name in its folder, and still has the seen bytes. */
-  readonly isRenamed: () => boolean;
-}
-
-/** Decides what happens to a checkpoint that has no position in the topic. */
-function decideMissing(checkpoint: Checkpoint, facts: MissingPositionFacts): MergeDecision {
-  const { identity, topicSerial, isCacheStale } = facts;
-  // The position was corrupted, not deleted.
-  if (facts.isUnreadable) return "vanished";
-  if (checkpoint.committed?.identity !== identity) {
-    if (!isBehindHead(checkpoint, facts)) return "kept";
-    // A position stays as long as its file does, so the head's writer has never found this file, unless it has a rival.
-    if (facts.isRenamed()) return "kept";
-    // The file was shipped and removed, its content has another id, or the next scan finds it.
-    return "forgotten";
-  }
-  // Nothing was written after the position, so no session can have deleted it.
-  if (checkpoint.committed.serial >= topicSerial) return "vanished";
-  // A later session deleted the position, or the last one did when the file disappeared.
-  if (isCacheStale || isDetached(checkpoint) || !facts.isAtItsPath()) return "forgotten";
-  // The file still exists, and would be shipped again without its checkpoint.
-  return "vanished";
-}
-
-type TopicHead = Pick<MissingPositionFacts, "identity" | "head">;
-
-/** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
-function isBehindHead(checkpoint: Checkpoint, { identity, head }: TopicHead): boolean {
-  if (head === undefined || !wasMirrored(checkpoint, identity)) return false;
-  return (checkpoint.mirrored?.[head.writer] ?? -1) < head.serial;
-}
-
-/** Whether a session created the checkpoint and committed nothing of it. No other session can have removed it. */
-function isUncommitted(checkpoint: Checkpoint, topic: TopicHead): boolean {
-  if (checkpoint.committed !== undefined || checkpoint.account.acked > 0) return false;
-  return wasMirrored(checkpoint, topic.identity) && !isBehindHead(checkpoint, topic);
-}
-
-function wasMirrored({ mirrored = {} }: Checkpoint, identity: string): boolean {
-  return Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
-}
-
-/** What is known about a provisional checkpoint: one that was created without knowing what another run has committed. */
-interface ProvisionalFacts {
-  /** Undefined unless only this agent has the stream's bytes. */
-  readonly custody: Custody | undefined;
-  /** A position leads the next scan to this file, and that scan ships or reports its bytes. */
-  readonly isFollowed: boolean;
-  /** No position of its path can be of this stream. */
-  readonly isOtherStream: boolean;
-  /** No position of its path was written to later. An older stream may have been shipped, and its position deleted. */
-  readonly isNewest: boolean;
-  readonly hasLeftItsPath: boolean;
-  /** A search has found the file under a rotated name, and it is still there for the search from the positions. */
-  readonly isFoundAgain: boolean;
-  readonly topicHasPositions: boolean;
-}
-
-/**
- * Decides what happens to a provisional checkpoint. The other run may have shipped its stream under another id, so the next scan
- * starts from the positions. The checkpoint stays only if that scan would not find the stream again.
- */
-function decideProvisional(facts: ProvisionalFacts): MergeDecision {
-  const { custody, isFollowed, isOtherStream, isNewest, hasLeftItsPath, isFoundAgain, topicHasPositions } =
-    facts;
-  if (custody?.kind === "handed over") return "forgotten";
-  if (custody?.kind === "held") return isNewest ? "confirmed" : "possibly lost";
-  // The other run has no file that this could be.
-  if (!topicHasPositions) return "confirmed";
-  if (isFollowed || isFoundAgain || !hasLeftItsPath) return "forgotten";
-  // Only this checkpoint knows the file's size, and that it was at the path.
-  return isOtherStream && isNewest ? "confirmed" : "possibly lost";
 }

@@ -1,4 +1,4 @@
-// What the merge learns from the log files and the disk buffer. Its rules are in merge.ts.
+// What the merge learns from the log files and the disk buffer. Its rules are in missing-positions.ts.
 
 import { fstatSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
