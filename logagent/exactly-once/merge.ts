@@ -2,6 +2,7 @@ import { commit, commitWithoutTask, neverAtPathMs } from "../inputs/file/public.
 import { newAccount } from "../state/checkpoints/account.ts";
 import {
   type Checkpoint,
+  earliestWithheld,
   isDetached,
   stableKeyOf,
   wasChangedOffline,
@@ -229,7 +230,9 @@ function forget(checkpoint: Checkpoint, checkpoints: CheckpointStore): void {
 function advance(checkpoint: Checkpoint, { offset, tail, position, withheldFrom }: SharedCheckpoint): void {
   if (offset <= checkpoint.offset) return;
   if (withheldFrom)
-    Object.assign(checkpoint, { withheldFrom: { ...withheldFrom, ...checkpoint.withheldFrom } });
+    Object.assign(checkpoint, {
+      withheldFrom: earliestWithheld(withheldFrom, checkpoint.withheldFrom ?? {}),
+    });
   const bytes = offset - checkpoint.offset;
   Object.assign(checkpoint, { offset, tail, seen: Math.max(checkpoint.seen, offset) });
   if (position === undefined) Reflect.deleteProperty(checkpoint, "position");

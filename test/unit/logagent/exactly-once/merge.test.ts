@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { copyFileSync, renameSync, rmSync, truncateSync, utimesSync } from "node:fs";
 import { suite, test } from "node:test";
+import { mergePositions } from "../../../../logagent/exactly-once/merge.ts";
+import type { HeldFiles } from "../../../../logagent/exactly-once/stream-facts.ts";
+import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { eventually } from "../../../support/process.ts";
 import { compress } from "../inputs/file/reported-bugs/tail-case.ts";
 import { ExactlyOnceFixture, IDENTITY } from "./exactly-once-fixture.ts";
@@ -182,4 +185,24 @@ suite("Merging positions", { concurrency: true }, () => {
     await eventually(() => assert.ok(polls > 40 || fixture.broker.fences > 1));
     assert.equal(fixture.broker.fences, 1);
   });
+});
+
+test("mergePositions() keeps the earliest offset at which either side has withheld records", async () => {
+  await using fixture = new ExactlyOnceFixture();
+  const { checkpoints, log: logger } = await fixture.start(PLAIN);
+  const file = { dev: 1n, ino: 1n, birthtimeNs: 1n, path: "/a.log", entry: "/a.log", topic: "t" };
+  const progress = { fingerprint: NO_BYTES, tail: NO_BYTES, offset: 0, seen: 90, seenAtMs: 1 };
+  const withheldFrom = { sampled: 60, filtered: 10 };
+  const local = checkpoints.create({ ...file, ...progress, withheldFrom, mirrored: { writer: 1 } });
+  const checkpoint = { ...local, offset: 50, withheldFrom: { sampled: 20, filtered: 30, skipped: 40 } };
+  const registry = { forEachHeld: () => undefined, buffer: {} } as unknown as HeldFiles;
+  mergePositions([{ kind: "file", key: "key", writer: "writer", serial: 1, checkpoint }], {
+    identity: IDENTITY,
+    checkpoints,
+    registry,
+    logger,
+    ownerOf: ({ entry }) => entry,
+    isExactlyOnce: () => true,
+  });
+  assert.deepEqual(local.withheldFrom, { filtered: 10, sampled: 20, skipped: 40 });
 });
