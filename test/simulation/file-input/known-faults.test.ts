@@ -215,16 +215,6 @@ suite("not yet true: there is no false alarm", () => {
 
 suite("not yet true: a file keeps its id", () => {
   knownFault(
-    "if a copy overwrites a former file of the image",
-    "a range is reported only if it was lost",
-    "It takes the copy for a copy-up of the image's empty file, although it has another checkpoint's hashes.",
-    {
-      naming: "cyclic",
-      hasImage: true,
-      ops: [copytruncate, poll, poll, rotate, rotate, rotate, longLine, poll, { op: "crash" }, copytruncate],
-    },
-  );
-  knownFault(
     "if it is copied up and then renamed",
     "a line has one file id",
     "It does not recognize the file, although it has the checkpoint's hashes.",

@@ -235,6 +235,13 @@ suite("a copytruncate copy continues its file", () => {
         { op: "delete" },
       ],
     }));
+
+  test("if it overwrites a former file of the image", () =>
+    assertHolds({
+      naming: "cyclic",
+      hasImage: true,
+      ops: [copytruncate, poll, poll, rotate, rotate, rotate, longLine, poll, { op: "crash" }, copytruncate],
+    }));
 });
 
 suite("repeated lines are shipped or reported", () => {
