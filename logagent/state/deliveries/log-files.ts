@@ -40,7 +40,7 @@ export async function* readLines(disk: Disk, path: string, bytes: number): Async
       if (chunk.length === 0) break;
       const text = Buffer.concat([rest, chunk]);
       const end = text.lastIndexOf(NEWLINE) + 1;
-      yield* text.toString("utf8", 0, end).split("\n");
+      yield* text.toString("utf8", 0, end).split("\n").slice(0, -1);
       rest = text.subarray(end);
     }
     yield rest.toString();

@@ -109,6 +109,21 @@ test("a segment of a backlog keeps the time since which its lines waited, on a l
   );
 });
 
+test("each segment of a long delivery log keeps the time since which its lines waited", async () => {
+  const log = await fixture().open();
+  const times = Array.from({ length: 3_000 }, (_, index) => index);
+  for (const writtenSinceMs of times)
+    log.add({ ...segment(10, 20, `file${writtenSinceMs}`), skipped: 5, writtenSinceMs });
+  log.closeSegments();
+  await log.flush();
+  using reader = await log.read(() => undefined);
+  const segments = await collected(reader.segments());
+  assert.deepEqual(
+    segments.map(({ writtenSinceMs }) => writtenSinceMs),
+    times,
+  );
+});
+
 test("the delivery log says from when it is complete, after an upgrade and after rotations", async () => {
   const { time, open } = fixture({ fileBytesMax: 60 });
   time.nowMs = 5_000;
