@@ -17,6 +17,7 @@ import {
   hasSeenPastHeader,
   type IdRange,
   isDetached,
+  isDone,
   type StreamId,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
@@ -30,6 +31,8 @@ const LISTINGS_MAX = 5;
 /** A listed file, and the checkpoints of its log. */
 export interface Candidate extends Generation {
   readonly checkpoints: readonly Checkpoint[];
+  /** All files of the same listing. */
+  readonly listing: readonly Generation[];
 }
 
 /** An open file. For an archive, the descriptor is that of a temporary file with its content. */
@@ -66,12 +69,13 @@ export async function listCandidates(
   for (const checkpoint of known)
     for (const log of [checkpoint.path, ...unambiguousActivePaths(checkpoint.path)])
       getOrCompute(byLog, log, () => []).push(checkpoint);
-  return (await listGenerations(context, known, options)).flatMap((file) => {
+  const listing = await listGenerations(context, known, options);
+  return listing.flatMap((file) => {
     const own = context.deps.checkpoints.find(file.stats).filter(({ entry }) => entry === context.entry.path);
     const ofLog = byLog.get(file.logPath) ?? [];
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);
-    return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog] } : [];
+    return mayBeWanted ? { ...file, checkpoints: [...own, ...ofLog], listing } : [];
   });
 }
 
@@ -191,7 +195,7 @@ function checkpointOf(
       (offset <= size ? holdsBefore(fd, tail, offset) : archiveKey === stableKeyOf(candidate.stats)),
   );
   const isCopy = (one: Checkpoint) =>
-    one.fingerprint.length > 0 && (hasSeenPastHeader(one) || one.seen === size);
+    one.fingerprint.length > 0 && (hasSeenPastHeader(one) || one.seen === size || hasMovedTo(one, candidate));
   // A job may write the same lines every night. Then only the modification times tell its logs apart.
   const distanceMs = ({ writtenAtMs = 0 }: Checkpoint) =>
     Math.abs(writtenAtMs - msOf(candidate.stats.mtimeNs));
@@ -201,7 +205,20 @@ function checkpointOf(
   );
 }
 
-function isFileOf(checkpoint: Checkpoint, { stats }: Candidate): boolean {
+/** Whether a rotation that the task has not seen yet has moved the stream to this file, which has the stream's known bytes. */
+function hasMovedTo(checkpoint: Checkpoint, { role, stats, listing, context }: Candidate): boolean {
+  const { writtenAtMs, archiveKey, fingerprint, tail, offset } = checkpoint;
+  if (role !== "rotated" || isDone(checkpoint) || archiveKey !== undefined) return false;
+  // An older file of the log may start with the same banner.
+  if (writtenAtMs === undefined || Math.ceil(msOf(stats.mtimeNs)) < writtenAtMs) return false;
+  const original = listing.find((file) => isFileOf(checkpoint, file));
+  if (original === undefined) return true;
+  const hasStream = (fd: number) =>
+    holdsBefore(fd, fingerprint, fingerprint.length) && holdsBefore(fd, tail, offset);
+  return context.peek(original, ({ fd }) => hasStream(fd)) === false;
+}
+
+function isFileOf(checkpoint: Checkpoint, { stats }: Generation): boolean {
   const key = stableKeyOf(stats);
   return checkpoint.archiveKey === key || (!isDetached(checkpoint) && stableKeyOf(checkpoint) === key);
 }

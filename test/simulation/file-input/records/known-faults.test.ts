@@ -67,14 +67,4 @@ suite("not yet true: verify and replay know what was delivered", () => {
       ],
     },
   );
-  knownFault(
-    "if a replay comes between the copytruncate of a log of a few lines and the next poll",
-    "a withheld line is replayed while its file exists",
-    "Too little is known of the log to recognize its copy, so the replay fails until the task has found it.",
-    {
-      format: "multiline",
-      rules: { oneIn: 5 },
-      ops: [{ op: "append", lines: 4 }, poll, ackAll, append, copytruncate, { op: "replay withheld" }],
-    },
-  );
 });

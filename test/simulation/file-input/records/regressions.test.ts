@@ -1,6 +1,6 @@
 // Scenarios in which the agent once broke an invariant where rules, replays or verify meet a fault.
 import { suite, test } from "node:test";
-import { ackAll, append, assertHolds, poll, rotate, start, stop } from "../scenario-test.ts";
+import { ackAll, append, assertHolds, copytruncate, poll, rotate, start, stop } from "../scenario-test.ts";
 
 const crash = { op: "crash" } as const;
 const powerFailure = { op: "crash", powerFailure: true } as const;
@@ -60,6 +60,19 @@ suite("a replay sends the withheld lines", () => {
       ops: [{ ...append, log: "b.log" }, { ...rotate, log: "b.log" }, append, poll, { op: "compress" }],
     }));
 
+  const rotations = {
+    "copied and truncated": [copytruncate],
+    "copied, truncated and written again": [copytruncate, lines, lines],
+    "renamed and compressed": [rotate, { op: "compress" }],
+  } as const;
+  for (const [name, rotation] of Object.entries(rotations))
+    test(`of a log of a few lines that has grown and was ${name} since the last poll`, () =>
+      assertHolds({
+        format: "multiline",
+        rules: { oneIn: 5 },
+        ops: [lines, poll, ackAll, append, ...rotation, replay],
+      }));
+
   test("exactly, if their file is truncated meanwhile", async () => {
     const during = [{ op: "truncate", keep: 0.18, refill: 1.5 }] as const;
     for (let afterCalls = 100; afterCalls < 160; afterCalls += 3)
@@ -115,7 +128,7 @@ test("a replay fails with the read error of a bad block in the middle of a file"
     format: "text",
     rules: { filter: "exclude", oneIn: 5 },
     ops: [
-      ...[poll, { ...append, lines: 2000 }, { op: "copytruncate" } as const, poll, ackAll],
+      ...[poll, { ...append, lines: 2000 }, copytruncate, poll, ackAll],
       ...[{ op: "fail reads", file: 1, at: 0.6, isLocal: true } as const, replay],
     ],
   }));
