@@ -62,11 +62,14 @@ export async function countWithheld(runtime: SinkRuntime, options: Abortable): P
 /** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
 function bufferedWithoutTask({ config, checkpoints, supervisor }: SinkRuntime): readonly string[] {
   const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
-  return [...new BufferFolder(dataPath(config.dataDir, "diskBuffer")).all].flatMap(([id, { size }]) => {
+  const { all } = new BufferFolder(dataPath(config.dataDir, "diskBuffer"));
+  const texts = [...all].flatMap(([id, { size }]) => {
     const { path = id, entry = "", offset = 0 } = checkpoints.everNamed(id) ?? {};
     if (running.has(entry) || size <= offset) return [];
     return `${path}: ${counted(size - offset, "byte")} in the disk buffer, and no entry ships them`;
   });
+  // A copy can have several names.
+  return [...new Set(texts)];
 }
 
 async function unseenFiles(context: SourceContext, options: Abortable): Promise<readonly string[]> {

@@ -23,6 +23,8 @@ export interface Copy {
   /** The offset in the stream at which it ends. */
   readonly size: number;
   readonly diskBytes: number;
+  /** The same for all names of a copy. */
+  readonly ino: bigint;
   /** When it was last written, in milliseconds since the Unix epoch. */
   readonly changedAtMs: number;
 }
@@ -41,13 +43,18 @@ export class BufferFolder {
     this.path = path;
   }
 
-  /** By stream ID. */
+  /** By name. A copy with several names is listed under each. */
   get all(): ReadonlyMap<string, Copy> {
     return this.#copies;
   }
 
+  /** Each copy once. */
+  get distinct(): readonly Copy[] {
+    return [...new Map(this.#copies.values().map((copy) => [copy.ino, copy])).values()];
+  }
+
   get diskBytes(): number {
-    return this.#copies.values().reduce((sum, { diskBytes }) => sum + diskBytes, 0);
+    return this.distinct.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
   }
 
   diskBytesOf(stream: Stream): number {
@@ -123,27 +130,36 @@ export class BufferFolder {
     return this.endOf(to) >= this.endOf(from);
   }
 
+  /** 0.4.0 looks for a copy only under the file ID, so a downgrade needs a hard link. Returns true if the folder needs a sync. */
+  linkFileId(stream: Stream): boolean {
+    const { id } = stream;
+    return !this.#copies.has(id) && this.endOf(stream) > 0 && this.share(stream, { id });
+  }
+
   /** A file that can't be removed is tried again at the next start. */
   remove(stream: Stream): void {
-    const name = this.#nameOf(stream);
-    this.#copies.delete(name);
-    unlessSystemError(() => rmSync(join(this.path, name)));
+    for (const name of namesOf(stream)) {
+      this.#copies.delete(name);
+      unlessSystemError(() => rmSync(join(this.path, name)));
+    }
   }
 
   /** Updates what is known about a copy from the disk. */
   measure(stream: Stream): void {
-    const name = this.#nameOf(stream);
-    const stats = statOf(join(this.path, name));
-    if (stats?.isFile() !== true) this.#copies.delete(name);
-    else {
-      const [size, diskBytes] = [Number(stats.size), Number(stats.blocks) * 512];
-      this.#copies.set(name, { size, diskBytes, changedAtMs: Number(stats.ctimeMs) });
+    for (const name of namesOf(stream)) {
+      const stats = statOf(join(this.path, name));
+      if (stats?.isFile() !== true) this.#copies.delete(name);
+      else {
+        const [size, diskBytes] = [Number(stats.size), Number(stats.blocks) * 512];
+        this.#copies.set(name, { size, diskBytes, ino: stats.ino, changedAtMs: Number(stats.ctimeMs) });
+      }
     }
   }
 
-  /** After a downgrade, 0.4.0 names a copy after the file ID. */
+  /** The stream ID, unless 0.4.0 has made a later copy under the file ID after a downgrade. */
   #nameOf(stream: Stream): string {
-    return this.#copies.has(stream.id) ? stream.id : streamIdOf(stream);
+    const sizeOf = (name: string) => this.#copies.get(name)?.size ?? 0;
+    return sizeOf(stream.id) > sizeOf(streamIdOf(stream)) ? stream.id : streamIdOf(stream);
   }
 
   /** Listed on first use. Most agents never have the folder. */
@@ -153,4 +169,8 @@ export class BufferFolder {
     for (const id of unlessSystemError(() => readdirSync(this.path)) ?? []) this.measure({ id });
     return this.#listed;
   }
+}
+
+function namesOf(stream: Stream): ReadonlySet<string> {
+  return new Set([streamIdOf(stream), stream.id]);
 }
