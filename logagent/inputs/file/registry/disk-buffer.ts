@@ -140,9 +140,9 @@ export class DiskBuffer {
       if (this.isSafe(file)) wait.failure = undefined;
       else due.set(file, wait);
     }
-    if (due.size === 0) return;
-    const failure = await failureOf(() => this.#copy(due));
+    const failure = due.size === 0 ? undefined : await failureOf(() => this.#copy(due));
     if (failure !== undefined) for (const wait of due.values()) wait.failure = failure;
+    await this.#linkFileIds();
   }
 
   /** Copies all waiting bytes, and logs what is kept and what is not. Call this when the last task has stopped. */
@@ -152,10 +152,10 @@ export class DiskBuffer {
     await this.#running;
     await this.pass(0);
     const { logger } = this.#options;
-    const { all, diskBytes, path: folder } = this.copies;
-    if (all.size > 0)
+    const { distinct, diskBytes, path: folder } = this.copies;
+    if (distinct.length > 0)
       logger.info(
-        { files: all.size, diskBytes, folder },
+        { files: distinct.length, diskBytes, folder },
         "unshipped lines of deleted files are in the disk buffer, and are shipped after the next start",
       );
     const risks = [...this.#waiting.keys()].flatMap((file) => {
@@ -248,6 +248,14 @@ export class DiskBuffer {
     await disk.syncFolder(copies.path);
     // The folder itself may be new.
     if (copiesBefore === 0) await disk.syncFolder(dirname(copies.path));
+  }
+
+  /** Only a downgrade needs the links, so a failure is ignored. */
+  async #linkFileIds(): Promise<void> {
+    const { checkpoints } = this.#options;
+    const buffered = [...this.copies.all.keys()].flatMap((id) => checkpoints.everNamed(id) ?? []);
+    const linked = buffered.filter((checkpoint) => this.copies.linkFileId(checkpoint));
+    if (linked.length > 0) await failureOf(() => checkpoints.disk.syncFolder(this.copies.path));
   }
 
   /** The buffer leaves at least as much space free as it uses, for the logs and the checkpoints. */

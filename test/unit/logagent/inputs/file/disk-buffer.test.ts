@@ -171,6 +171,26 @@ class Host implements AsyncDisposable {
 }
 
 suite("the disk buffer", () => {
+  test("has a copy under each renewed file ID, where 0.4.0 looks for it, and counts its space once", async () => {
+    await using host = await Host.open();
+    const { fixture } = host;
+    await host.deleteUnshipped(100);
+    await host.wait(5);
+    const copy = readFileSync(host.copies[0]!);
+    const { diskBytes } = fixture.registry.buffer.copies;
+    for (let renewals = 0; renewals < 2; renewals += 1) {
+      await host.stop();
+      await fixture.openCheckpoints();
+      fixture.checkpoints.renewIds();
+      host.running = fixture.start({ path: host.path });
+      await host.wait(1);
+      const [checkpoint] = fixture.checkpoints.all();
+      assert.deepEqual(readFileSync(join(host.bufferFolder, checkpoint!.id)), copy);
+      assert.equal(fixture.registry.buffer.copies.diskBytes, diskBytes);
+    }
+    await host.assertShips();
+  });
+
   test("is not created while the sink keeps up with a deleted file that still grows", async () => {
     await using host = await Host.open();
     const fd = openSync(host.path, "a");
