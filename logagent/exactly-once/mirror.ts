@@ -93,6 +93,10 @@ export class Mirror implements StagedChanges {
     this.#entryChanged(entryPath);
   }
 
+  get writer(): string {
+    return this.#options.writer;
+  }
+
   /** The writes that store `state`, which is what `checkpoint` will be after the commit. */
   put(checkpoint: Checkpoint, state: Checkpoint = checkpoint): Attempt {
     const { identity, writer } = this.#options;

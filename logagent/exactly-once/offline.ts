@@ -14,7 +14,6 @@ export function offlineSession(sink: Pick<TransactionalSink, "topic">): TaskSess
     sink: {
       deliver: (_, options) => rejectWhenAborted(options),
       topic: (name) => sink.topic(name),
-      isOffline: true,
     },
     ended: AbortSignal.abort(),
   };

@@ -29,6 +29,10 @@ export class SessionSink implements Pick<Sink, "deliver" | "topic" | "abandon"> 
     this.#ended = ended;
   }
 
+  get writer(): string {
+    return this.#mirror.writer;
+  }
+
   deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     // The next session may have started, and this task does not know its positions.
     if (this.#ended.aborted) return rejectWhenAborted(options);

@@ -25,6 +25,7 @@ export class Taps {
           if (path === delivery.file.entry && isTapped(path)) tap(delivery);
         return sink.deliver(delivery, options);
       },
+      writer: sink.writer,
       topic: (name) => sink.topic(name),
       canAccept: (topic, file, key) => sink.canAccept?.(topic, file, key) === true,
       abandon: (task) => sink.abandon?.(task),

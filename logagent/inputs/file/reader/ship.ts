@@ -310,7 +310,7 @@ async function deliver(
   const { spans, position } = output;
   const settings = settingsOf(shipment, shipping);
   const delivery = deliveryOf(settings, { file: cursor.acks, spans, readAtMs });
-  const mayCommitUnseen = shipping.context.entry.delivery === "exactly-once" && !sink.isOffline;
+  const mayCommitUnseen = sink.writer !== undefined;
   const withheld = withheldIn(output);
   noteWithheld(shipment, shipping, withheld);
   const segment = deliveries?.prepare(delivery, {

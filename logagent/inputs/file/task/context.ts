@@ -43,8 +43,8 @@ export interface TailDeps {
   /** See `ShippedFile`. */
   readonly partitionBy?: string;
   readonly sink: Pick<Sink, "deliver" | "topic" | "canAccept" | "abandon"> & {
-    /** It accepts nothing, so no transaction can commit what it is offered. */
-    readonly isOffline?: true;
+    /** The exactly-once session whose transactions get the deliveries, as its positions name it. An offline task has none. */
+    readonly writer?: string | undefined;
   };
   /** The schedule of `sink`. Undefined: lines are read and sent at once. */
   readonly flush?: FlushSchedule | undefined;
