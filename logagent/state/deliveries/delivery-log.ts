@@ -53,6 +53,8 @@ export interface DeliveryLogOptions {
   readonly hasCheckpoints: boolean;
   /** The offset of a file's checkpoint. */
   readonly offsetOf: (file: string) => number | undefined;
+  /** Whether the file's checkpoint has its offset from a position that this session did not write. */
+  readonly hasOtherWriter?: (file: string, writer: string) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly fileBytesMax?: number;
@@ -145,6 +147,7 @@ export class DeliveryLog {
       disk: checkpoints.disk,
       hasCheckpoints: Iterator.from(checkpoints.all()).some(hasShipped),
       offsetOf: (file) => checkpoints.offsetOf(file),
+      hasOtherWriter: (file, writer) => checkpoints.get(file)?.mirrored?.[writer] === undefined,
     });
     checkpoints.onSnapshot = () => log.flush();
     return log;
@@ -152,15 +155,11 @@ export class DeliveryLog {
 
   /**
    * Call this before the sink gets a delivery. Returns the segment to {@link add} when it is acknowledged, or undefined
-   * if the log has it already. `mayCommitUnseen`: it goes into a transaction, which can commit without an acknowledgment.
+   * if the log has it already. With a `writer`, it goes into a transaction, which can commit without an acknowledgment.
    */
   prepare(
     delivery: Delivery,
-    {
-      rules,
-      mayCommitUnseen,
-      ...withheld
-    }: Withheld & { readonly rules?: FileEntry; readonly mayCommitUnseen: boolean },
+    { rules, writer, ...withheld }: Withheld & Pick<FileSegment, "writer"> & { readonly rules?: FileEntry },
   ): FileSegment | undefined {
     const loggedTo = this.#aheadTo.get(delivery.file.id) ?? 0;
     if (loggedTo > 0 && delivery.spans.to <= loggedTo) return undefined;
@@ -169,9 +168,9 @@ export class DeliveryLog {
       selection: rules && this.selections.idOf(rules),
       loggedTo,
     });
-    if (mayCommitUnseen) {
+    if (writer !== undefined) {
       this.#isDirty = true;
-      this.#sent.add(segment);
+      this.#sent.add({ ...segment, writer });
     }
     return segment;
   }
@@ -270,12 +269,14 @@ export class DeliveryLog {
 
   /** The segments are not merged, because after a crash the log may have some already, which a reader skips. */
   #addCommitted(segments: readonly FileSegment[]): void {
-    for (const segment of segments) {
+    for (const { writer, ...segment } of segments) {
+      this.#isDirty = true;
+      // The other session may have sent these bytes under other rules, so they stay a gap.
+      if (writer !== undefined && this.#options.hasOtherWriter?.(segment.file, writer)) continue;
       const open = this.#open.get(segment.file);
       if (open !== undefined) this.#closed.push(open);
       this.#open.delete(segment.file);
       this.#closed.push(segment);
-      this.#isDirty = true;
     }
   }
 

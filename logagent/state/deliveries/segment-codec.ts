@@ -13,6 +13,8 @@ export interface FileSegment extends Segment {
   readonly selection?: string | undefined;
   /** None of its lines was written before this time. Absent if that is at most {@link LAG_MS} before they were read. */
   readonly writtenSinceMs?: number | undefined;
+  /** The exactly-once session that sent it. Set only until it is known to be committed. */
+  readonly writer?: string | undefined;
 }
 
 /** An agent that keeps up reads a line within this time. */
@@ -26,7 +28,7 @@ const detail = z.union([z.string(), z.array(z.tuple([count, count]))]);
 /** The sampled and the skipped records, and the ID of the selection. */
 const withheld = z.tuple([count, count, z.string()]);
 /** It is about the next line. 0.4.0 skips it, but would also skip a segment with one more element. */
-const prefaceSchema = z.object({ writtenSinceMs: z.number() });
+const prefaceSchema = z.object({ writtenSinceMs: z.number(), writer: z.string() }).partial();
 const lineSchema = z.tuple([
   z.string(),
   z.string(),
@@ -49,13 +51,14 @@ export function encodeSegment(segment: FileSegment): string {
   const { file, path, topics, from, to, firstMs, lastMs, records, checksum, filtered, rejected } = segment;
   const last = segment.unknown ?? segment.byTopic;
   const values = [from, to, firstMs, lastMs - firstMs, records, checksum, filtered, rejected];
-  const { sampled = 0, skipped = 0, selection = "", writtenSinceMs } = segment;
+  const { sampled = 0, skipped = 0, selection = "", writer } = segment;
   const fields: unknown[] = [file, path, topics, values];
   const hasWithheld = withheldOf(segment) > 0 && (skipped > 0 || selection !== "");
   if (hasWithheld) fields.push(last ?? null, [sampled, skipped, selection]);
   else if (last !== undefined) fields.push(last);
-  const preface =
-    hasWithheld && writtenSinceMs !== undefined ? `${JSON.stringify({ writtenSinceMs })}\n` : "";
+  const writtenSinceMs = hasWithheld ? segment.writtenSinceMs : undefined;
+  const hasPreface = writtenSinceMs !== undefined || writer !== undefined;
+  const preface = hasPreface ? `${JSON.stringify({ writtenSinceMs, writer })}\n` : "";
   return `${preface}${JSON.stringify(fields)}\n`;
 }
 

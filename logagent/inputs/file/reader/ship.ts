@@ -310,14 +310,13 @@ async function deliver(
   const { spans, position } = output;
   const settings = settingsOf(shipment, shipping);
   const delivery = deliveryOf(settings, { file: cursor.acks, spans, readAtMs });
-  const mayCommitUnseen = sink.writer !== undefined;
   const withheld = withheldIn(output);
   noteWithheld(shipment, shipping, withheld);
   const segment = deliveries?.prepare(delivery, {
     ...withheld,
     writtenSinceMs: writtenSinceMs(shipment, clock),
     rules: settings.rules,
-    mayCommitUnseen,
+    writer: sink.writer,
   });
   const nowMs = clock.monotonicMs();
   stream.offeredAtMs ??= nowMs;

@@ -34,7 +34,7 @@ suite("not yet true: verify and replay know what was delivered", () => {
   knownFault(
     "if a backup is restored whose open transaction was sent again to another topic",
     "verify misses no record that Kafka has",
-    "It takes its own delivery for the one that was committed, although the position has another writer.",
+    "It takes its own delivery for the one that was committed, because one session sent both, and a position does not name its delivery.",
     {
       delivery: "exactly-once",
       ops: [
@@ -45,25 +45,6 @@ suite("not yet true: verify and replay know what was delivered", () => {
         poll,
         ackAll,
         { op: "restore data" },
-      ],
-    },
-  );
-  knownFault(
-    "if another agent with its ID commits its open transaction's lines under other rules",
-    "a replay that leaves out a withheld line fails",
-    "It takes its own delivery for the one that was committed, although it was fenced.",
-    {
-      delivery: "exactly-once",
-      format: "text",
-      ops: [
-        append,
-        poll,
-        { op: "freeze", sharesData: true },
-        { op: "change rules", rules: { oneIn: 5, limit: true, routes: true } },
-        poll,
-        { op: "ack" },
-        { op: "ack" },
-        { op: "thaw" },
       ],
     },
   );

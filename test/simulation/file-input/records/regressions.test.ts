@@ -132,3 +132,19 @@ test("a replay fails with the read error of a bad block in the middle of a file"
       ...[{ op: "fail reads", file: 1, at: 0.6, isLocal: true } as const, replay],
     ],
   }));
+
+test("the agent does not take its open transaction for the one that another agent with its ID committed", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    format: "text",
+    ops: [
+      append,
+      poll,
+      { op: "freeze", sharesData: true },
+      { op: "change rules", rules: { oneIn: 5, limit: true, routes: true } },
+      poll,
+      { op: "ack" },
+      { op: "ack" },
+      { op: "thaw" },
+    ],
+  }));

@@ -202,7 +202,7 @@ function send(log: DeliveryLog, [from, to]: readonly [number, number], { mayComm
   const file = { id: "a", path: "/a.log" } as ShippedFile;
   return log.prepare(
     { topic: "t", file, spans, readAtMs: 0, headers: true },
-    { filtered: 0, mayCommitUnseen },
+    { filtered: 0, writer: mayCommitUnseen ? "session" : undefined },
   );
 }
 
