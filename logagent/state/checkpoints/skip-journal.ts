@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { type ByteRange, union } from "../../../base/byte-ranges.ts";
 import { CodedError, errorCode } from "../../../base/errors.ts";
-import { readWholeFile } from "../../../base/fs/atomic-file.ts";
+import { readWholeFile, withFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { StreamId } from "./checkpoint.ts";
 
@@ -84,8 +84,7 @@ export class SkipJournal {
   async append(stream: StreamId, { range, atMs }: Skip): Promise<void> {
     const { disk, folder } = this.#options;
     await disk.makeFolder(this.#folder);
-    const journal = await disk.open(this.#pathOf(stream), { create: true });
-    try {
+    await withFile(disk, { path: this.#pathOf(stream), create: true }, async (journal) => {
       const size = await journal.size();
       if (size === 0) {
         await this.#prune();
@@ -97,9 +96,7 @@ export class SkipJournal {
       await journal.write([Buffer.from(text)], size);
       await journal.sync();
       this.#ahead.set(stream, union([...(this.#ahead.get(stream) ?? []), range]));
-    } finally {
-      await journal.close();
-    }
+    });
   }
 
   async #prune(): Promise<void> {
