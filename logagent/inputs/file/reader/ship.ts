@@ -19,6 +19,7 @@ import { RuleScheduler } from "../../../pipeline/scheduling/rule-scheduler.ts";
 import { type BytesHash, HOLE_TAIL, isHole, WITHHELD_CAUSES } from "../../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { type Chunk, LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
+import { wasAtPath } from "../stream/blind-window.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { ReadyFileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
@@ -361,10 +362,10 @@ function noteWithheld(
 
 /** No unread byte of the file was written before this time, in milliseconds since the Unix epoch. */
 function writtenSinceMs({ file, checkpoint }: Shipment, clock: Clock): number {
-  const { birthtimeNs, isCompressed, foundAtMs = 0 } = checkpoint;
+  const { birthtimeNs, foundAtMs = 0 } = checkpoint;
   const createdMs = msOf(birthtimeNs);
-  // A copy or an archive is younger than its lines.
-  const isOriginal = isCompressed !== true && createdMs <= foundAtMs;
+  // A copy or an archive is younger than its lines, and a file that was found after its rotation may be a copy.
+  const isOriginal = wasAtPath(checkpoint) && createdMs <= foundAtMs;
   const caughtUpMs = clock.wallMs() - (clock.monotonicMs() - file.unreadSinceMs);
   return Math.max(caughtUpMs, isOriginal ? createdMs : 0);
 }

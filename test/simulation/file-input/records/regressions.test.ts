@@ -148,3 +148,15 @@ test("the agent does not take its open transaction for the one that another agen
       { op: "thaw" },
     ],
   }));
+
+test("a replay fails for a deleted copy that was made long after its withheld lines were written", () =>
+  assertHolds({
+    format: "json",
+    rules: { oneIn: 5 },
+    ops: [
+      ...[append, poll, ackAll, poll, stop, copytruncate, lines, lines, lines],
+      ...[{ op: "wait", ms: 60_000 } as const, copytruncate, { op: "wait", ms: 1_000 } as const, append],
+      ...[start, poll, ackAll, poll, ackAll, poll, ackAll, poll, { op: "delete rotated" } as const],
+      { ...replay, range: [0.1, 0.7] },
+    ],
+  }));
