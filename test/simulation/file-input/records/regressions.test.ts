@@ -160,3 +160,31 @@ test("a replay fails for a deleted copy that was made long after its withheld li
       { ...replay, range: [0.1, 0.7] },
     ],
   }));
+
+test("a replay sends the withheld lines of a file that had a backlog in an outage, and was compressed in it", async () => {
+  const rules = { parse: true, oneIn: 2, limit: true, routes: true, redact: true };
+  const ship = [poll, ackAll, poll, ackAll];
+  const restart = [crash, start, poll];
+  const compression = [rotate, lines, { op: "compress", file: 1 }] as const;
+  const outages = [
+    [...compression, poll, ...restart],
+    [crash, ...compression, start, poll],
+    [...restart, poll, ...compression, poll],
+  ];
+  for (const outage of outages)
+    await assertHolds(
+      {
+        delivery: "exactly-once",
+        glob: "a.log",
+        format: "json",
+        rules,
+        ops: [
+          ...[flood, ...ship, { op: "change rules", rules: { ...rules, oneIn: 5 } } as const, lines, ...ship],
+          ...[...restart, flood, poll, ackAll, flood, rotate, lines, poll],
+          ...[{ op: "brokers down" } as const, poll, ...outage, { op: "brokers up" } as const],
+          ...[...ship, ...ship, ...restart, ...ship],
+        ],
+      },
+      { isLossless: true },
+    );
+});
