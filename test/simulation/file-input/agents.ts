@@ -7,7 +7,7 @@ import type { MemoryDisk } from "../../support/fakes/memory-disk.ts";
 import { AgentLife, type LifeOptions } from "./agent-life.ts";
 import { DataDisk } from "./data-disk.ts";
 import type { History } from "./history.ts";
-import { ModelSink, type Parcel, type SteeredSink } from "./model-sink.ts";
+import { type ModelDelivery, ModelSink, type SteeredSink } from "./model-sink.ts";
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
 import { configOf, type ModelEntry } from "./records/entry.ts";
 import { RecordOracle } from "./records/record-oracle.ts";
@@ -42,7 +42,7 @@ export abstract class Agents {
 
   constructor(options: AgentsOptions) {
     this.options = options;
-    this.records = new RecordOracle(options.history, () => this.sink.parcels);
+    this.records = new RecordOracle(options.history, () => this.sink.deliveries);
     this.dataDisk = this.newDataDisk();
     this.#rules = options.history.settings.rules;
   }
@@ -197,7 +197,7 @@ export abstract class Agents {
         sink,
       },
       ...{ chunkPoolBytes, openFilesMax, isWide, pollsDuringScan, flushIntervalMs },
-      activity: () => history.calls + this.sink.deliveries,
+      activity: () => history.calls + this.sink.deliveryCount,
     });
     return life;
   }
@@ -216,10 +216,10 @@ export abstract class Agents {
     return pino({ base: null }, { write });
   }
 
-  protected sent(parcel: Parcel): void {
-    this.options.transcript.push(`    sent ${show(batchOf(parcel))} as ${parcel.file.path}`);
-    this.options.oracle.sent(batchOf(parcel), parcel.file.path);
-    this.records.sent(parcel, this.entry as ModelEntry);
+  protected sent(delivery: ModelDelivery): void {
+    this.options.transcript.push(`    sent ${show(batchOf(delivery))} as ${delivery.file.path}`);
+    this.options.oracle.sent(batchOf(delivery), delivery.file.path);
+    this.records.sent(delivery, this.entry as ModelEntry);
   }
 
   async ending(end: (life: AgentLife) => Promise<void>): Promise<void> {
@@ -247,11 +247,11 @@ export abstract class Agents {
 
 export class AtLeastOnceAgents extends Agents {
   readonly sink = new ModelSink({
-    delivered: (parcel) => this.sent(parcel),
-    settles: (parcel, outcome) => {
-      this.options.transcript.push(`    acked ${parcel.file.id}:${parcel.from}-${parcel.to}`);
-      this.options.oracle.acked(batchOf(parcel));
-      this.records.acked(parcel, outcome);
+    delivered: (delivery) => this.sent(delivery),
+    settles: (delivery, outcome) => {
+      this.options.transcript.push(`    acked ${delivery.file.id}:${delivery.from}-${delivery.to}`);
+      this.options.oracle.acked(batchOf(delivery));
+      this.records.acked(delivery, outcome);
     },
   });
 
@@ -283,6 +283,6 @@ export class AtLeastOnceAgents extends Agents {
   }
 }
 
-export function batchOf({ file, from, bytes }: Parcel): Batch {
+export function batchOf({ file, from, bytes }: ModelDelivery): Batch {
   return { id: file.id, from, bytes };
 }

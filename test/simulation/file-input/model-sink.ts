@@ -4,7 +4,7 @@ import { bytesReadFor } from "./read-bytes.ts";
 import { type KafkaRecord, recordsOf } from "./records/topics.ts";
 
 /** Bytes that were handed over, and are not settled. */
-export interface Parcel {
+export interface ModelDelivery {
   readonly file: ShippedFile;
   readonly from: number;
   readonly to: number;
@@ -15,31 +15,31 @@ export interface Parcel {
 
 export interface SinkWatcher {
   /** Before `deliver` resolves. */
-  delivered(parcel: Parcel): void;
+  delivered(delivery: ModelDelivery): void;
   /** Before the file is told. */
-  settles(parcel: Parcel, outcome: { readonly isRejected: boolean }): void;
+  settles(delivery: ModelDelivery, outcome: { readonly isRejected: boolean }): void;
 }
 
 /** What the operations of a plan do to a destination. */
 export type SteeredSink = Pick<
   ModelSink,
-  "deliveries" | "isOpen" | "parcels" | "settle" | "settleAll" | "reject" | "forget" | "close" | "open"
+  "deliveryCount" | "isOpen" | "deliveries" | "settle" | "settleAll" | "reject" | "forget" | "close" | "open"
 >;
 
-export function parcelOf<File extends ShippedFile>(
-  delivery: Delivery & { readonly file: File },
-): Parcel & { readonly file: File } {
-  const { file, spans } = delivery;
-  return { file, from: spans.from, to: spans.to, records: recordsOf(delivery), bytes: bytesReadFor(spans) };
+export function toModelDelivery<File extends ShippedFile>(
+  offered: Delivery & { readonly file: File },
+): ModelDelivery & { readonly file: File } {
+  const { file, spans } = offered;
+  return { file, from: spans.from, to: spans.to, records: recordsOf(offered), bytes: bytesReadFor(spans) };
 }
 
 /** A destination that takes, delays, settles in any order and in parts, refuses for good, or takes nothing: as it is told. */
 export class ModelSink implements Sink {
   readonly #watcher: SinkWatcher;
-  #parcels: Parcel[] = [];
+  #deliveries: ModelDelivery[] = [];
   #door = Promise.withResolvers<void>();
   #isOpen = true;
-  deliveries = 0;
+  deliveryCount = 0;
 
   constructor(watcher: SinkWatcher) {
     this.#watcher = watcher;
@@ -47,7 +47,7 @@ export class ModelSink implements Sink {
   }
 
   get inFlightBytes(): number {
-    return this.#parcels.reduce((sum, one) => sum + one.to - one.from, 0);
+    return this.#deliveries.reduce((sum, one) => sum + one.to - one.from, 0);
   }
 
   get isOpen(): boolean {
@@ -55,11 +55,11 @@ export class ModelSink implements Sink {
   }
 
   /** In the order of their delivery. */
-  get parcels(): readonly Parcel[] {
-    return this.#parcels;
+  get deliveries(): readonly ModelDelivery[] {
+    return this.#deliveries;
   }
 
-  async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
+  async deliver(offered: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     const { signal } = options;
     const aborted = Promise.withResolvers<never>();
     const onAbort = () => aborted.reject(signal.reason);
@@ -70,29 +70,29 @@ export class ModelSink implements Sink {
     } finally {
       signal.removeEventListener("abort", onAbort);
     }
-    const parcel = parcelOf(delivery);
-    this.deliveries += 1;
-    this.#parcels.push(parcel);
-    this.#watcher.delivered(parcel);
+    const delivery = toModelDelivery(offered);
+    this.deliveryCount += 1;
+    this.#deliveries.push(delivery);
+    this.#watcher.delivered(delivery);
   }
 
-  /** Settles one parcel, or its end alone: `part` in [0, 1) is where in its lines that begins. */
+  /** Settles one delivery, or its end alone: `part` in [0, 1) is where in its lines that begins. */
   settle(index: number, part?: number): void {
-    const [parcel] = this.#parcels.splice(index, 1);
-    if (parcel === undefined) return;
-    const { from, records, bytes } = parcel;
+    const [delivery] = this.#deliveries.splice(index, 1);
+    if (delivery === undefined) return;
+    const { from, records, bytes } = delivery;
     const next = records.findIndex(
       ({ offset }) => offset > from + Math.floor((part ?? 1) * bytes.byteLength),
     );
     const middle = records[next]?.offset;
     if (middle === undefined || next === 0) {
-      this.#acked(parcel);
+      this.#acked(delivery);
       return;
     }
     const first = { to: middle, records: records.slice(0, next), bytes: bytes.subarray(0, middle - from) };
-    this.#parcels.splice(index, 0, { ...parcel, ...first });
+    this.#deliveries.splice(index, 0, { ...delivery, ...first });
     this.#acked({
-      ...parcel,
+      ...delivery,
       from: middle,
       records: records.slice(next),
       bytes: bytes.subarray(middle - from),
@@ -100,14 +100,14 @@ export class ModelSink implements Sink {
   }
 
   settleAll(): void {
-    for (const parcel of this.#parcels.splice(0)) this.#acked(parcel);
+    for (const delivery of this.#deliveries.splice(0)) this.#acked(delivery);
   }
 
   reject(index: number): void {
-    const [parcel] = this.#parcels.splice(index, 1);
-    if (parcel === undefined) return;
-    this.#watcher.settles(parcel, { isRejected: true });
-    parcel.file.rejected(parcel.from, parcel.to, parcel.records.length, {
+    const [delivery] = this.#deliveries.splice(index, 1);
+    if (delivery === undefined) return;
+    this.#watcher.settles(delivery, { isRejected: true });
+    delivery.file.rejected(delivery.from, delivery.to, delivery.records.length, {
       code: "MESSAGE_TOO_LARGE",
       message: "the line is too large",
     });
@@ -115,7 +115,7 @@ export class ModelSink implements Sink {
 
   /** The agent is dead: nobody hears of them any more. */
   forget(): void {
-    this.#parcels = [];
+    this.#deliveries = [];
   }
 
   /** Deliveries wait from now on. */
@@ -143,8 +143,8 @@ export class ModelSink implements Sink {
     return this.close();
   }
 
-  #acked(parcel: Parcel): void {
-    this.#watcher.settles(parcel, { isRejected: false });
-    parcel.file.acked(parcel.from, parcel.to, parcel.records.length);
+  #acked(delivery: ModelDelivery): void {
+    this.#watcher.settles(delivery, { isRejected: false });
+    delivery.file.acked(delivery.from, delivery.to, delivery.records.length);
   }
 }

@@ -112,7 +112,7 @@ class Simulation {
       },
       exceptionsUsed: [...this.#oracle.exceptionsUsed],
       contents: world.contents.length,
-      deliveries: this.#agents.sink.deliveries,
+      deliveries: this.#agents.sink.deliveryCount,
       losses: this.#oracle.losses.length,
       replayed: this.#agents.records.replayedEvents,
     };
@@ -176,9 +176,9 @@ class Simulation {
       case "free data disk":
         return agents.setDiskFull(op.op === "fill data disk");
       case "ack":
-        return sink.settle(Math.floor((op.at ?? 0) * sink.parcels.length), op.part);
+        return sink.settle(Math.floor((op.at ?? 0) * sink.deliveries.length), op.part);
       case "reject":
-        return sink.reject(Math.floor((op.at ?? 0) * sink.parcels.length));
+        return sink.reject(Math.floor((op.at ?? 0) * sink.deliveries.length));
       case "ack all":
         return sink.settleAll();
       case "brokers down":
@@ -224,7 +224,7 @@ class Simulation {
       oracle.checkUnreadableAreOpen();
     } else history.rested();
     // With nothing in flight there is nothing to skip, and decoding is slow.
-    if (agents.sink.parcels.length > 0) oracle.checkOffsets(await agents.writtenOffsets());
+    if (agents.sink.deliveries.length > 0) oracle.checkOffsets(await agents.writtenOffsets());
     if (!wasInterrupted) change();
   }
 
@@ -291,10 +291,10 @@ class Simulation {
       (quiet >= QUIET_POLLS_MS.length && this.#oracle.findUndelivered() === undefined);
     for (let polls = 0, quiet = 0; !isDone(quiet); polls += 1) {
       checkInvariant("the agent finishes", polls < END_POLLS_MAX, () => `${polls} polls`);
-      const [deliveries, lines] = [sink.deliveries, this.#transcript.length];
+      const [deliveries, lines] = [sink.deliveryCount, this.#transcript.length];
       await this.#step({ op: "poll", ms: QUIET_POLLS_MS[quiet] ?? POLL_MS });
       sink.settleAll();
-      quiet = sink.deliveries === deliveries ? quiet + 1 : 0;
+      quiet = sink.deliveryCount === deliveries ? quiet + 1 : 0;
       // Leave out the polls in which nothing happened.
       if (this.#transcript.length === lines + 1) this.#transcript.pop();
     }

@@ -160,7 +160,7 @@ async function ship(
         flushIntervalMs: 0,
         pollsDuringScan: 0,
       },
-      activity: () => calls() + sink.deliveries,
+      activity: () => calls() + sink.deliveryCount,
     });
   const writer = await begin();
   for (const entryPlan of plan.entries) applyPlan(entryPlan, writer.checkpoints);

@@ -181,12 +181,12 @@ export class ExactlyOnceAgents extends Agents {
     return cleared;
   }
 
-  #committed({ parcels, staged, writes }: Transaction): void {
+  #committed({ deliveries, staged, writes }: Transaction): void {
     this.#awaitsPositions &&= staged.length === 0;
-    for (const parcel of parcels) this.records.acked(parcel, { isRejected: parcel.isRefused });
+    for (const delivery of deliveries) this.records.acked(delivery, { isRejected: delivery.isRefused });
     const { oracle, transcript } = this.options;
     for (const { key, value } of writes) transcript.push(`    committed ${key} ${value ?? "deleted"}`);
-    oracle.committed(parcels.map(batchOf), this.positions);
+    oracle.committed(deliveries.map(batchOf), this.positions);
   }
 
   #loseSession(): void {

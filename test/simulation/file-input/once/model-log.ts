@@ -18,7 +18,7 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
   /** The last committed value of each key. */
   readonly positions = new Map<string, Buffer>();
   readonly judge: Judge;
-  deliveries = 0;
+  deliveryCount = 0;
   /** Of the agent that runs. */
   producer: ModelProducer | undefined;
   readonly #random: Random;
@@ -32,8 +32,8 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
     this.#random = random;
   }
 
-  get parcels(): readonly Lines[] {
-    return this.producer?.parcels ?? [];
+  get deliveries(): readonly Lines[] {
+    return this.producer?.deliveries ?? [];
   }
 
   get isOpen(): boolean {
@@ -70,18 +70,18 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
   }
 
   /** What a fenced agent sends reaches no reader, so the invariants of arrivals do not judge it. */
-  delivered(producer: ModelProducer, parcel: Lines): void {
-    this.deliveries += 1;
-    if (producer === this.#holder) this.judge.delivered(parcel);
+  delivered(producer: ModelProducer, delivery: Lines): void {
+    this.deliveryCount += 1;
+    if (producer === this.#holder) this.judge.delivered(delivery);
   }
 
-  /** One stage. A transaction that begins takes the parcels up to this index. */
+  /** One stage. A transaction that begins takes the deliveries up to this index. */
   settle(index: number): void {
     this.#advance(index + 1);
   }
 
   settleAll(): void {
-    while (this.producer?.hasWork === true && this.#door === undefined) this.#advance(this.parcels.length);
+    while (this.producer?.hasWork === true && this.#door === undefined) this.#advance(this.deliveries.length);
   }
 
   /** Too late once the commit is asked for. */
@@ -91,8 +91,8 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
 
   reject(index: number): void {
     this.abort();
-    const parcel = this.parcels[index];
-    if (parcel !== undefined && this.producer?.transaction === undefined) parcel.isRefused = true;
+    const delivery = this.deliveries[index];
+    if (delivery !== undefined && this.producer?.transaction === undefined) delivery.isRefused = true;
   }
 
   /** The agent is dead. */

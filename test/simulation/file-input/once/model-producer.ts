@@ -12,10 +12,10 @@ import type {
   TopicStatus,
   TransactionalSink,
 } from "../../../../logagent/outputs/output.ts";
-import { type Parcel, parcelOf } from "../model-sink.ts";
+import { type ModelDelivery, toModelDelivery } from "../model-sink.ts";
 import type { ModelLog } from "./model-log.ts";
 
-export interface Lines extends Parcel {
+export interface Lines extends ModelDelivery {
   readonly file: PositionedFile;
   /** They go to the dead letters, and their position is committed without them. */
   isRefused: boolean;
@@ -24,7 +24,7 @@ export interface Lines extends Parcel {
 export interface Transaction {
   /** `asked`: its commit is on its way. `committed`: the answer is. */
   stage: "written" | "asked" | "committed";
-  readonly parcels: readonly Lines[];
+  readonly deliveries: readonly Lines[];
   readonly staged: readonly StagedChanges[];
   readonly writes: readonly PositionWrite[];
 }
@@ -36,7 +36,7 @@ export class ModelProducer implements TransactionalSink {
   readonly counts = { committed: 0, aborted: 0, fenced: 0, commitSeconds: 0 };
   state: SessionState = { kind: "closed", loss: undefined };
   /** Accepted and not acknowledged, in order. */
-  parcels: Lines[] = [];
+  deliveries: Lines[] = [];
   transaction: Transaction | undefined;
   readonly #log: ModelLog;
   readonly #staged = new Set<StagedChanges>();
@@ -50,13 +50,13 @@ export class ModelProducer implements TransactionalSink {
   }
 
   get inFlightBytes(): number {
-    return this.parcels.reduce((sum, { from, to }) => sum + to - from, 0);
+    return this.deliveries.reduce((sum, { from, to }) => sum + to - from, 0);
   }
 
   /** Whether a transaction is open, or can begin. */
   get hasWork(): boolean {
     if (this.transaction !== undefined) return true;
-    return this.parcels.length + this.#staged.size > 0 && this.#barrier?.() === undefined;
+    return this.deliveries.length + this.#staged.size > 0 && this.#barrier?.() === undefined;
   }
 
   async open({ signal, barrier }: SessionOptions): Promise<Session> {
@@ -68,15 +68,15 @@ export class ModelProducer implements TransactionalSink {
     return { positions, lost: this.#lost.promise };
   }
 
-  async deliver(delivery: Delivery & { readonly file: PositionedFile }, options: Abortable): Promise<void> {
-    const { file } = delivery;
+  async deliver(offered: Delivery & { readonly file: PositionedFile }, options: Abortable): Promise<void> {
+    const { file } = offered;
     if (!this.#sessionOf.has(file)) this.#sessionOf.set(file, this.#lost);
     await this.#log.whenOpen(options);
     if (this.#lost === undefined || this.#sessionOf.get(file) !== this.#lost)
       await untilAborted(new Promise(() => undefined), options);
-    const parcel = { ...parcelOf<PositionedFile>(delivery), isRefused: false };
-    this.#log.delivered(this, parcel);
-    this.parcels.push(parcel);
+    const delivery = { ...toModelDelivery<PositionedFile>(offered), isRefused: false };
+    this.#log.delivered(this, delivery);
+    this.deliveries.push(delivery);
   }
 
   stage(changes: StagedChanges): void {
@@ -85,24 +85,24 @@ export class ModelProducer implements TransactionalSink {
 
   abandon({ files }: { readonly files: readonly ShippedFile[] }): void {
     for (const file of files) this.#sessionOf.set(file, undefined);
-    if (this.transaction?.parcels.some(({ file }) => files.includes(file)) === true) {
+    if (this.transaction?.deliveries.some(({ file }) => files.includes(file)) === true) {
       if (this.transaction.stage === "written") this.abort();
       else this.lose({ kind: "in-doubt", reason: "A task has ended during a commit." });
     }
-    this.parcels = this.parcels.filter(({ file }) => !files.includes(file));
+    this.deliveries = this.deliveries.filter(({ file }) => !files.includes(file));
   }
 
   /** It takes so many of the oldest deliveries, and all staged changes, as committer.ts does. */
   begin(count: number): void {
-    const parcels = this.parcels.slice(0, count);
+    const deliveries = this.deliveries.slice(0, count);
     const staged = [...this.#staged];
     for (const changes of staged) this.#staged.delete(changes);
-    const ends = new Map(parcels.map(({ file, to }) => [file, to]));
+    const ends = new Map(deliveries.map(({ file, to }) => [file, to]));
     const writes = [
       ...staged.flatMap((changes) => changes.writes()),
       ...[...ends].flatMap(([file, to]) => file.positionAt(to)),
     ];
-    this.transaction = { stage: "written", parcels, staged, writes };
+    this.transaction = { stage: "written", deliveries, staged, writes };
   }
 
   /** Its lines and changes go into a later transaction. */
@@ -113,11 +113,11 @@ export class ModelProducer implements TransactionalSink {
 
   /** The answer to a commit arrives. */
   acknowledge(): void {
-    const { parcels = [], staged = [] } = this.transaction ?? {};
+    const { deliveries = [], staged = [] } = this.transaction ?? {};
     this.transaction = undefined;
-    this.parcels = this.parcels.filter((parcel) => !parcels.includes(parcel));
+    this.deliveries = this.deliveries.filter((delivery) => !deliveries.includes(delivery));
     for (const changes of staged) changes.committed();
-    for (const { file, from, to, records, isRefused } of parcels) {
+    for (const { file, from, to, records, isRefused } of deliveries) {
       const lines = records.length;
       if (isRefused)
         file.rejected(from, to, lines, { code: "MESSAGE_TOO_LARGE", message: "the line is too large" });
@@ -155,7 +155,7 @@ export class ModelProducer implements TransactionalSink {
     this.state = state;
     this.#lost = undefined;
     this.transaction = undefined;
-    this.parcels = [];
+    this.deliveries = [];
     this.#staged.clear();
   }
 }

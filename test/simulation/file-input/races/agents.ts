@@ -66,7 +66,7 @@ export class Agents {
         flushIntervalMs,
       },
       bufferFolder: `${world.folder}.c/buffer`,
-      activity: () => calls() + log.deliveries,
+      activity: () => calls() + log.deliveryCount,
     });
     const unwatched = { facts: { isEnding: false }, onSource: () => undefined };
     this.#once = new OnceLife({ life, producer, clock, random, logger, ...unwatched });

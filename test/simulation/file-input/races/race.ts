@@ -118,7 +118,7 @@ export class Race {
     this.#pass(this.#pick(STEPS_MS));
     await this.#poll();
     if (this.#chance(0.7)) this.#log.settleAll();
-    else this.#log.settle(this.#log.parcels.length - 1);
+    else this.#log.settle(this.#log.deliveries.length - 1);
     if (this.#chance(0.3)) this.#log.open();
     if (this.#chance(this.#faultChance)) this.#do("kill", () => this.#agents.kill());
     if (this.#chance(this.#faultChance)) this.#do("the brokers go", () => void this.#log.close());

@@ -31,8 +31,8 @@ export class Reader implements LogJudge {
     // Only a commit shows lines.
   }
 
-  committed({ parcels }: Transaction): void {
-    for (const { file, from, to, bytes } of parcels) {
+  committed({ deliveries }: Transaction): void {
+    for (const { file, from, to, bytes } of deliveries) {
       this.#history.push(`    committed ${file.id}:${from} to ${to}`);
       for (const line of `${bytes}`.split(/(?<=\n)/)) this.#take(line);
     }

@@ -4,7 +4,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { fileVerdict, type HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import type { History } from "../history.ts";
-import type { Parcel } from "../model-sink.ts";
+import type { ModelDelivery } from "../model-sink.ts";
 import { isFiltered, type ModelEntry, mayBeSampled, topicOf } from "./entry.ts";
 import { type LogEvent, SECRET, type TimeRange } from "./events.ts";
 import type { Replayed } from "./queries.ts";
@@ -12,7 +12,7 @@ import { type KafkaRecord, posOf } from "./topics.ts";
 
 /** A delivery that the brokers have acknowledged. */
 interface Settled {
-  readonly parcel: Parcel;
+  readonly delivery: ModelDelivery;
   readonly isRejected: boolean;
   readonly events: readonly { readonly event: LogEvent; readonly disposition: Disposition }[];
   /** The number of the operation since which the agent has known that all bytes up to its end are acknowledged. */
@@ -31,10 +31,10 @@ export class RecordOracle {
   /** How many withheld events replays have sent. */
   replayedEvents = 0;
   readonly #history: History;
-  readonly #inFlight: () => readonly Parcel[];
-  readonly #entries = new WeakMap<Parcel["file"], ModelEntry>();
+  readonly #inFlight: () => readonly ModelDelivery[];
+  readonly #entries = new WeakMap<ModelDelivery["file"], ModelEntry>();
   /** The files of the running task. */
-  #ofTask = new Set<Parcel["file"]>();
+  #ofTask = new Set<ModelDelivery["file"]>();
   #settled: Settled[] = [];
   readonly #rejected: KafkaRecord[] = [];
   /** The entry of each delivery that had the whole event. */
@@ -51,47 +51,47 @@ export class RecordOracle {
   readonly #doubtfulPaths = new Set<string>();
   #hasLostData = false;
 
-  constructor(history: History, inFlight: () => readonly Parcel[]) {
+  constructor(history: History, inFlight: () => readonly ModelDelivery[]) {
     this.#history = history;
     this.#inFlight = inFlight;
   }
 
   // Observations.
 
-  sent(parcel: Parcel, entry: ModelEntry): void {
-    this.#entries.set(parcel.file, entry);
-    this.#ofTask.add(parcel.file);
+  sent(delivery: ModelDelivery, entry: ModelEntry): void {
+    this.#entries.set(delivery.file, entry);
+    this.#ofTask.add(delivery.file);
     this.#hadLimit ||= entry.rules?.limit === true;
-    const events = this.#wholeEvents(parcel);
-    for (const event of this.#eventsTouchedBy(parcel)) {
-      const paths = getOrCompute(this.#paths, event, () => new Set()).add(parcel.file.path);
+    const events = this.#wholeEvents(delivery);
+    for (const event of this.#eventsTouchedBy(delivery)) {
+      const paths = getOrCompute(this.#paths, event, () => new Set()).add(delivery.file.path);
       if (!events.includes(event)) this.#torn.add(event);
       if (this.#torn.has(event) || this.#reads.has(event))
         for (const path of paths) this.#doubtfulPaths.add(path);
     }
     for (const event of events) getOrCompute(this.#reads, event, () => []).push(entry);
-    this.#checkMasked(parcel.records, entry);
-    for (const { event, disposition } of this.#dispositionsIn(parcel, entry)) {
+    this.#checkMasked(delivery.records, entry);
+    for (const { event, disposition } of this.#dispositionsIn(delivery, entry)) {
       const isAllowed = disposition !== "withheld" || this.#hadLimit || mayBeSampled(event, entry);
       this.#check("only sampling and limits withhold a line", isAllowed, () => show(event));
     }
   }
 
-  acked(parcel: Parcel, { isRejected }: { readonly isRejected: boolean }): void {
-    const entry = this.#entries.get(parcel.file) as ModelEntry;
-    const events = this.#dispositionsIn(parcel, entry);
-    (isRejected ? this.#rejected : this.records).push(...parcel.records);
+  acked(delivery: ModelDelivery, { isRejected }: { readonly isRejected: boolean }): void {
+    const entry = this.#entries.get(delivery.file) as ModelEntry;
+    const events = this.#dispositionsIn(delivery, entry);
+    (isRejected ? this.#rejected : this.records).push(...delivery.records);
     for (const { event, disposition } of events) if (disposition === "shipped") this.#shipped.add(event);
     // With at-least-once delivery, the next task reads these bytes again.
-    if (this.#isExactlyOnce || this.#ofTask.has(parcel.file))
-      this.#settled.push({ parcel, isRejected, events });
+    if (this.#isExactlyOnce || this.#ofTask.has(delivery.file))
+      this.#settled.push({ delivery, isRejected, events });
   }
 
   /** Call when the agent is idle, and before a task ends. */
   rested(): void {
     const inFlight = this.#inFlight();
     for (const settled of this.#settled) {
-      const { file, from } = settled.parcel;
+      const { file, from } = settled.delivery;
       const isWaiting = inFlight.some((other) => other.file === file && other.from <= from);
       if (!isWaiting) settled.knownAt ??= this.#history.now;
     }
@@ -106,7 +106,7 @@ export class RecordOracle {
   crashed(durableAt: number): void {
     const isRecent = ({ knownAt = Number.POSITIVE_INFINITY }: Settled) => knownAt >= durableAt;
     for (const settled of this.#settled.filter(isRecent)) {
-      this.#doubtfulPaths.add(settled.parcel.file.path);
+      this.#doubtfulPaths.add(settled.delivery.file.path);
       settled.mayBeForgotten = true;
     }
     if (!this.#isExactlyOnce) this.#settled = this.#settled.filter((settled) => !isRecent(settled));
@@ -126,9 +126,9 @@ export class RecordOracle {
 
   // 8. An event is one record in its topic, unless the rules filter or withhold it. No record has a secret.
 
-  #dispositionsIn(parcel: Parcel, entry: ModelEntry): Settled["events"] {
-    const recordOf = this.#recordsByEvent(parcel.records);
-    return this.#wholeEvents(parcel).map((event) => {
+  #dispositionsIn(delivery: ModelDelivery, entry: ModelEntry): Settled["events"] {
+    const recordOf = this.#recordsByEvent(delivery.records);
+    return this.#wholeEvents(delivery).map((event) => {
       const record = recordOf.get(event);
       if (record === undefined)
         return { event, disposition: isFiltered(event, entry) ? "filtered" : "withheld" };
@@ -203,7 +203,7 @@ export class RecordOracle {
     event: LogEvent,
     { settled, problems }: { settled: Settled; problems: readonly string[] },
   ): void {
-    const detail = () => `${show(event)} as ${settled.parcel.file.id}; problems: [${problems}]`;
+    const detail = () => `${show(event)} as ${settled.delivery.file.id}; problems: [${problems}]`;
     const isOnDisk = this.#isOnDisk(event);
     // Then neither the file nor the agent's account of it is left.
     if (!isOnDisk && settled.mayBeForgotten) return;
@@ -236,7 +236,9 @@ export class RecordOracle {
 
   /** The `pos` of a record that `verify` must miss if Kafka loses it. `at` is in [0, 1). */
   verifiablePos(at: number): string | undefined {
-    const records = this.#accounted().flatMap(({ parcel, isRejected }) => (isRejected ? [] : parcel.records));
+    const records = this.#accounted().flatMap(({ delivery, isRejected }) =>
+      isRejected ? [] : delivery.records,
+    );
     const record = records[Math.floor(at * records.length)];
     return record && posOf(record);
   }
@@ -284,7 +286,7 @@ export class RecordOracle {
     }
     const isSure = (path: string) => lostPos === undefined && !this.#mayNotKnow(path);
     const withheld = this.#accounted()
-      .flatMap(({ parcel, events }) => (isSure(parcel.file.path) ? events : []))
+      .flatMap(({ delivery, events }) => (isSure(delivery.file.path) ? events : []))
       .filter(({ disposition }) => disposition !== "shipped");
     const counted = sum(({ path, filtered, sampled, skipped }) =>
       isSure(path) ? filtered + sampled + skipped : 0,
@@ -328,11 +330,11 @@ export class RecordOracle {
     );
   }
 
-  #wholeEvents(parcel: Parcel): readonly LogEvent[] {
-    return this.#history.world.events?.wholeIn(parcel) ?? [];
+  #wholeEvents(delivery: ModelDelivery): readonly LogEvent[] {
+    return this.#history.world.events?.wholeIn(delivery) ?? [];
   }
 
-  #eventsTouchedBy({ from, to, bytes }: Parcel): ReadonlySet<LogEvent> {
+  #eventsTouchedBy({ from, to, bytes }: ModelDelivery): ReadonlySet<LogEvent> {
     const holders = this.#history.world.contents.filter((content) => content.has(bytes, from));
     const events = holders.flatMap((content) => content.events);
     return new Set(events.filter(({ offset, bytes: own }) => offset < to && offset + own.length > from));
