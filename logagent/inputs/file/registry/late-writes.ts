@@ -34,13 +34,11 @@ export class LateWrites {
   readonly #deps: LateWritesDeps;
   /** By checkpoint id. */
   readonly #watched = new Map<string, Watched>();
-  /** Resolves when it is known whether the files closed so far have a writer. */
-  #writersKnown: Promise<void> = Promise.resolve();
+  /** Resolves when it is known whether the files closed so far have a writer. Undefined until the first is closed. */
+  #writersKnown: Promise<void> | undefined;
 
   constructor(deps: LateWritesDeps) {
     this.#deps = deps;
-    // Most files have no writer left. A stored `mayHaveWriter` would be a false alarm after a crash.
-    deps.checkpoints.beforeWrite.push(() => this.#writersKnown);
   }
 
   isWatching({ id }: Checkpoint): boolean {
@@ -69,6 +67,9 @@ export class LateWrites {
       this.#commit(id, { kind: "writerGone" });
     });
     this.#watched.set(id, watched);
+    // Most files have no writer left. A stored `mayHaveWriter` would be a false alarm after a crash.
+    if (this.#writersKnown === undefined)
+      this.#deps.checkpoints.beforeWrite.push(async () => this.#writersKnown);
     this.#writersKnown = this.settled();
     this.#commit(id, { kind: "writerPresent" });
     if (file.hasGrown()) this.#report(watched);
