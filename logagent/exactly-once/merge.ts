@@ -10,6 +10,7 @@ import {
 } from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
+import { hasShipped } from "../state/checkpoints/stream-ids.ts";
 import type { Decoded, FilePosition } from "./format.ts";
 import { decideMissing, type MergeDecision, type MergeOptions } from "./missing-positions.ts";
 import { sizeAfterTruncation } from "./stream-facts.ts";
@@ -206,10 +207,10 @@ function rivalsOf(shared: SharedCheckpoint, options: MergeOptions): readonly Che
     );
 }
 
-/** Whether the file shipped without transactions after this position was written, further or with new content. */
+/** Whether the file shipped after this position was written, without transactions or under another agent ID, further or with new content. */
 function isShippedSince(rival: Checkpoint, shared: SharedCheckpoint): boolean {
   const isLater =
-    rival.account.acked > 0 && (rival.foundAtMs ?? 0) > Math.max(shared.seenAtMs, shared.foundAtMs ?? 0);
+    hasShipped(rival) && (rival.foundAtMs ?? 0) > Math.max(shared.seenAtMs, shared.foundAtMs ?? 0);
   return isLater && (rival.offset > shared.offset || rival.fingerprint.hash !== shared.fingerprint.hash);
 }
 

@@ -36,3 +36,8 @@ export function pastOf(
     .slice(-FORMER_IDS_MAX);
   return { formerIds, withheldFrom: withheldFromOf(checkpoint) };
 }
+
+/** Whether any bytes are acknowledged, under the current file ID or a former one. */
+export function hasShipped(checkpoint: Checkpoint): boolean {
+  return idRangesOf(checkpoint).some(({ from, to }) => from < to);
+}

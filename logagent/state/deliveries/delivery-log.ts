@@ -8,9 +8,8 @@ import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { canMerge, merged, withheldOf } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
-import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
-import { idRangesOf } from "../checkpoints/stream-ids.ts";
+import { hasShipped } from "../checkpoints/stream-ids.ts";
 import { appendText, readLines, readRange, readText } from "./log-files.ts";
 import {
   decodeHeader,
@@ -340,10 +339,6 @@ async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generat
     if (errorCode(error) === undefined) throw error;
     return undefined;
   }
-}
-
-function hasShipped(checkpoint: Checkpoint): boolean {
-  return idRangesOf(checkpoint).some(({ from, to }) => from < to);
 }
 
 function fitsInto(last: FileSegment, next: FileSegment): boolean {

@@ -125,6 +125,21 @@ suite("an exactly-once entry", () => {
 
   test("resumes a deleted file at its newest position after it was fenced", () =>
     assertHolds({ delivery, ops: [...shipped, append, freeze, poll, ackAll, append, remove, thaw] }));
+
+  test("does not ship a truncated file again when the agent gets an earlier ID back", () =>
+    assertHolds({
+      delivery,
+      ops: [
+        longLine,
+        poll,
+        ackAll,
+        { op: "truncate", refill: 1.5 },
+        { op: "new agent id" },
+        poll,
+        ackAll,
+        { op: "new agent id" },
+      ],
+    }));
 });
 
 suite("a file that was rotated unseen is shipped or reported", () => {
