@@ -83,6 +83,21 @@ suite("the file input", () => {
         append,
       ],
     }));
+
+  test("reports a worker's log that is written and deleted while no agent runs, if the next worker started later", () =>
+    assertHolds({
+      ops: [
+        { op: "append", log: "app-1.log" },
+        { op: "wait" },
+        { op: "append", log: "app-2.log" },
+        poll,
+        ackAll,
+        poll,
+        stop,
+        { op: "append", log: "app-1.log" },
+        { op: "delete", log: "app-1.log" },
+      ],
+    }));
 });
 
 suite("an exactly-once entry", () => {

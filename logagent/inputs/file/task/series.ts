@@ -3,6 +3,7 @@ import { compareSuffixes, FOLDER_DATE } from "../../../../base/patterns/rotated-
 import { KERNEL_TICK_MS } from "../../../files/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { type Age, compareAges } from "../stream/age.ts";
+import { IDLE_MS } from "./quiet-files.ts";
 
 /** A file that is still written this long after the next one began to wait belongs to another writer. */
 const SERIES_OVERLAP_MS = 10_000;
@@ -136,11 +137,11 @@ export class Series {
     if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
     // An empty file may be waiting for its first line, unless its container has been replaced.
     if (file.size === 0 && !isRestartOf(file, next.file)) return undefined;
-    if (!beganBefore(next.before, next) || !hasEndedBefore(file, next)) return undefined;
+    if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
     const isCyclicWriter = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
-    // `worker-1.log` may only be quiet for a moment, so its truncation is still reported.
-    return { isCyclic: isReused(next) || file.usage === "idle" || isCyclicWriter };
+    const isCyclic = isReused(next) || file.usage === "idle" || isCyclicWriter;
+    return isCyclic || !mayBeOfWorker(next.before, next) ? { isCyclic } : undefined;
   }
 
   remove(file: OpenFile): void {
@@ -200,6 +201,13 @@ function isRestartOf({ stream: { logPath } }: OpenFile, next: OpenFile): boolean
   return KUBELET_LOG.test(logPath) && dirname(logPath) === dirname(next.stream.logPath);
 }
 
+/** `worker-1.log` may only be quiet for a moment when `worker-2.log` begins, so its deletion or truncation is still reported. */
+function mayBeOfWorker({ date, file }: Member, next: Member): boolean {
+  if (date !== undefined || isRestartOf(file, next.file)) return false;
+  if (APPENDED_NUMBER.test(file.stream.logPath)) return false;
+  return next.file.mtimeMs - file.mtimeMs < IDLE_MS;
+}
+
 function areConsecutive(before: Member, { date, hasWeekday, number }: Member): boolean {
   return date !== undefined || hasWeekday || Math.abs(number - before.number) === 1;
 }
@@ -221,12 +229,6 @@ function breakCycle(start: Member): void {
   for (; member?.isWaiting === true && !cycle.has(member); member = member.before) cycle.add(member);
   if (member?.isWaiting === true)
     [...cycle].reduce((a, b) => (b.file.mtimeMs < a.file.mtimeMs ? b : a)).isWaiting = false;
-}
-
-/** Only a date orders two files of the same kernel tick. Numbered files may be the logs of workers that were started together. */
-function beganBefore(member: Member, next: Member): boolean {
-  if (beganAtMs(member) === beganAtMs(next)) return member.date !== next.date;
-  return beganAtMs(member) < beganAtMs(next);
 }
 
 /** Whether the writer has moved on from a file to the next. */
