@@ -272,6 +272,19 @@ suite("a copytruncate copy continues its file", () => {
       hasImage: true,
       ops: [copytruncate, poll, poll, rotate, rotate, rotate, longLine, poll, { op: "crash" }, copytruncate],
     }));
+
+  test("beside the new archive of an older file that has only the same long banner", () =>
+    assertHolds({
+      ops: [
+        longLine,
+        { op: "rotate", repeat: true },
+        { ...longLine, lines: 3 },
+        poll,
+        { op: "compress" },
+        { op: "poll", ms: 1 },
+        copytruncate,
+      ],
+    }));
 });
 
 suite("repeated lines are shipped or reported", () => {

@@ -9,6 +9,7 @@ import {
   type FileStamp,
   hasMtimeOf,
   KERNEL_TICK_MS,
+  lastWriteNs,
   msOf,
   timesFitCheckpoint,
   timesFitFile,
@@ -228,7 +229,8 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   const comparison = hashesOf(checkpoint).length === 0 ? "different" : compare(checkpoint, digest);
   // The file may have grown between the copy and the truncation.
   const madeAtMs = Math.min(msOf(createdNs(stats)), msOf(stats.mtimeNs));
-  const isOlderFile = stats.birthtimeNs < checkpoint.birthtimeNs;
+  // An older file of the log may have been compressed since, and keeps only its mtime.
+  const isOlderFile = lastWriteNs(stats) < checkpoint.birthtimeNs;
   const hasGrownSince = !isOlderFile && madeAtMs <= (checkpoint.writtenAtMs ?? madeAtMs) + KERNEL_TICK_MS;
   return comparison !== "different" && (comparison !== "prefix" || (mayBeShorter && hasGrownSince));
 }
