@@ -7,6 +7,7 @@ import { memoize } from "../../base/memoize.ts";
 import { counted, withoutFraction } from "../../base/text/format.ts";
 import type { PlannedFile } from "../../conf/fleet/history-query.ts";
 import { type FileRanges, pathMatcher, type Selection } from "../../conf/fleet/replay.ts";
+import { statOf } from "../files/stat.ts";
 import { fileKeyOf, msOf } from "../files/times.ts";
 import { ZONE_SPAN_MS } from "../pipeline/rules/time/line-times.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
@@ -170,6 +171,10 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
     findings.problems.push(
       `the delivery log begins at ${timeText(history.coveredSinceMs)}, so lines that were withheld earlier may be left out. Start the range later, or replay it without --withheld`,
     );
+  if (history !== undefined && mayHaveLostHistory(runtime, selection))
+    findings.notes.add(
+      "the data directory was created after the start of the range. If it replaces a lost one, the withheld lines of deleted files are not reported",
+    );
   // Whatever has kept a file from being examined, its withheld lines were not sent.
   for (const [id, { path, owed }] of history?.byId ?? [])
     if (owed !== undefined && !examined.has(id))
@@ -296,6 +301,10 @@ async function sourceOf(
       nearby: [beginsInRange ? 0 : within(DISORDER_MS)[0], within(DISORDER_MS)[1]],
     }));
   for (const note of found?.notes ?? []) findings.notes.add(note);
+  if (history !== undefined && mayWithholdMore(file, clip([within(0)], [history.end, file.size])))
+    findings.notes.add(
+      `${file.logPath} has lines of the range that the agent has not shipped yet. If it withholds them, they need another replay. "logctl verify --drained" waits for the backlog`,
+    );
   const problems = [...(found?.problems ?? [])];
   const missingBytes = (history?.owed?.to ?? 0) - file.size;
   if (missingBytes > 0)
@@ -322,6 +331,19 @@ async function sourceOf(
     ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
     chosenBy: hasLineTimes ? "line times" : "file times",
   };
+}
+
+/** Whether the file's task may yet sample or skip lines in these unshipped bytes. */
+function mayWithholdMore({ id, context }: StoredFile, unshipped: readonly ByteRange[]): boolean {
+  const { sample, rateLimit } = context.entry;
+  if (sample === undefined && rateLimit?.maxBacklogBytes === undefined) return false;
+  return context.deps.checkpoints.get(id) !== undefined && bytesIn(unshipped) > 0;
+}
+
+/** An exactly-once entry resumes without its data directory, but Kafka has no positions of files that are shipped and deleted. */
+function mayHaveLostHistory({ scanned, checkpoints }: SinkRuntime, { sinceMs }: Selection): boolean {
+  if (!scanned.values().some(({ entry }) => entry.delivery === "exactly-once")) return false;
+  return msOf(statOf(checkpoints.folder)?.birthtimeNs ?? 0n) > sinceMs;
 }
 
 function beginnings({ sinceMs }: Selection, oldestMs: ReadonlyMap<string, number>): readonly string[] {

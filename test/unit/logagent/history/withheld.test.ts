@@ -371,3 +371,22 @@ test("countWithheld() includes the lines of a file's former IDs", async () => {
   log.fixture.checkpoints.renewIds();
   assert.equal(await log.countWithheld(), log.withheld().length);
 });
+
+test("a replay of withheld lines names a log whose range is not shipped yet", async () => {
+  await using log = await openLog();
+  log.write(100);
+  await log.collect({ sample });
+  log.write(100);
+  assert.match((await log.replay()).notes, /a\.log has lines of the range that the agent has not shipped/);
+  await log.tick(2000);
+  assert.doesNotMatch((await log.replay()).notes, /not shipped/);
+});
+
+test("a replay of an exactly-once entry's withheld lines says if the data directory is newer than the range", async () => {
+  await using log = await openLog();
+  log.write(100);
+  await log.collect({ sample, delivery: "exactly-once" });
+  assert.match((await log.replay()).notes, /data directory was created/);
+  const later = { sinceMs: Date.now() + 1000, untilMs: Date.now() + HOUR_MS };
+  assert.doesNotMatch((await log.replay(later)).notes, /data directory/);
+});
