@@ -127,7 +127,7 @@ function moveToHeldCopy(position: SharedCheckpoint, held: Checkpoint, options: M
   commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(held) });
 }
 
-/** Detaches a stream from its file, which now has `size` bytes of another stream. Undefined: it has not. */
+/** Detaches a stream from its file, which now has `size` bytes of another stream. Does nothing if `size` is undefined. */
 function noteTruncation(checkpoint: Checkpoint, size: number | undefined, options: MergeOptions): void {
   if (size === undefined) return;
   const reason = "replaced while the agent was down";

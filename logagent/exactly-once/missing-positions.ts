@@ -64,8 +64,8 @@ interface Decided {
 }
 
 /**
- * Returns a decision for each checkpoint without a position, and changes no checkpoint. It does link copies in the disk buffer
- * to their positions, because a decision depends on whether that succeeds.
+ * Returns a decision for each checkpoint without a position, and changes no checkpoint. It does change the disk buffer: it
+ * removes copies that lack their start, and links others to their positions, because a decision depends on whether that succeeds.
  */
 export function decideMissing(topic: Topic, options: MergeOptions): readonly Decided[] {
   const { positions, files, isStale } = topic;
@@ -142,7 +142,7 @@ function decideEstablished(checkpoint: Checkpoint, facts: MissingPositionFacts):
   if (facts.isUnreadable) return "vanished";
   if (checkpoint.committed?.identity !== identity) {
     if (!isBehindHead(checkpoint, facts)) return "kept";
-    // A position stays as long as its file does, so the head's writer has never found this file, unless it has a rival.
+    // A position stays as long as its file does, so the head's writer has never found this file, or gave it another id.
     if (facts.isRenamed()) return "kept";
     // The file was shipped and removed, its content has another id, or the next scan finds it.
     return "forgotten";

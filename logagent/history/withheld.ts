@@ -94,10 +94,9 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
   });
   const problems = refused.length > 0 ? [REFUSED] : [];
   if (unlogged !== undefined) {
-    const firstByRules = firstSendableOffset(
-      { ...withheldFrom, skipped: unlogged[1] },
-      rules.replayFiltered === true,
-    );
+    // The skip journal has the skipped lines, so only filters and sampling need the delivery log.
+    const { skipped: _, ...withheldByRules } = withheldFrom;
+    const firstByRules = firstSendableOffset(withheldByRules, rules.replayFiltered === true);
     const isJournalEnough = firstByRules >= unlogged[1] && overlaps(allSkipped, history.unlogged);
     if (!isJournalEnough) problems.push(unloggedText(unlogged));
   }

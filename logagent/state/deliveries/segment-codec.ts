@@ -27,7 +27,7 @@ const numbers = z.tuple([count, count, z.number(), z.number(), count, count, cou
 const detail = z.union([z.string(), z.array(z.tuple([count, count]))]);
 /** The sampled and the skipped records, and the ID of the selection. */
 const withheld = z.tuple([count, count, z.string()]);
-/** It is about the next line. 0.4.0 skips it, but would also skip a segment with one more element. */
+/** Extra fields of the next line's segment. They have their own line because 0.4.0 rejects a longer tuple. */
 const prefaceSchema = z.object({ writtenSinceMs: z.number(), writer: z.string() }).partial();
 const lineSchema = z.tuple([
   z.string(),
