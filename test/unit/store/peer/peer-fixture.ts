@@ -17,10 +17,10 @@ import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 export const CLUSTER = 0xcdf818194e3a8c32n;
 
-/** Short timeouts, to keep the tests fast. */
+/** Short intervals keep the tests fast. A handshake has time to outlast a stall of the process, unless a test shortens it. */
 const FAST_LIMITS: Partial<PeerLimits> = {
-  dialMs: 1_000,
-  helloMs: 500,
+  dialMs: 10_000,
+  helloMs: 10_000,
   backoff: { baseMs: 5, maxMs: 40 },
   pingIntervalMs: 50,
   closeMs: 200,

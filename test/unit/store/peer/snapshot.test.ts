@@ -79,6 +79,14 @@ async function fixture(options: Partial<TcpTransportOptions> = {}) {
   return { one, two, taken, [Symbol.asyncDispose]: close };
 }
 
+/** The receiver refuses the next snapshot until it has seen the connection close, which is later than the sender does. */
+function transferClosed({ one, two }: Record<"one" | "two", TestMember>): Promise<void> {
+  return until(
+    () => one.countersOf(2n).activeConnections === 2 && two.countersOf(1n).activeConnections === 2,
+    "only the connections for messages are left",
+  );
+}
+
 suite("sendSnapshot()", () => {
   test("resolves when the receiver has accepted the whole snapshot", async () => {
     await using members = await fixture();
@@ -90,9 +98,9 @@ suite("sendSnapshot()", () => {
       await one.transport.sendSnapshot(SNAPSHOT, content, { signal: never });
       assert.deepEqual([taken.bytes, taken.crc], [bytes, content.crc]);
       assert.equal(content.isClosed, true);
+      await transferClosed(members);
     }
     assert.deepEqual(taken.messages, [SNAPSHOT, SNAPSHOT, SNAPSHOT]);
-    await until(() => one.countersOf(2n).activeConnections === 2, "its connections are gone");
     assert.deepEqual([one.countersOf(2n).snapshotsSent, two.countersOf(1n).snapshotsReceived], [3, 3]);
   });
 
@@ -227,7 +235,7 @@ suite("sendSnapshot()", () => {
       const content = new GeneratedContent(3 * MIB, { claimed });
       const sent = one.transport.sendSnapshot(SNAPSHOT, content, { signal: never });
       await assert.rejects(sent, { code: "EPEERSNAPSHOT", message: /3145728 bytes/ });
-      await until(() => one.countersOf(2n).activeConnections === 2, "its connection is gone");
+      await transferClosed(members);
     }
     await until(() => taken.errors.length === 2, "the receiver knows");
     assert.deepEqual(taken.messages, []);
