@@ -4,6 +4,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
 import path from "node:path";
 import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { CommandError } from "./progress.js";
 
@@ -28,6 +29,13 @@ export const GO_BUILD_UNOPTIMIZED = {
   args: [...GO_BUILD.args, "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false"],
 };
 
+/** A registry can drop a connection, and Go and Maven then give up. Their caches keep what an attempt has fetched. */
+const ATTEMPTS_MAX = 3;
+const RETRY_MS = 2_000;
+
+/** @type {Map<string, Promise<void>>} The builds in progress, by folder. */
+const building = new Map();
+
 /** A dependency is unavailable. The message says what is missing and how to get it. */
 export class DependencyError extends Error {
   /**
@@ -42,17 +50,37 @@ export class DependencyError extends Error {
 }
 
 /**
- * Builds a dependency unless it is cached.
+ * Builds a dependency unless it is cached. Concurrent calls share one build, which starts anew if a command fails.
  *
  * @param {string} name
  * @param {string} recipe the folder of its input files; changing them triggers a rebuild
  * @param {(target: string) => Promise<void>} make
+ * @param {{ retryMs?: number }} [options]
  * @returns {Promise<string>} the dependency's folder
  */
-export async function ensureDependency(name, recipe, make) {
+export async function ensureDependency(name, recipe, make, { retryMs = RETRY_MS } = {}) {
   const folder = await dependencyFolder(name, recipe);
-  await ensureFolder(folder, (target) => withDependencyError(name, () => make(target)));
+  const build =
+    building.get(folder) ??
+    withRetries(() => ensureFolder(folder, make), retryMs).finally(() => building.delete(folder));
+  building.set(folder, build);
+  await withDependencyError(name, () => build);
   return folder;
+}
+
+/**
+ * @param {() => Promise<void>} work
+ * @param {number} retryMs
+ */
+async function withRetries(work, retryMs) {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      return await work();
+    } catch (error) {
+      if (!(error instanceof CommandError) || attempt === ATTEMPTS_MAX) throw error;
+    }
+    await sleep(retryMs);
+  }
 }
 
 /**
