@@ -39,8 +39,9 @@ suite("logctl replay --withheld", { concurrency: true }, () => {
     await host.collect({
       ...entry,
       sample: [{ oneIn: 3 }],
-      // The bound grows by the limit times the age of the file, which a busy machine prolongs.
-      rateLimit: { bytesPerSecond: 40_000, per: "file", maxBacklogBytes: 100_000 },
+      // The bound grows by 18 kB for each second of the file's age, because only one line in three counts against the
+      // limit. Half of the burst is still skipped if a busy machine takes a minute to get here.
+      rateLimit: { bytesPerSecond: 6_000, per: "file", maxBacklogBytes: 65_536 },
     });
     writeLines(log, numbered(100, 20_000, rowsAt));
     await eventually(
