@@ -93,7 +93,8 @@ export class DirectoryCache {
     const known = this.#cache.get(folder);
     const isSame = mtimeNs !== undefined && known?.mtimeNs === mtimeNs;
     if (isSame && known.isSettled) return known.listing;
-    const listing = await listInodes(folder, { mayFollow });
+    const mayStat = (path: string) => this.#mounts.refusalAt(path) === undefined;
+    const listing = await listInodes(folder, { mayFollow, mayStat });
     this.#cache.delete(folder);
     this.#cache.set(folder, { mtimeNs, isSettled: isSame && listing.isComplete, listing });
     for (const oldest of this.#cache.keys()) {
@@ -107,6 +108,8 @@ export class DirectoryCache {
 export interface ListOptions {
   /** Decides whether to follow a symlink. By default all are followed. */
   readonly mayFollow?: (path: string) => boolean;
+  /** Decides whether to stat a file, which can itself be a mount point. By default all are listed. */
+  readonly mayStat?: (path: string) => boolean;
   /** Defaults to NAMES_PER_FOLDER_MAX. */
   readonly namesMax?: number;
 }
@@ -157,7 +160,7 @@ function isMissing(folder: string): boolean {
 
 async function readOnce(
   folder: string,
-  { mayFollow, namesMax = NAMES_PER_FOLDER_MAX }: ListOptions,
+  { mayFollow, mayStat, namesMax = NAMES_PER_FOLDER_MAX }: ListOptions,
 ): Promise<DirectoryListing & { readonly hasChanged: boolean }> {
   const files = new Map<bigint, FoundInode>();
   const folders: string[] = [];
@@ -175,6 +178,7 @@ async function readOnce(
       folders.push(path);
       continue;
     }
+    if (mayStat?.(path) === false) continue;
     try {
       const stats = statFile(path);
       if (stats?.isFile()) files.set(stats.ino, withPath(files.get(stats.ino), path, stats));

@@ -190,6 +190,25 @@ suite("TailSource and mounts", () => {
     }
   });
 
+  test("never accesses a file that is itself a network mount point when it lists a folder for rotated files", async () => {
+    const mounts = new Mounts();
+    await using fixture = await SourceFixture.open({ mounts: mounts.table() });
+    writeFileSync(fixture.path("far.log"), "far\n");
+    writeFileSync(fixture.path("near.log"), "near\n");
+    mounts.rows = [row(fixture.path("far.log"), "nfs4")];
+    const paths = touched(fixture.path("far.log"));
+    try {
+      const { files } = await fixture.scans.folders.list(fixture.path(""));
+      assert.deepEqual(
+        Array.from(files.values(), ({ path }) => path),
+        [fixture.path("near.log")],
+      );
+      assert.deepEqual(paths, []);
+    } finally {
+      watchFs(undefined);
+    }
+  });
+
   for (const [what, target] of [
     ["follows a link into one when it searches for missing files", "link.log"],
     ["searches one for missing files", "nfs/gone.log"],
