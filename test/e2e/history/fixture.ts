@@ -61,7 +61,10 @@ export async function startFleet() {
         const applied = async () => JSON.parse((await ctl("agents", ip, "-w", "json")).stdout)[0].configState;
         await eventually(async () => assert.equal(await applied(), "applied"), PATIENT);
       };
-      const drained = async () => assert.equal((await ctl("verify", "--host", ip, "--drained")).code, 0);
+      const drained = async () => {
+        const { code, text } = await ctl("verify", "--host", ip, "--drained");
+        assert.equal(code, 0, text);
+      };
       const verify = (...args: string[]) =>
         json("verify", "--host", ip, "--since", "1h", "--brokers", `${brokers}`, ...args);
       return { ...agent, ip, collect, drained, verify };
