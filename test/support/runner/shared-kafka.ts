@@ -5,7 +5,8 @@ let kafka: KafkaServer | undefined;
 /** Runs once before the test files of `npm test`, in the process that starts them. */
 export async function globalSetup(): Promise<void> {
   await ensureClassArchive();
-  kafka = await startKafka();
+  // No test kills this broker. With the short session of the others, a stall would fence it under all running tests.
+  kafka = await startKafka({ settings: { "broker.session.timeout.ms": "60000" } });
   publishSharedKafka(kafka);
 }
 
