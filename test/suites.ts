@@ -1,4 +1,6 @@
+import PQueue from "p-queue";
 import { ensureChromium } from "./support/deps/chromium.js";
+import { ensureH2spec } from "./support/deps/h2spec.ts";
 import { ensureJournalTools } from "./support/deps/journal-tools.js";
 import { ensureKustomize } from "./support/deps/kustomize.ts";
 import {
@@ -8,14 +10,15 @@ import {
   ensureOldestKafka,
   ensureRaftScripts,
 } from "./support/deps/programs.js";
-import { promtoolProgram } from "./support/etcd/monitoring.ts";
+import { etcdMixin, promtoolProgram } from "./support/etcd/monitoring.ts";
+import { oldEtcdProgram } from "./support/etcd/old-etcd.ts";
 import type { Tool } from "./support/runner/tools.ts";
 
 /** A suite is a folder of test/. A test belongs to the lightest suite that has all it needs. */
 export interface Suite {
   /** What must be installed. It is checked before the first test starts. */
   readonly tools: readonly Tool[];
-  /** Downloads that several test files share. Each is cached in .cache/. */
+  /** Downloads that are slow, or that several test files share. Each is cached in .cache/. */
   readonly downloads: readonly (() => Promise<unknown>)[];
   /** Whether to start the Kafka broker that `sharedKafka()` returns. */
   readonly hasSharedKafka?: true;
@@ -24,6 +27,10 @@ export interface Suite {
 }
 
 const ensureBroker = async () => process.env.KAFKA_BROKERS || ensureKafka();
+
+/** One Go build uses all cores, and concurrent ones would each compile the standard library. */
+const goBuilds = new PQueue({ concurrency: 1 });
+const builtWithGo = (ensure: () => Promise<unknown>) => () => goBuilds.add(() => ensure());
 
 /** Debian has no packages of these programs, so the user supplies them. */
 const hasOtherShipper = ["FILEBEAT", "FLUENT_BIT", "VECTOR"].some((variable) => process.env[variable]);
@@ -35,12 +42,12 @@ export const SUITES = {
   simulation: ONLY_NPM,
   packaging: {
     tools: ["git clone", "go", "java", "mvn", "python3", "apt-get", "ip", "namespaces", "subuid"],
-    downloads: [ensureKafka, ensureKustomize, promtoolProgram],
+    downloads: [ensureKafka, builtWithGo(ensureKustomize), promtoolProgram],
   },
   e2e: {
     tools: ["java", "mvn", "go", "cc", "python3", "openssl", "apt-get", "ip", "namespaces"],
     downloads: [
-      ensureEtcd,
+      builtWithGo(ensureEtcd),
       ensureBroker,
       ensureOldestKafka,
       ensureLogrotate,
@@ -51,7 +58,16 @@ export const SUITES = {
   },
   compat: {
     tools: ["go", "java", "mvn", "python3", "cc", "openssl", "apt-get", "git history"],
-    downloads: [ensureEtcd, ensureBroker, ensureRaftScripts, ensureJournalTools, promtoolProgram],
+    downloads: [
+      builtWithGo(ensureEtcd),
+      builtWithGo(ensureH2spec),
+      builtWithGo(etcdMixin),
+      () => oldEtcdProgram("etcd"),
+      ensureBroker,
+      ensureRaftScripts,
+      ensureJournalTools,
+      promtoolProgram,
+    ],
   },
   system: {
     tools: ["python3", "cc", "openssl", "script", "apt-get", "ip", "namespaces"],

@@ -65,7 +65,7 @@ export async function oldEtcdctl(endpoint: string, args: readonly string[]): Pro
  *
  * @throws {DependencyError}
  */
-async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
+export async function oldEtcdProgram(name: "etcd" | "etcdctl"): Promise<string> {
   const recipe = path.join(import.meta.dirname, "../deps/recipes/old-etcd");
   const folder = await ensureDependency("old-etcd", recipe, (target) => {
     if (!(onPath("apt-get") && onPath("dpkg")))
