@@ -4,9 +4,9 @@ import { type RunResult, run, temporaryFolder } from "../../support/process.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 /** An install downloads tens of megabytes, and the build dependencies are hundreds. */
-const INSTALL_TIMEOUT_MS = 480_000;
+const INSTALL_TIMEOUT_MS = 1_200_000;
 /** For a whole test, allowing for a busy machine. */
-export const TEST_TIMEOUT_MS = 900_000;
+export const TEST_TIMEOUT_MS = 1_800_000;
 
 /** A user's shell: an empty folder, the machine's npm with an empty cache, and a supported Node. */
 export interface UserShell {
