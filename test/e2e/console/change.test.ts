@@ -134,7 +134,7 @@ test("a rollout survives its page and its console, and can be driven from both t
   assert.match((await logctl("rollout", "resume")).stdout, /The rollout has resumed/);
   await button(page, "Pause").waitFor();
 
-  await harness.startConsole();
+  await using _console = await harness.withoutController();
   await shows(page, "Interrupted");
   await button(page, "Resume").click();
   await shows(page, "Step 1 of 3 (30%): baking");
@@ -149,6 +149,7 @@ test("a rollout survives its page and its console, and can be driven from both t
 });
 
 test("after kill -9 of logctl, the page and rollout status show the failing canary", async () => {
+  await using _console = await harness.withoutController();
   await harness.put("groups/mail/collect_config", LIST);
   await hosts.add(1, { status: () => ({ groups: ["mail"] }) });
   const file = path.join(temporaryFolder("fleet"), "fleet.yaml");

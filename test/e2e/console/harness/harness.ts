@@ -1,4 +1,5 @@
 import path from "node:path";
+import { pino } from "pino";
 import { ensurePage } from "../../../../scripts/build/build-page.js";
 import type { StoreClient } from "../../../../store/client/client.ts";
 import {
@@ -67,6 +68,26 @@ export class Harness implements AsyncDisposable {
     this.#console = await spawnBin("logctl", args, { readyLine: this.url });
     await eventually(async () => (await fetch(this.url)).arrayBuffer(), LONG_TIMEOUT);
     return this.#console;
+  }
+
+  /**
+   * Replaces the console with its server alone, until the result is disposed. `logctl console` also runs a rollout
+   * controller, which ends the state of an abandoned rollout after two seconds.
+   */
+  async withoutController(): Promise<AsyncDisposable> {
+    const { startConsole } = await import("../../../../console/server/console.ts");
+    await this.stopConsole();
+    const stack = new AsyncDisposableStack();
+    stack.defer(async () => void (await this.startConsole()));
+    stack.use(
+      await startConsole({
+        listen: [{ host: "127.0.0.1", port: Number(new URL(this.url).port), isSecure: false }],
+        store: { endpoints: [this.store.endpoint] },
+        prefix: this.prefix,
+        log: pino({ enabled: false }),
+      }),
+    );
+    return stack;
   }
 
   async stopConsole(): Promise<void> {
