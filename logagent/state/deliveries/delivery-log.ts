@@ -189,6 +189,11 @@ export class DeliveryLog {
     this.#entries.set(open, entry);
   }
 
+  /** Resolves when the segments that were prepared for a transaction would survive a kill. Never rejects. */
+  sentWritten(): Promise<void> {
+    return this.#sent.written();
+  }
+
   /** Writes what was added before the call. Calls must not overlap. Never rejects. */
   async flush(): Promise<void> {
     this.#addCommitted(this.#sent.takeCommitted(this.#options.offsetOf));

@@ -9,7 +9,7 @@ const FILES_MAX = 20_000;
 /**
  * A write-ahead log of exactly-once deliveries. A transaction can commit without the agent seeing the acknowledgment,
  * after a crash or a lost connection. The checkpoint then takes its offset from Kafka, and this log says what was sent
- * up to it. Nothing waits for a write, and a failed one only leaves a gap in the delivery log.
+ * up to it. A failed write only leaves a gap in the delivery log.
  */
 export class SentSegments {
   readonly #disk: Disk;
@@ -20,7 +20,9 @@ export class SentSegments {
   #contents: FileSegment[] = [];
   /** How many segments of `#contents` the file has. Undefined if the file must be replaced. */
   #written: number | undefined;
-  #writing: Promise<void> | undefined;
+  #lastWrite: Promise<void> = Promise.resolve();
+  /** The last write has not started, so it will include any change. */
+  #isWriteQueued = false;
 
   private constructor(disk: Disk, path: string) {
     this.#disk = disk;
@@ -36,7 +38,12 @@ export class SentSegments {
   /** Call this before the sink gets the delivery. */
   add(segment: FileSegment): void {
     this.#remember(segment);
-    this.#writing ??= this.#write();
+    this.#queueWrite();
+  }
+
+  /** Resolves when the file has the segments that were added, or their write has failed. */
+  written(): Promise<void> {
+    return this.#lastWrite;
   }
 
   /** Returns the earlier segments of the file, which were committed without an acknowledgment. */
@@ -64,9 +71,10 @@ export class SentSegments {
     const [kept, length] = [[...this.#unsettled.values()].flat(), this.#contents.length];
     return async () => {
       if (kept.length === length) return;
-      [this.#contents, this.#written] = [[...kept, ...this.#contents.slice(length)], undefined];
-      this.#writing ??= this.#write();
-      await this.#writing;
+      this.#contents = [...kept, ...this.#contents.slice(length)];
+      this.#written = undefined;
+      this.#queueWrite();
+      await this.written();
     };
   }
 
@@ -85,20 +93,24 @@ export class SentSegments {
       for (const oldest of this.#unsettled.keys().take(1)) this.#unsettled.delete(oldest);
   }
 
+  #queueWrite(): void {
+    if (this.#isWriteQueued) return;
+    this.#isWriteQueued = true;
+    this.#lastWrite = this.#lastWrite.then(() => this.#write());
+  }
+
   async #write(): Promise<void> {
+    this.#isWriteQueued = false;
     try {
-      do {
-        const from = this.#written;
-        const text = this.#contents.slice(from).map(encodeSegment).join("");
-        this.#written = this.#contents.length;
-        if (from === undefined) await writeFileAtomically(this.#disk, this.#path, Buffer.from(text));
-        else await appendText(this.#disk, { path: this.#path, text, isSynced: false });
-      } while (this.#written !== this.#contents.length);
+      const from = this.#written;
+      const text = this.#contents.slice(from).map(encodeSegment).join("");
+      this.#written = this.#contents.length;
+      if (from === undefined) await writeFileAtomically(this.#disk, this.#path, Buffer.from(text));
+      else await appendText(this.#disk, { path: this.#path, text, isSynced: false });
     } catch {
       // The delivery log is in the same folder, and reports the failure.
       this.#written = undefined;
     }
-    this.#writing = undefined;
   }
 }
 

@@ -333,6 +333,10 @@ async function deliver(
   cursor.sentTo = Math.max(cursor.sentTo, spans.to);
   shipment.deliveringSinceMs = nowMs;
   try {
+    // After a kill, only the sent log tells which lines of a committed transaction were withheld.
+    const needsSentLog = sink.writer !== undefined && shipment.checkpoint.withheldFrom !== undefined;
+    if (needsSentLog && deliveries !== undefined)
+      await untilAborted(deliveries.sentWritten(), shipment.abort);
     await sink.deliver(delivery, { signal: shipment.abort.signal });
   } catch (error) {
     cursor.acks.withdraw();

@@ -51,7 +51,7 @@ export interface TailDeps {
   /** The supervisor closes the store after the last task has stopped. */
   readonly checkpoints: CheckpointStore;
   /** Absent if nothing can ask for them, because the agent has no store. */
-  readonly deliveries?: Pick<DeliveryLog, "prepare" | "add"> | undefined;
+  readonly deliveries?: Pick<DeliveryLog, "prepare" | "add" | "sentWritten"> | undefined;
   /** Absent if nothing reports the volume. */
   readonly meter?: VolumeMeter | undefined;
   /** By entry path: the running tasks that have finished their first scan. Replays use their rules and metadata. */

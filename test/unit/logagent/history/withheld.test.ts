@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
-import { setTimeout } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { systemClock } from "../../../../base/async/clock.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
@@ -389,4 +389,31 @@ test("a replay of an exactly-once entry's withheld lines says if the data direct
   assert.match((await log.replay()).notes, /data directory was created/);
   const later = { sinceMs: Date.now() + 1000, untilMs: Date.now() + HOUR_MS };
   assert.doesNotMatch((await log.replay(later)).notes, /data directory/);
+});
+
+test("a transaction gets a delivery with withheld lines only after the sent log has it", async (t) => {
+  await using log = await openLog();
+  const { sink, checkpoints } = log.fixture;
+  Object.assign(sink, { writer: "session" });
+  const { disk } = checkpoints;
+  const open = disk.open.bind(disk);
+  const slowDisk = Promise.withResolvers<void>();
+  const isWriting = Promise.withResolvers<void>();
+  t.mock.method(disk, "open", async (...args: Parameters<typeof open>) => {
+    if (args[0].includes("deliveries.sent")) {
+      isWriting.resolve();
+      await slowDisk.promise;
+    }
+    return open(...args);
+  });
+  log.write(100);
+  const collected = log.collect({ sample });
+  await isWriting.promise;
+  await setImmediate();
+  const early = sink.lines();
+  slowDisk.resolve();
+  await collected;
+  await log.tick(1000);
+  assert.deepEqual(early, []);
+  assert.notDeepEqual(sink.lines(), []);
 });
