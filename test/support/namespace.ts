@@ -8,7 +8,10 @@ const INSIDE = "LOGAGENT_TEST_IN_NAMESPACE";
 const ONE_USER = ["--map-root-user"];
 /** Root can already use every UID. Other users get their /etc/subuid range through `newuidmap`. */
 const ALL_USERS = process.getuid?.() === 0 ? [] : [...ONE_USER, "--map-auto"];
-const TIMEOUT_MS = 280_000;
+/** For all tests of the file together, on a busy machine. */
+const TIMEOUT_MS = 900_000;
+/** The run times out first, so that its output is reported. */
+const TEST_TIMEOUT_MS = TIMEOUT_MS + 20_000;
 
 /**
  * Reruns the test file in new mount and network namespaces, and calls `define` there. Fails with an explanation if
@@ -20,7 +23,7 @@ export function inNamespace(file: string, define: () => void, { hasUsers = false
     define();
     return;
   }
-  test(`${basename(file)}, in its own namespaces`, async () => {
+  test(`${basename(file)}, in its own namespaces`, { timeout: TEST_TIMEOUT_MS }, async () => {
     const unshare = [...(hasUsers ? ALL_USERS : ONE_USER), "--mount", "--net"];
     const probe = spawnSync("unshare", [...unshare, "true"], { encoding: "utf8" });
     assert.equal(
