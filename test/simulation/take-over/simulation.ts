@@ -169,11 +169,11 @@ async function ship(
   const agent = await begin();
   agent.startSource(entry, sink);
   for (let quiet = 0; quiet < QUIET_POLLS_MS.length; ) {
-    const { deliveries } = sink;
+    const { deliveryCount } = sink;
     await agent.poll();
     sink.settleAll();
     clock.advance(QUIET_POLLS_MS[quiet] ?? 0);
-    quiet = sink.deliveries === deliveries ? quiet + 1 : 0;
+    quiet = sink.deliveryCount === deliveryCount ? quiet + 1 : 0;
   }
   await agent.stop();
   return shipped;
