@@ -51,7 +51,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a skip journal that is not synced": 1666,
   "a skip journal whose folder is not synced": 1666,
   "a delivery log that is not synced": 56,
-  "recent deliveries that are not synced": 37,
+  "recent deliveries that are not synced": 64,
   "former rules that are not synced": 1337,
   "a loss journal that is not synced": 16,
   "a replay that ignores the timestamps of lines": 25,
