@@ -3,7 +3,7 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KafkaMessage } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
-import type { KafkaServer } from "../../support/kafka/broker.ts";
+import { type KafkaServer, withAdmin } from "../../support/kafka/broker.ts";
 import { eventually } from "../../support/process.ts";
 import { copiesOf, sizesIn } from "./copies.ts";
 import { type Evidence, LogAccount, type LogStats } from "./log-account.ts";
@@ -107,13 +107,19 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
       agent.durableAt,
     );
   };
-  await using _reader = await TopicReader.start({ brokers: fixture.kafka.brokers, topic, onRecord });
+  await using reader = await TopicReader.start({ brokers: fixture.kafka.brokers, topic, onRecord });
   const verdict = () => accounts.map((account) => account.evaluate(evidenceOf(account, agent, mode)));
   const isDone = () => accounts.every((account) => account.isComplete) || verdict().every(isFine);
   const isAccountedFor = await until(isDone, () => performance.now() - arrivedAtMs >= STALL_MS_MAX);
   const catchUpMs = performance.now() - quietMs;
 
   const violations = isAccountedFor ? [] : [`not accounted for, and nothing came for ${STALL_MS_MAX} ms`];
+  if (!isAccountedFor) {
+    const ends = await withAdmin(fixture.kafka.brokers, (admin) => admin.fetchTopicOffsets(topic));
+    violations.push(
+      `the partitions end at ${ends.map(({ high }) => high)}; reader errors: [${reader.errors}]`,
+    );
+  }
   violations.push(...(await checkMetrics(agent)));
   const exit = await agent.stop();
   if (exit?.code !== 0) violations.push(`the agent ended with ${JSON.stringify(exit)} at SIGTERM`);

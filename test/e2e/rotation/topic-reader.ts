@@ -7,11 +7,16 @@ export interface TopicReaderOptions {
   readonly onRecord: (partition: number, message: KafkaMessage) => void;
 }
 
+const RESTART_MS = 1_000;
+
 let groups = 0;
 
 /** Streams a topic from its beginning with kafkajs, which shares no code with our sink. */
 export class TopicReader implements AsyncDisposable {
+  /** Why the consumer has crashed, each time. */
+  readonly errors: string[] = [];
   readonly #consumer: Consumer;
+  #restart: NodeJS.Timeout | undefined;
 
   constructor(consumer: Consumer) {
     this.#consumer = consumer;
@@ -30,22 +35,30 @@ export class TopicReader implements AsyncDisposable {
     await consumer.connect();
     await consumer.subscribe({ topics: [topic], fromBeginning: true });
     const next = new Map<number, number>();
-    await consumer.run({
-      autoCommit: false,
-      eachBatch: async ({ batch }) => {
-        for (const message of batch.messages) {
-          // A consumer that rejoins its group starts over, so skip records already seen.
-          const offset = Number(message.offset);
-          if (offset < (next.get(batch.partition) ?? 0)) continue;
-          next.set(batch.partition, offset + 1);
-          onRecord(batch.partition, message);
-        }
-      },
+    const run = () =>
+      consumer.run({
+        autoCommit: false,
+        eachBatch: async ({ batch }) => {
+          for (const message of batch.messages) {
+            // A consumer that rejoins its group starts over, so skip records already seen.
+            const offset = Number(message.offset);
+            if (offset < (next.get(batch.partition) ?? 0)) continue;
+            next.set(batch.partition, offset + 1);
+            onRecord(batch.partition, message);
+          }
+        },
+      });
+    // kafkajs stops silently after some errors that a restarted broker causes, such as a missing group coordinator.
+    consumer.on(consumer.events.CRASH, ({ payload }) => {
+      reader.errors.push(String(payload.error));
+      if (!payload.restart) reader.#restart = setTimeout(run, RESTART_MS);
     });
+    await run();
     return reader;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    clearTimeout(this.#restart);
     await this.#consumer.disconnect();
   }
 }
