@@ -119,6 +119,47 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
+  knownFault(
+    "if it is created and moved away between two polls, after a copytruncate and a deletion",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It reports no possible loss, although the folder has the file.",
+    {
+      ops: [
+        { op: "append", log: "b.log" },
+        poll,
+        poll,
+        { op: "copytruncate", log: "b.log" },
+        { op: "delete", log: "b.log" },
+        { op: "append", log: "b.log" },
+        { op: "rename", log: "b.log" },
+      ],
+    },
+  );
+  knownFault(
+    "if the clock goes back before three rotations, and forward right after them",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It reports no possible loss, although the folder has files with the log's rotated names.",
+    {
+      ops: [
+        { op: "append", log: "b.log" },
+        poll,
+        { op: "jump clock", ms: -2891734 },
+        {
+          op: "poll",
+          afterCalls: 4,
+          during: [
+            { op: "rotate", log: "b.log" },
+            { op: "append", log: "b.log", lines: 3, width: 0.6 },
+            { op: "rotate", log: "b.log" },
+            { op: "append", log: "b.log", lines: 1, width: 0.54 },
+            { op: "rotate", log: "b.log" },
+            { op: "append", log: "b.log", lines: 2, width: 0.25 },
+          ],
+        },
+        { op: "jump clock", ms: 3765005 },
+      ],
+    },
+  );
 });
 
 suite("not yet true: there is no false alarm", () => {
@@ -211,6 +252,42 @@ suite("not yet true: there is no false alarm", () => {
       ],
     },
   );
+  knownFault(
+    "if a log becomes unreadable right after a copytruncate, and is written again",
+    "a range is reported only if it was lost",
+    "It reports the old bytes as lost, although the copy has them.",
+    {
+      ops: [
+        poll,
+        { op: "create" },
+        rotate,
+        { op: "append", lines: 4, width: 0.82 },
+        poll,
+        copytruncate,
+        { op: "fail reads" },
+        { op: "append", width: 0.96 },
+      ],
+    },
+  );
+  knownFault(
+    "if a fenced agent resumes after a rotation that the glob matches, without creation times",
+    "a range is reported only if it was lost",
+    "It reports bytes as lost that its replacement has shipped under the rotated name.",
+    {
+      delivery: "exactly-once",
+      glob: "*.log*",
+      hasBirthTimes: false,
+      ops: [
+        { op: "append", log: "b.log" },
+        poll,
+        { op: "freeze" },
+        { op: "rotate", log: "b.log" },
+        poll,
+        ackAll,
+        { op: "thaw" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: a file keeps its id", () => {
@@ -221,6 +298,16 @@ suite("not yet true: a file keeps its id", () => {
     {
       hasImage: true,
       ops: [poll, ackAll, poll, stop, { op: "copy up" }, { op: "rename", to: "b.log" }],
+    },
+  );
+  knownFault(
+    "if it has the names of two logs, and goes through copytruncate under the second",
+    "a line has one file id",
+    "It ships the copy as a new file, although it has the checkpoint's hashes.",
+    {
+      delivery: "exactly-once",
+      hasImage: true,
+      ops: [poll, { op: "link", to: "b.log" }, { op: "copytruncate", log: "b.log" }, { op: "delete" }],
     },
   );
 });

@@ -101,6 +101,73 @@ suite("not yet true after the data directory is lost during an outage", () => {
       ],
     },
   );
+  knownFault(
+    "a committed file is shipped once if it is moved to another log's path, and rotated there",
+    "a line has one file id",
+    "The merge compares a provisional checkpoint only with the positions of its own path.",
+    {
+      delivery,
+      glob: "**/*.log",
+      ops: [
+        append,
+        poll,
+        ackAll,
+        { op: "brokers down" },
+        rotate,
+        { op: "restore data" },
+        { op: "move back", log: "sub/c.log" },
+        poll,
+        { op: "rotate", log: "sub/c.log" },
+      ],
+    },
+  );
+  knownFault(
+    "an empty file that has got its first line raises no alarm, without creation times",
+    "a possible loss is reported only if one was possible",
+    "Neither a hash nor a creation time links the file to its position.",
+    {
+      delivery,
+      hasBirthTimes: false,
+      pollsDuringScan: 2,
+      ops: [
+        {
+          op: "poll",
+          during: [
+            { op: "delete", log: "b.log" },
+            { op: "create", log: "b.log" },
+          ],
+        },
+        ackAll,
+        { op: "brokers down" },
+        { op: "append", log: "b.log" },
+        { op: "lose data" },
+        poll,
+      ],
+    },
+  );
+  knownFault(
+    "the lost range is right if a backup from before a truncation is restored, and the clock was set back",
+    "a range is reported only if it was lost",
+    "It reports a size of the old content as a loss of the new content.",
+    {
+      delivery,
+      glob: "current",
+      ops: [
+        { op: "brokers down" },
+        { op: "restore data" },
+        { op: "append", log: "current", width: 0.86 },
+        poll,
+        { op: "jump clock", ms: -5017631 },
+        { op: "back up data" },
+        { op: "brokers up" },
+        { op: "truncate", log: "current" },
+        { op: "append", log: "current" },
+        poll,
+        ackAll,
+        { op: "restore data" },
+      ],
+    },
+  );
 });
 
 suite("not yet true while the data disk is full", () => {

@@ -188,3 +188,20 @@ test("a replay sends the withheld lines of a file that had a backlog in an outag
       { isLossless: true },
     );
 });
+
+test("verify misses no record if a job repeats its lines while another agent has taken over", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    format: "json",
+    ops: [
+      { op: "append", lines: 3 },
+      poll,
+      { op: "change rules", rules: { oneIn: 2, redact: true } },
+      ackAll,
+      { op: "freeze" },
+      { op: "truncate", repeat: true },
+      poll,
+      ackAll,
+      { op: "thaw" },
+    ],
+  }));
