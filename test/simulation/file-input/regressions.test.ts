@@ -98,6 +98,18 @@ suite("the file input", () => {
         { op: "delete", log: "app-1.log" },
       ],
     }));
+
+  test("ships a late write from the archive if it crashed between a search and the next checkpoint", () =>
+    assertHolds({
+      ops: [
+        ...[append, poll, { op: "rotate", noCreate: true } as const, poll, poll, poll, poll],
+        { op: "append to rotated" },
+        append,
+        ackAll,
+        { op: "crash", afterDiskCalls: 29 },
+        { op: "compress" },
+      ],
+    }));
 });
 
 suite("an exactly-once entry", () => {

@@ -232,7 +232,10 @@ export class CandidateSearch {
   #mayHaveLateWrites({ stats }: NamedFile, { checkpoints }: PathFacts): boolean {
     if (!keepsMtime(stats) || checkpoints.some((one) => hasMtimeOf(stats, one))) return false;
     const isGone = (one: Checkpoint) => this.places.get(one)?.kind === "gone" && one.archiveKey === undefined;
-    return checkpoints.some((one) => isDone(one) && isGone(one) && msOf(stats.mtimeNs) > one.seenAtMs);
+    // A search advances `seenAtMs` without reading the file.
+    const isWrittenSince = ({ seenAtMs, writtenAtMs = seenAtMs }: Checkpoint) =>
+      msOf(stats.mtimeNs) > Math.min(seenAtMs, writtenAtMs);
+    return checkpoints.some((one) => isDone(one) && isGone(one) && isWrittenSince(one));
   }
 
   /** Whether a file may hold an unshipped stream. An archive may be that of a missing file that was empty when last seen. */
