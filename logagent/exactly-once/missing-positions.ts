@@ -16,6 +16,7 @@ import {
   handOverHeld,
   hasLeftItsPath,
   isOtherStream,
+  mayBeCopyOf,
   mayBeSameStream,
   renamedFileFinder,
 } from "./stream-facts.ts";
@@ -108,6 +109,7 @@ export function decideMissing(topic: Topic, options: MergeOptions): readonly Dec
       isUnreadable: unreadable.has(checkpoint.id),
       isAtItsPath: () => isAtItsPath(checkpoint),
       isRenamed: () => evidence.isRenamed(checkpoint),
+      mayBeCopy: () => mayBeCopyOf(positionsByPath.get(checkpoint.path) ?? [], checkpoint),
     });
     return { checkpoint, decision };
   });
@@ -133,6 +135,8 @@ interface MissingPositionFacts {
   readonly isAtItsPath: () => boolean;
   /** The file has another name in its folder, and still has the seen bytes. */
   readonly isRenamed: () => boolean;
+  /** The file may be the `copytruncate` copy of a position's stream. The search for that copy finds it again. */
+  readonly mayBeCopy: () => boolean;
 }
 
 /** Decides what happens to a checkpoint that is not provisional. */
@@ -143,7 +147,7 @@ function decideEstablished(checkpoint: Checkpoint, facts: MissingPositionFacts):
   if (checkpoint.committed?.identity !== identity) {
     if (!isBehindHead(checkpoint, facts)) return "kept";
     // A position stays as long as its file does, so the head's writer has never found this file, or gave it another id.
-    if (facts.isRenamed()) return "kept";
+    if (facts.isRenamed() && !facts.mayBeCopy()) return "kept";
     // The file was shipped and removed, its content has another id, or the next scan finds it.
     return "forgotten";
   }

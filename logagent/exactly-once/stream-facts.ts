@@ -7,6 +7,7 @@ import { getOrCompute } from "../../base/memoize.ts";
 import { contentOf } from "../files/hash.ts";
 import { peekKnown } from "../files/open.ts";
 import { isAtItsPath, statOf } from "../files/stat.ts";
+import { msOf } from "../files/times.ts";
 import { acknowledgedPart, continues, type FileRegistry, wasAtPath } from "../inputs/file/public.ts";
 import {
   type Checkpoint,
@@ -84,9 +85,16 @@ function hasSeenBytesAt(path: string, checkpoint: Checkpoint): boolean {
 }
 
 /** The size of the checkpoint's file if that no longer has the stream. Undefined if it has, or is not at its path. */
-export function sizeAfterTruncation(checkpoint: Checkpoint): number | undefined {
+export function sizeAfterTruncation(checkpoint: SharedCheckpoint): number | undefined {
   if (isDetached(checkpoint)) return undefined;
   return peekKnown(checkpoint, (fd, size) => (continues(checkpoint, contentOf(fd, size)) ? undefined : size));
+}
+
+/** Whether a file was never seen at its path, and is newer than all positions of that path, one of whose files has been truncated. */
+export function mayBeCopyOf(positions: readonly SharedCheckpoint[], checkpoint: Checkpoint): boolean {
+  if (wasAtPath(checkpoint)) return false;
+  if (positions.some(({ seenAtMs }) => seenAtMs > msOf(checkpoint.birthtimeNs))) return false;
+  return positions.some((position) => sizeAfterTruncation(position) !== undefined);
 }
 
 /** Whether the position's stream is in the checkpoint's file, and nothing shows that the file was truncated in between. */

@@ -167,6 +167,9 @@ suite("an exactly-once entry", () => {
         { op: "new agent id" },
       ],
     }));
+
+  test("does not ship the copytruncate copy of a file that only its replacement has seen", () =>
+    assertHolds({ delivery, ops: [poll, append, freeze, poll, ackAll, thaw, copytruncate, poll] }));
 });
 
 suite("a file that was rotated unseen is shipped or reported", () => {
