@@ -160,6 +160,53 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
+  knownFault(
+    "if it replaces a deleted file, and is rotated during the first scan after a crash, without creation times",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It reports no possible loss, although the file has the log's rotated name.",
+    {
+      hasBirthTimes: false,
+      ops: [
+        { op: "append", log: "b.log" },
+        { op: "rotate", log: "b.log" },
+        poll,
+        poll,
+        poll,
+        { op: "delete", log: "b.log" },
+        { op: "append", log: "b.log" },
+        { op: "crash" },
+        start,
+        append,
+        { op: "poll", afterCalls: 17, during: [{ op: "rotate", log: "b.log", noCreate: true }] },
+      ],
+    },
+  );
+  knownFault(
+    "if it was empty when it gave up its descriptor, and gets a late write, without creation times",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It reports no possible loss, although the file has the log's rotated name.",
+    {
+      format: "multiline",
+      hasBirthTimes: false,
+      openFilesMax: 3,
+      ops: [
+        { op: "append", log: "app-2027-01-01.log" },
+        poll,
+        { op: "copytruncate", log: "app-2027-01-01.log" },
+        poll,
+        { op: "rotate", log: "app-2027-01-01.log" },
+        { op: "append", log: "app-2027-01-01.log" },
+        { op: "append", log: "app-2027-01-04.log" },
+        { op: "copytruncate", log: "app-2027-01-04.log" },
+        poll,
+        poll,
+        poll,
+        poll,
+        poll,
+        { op: "append to rotated", file: 2 },
+      ],
+    },
+  );
 });
 
 suite("not yet true: there is no false alarm", () => {
@@ -334,6 +381,24 @@ suite("not yet true: the files of a log keep their order", () => {
       ],
     },
   );
+  knownFault(
+    "if the clock goes back before two rotations that the glob matches, after a crash",
+    "the files of a log arrive in order",
+    "It ships the newer file first, although the names show the order.",
+    {
+      glob: "*.log*",
+      ops: [
+        { op: "append", log: "b.log" },
+        poll,
+        poll,
+        { op: "crash", afterDiskCalls: 16 },
+        { op: "jump clock", ms: -3401088 },
+        { op: "rotate", log: "b.log" },
+        { op: "append", log: "b.log" },
+        { op: "rotate", log: "b.log" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: seen bytes are shipped or in a loss record", () => {
@@ -392,6 +457,24 @@ suite("not yet true: a copytruncate loses no line", () => {
         { op: "copytruncate", repeat: true },
         append,
         { op: "change rules" },
+      ],
+    },
+  );
+  knownFault(
+    "if the log was rewritten while it was unreadable",
+    "a file that can be found is shipped",
+    "It does not ship the copy of the rewritten content.",
+    {
+      pauseMs: 0,
+      ops: [
+        { op: "create", log: "app-3.log" },
+        start,
+        { op: "fail reads", log: "app-3.log" },
+        { op: "append", log: "app-3.log" },
+        { op: "poll", during: [{ op: "truncate", log: "app-3.log", refill: 1 }] },
+        { op: "copytruncate", log: "app-3.log" },
+        { op: "append", log: "app-3.log" },
+        { op: "heal reads" },
       ],
     },
   );
