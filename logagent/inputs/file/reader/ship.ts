@@ -365,13 +365,15 @@ function noteWithheld(
 }
 
 /** No unread byte of the file was written before this time, in milliseconds since the Unix epoch. */
-function writtenSinceMs({ file, checkpoint }: Shipment, clock: Clock): number {
+function writtenSinceMs({ file, checkpoint, flush }: Shipment, clock: Clock): number {
   const { birthtimeNs, foundAtMs = 0 } = checkpoint;
   const createdMs = msOf(birthtimeNs);
   // A copy or an archive is younger than its lines, and a file that was found after its rotation may be a copy.
   const isOriginal = wasAtPath(checkpoint) && createdMs <= foundAtMs;
   const caughtUpMs = clock.wallMs() - (clock.monotonicMs() - file.unreadSinceMs);
-  return Math.max(caughtUpMs, isOriginal ? createdMs : 0);
+  // A flushed record was read earlier, and has waited since the file's last write.
+  const sinceMs = flush === NO_FLUSH ? caughtUpMs : Math.min(caughtUpMs, file.mtimeMs);
+  return Math.max(sinceMs, isOriginal ? createdMs : 0);
 }
 
 /** Since when a shipment's lines have waited. They may not linger if a timeout has expired, or if other files wait for their acks. */

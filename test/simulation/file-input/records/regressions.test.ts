@@ -205,3 +205,33 @@ test("verify misses no record if a job repeats its lines while another agent has
       { op: "thaw" },
     ],
   }));
+
+test("a replay fails for a deleted file whose withheld last record had waited for its flush", () =>
+  assertHolds({
+    format: "multiline",
+    rules: { oneIn: 5 },
+    pauseMs: 0,
+    hasImage: true,
+    ops: [
+      poll,
+      { op: "truncate", refill: 0.9 },
+      rotate,
+      { op: "append", lines: 110 },
+      rotate,
+      rotate,
+      poll,
+      rotate,
+      poll,
+      poll,
+      { op: "poll", ms: 3000 },
+      {
+        op: "poll",
+        during: [
+          { op: "rotate", log: "a.log" },
+          { op: "append", log: "a.log", lines: 4, width: 0.93 },
+        ],
+      },
+      ackAll,
+      { op: "replay withheld", range: [0.53, 0.37] },
+    ],
+  }));
