@@ -14,19 +14,23 @@ export function onStopRequest(listener: (request: StopRequest) => void): () => v
   const parent = process.ppid;
   const watch = isCommandOfNpm(process.env) ? setInterval(pollParent, PARENT_POLL_MS).unref() : undefined;
   for (const name of SIGNALS) process.on(name, onSignal);
+  // A hangup kills npm. A daemon ignores that signal, and so outlives npm.
+  const stopWatching = () => clearInterval(watch);
+  if (process.listenerCount("SIGHUP") > 0) process.on("SIGHUP", stopWatching);
 
   /** Ctrl-C also kills the shell, which must not count as a second request. */
   function onSignal(signal: NodeJS.Signals): void {
-    clearInterval(watch);
+    stopWatching();
     listener(signal as (typeof SIGNALS)[number]);
   }
   function pollParent(): void {
     if (process.ppid === parent) return;
-    clearInterval(watch);
+    stopWatching();
     listener("npm has ended");
   }
   return () => {
-    clearInterval(watch);
+    stopWatching();
+    process.off("SIGHUP", stopWatching);
     for (const name of SIGNALS) process.off(name, onSignal);
   };
 }

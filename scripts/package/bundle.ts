@@ -35,6 +35,7 @@ export async function bundleCommand(
 ): Promise<Bundle> {
   const lazy = new Map<string, string>();
   if (command === "logctl") lazy.set("compiled-code", path.join(root, "ctl", "compiled-code.js"));
+  else lazy.set("hold-signals", path.join(root, "base", "hold-signals.js"));
   for (const worker of WORKERS[SOURCES[command]] ?? []) {
     const name = path.basename(worker);
     // An older checkout (`--source`) has the worker in another folder, or not at all.

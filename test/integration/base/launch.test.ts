@@ -19,7 +19,13 @@ function reporting(version: string): string {
 /** The files of an installed package that need no build. */
 function packageWithoutDist(): string {
   const folder = temporaryFolder("package");
-  for (const file of ["package.json", "base/launch.js", "ctl/compiled-code.js", ...Object.values(COMMANDS)]) {
+  for (const file of [
+    "package.json",
+    "base/launch.js",
+    "base/hold-signals.js",
+    "ctl/compiled-code.js",
+    ...Object.values(COMMANDS),
+  ]) {
     mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
     copyFileSync(path.join(root, file), path.join(folder, file));
   }
