@@ -1,4 +1,5 @@
 import { hostname, totalmem } from "node:os";
+import { rejectWhenAborted } from "../base/async/abort.ts";
 import { systemClock as clock } from "../base/async/clock.ts";
 import { errorCode } from "../base/errors.ts";
 import { nodeDisk as disk } from "../base/fs/node-disk.ts";
@@ -20,6 +21,8 @@ import { FleetMember } from "./control/identity/fleet-member.ts";
 import { linuxMachine } from "./control/identity/linux-machine.ts";
 import type { QueryDeps } from "./control/queries/handle-query.ts";
 import type { QueryHandler } from "./control/queries/responder.ts";
+import type { RunOutcome } from "./control/run-outcome.ts";
+import { type Progress, Shutdown } from "./control/shutdown.ts";
 import type { AgentView } from "./control/status/agent-view.ts";
 import { buildStatus } from "./control/status/build-status.ts";
 import { NO_CONFIG } from "./control/status/config-state.ts";
@@ -43,7 +46,7 @@ import { dataPath } from "./state/data-files.ts";
 import { DataFolder } from "./state/data-folder.ts";
 
 export interface AgentSignals {
-  /** Graceful shutdown: stop reading, wait up to `shutdown.drainMs` for acks, then write the checkpoints. */
+  /** Graceful shutdown: ship what is on disk within `shutdown.drainMs`, then write the checkpoints. */
   readonly stop: AbortSignal;
   /** Forced shutdown: don't wait for acks. */
   readonly force: AbortSignal;
@@ -53,6 +56,8 @@ export interface AgentOptions {
   /** Other agents run in the same process, so this one must not limit the memory or tune the heap. */
   readonly sharesProcess?: boolean;
   readonly systemd?: Notifier;
+  /** Ship what is on disk, and then stop without a signal. */
+  readonly once?: { readonly onProgress?: ((progress: Progress) => void) | undefined } | undefined;
 }
 
 /**
@@ -64,8 +69,8 @@ export async function runAgent(
   config: AgentConfig,
   log: Logger,
   signals: AgentSignals,
-  { sharesProcess = false, systemd }: AgentOptions = {},
-): Promise<void> {
+  { sharesProcess = false, systemd, once }: AgentOptions = {},
+): Promise<RunOutcome> {
   const hashKey = loadHashKey(config);
   await using resources = new AsyncDisposableStack();
   const folder = resources.use(await DataFolder.take(config.dataDir));
@@ -95,6 +100,7 @@ export async function runAgent(
         onOpenFile: (topic) => own.addTopics([topic]),
       }),
       isAlone: () => member.session?.isAlone === true,
+      stopGoal: () => shutdown.goal,
       variables,
       taps,
       own,
@@ -163,8 +169,17 @@ export async function runAgent(
     log.info({ ip, version: view.version, sink: config.sink.type, ...source }, "agent started"),
   );
 
-  const failed = new AbortController();
-  const signal = AbortSignal.any([signals.stop, sinkGone.signal, failed.signal]);
+  const shutdown: Shutdown = new Shutdown({ options: config.shutdown, sinks, view, clock, log });
+  const ended = new AbortController();
+  const signal = AbortSignal.any([sinkGone.signal, ended.signal]);
+  /** The loops go on meanwhile, because a stop may come before the agent has its identity and its config. */
+  async function untilCaughtUp(): Promise<void> {
+    const stop = AbortSignal.any([signals.stop, signal]);
+    if (once === undefined) await rejectWhenAborted({ signal: stop }).catch(() => undefined);
+    else await shutdown.catchUpOnce(stop, once.onProgress);
+    systemd?.stopping();
+    if (stop.aborted) await shutdown.catchUpForStop(AbortSignal.any([signals.force, signal]));
+  }
   const loops = [
     member.run(signal),
     login?.run(store, signal),
@@ -174,18 +189,18 @@ export async function runAgent(
       tuneHeap({ ...processHeap, clock, ...(memory !== undefined && { setBurstMode: undefined }) }, signal),
   ];
   systemd?.ready(() => statusLine(view));
+  let outcome: RunOutcome;
   try {
-    await Promise.all(loops);
+    await Promise.race([Promise.all(loops), untilCaughtUp()]);
     sinkGone.signal.throwIfAborted();
   } finally {
-    systemd?.stopping();
-    failed.abort(new Error("the agent is stopping"));
-    const force = AbortSignal.any([signals.force, sinkGone.signal]);
-    await drain(sinks, { drainMs: config.shutdown.drainMs, force, log });
+    ended.abort(new Error("the agent is stopping"));
+    outcome = await shutdown.drain(AbortSignal.any([signals.force, sinkGone.signal]));
     await Promise.allSettled(loops);
     await member.close(signals.force);
   }
   log.info({ ip: view.ip }, "agent stopped");
+  return outcome;
 }
 
 function viewOf(
@@ -308,15 +323,4 @@ function limitMemory(
   const onBudget = (bytes: number) => sinks.limitInFlight(bytes);
   const collect = garbageCollector();
   return MemoryLimit.start({ limitBytes, fullBytes, onBudget, rssBytes, collect, clock, logger });
-}
-
-async function drain(
-  sinks: SinkRuntimes,
-  options: { readonly drainMs: number; readonly force: AbortSignal; readonly log: Logger },
-): Promise<void> {
-  const { drainMs, force, log } = options;
-  const timeout = AbortSignal.timeout(drainMs);
-  await sinks.drain({ signal: AbortSignal.any([timeout, force]) });
-  if (timeout.aborted)
-    log.warn({ drainMs }, "timed out waiting for acknowledgments; unacknowledged lines will be resent");
 }

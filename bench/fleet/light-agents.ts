@@ -12,6 +12,7 @@ import type { MemberDeps } from "../../logagent/control/identity/member-deps.ts"
 import { Session } from "../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../logagent/control/status/build-status.ts";
 import { openStoreClient } from "../../logagent/control/store-client.ts";
+import { UNKNOWN_BACKLOG } from "../../logagent/inputs/stop-goal.ts";
 import type { InputTask } from "../../logagent/inputs/task.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
@@ -90,6 +91,7 @@ function busyTask(entry: Entry): InputTask {
       const stats = { linesAcked, bytesAcked, bytesRead: bytesAcked, bytesBehind: LINE_BYTES };
       return taskStatus({ path: entry.path, topic: entry.topic, ...stats });
     },
+    catchUp: () => UNKNOWN_BACKLOG,
     stop: async () => undefined,
   };
 }

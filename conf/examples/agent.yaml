@@ -348,7 +348,11 @@ deletedFiles:
 
 # Graceful shutdown.
 shutdown:
-  # How long to wait for outstanding acknowledgments when the agent or a task stops, in milliseconds. Unacknowledged
-  # lines are sent again later.
+  # How long the agent may take to ship what is on disk when it stops, and how long a changed or removed entry waits for
+  # acknowledgments, in milliseconds. The next run ships what remains.
   # integer, 0 to 600000 [LOGAGENT_SHUTDOWN_DRAIN_MS]
   drainMs: 10000
+  # The agent won't run again on these files, as in a sidecar. A stop then also ships unfinished last records, ignores
+  # rate limits, and exits with 1 unless every line has arrived.
+  # boolean [LOGAGENT_SHUTDOWN_FINAL]
+  final: false

@@ -3,6 +3,7 @@ import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
 import { initialStatus } from "../inputs/lazy-task.ts";
 import { newTotals, type TailTotals } from "../inputs/shared/totals.ts";
+import { type Backlog, UNKNOWN_BACKLOG } from "../inputs/stop-goal.ts";
 import type { InputTask, TailDeps, TaskStatus } from "../inputs/task.ts";
 
 /** A session as its tasks see it. */
@@ -31,6 +32,8 @@ export class SessionTask implements InputTask {
   #redactions: readonly number[] | undefined;
   #running: { readonly task: InputTask; readonly session: TaskSession } | undefined;
   #stopped: Promise<void> | undefined;
+  /** What the last tail task left behind at `stop`. */
+  #remainder = UNKNOWN_BACKLOG;
 
   constructor(entry: FileEntry, deps: SessionTaskDeps) {
     this.entry = entry;
@@ -68,6 +71,13 @@ export class SessionTask implements InputTask {
     return this.#running?.task.rotatedFiles?.() ?? [];
   }
 
+  catchUp(): Backlog {
+    const backlog = this.#running?.task.catchUp() ?? this.#remainder;
+    if (this.#running?.session.ended.aborted !== true) return backlog;
+    // Without a session, the checkpoints may be stale. Only the positions can show that nothing is left.
+    return { ...backlog, bytes: backlog.bytes || undefined, isPending: true };
+  }
+
   /** Call this after the session's positions are in the checkpoints. Does nothing if a tail task is running. */
   join(session: TaskSession): void {
     if (this.#stopped === undefined) this.#running ??= { task: this.#deps.start(session.sink), session };
@@ -92,6 +102,7 @@ export class SessionTask implements InputTask {
       signal: AbortSignal.any([signal, session.ended]),
     });
     if (this.#running !== running) return;
+    if (this.#stopped !== undefined) this.#remainder = this.catchUp();
     const { status } = task;
     for (const counter of COUNTERS) this.#totals[counter] += status[counter];
     this.#redactions = this.status.redactions?.map(({ matches }) => matches);

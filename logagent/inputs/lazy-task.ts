@@ -5,6 +5,7 @@ import type { Entry } from "../../conf/collect/entry.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
 import { RedactionCounts } from "./shared/redaction-counts.ts";
 import { newTotals } from "./shared/totals.ts";
+import { startingBacklog } from "./stop-goal.ts";
 import type { InputTask, StartTask, TailDeps, TaskStatus } from "./task.ts";
 
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
@@ -44,6 +45,7 @@ export function startLazyTask<Kind extends Entry, Deps extends Pick<TailDeps, "l
     },
     files: () => task?.files?.() ?? [],
     rotatedFiles: () => task?.rotatedFiles?.() ?? [],
+    catchUp: () => task?.catchUp() ?? startingBacklog(status.problems),
     stop(options) {
       status = { ...status, state: "stopped" };
       stopping.abort("stopped");

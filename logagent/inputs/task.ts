@@ -4,6 +4,7 @@ import type { StatusTask } from "../../conf/diagnostics/agent-status.ts";
 import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
 import type { TailDeps } from "./file/task/context.ts";
+import type { Backlog } from "./stop-goal.ts";
 
 export type { TailDeps };
 
@@ -22,6 +23,7 @@ export type MessageDeps = Pick<
   | "chunks"
   | "workers"
   | "hashKey"
+  | "stopGoal"
   | "clock"
   | "logger"
 >;
@@ -47,6 +49,11 @@ export interface InputTask {
   files?(): readonly FileProgress[];
   /** Rotated files that are fully shipped, newest first. */
   rotatedFiles?(): readonly RotatedFile[];
+  /**
+   * Works toward `TailDeps.stopGoal`, and returns how far away it is. Call this repeatedly. After `stop()` it returns what
+   * the task has left behind.
+   */
+  catchUp(): Backlog;
   /**
    * Stops reading immediately. With `drain`, waits for outstanding acks until the signal is aborted. Either way, the
    * acknowledged progress is checkpointed. Idempotent.

@@ -62,7 +62,7 @@ export interface SinkRuntime extends AsyncDisposable {
 
 export interface SinkRuntimeDeps
   extends Pick<SinkDeps, "observer" | "variables">,
-    Pick<TailDeps, "hashKey">,
+    Pick<TailDeps, "hashKey" | "stopGoal">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
   readonly taps: Taps;
@@ -72,7 +72,7 @@ export interface SinkRuntimeDeps
 
 /** `config` describes an agent with only this sink. Throws as {@link openSink} and {@link CheckpointStore.open} do. */
 export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps): Promise<SinkRuntime> {
-  const { name, observer, variables, isAlone, taps, own, hashKey, log } = deps;
+  const { name, observer, variables, isAlone, taps, own, hashKey, stopGoal, log } = deps;
   await using resources = new AsyncDisposableStack();
   const common = { clock, random, logger: log };
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
@@ -93,7 +93,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     return (identity: string) => openTransactions(options, { host: sink, identity });
   };
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
-  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, log };
+  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, stopGoal, log };
   const supervisor = openSupervisor(config, { ...parts, sink, flush, deliveries, meter, scanned });
   const opened = resources.move();
   return {
@@ -135,7 +135,7 @@ export function openSupervisor(
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
     readonly log: Logger;
-  } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey">,
+  } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, ...rest } = parts;
   const { checkpoints, owners, scans } = parts;

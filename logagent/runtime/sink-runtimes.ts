@@ -12,7 +12,7 @@ import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import type { LossRecord } from "../state/losses/loss.ts";
 import { openFilesLimit } from "./open-files-limit.ts";
 import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
-import type { Supervisor } from "./supervisor.ts";
+import type { EntryBacklog, Supervisor } from "./supervisor.ts";
 
 export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer"> {
   readonly observerOf: (name: string) => SinkObserver;
@@ -60,7 +60,7 @@ interface InFlight {
 }
 
 /** A task, as queries see it. */
-type TaskView = Omit<InputTask, "stop">;
+type TaskView = Omit<InputTask, "stop" | "catchUp">;
 
 /**
  * All sinks of an agent, presented as one. Outside this class, a topic of a further sink is called `SINK/TOPIC`, so
@@ -190,14 +190,21 @@ export class SinkRuntimes implements AsyncDisposable {
     for (const runtime of this.#all) runtime.limitInFlight(Math.ceil(bytes / this.#all.length));
   }
 
-  /** Stops all tasks, and waits for acknowledgments until the signal is aborted. */
-  async drain(options: { readonly signal: AbortSignal }): Promise<void> {
-    await Promise.all(
+  /** See `InputTask`. */
+  catchUp(): readonly EntryBacklog[] {
+    return this.#all.flatMap(({ supervisor }) => supervisor.catchUp());
+  }
+
+  /** Stops all tasks, and waits for acknowledgments until the signal is aborted. Resolves with what they have left behind. */
+  async drain(options: { readonly signal: AbortSignal }): Promise<readonly EntryBacklog[]> {
+    const ofSinks = await Promise.all(
       this.#all.map(async ({ supervisor, exactlyOnce }) => {
-        await supervisor.close(options);
+        const backlogs = await supervisor.close(options);
         await exactlyOnce.close(options);
+        return backlogs;
       }),
     );
+    return ofSinks.flat();
   }
 
   /** Closes the sinks and writes the checkpoints. */

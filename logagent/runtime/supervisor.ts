@@ -2,6 +2,7 @@ import type { Clock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
+import { type Backlog, mayHideLines, UNKNOWN_BACKLOG } from "../inputs/stop-goal.ts";
 import {
   addCounts,
   type DetachedWork,
@@ -27,6 +28,10 @@ export interface SupervisorDeps {
   readonly drainMs: number;
   readonly clock: Clock;
   readonly log: Logger;
+}
+
+export interface EntryBacklog extends Backlog {
+  readonly path: string;
 }
 
 /** The desired and actual state of one entry path. */
@@ -114,8 +119,19 @@ export class Supervisor {
     await this.settled();
   }
 
-  /** Stops all tasks, draining until the signal is aborted. Idempotent. */
-  async close(options: { readonly signal: AbortSignal }): Promise<void> {
+  /** See `InputTask`. */
+  catchUp(): readonly EntryBacklog[] {
+    const ofTasks = [...this.#slots].map(([path, { task, stopping }]) =>
+      // The task that replaces one that is stopping has yet to start.
+      task === undefined || stopping !== undefined ? { path, ...UNKNOWN_BACKLOG } : backlogOf(task),
+    );
+    return [...ofTasks, ...this.#detachedBacklogs];
+  }
+
+  /** Stops all tasks, draining until the signal is aborted. Resolves with what they have left behind. Idempotent. */
+  async close(options: { readonly signal: AbortSignal }): Promise<readonly EntryBacklog[]> {
+    const { tasks } = this;
+    const detached = this.#detachedBacklogs;
     this.#isClosed = true;
     const abortDrains = () => this.#abortDrains.abort(options.signal.reason);
     if (options.signal.aborted) abortDrains();
@@ -126,6 +142,18 @@ export class Supervisor {
     await detachedClosed;
     options.signal.removeEventListener("abort", abortDrains);
     await this.#deps.onClosed?.();
+    return [...tasks.map(backlogOf), ...detached];
+  }
+
+  get #detachedBacklogs(): readonly EntryBacklog[] {
+    return this.#detached
+      .flatMap((work) => work.statuses)
+      .map(({ path, bytesBehind: bytes, problems }) => ({
+        path,
+        bytes,
+        isPending: bytes > 0,
+        errors: problems.filter(mayHideLines),
+      }));
   }
 
   #setDesired(path: string, desired: Entry | undefined): void {
@@ -183,4 +211,8 @@ export class Supervisor {
       await timer;
     }
   }
+}
+
+function backlogOf(task: InputTask): EntryBacklog {
+  return { path: task.entry.path, ...task.catchUp() };
 }

@@ -9,6 +9,7 @@ import { parseArgs } from "node:util";
 import { ensureKafka } from "../support/deps/programs.js";
 import { testChart } from "./chart-suite.ts";
 import { testCluster } from "./cluster-suite.ts";
+import { testJob } from "./job-suite.ts";
 import { testManifests } from "./manifests-suite.ts";
 import { NODE_SCRIPT, succeed } from "./node.ts";
 import { testPodman } from "./podman-suite.ts";
@@ -23,6 +24,7 @@ const SUITES = {
   podman: testPodman,
   cluster: testCluster,
   volumes: testVolumes,
+  job: testJob,
   upgrade: testUpgrade,
 };
 

@@ -21,7 +21,7 @@ export interface HarnessStore extends AsyncDisposable {
 /** Starts a single-member logstore process with its own folder and ports. */
 export async function startLogstore(
   host = "127.0.0.1",
-): Promise<HarnessStore & { stop(): Promise<unknown> }> {
+): Promise<HarnessStore & { stop(): Promise<unknown>; pid(): number }> {
   const endpoint = `http://${host}:${await freePort()}`;
   const args = ["--data-dir", path.join(temporaryFolder("store"), "data"), "--listen-client-urls", endpoint];
   args.push("--advertise-client-urls", endpoint, "--listen-peer-urls", "http://127.0.0.1:0");
@@ -29,6 +29,7 @@ export async function startLogstore(
   let running = await start();
   return {
     endpoint,
+    pid: () => running.pid,
     stop: () => running.stop(),
     kill: () => running.kill(),
     restart: async () => {

@@ -3,7 +3,9 @@ import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
 import type { LoadedAgentConfig } from "../../../conf/agent/load.ts";
+import type { RunOutcome } from "../../control/run-outcome.ts";
 import { configOption, loadConfig, MISSING_CONFIG } from "./config-option.ts";
+import { ProgressLine } from "./progress-line.ts";
 import { configOfFlags, type RunFlags, runFlagsError, withRunFlags } from "./run-flags.ts";
 
 /** After a second signal, the process exits within this time even if something hangs. */
@@ -13,8 +15,9 @@ const FORCE_EXIT_MS = 2_000;
 export function runCommand(): Command {
   return withRunFlags(new Command("run").addOption(configOption("required without --path")))
     .description("Run the agent until it receives SIGTERM or SIGINT (a second signal forces it to exit)")
+    .option("--once", "ship what is on disk now and exit; the exit code is 1 unless every line has arrived")
     .allowExcessArguments()
-    .action(async (_, command: Command) => run(await configOf(command)));
+    .action((_, command: Command) => run(command));
 }
 
 async function configOf(command: Command): Promise<LoadedAgentConfig> {
@@ -25,8 +28,14 @@ async function configOf(command: Command): Promise<LoadedAgentConfig> {
   return await loadConfig(flags.config ?? command.error(MISSING_CONFIG));
 }
 
-async function run({ config, warnings }: LoadedAgentConfig): Promise<void> {
-  const log = createLogger({ name: "logagent", level: config.logLevel });
+async function run(command: Command): Promise<void> {
+  const { config, warnings } = await configOf(command);
+  const isOnce = command.opts().once === true;
+  const printsRecords = config.sink.type === "stdout" && process.stdout.isTTY;
+  const hasProgressLine = isOnce && process.stderr.isTTY && !printsRecords;
+  using progress = hasProgressLine ? new ProgressLine() : undefined;
+  const once = isOnce ? { onProgress: progress?.update.bind(progress) } : undefined;
+  const log = createLogger({ name: "logagent", level: config.logLevel, hasProgressLine });
   for (const warning of warnings) log.warn({ warning }, "config warning");
   using systemd = await openNotifier(process.env, log);
   // Imported lazily, so that help and config errors don't load the whole agent.
@@ -35,9 +44,25 @@ async function run({ config, warnings }: LoadedAgentConfig): Promise<void> {
   const force = new AbortController();
   const unsubscribe = onStopRequest((request) => stopOrForce(request, { stop, force, log }));
   try {
-    await runAgent(config, log, { stop: stop.signal, force: force.signal }, { systemd });
+    const outcome = await runAgent(
+      config,
+      log,
+      { stop: stop.signal, force: force.signal },
+      { systemd, once },
+    );
+    if (isOnce || config.shutdown.final) report(outcome, log);
   } finally {
     unsubscribe();
+  }
+}
+
+function report({ counts, failures, withoutFiles }: RunOutcome, log: Logger): void {
+  for (const path of withoutFiles) log.warn({ path }, "no file matches the entry");
+  const shipped = { lines: counts.linesAcked, bytes: counts.bytesAcked };
+  if (failures.length === 0) log.info(shipped, "every line has arrived");
+  else {
+    log.error({ ...shipped, reasons: failures }, "not every line has arrived");
+    process.exitCode = 1;
   }
 }
 

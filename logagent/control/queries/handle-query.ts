@@ -9,7 +9,7 @@ import type { QueryResponse } from "./responder.ts";
 import { tasksResponse } from "./task-stats.ts";
 
 export interface QueryDeps extends MatchDeps, Omit<LiveTailDeps, "hasTask"> {
-  readonly supervisor: { readonly tasks: readonly Omit<InputTask, "stop">[] };
+  readonly supervisor: { readonly tasks: readonly Omit<InputTask, "stop" | "catchUp">[] };
   readonly sink: Pick<Sink, "topic">;
   readonly checkpoints: Pick<CheckpointStore, "hadUncleanShutdown">;
 }

@@ -5,6 +5,7 @@ import { readsVolumes } from "../../../conf/collect/pod-volumes.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
 import type { Input, InputDeps } from "../input.ts";
 import { startLazyTask } from "../lazy-task.ts";
+import type { Backlog } from "../stop-goal.ts";
 import type { InputTask, Sender, TaskStatus } from "../task.ts";
 import type { Hint, HintTarget } from "./discovery/watcher.ts";
 import type { PodCache } from "./metadata/pod-cache.ts";
@@ -105,6 +106,12 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
 
   rotatedFiles(): readonly RotatedFile[] {
     return rotatedOf(this.#source.streams);
+  }
+
+  catchUp(): Backlog {
+    const backlog = this.#source.catchUp();
+    if (backlog.isPending) this.#scheduler.requestTick(this);
+    return backlog;
   }
 
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {

@@ -7,8 +7,10 @@ import { folderMtimeNs } from "../../files/directory-cache.ts";
 import { msOf } from "../../files/times.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
 import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
+import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
 import { Shipping } from "./reader/ship.ts";
 import { Tailer } from "./reader/tailer.ts";
@@ -20,7 +22,7 @@ import type { SourceContext } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
 import type { WriteEvents } from "./task/watch-list.ts";
 
-/** A task that stops waits this long for its last reads. */
+/** The task of a changed or removed entry waits this long for its last reads. */
 const LAST_READ_MS = 500;
 
 /**
@@ -36,6 +38,8 @@ export class TailSource {
 
   #withoutFilesSinceMs: number | undefined;
   #pollDuringScan: Promise<void> | undefined;
+  /** Set when the files are closed. */
+  #remainder: Backlog | undefined;
   readonly #stopping = new AbortController();
 
   constructor(
@@ -126,8 +130,12 @@ export class TailSource {
   /** Runs the scan and the polls that are due, and starts to ship new lines. */
   async poll(): Promise<void> {
     using _reading = this.#context.flush.reading();
+    const { timing, deps } = this.#context;
+    const { catchUp } = this.#tailer;
+    const isScanDue = deps.clock.monotonicMs() >= timing.nextMs;
+    if (isScanDue && catchUp?.hasTargets === false) return await this.#findTargets(catchUp);
     try {
-      if (this.#context.deps.clock.monotonicMs() >= this.#context.timing.nextMs) await this.#scan();
+      if (isScanDue) await this.#scan();
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
     } finally {
       // Open files are still read if the scan fails.
@@ -157,16 +165,29 @@ export class TailSource {
     return this.idle();
   }
 
+  /** See `InputTask`. The caller polls. */
+  catchUp(): Backlog {
+    const { deps, timing, flush } = this.#context;
+    const goal = deps.stopGoal?.();
+    if (goal === undefined || this.#stopping.signal.aborted) return this.#remainder ?? UNKNOWN_BACKLOG;
+    if (this.#tailer.catchUp?.goal !== goal) {
+      this.#tailer.catchUp = new CatchUp(goal, this.shipping);
+      timing.nextMs = 0;
+      if (goal.kind === "final") this.shipping.throttle?.abortWaits();
+    }
+    if (!this.#tailer.catchUp.hasTargets) timing.hurry();
+    flush.hurry();
+    return this.#tailer.catchUp.check();
+  }
+
   /**
-   * Ships the lines that wait in their files for the flush interval, because the files may not outlive a stop. A backlog or a
+   * Ships the lines that wait in their files for the flush interval, because no other task may read them. A backlog or a
    * blocked sink delays this only briefly.
    */
   async readWaitingLines({ signal }: Abortable): Promise<void> {
     const { pacing, deps } = this.#context;
-    if (pacing.everyMs === undefined) return;
-    for (const file of this.files)
-      if (file.failedReads === 0 && (!file.showsChanges || file.hasChanged())) file.pollAt(0);
-    await this.#tailer.pollDue();
+    if (pacing.everyMs === undefined || this.#tailer.catchUp !== undefined) return;
+    await this.#pollChanged();
     const done = new AbortController();
     const limit = sleepUnlessAborted(deps.clock, LAST_READ_MS, {
       signal: AbortSignal.any([signal, done.signal]),
@@ -196,6 +217,7 @@ export class TailSource {
   close(): void {
     for (const file of [...this.streams.files.values()]) closeFile(file, this.streams);
     this.streams.settle();
+    this.#remainder ??= this.#tailer.catchUp?.remainder();
     const { entry, deps } = this.#context;
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
@@ -226,6 +248,20 @@ export class TailSource {
       return false;
     this.#context.timing.hurry();
     return true;
+  }
+
+  /** The first poll lets the search see a truncation, and the second gives the sizes. */
+  async #findTargets(catchUp: CatchUp): Promise<void> {
+    await this.#pollChanged();
+    this.#context.timing.nextSearchMs = 0;
+    await this.#scan();
+    await this.#pollChanged();
+    if (!this.#scanner.isStale && !this.#stopping.signal.aborted) catchUp.fixTargets();
+  }
+
+  async #pollChanged(): Promise<void> {
+    pollNow([...this.files].filter((file) => file.hasUnread || !file.showsChanges || file.hasChanged()));
+    await this.#tailer.pollDue();
   }
 
   async #pollFiles(): Promise<void> {

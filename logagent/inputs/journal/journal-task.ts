@@ -8,6 +8,7 @@ import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
+import type { Backlog, StopGoal } from "../stop-goal.ts";
 import type { InputStats, InputTask, MessageDeps, TaskDeps, TaskStatus } from "../task.ts";
 import { JournalCheckpointer, type JournalProgress } from "./checkpointer.ts";
 import type { JournalFile } from "./file-header.ts";
@@ -55,6 +56,9 @@ class RunningJournalTask implements JournalTask {
   /** The progress until there is a position. */
   #unpositioned: JournalProgress | undefined;
   #reading: { readonly processor: JournalProcessor; readonly reader: JournalReader } | undefined;
+  #ackedPosition: JournalProgress["position"];
+  /** The journal's files, as of a scan that began after the goal was set. */
+  #target: { readonly goal: StopGoal | undefined; files?: readonly JournalFile[] } | undefined;
   #isStarting = true;
   #failures = 0;
   #entriesLost = 0;
@@ -98,6 +102,12 @@ class RunningJournalTask implements JournalTask {
     };
   }
 
+  catchUp(): Backlog {
+    const position = this.#ackedPosition;
+    const files = position && this.#targetFiles();
+    return this.#shipper.catchUp(position && files && backlogOf(position, files).bytes);
+  }
+
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.#stopped ??= this.#stop(options);
     return this.#stopped;
@@ -106,6 +116,23 @@ class RunningJournalTask implements JournalTask {
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     await Promise.all([this.#shipper.stop(options), this.#loops]);
     await this.#checkpointer.write();
+  }
+
+  /** Undefined until the scan for the current goal has ended. The next call repeats a scan that failed. */
+  #targetFiles(): readonly JournalFile[] | undefined {
+    const goal = this.#deps.stopGoal?.();
+    if (this.#target?.goal === goal) return this.#target?.files;
+    if (this.#stopped !== undefined) return undefined;
+    const target = { goal };
+    this.#target = target;
+    this.#scan().then(
+      ({ files }) => Object.assign(target, { files }),
+      (error: unknown) => {
+        this.#reading?.reader.fail(error);
+        this.#target = undefined;
+      },
+    );
+    return undefined;
   }
 
   async #read(signal: AbortSignal): Promise<void> {
@@ -152,6 +179,7 @@ class RunningJournalTask implements JournalTask {
       onProgress: () => this.#recovered(),
       clock,
     });
+    this.#ackedPosition = processor.progress.position;
     this.#reading = { processor, reader };
     return this.#reading;
   }
@@ -223,6 +251,7 @@ class RunningJournalTask implements JournalTask {
   #acked(progress: JournalProgress): void {
     const { linesAcked, linesRejected } = this.#shipper.totals;
     const lines = linesAcked + linesRejected;
+    this.#ackedPosition = progress.position;
     // An out-of-order ack is counted before its mark arrives, so every mark is urgent while deliveries are in flight.
     const isUnderWay = progress !== this.#reading?.processor.progress;
     this.#checkpointer.update(progress, { hasShipped: lines > this.#linesCheckpointed });

@@ -6,12 +6,13 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
-import { problem } from "../../../conf/diagnostics/problems.ts";
+import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { topicProblems } from "../../outputs/output.ts";
 import type { Message, MessageParser } from "../../pipeline/messages/message.ts";
 import { MessageRules, type ProcessedMessage } from "../../pipeline/messages/message-rules.ts";
 import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
 import { RuleScheduler } from "../../pipeline/scheduling/rule-scheduler.ts";
+import { type Backlog, mayHideLines } from "../stop-goal.ts";
 import type { MessageDeps, TaskStatus } from "../task.ts";
 import { type Chunk, SMALL_CHUNK_BYTES } from "./chunk-pool.ts";
 import { MessageBatch } from "./message-batch.ts";
@@ -24,6 +25,8 @@ import type { Source } from "./volume-meter.ts";
 
 /** Backoff after an unexpected error, the same as for files. */
 const RETRY: BackoffLimits = { baseMs: 1_000, maxMs: 30_000 };
+/** A wait for the rate limit notices a final stop within this time. */
+const LIMIT_SLEEP_MAX_MS = 1_000;
 
 export interface ShipperOptions<Mark, Input extends Message<Mark>> {
   /** The input's name in log messages, as in "problem with the journal". */
@@ -150,6 +153,20 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     };
   }
 
+  /** Whether the agent is about to restart, and leaves the messages that wait for the rate limit to its next run. */
+  get isLeftToLimit(): boolean {
+    const { stopGoal, clock } = this.#deps;
+    return stopGoal?.()?.kind === "restart" && this.#rateLimit?.isThrottling(clock.monotonicMs()) === true;
+  }
+
+  /** See `InputTask`. `bytes` is the input's part of the {@link Backlog}. */
+  catchUp(bytes: number | undefined, inputProblems: Iterable<Problem> = []): Backlog {
+    this.#deps.flush?.hurry();
+    const errors = [...inputProblems, ...this.problems.all].filter(mayHideLines);
+    const isPending = bytes === undefined ? errors.length === 0 : bytes > 0 && !this.isLeftToLimit;
+    return { bytes, isPending, errors };
+  }
+
   /**
    * Aborts `ship()`. With `drain`, waits for acks until the signal is aborted. `onAcked` is not called after this
    * resolves. Idempotent.
@@ -179,7 +196,8 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     if (this.#rateLimit === undefined) return messages.length;
     let allowed = this.#rateLimit.allowance(clock.monotonicMs());
     while (allowed.waitMs > 0) {
-      await clock.sleep(allowed.waitMs, { signal: this.signal });
+      if (this.#deps.stopGoal?.()?.kind === "final") return messages.length;
+      await clock.sleep(Math.min(allowed.waitMs, LIMIT_SLEEP_MAX_MS), { signal: this.signal });
       allowed = this.#rateLimit.allowance(clock.monotonicMs());
     }
     let [end, bytes] = [first, 0];

@@ -49,6 +49,10 @@ export class Problems {
     this.clearOthers(prefix, new Set(problems.keys().map((about) => prefix + about)));
   }
 
+  get all(): Iterable<Problem> {
+    return this.#problems.values();
+  }
+
   list(): readonly Problem[] {
     const all = [...this.#problems.values()];
     const more = all.length - SHOWN_MAX;

@@ -6,6 +6,7 @@ import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Message } from "../../pipeline/messages/message.ts";
 import { type SyslogMessage, SyslogParser } from "../../pipeline/messages/syslog/syslog-parser.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
+import type { Backlog, StopGoal } from "../stop-goal.ts";
 import type { Sender, TaskStatus } from "../task.ts";
 import type { BufferProgress, DiskBuffer } from "./buffer/disk-buffer.ts";
 import type { StoredMessage } from "./buffer/frame.ts";
@@ -27,6 +28,8 @@ export class BufferShipper {
   #stopCounting: (() => void) | undefined;
   #pumped: Promise<void> | undefined;
   #emptied: PromiseWithResolvers<void> | undefined;
+  /** The end of the buffer when the goal was set. */
+  #target: { readonly goal: StopGoal | undefined; readonly end: number } | undefined;
 
   /** Throws PatternError. */
   constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
@@ -53,7 +56,12 @@ export class BufferShipper {
     this.#pumped = this.#pump(port);
   }
 
-  /** Call after the listener has closed. Resolves with true once all is acknowledged, or false if aborted or stopped. */
+  /** See `InputTask`. */
+  catchUp(): Backlog {
+    return this.#shipper.catchUp(this.#bytesToTarget(), this.#port?.problems.all);
+  }
+
+  /** Call after the listener has closed. Resolves with true once all is acknowledged, or false if the wait ends before that. */
   async whenEmpty(options: { readonly signal?: AbortSignal } = {}): Promise<boolean> {
     const signal = AbortSignal.any([this.#shipper.signal, options.signal ?? this.#shipper.signal]);
     try {
@@ -61,6 +69,7 @@ export class BufferShipper {
         await this.#port.changed({ signal });
       this.#emptied = Promise.withResolvers();
       this.#deps.flush?.hurry();
+      if (this.#bytesBehind > 0 && this.#shipper.isLeftToLimit) return false;
       if (this.#bytesBehind > 0) await untilAborted(this.#emptied.promise, { signal });
       return true;
     } catch (error) {
@@ -76,6 +85,16 @@ export class BufferShipper {
     } finally {
       this.#stopCounting?.();
     }
+  }
+
+  #bytesToTarget(): number | undefined {
+    const acked = this.#port?.buffer?.state.acked;
+    if (acked === undefined) return undefined;
+    if (this.#shipper.signal.aborted) return this.#bytesBehind;
+    const goal = this.#deps.stopGoal?.();
+    if (this.#target === undefined || this.#target.goal !== goal)
+      this.#target = { goal, end: acked + this.#bytesBehind };
+    return Math.max(0, Math.min(this.#target.end - acked, this.#bytesBehind));
   }
 
   get #bytesBehind(): number {

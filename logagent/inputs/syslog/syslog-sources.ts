@@ -149,6 +149,7 @@ class AddressSlot {
       get status() {
         return shipper.status;
       },
+      catchUp: () => shipper.catchUp(),
       stop: (options) => (stopped ??= this.#enqueue(() => this.#stopTask(shipper, options))),
     };
   }

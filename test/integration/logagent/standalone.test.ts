@@ -1,33 +1,9 @@
 import assert from "node:assert/strict";
-import { appendFileSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import path from "node:path";
+import { appendFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { openClient, startLogstore } from "../../support/harness.ts";
-import { eventually, freePort, runBin, spawnBin, temporaryFolder } from "../../support/process.ts";
-
-function host() {
-  const folder = temporaryFolder("standalone");
-  const at = (name: string) => path.join(folder, name);
-  const args = ["--config", at("agent.yaml")];
-  const shipped = (topic: string) =>
-    existsSync(at(`out/${topic}.log`)) ? readFileSync(at(`out/${topic}.log`), "utf8") : "";
-  return {
-    at,
-    shipped,
-    configure(options: object) {
-      const common = { sink: { type: "file", path: "out" }, dataDir: "data", allow: ["*.log"], http: "off" };
-      writeFileSync(at("agent.yaml"), JSON.stringify({ ...common, ...options }));
-    },
-    /** Replaces the file, as editors do. */
-    save(content: string | Buffer) {
-      writeFileSync(at("new"), content);
-      renameSync(at("new"), at("collect.json"));
-    },
-    start: () => spawnBin("logagent", ["run", ...args], { readyLine: "agent is ready" }),
-    command: (...words: string[]) => runBin("logagent", [...words, ...args]),
-    expect: (topic: string, text: string) => eventually(() => assert.equal(shipped(topic), text)),
-  };
-}
+import { freePort, runBin, spawnBin } from "../../support/process.ts";
+import { host } from "./standalone-host.ts";
 
 test("collectFile is reloaded, and a bad edit stops nothing, even across a restart", async () => {
   const { at, configure, save, start, command, expect } = host();

@@ -12,6 +12,7 @@ import { FileRegistry } from "../../../logagent/inputs/file/registry/registry.ts
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext, type TailDeps } from "../../../logagent/inputs/file/task/context.ts";
 import { ChunkPool } from "../../../logagent/inputs/shared/chunk-pool.ts";
+import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { FlushSchedule } from "../../../logagent/outputs/flush-schedule.ts";
 import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { DeliveryLog } from "../../../logagent/state/deliveries/delivery-log.ts";
@@ -51,6 +52,7 @@ export class AgentLife {
   context: SourceContext | undefined;
   /** Whether the source has finished a poll. */
   hasPolled = false;
+  stopGoal: StopGoal | undefined;
   readonly owners = new PathOwners();
   readonly #options: LifeOptions;
   readonly #scans: CountedScans;
@@ -85,6 +87,7 @@ export class AgentLife {
       flush: new FlushSchedule(clock, options.flushIntervalMs),
       checkpoints,
       deliveries,
+      stopGoal: () => this.stopGoal,
       owners,
       chunks: new ChunkPool(options.chunkPoolBytes),
       registry: this.registry,

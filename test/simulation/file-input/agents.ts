@@ -1,6 +1,7 @@
 import { pino } from "pino";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
+import type { Backlog } from "../../../logagent/inputs/stop-goal.ts";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { ManualClock } from "../../support/fakes/manual-clock.ts";
 import type { MemoryDisk } from "../../support/fakes/memory-disk.ts";
@@ -78,6 +79,11 @@ export abstract class Agents {
       rules: this.#rules,
     };
     await this.addEntry(this.entry);
+  }
+
+  /** Undefined if no task runs. */
+  catchUp(): Backlog | undefined {
+    return this.current?.source?.catchUp();
   }
 
   async stop(): Promise<void> {

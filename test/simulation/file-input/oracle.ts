@@ -147,13 +147,14 @@ export class Oracle {
   // 2. Nothing is lost silently.
 
   /** Call when the agent has had time to ship everything. While reads fail, it covers only the files that can be read. */
-  checkDelivery(): void {
-    this.violation ??= this.findUndelivered();
+  checkDelivery({ isFinal = false } = {}): void {
+    this.violation ??= this.findUndelivered({ isFinal });
   }
 
-  findUndelivered(): Violation | undefined {
+  /** After a final stop that the agent calls complete, it also owes unreadable files and unfinished lines. */
+  findUndelivered({ isFinal = false } = {}): Violation | undefined {
     const history = this.#history;
-    const hasReadErrors = history.world.inodes.some(({ badRange }) => badRange !== undefined);
+    const hasReadErrors = !isFinal && history.world.inodes.some(({ badRange }) => badRange !== undefined);
     // Unreadable files may hold all descriptors.
     if (hasReadErrors && history.settings.openFilesMax < ENOUGH) return undefined;
     const isDue = (content: Content) =>
@@ -162,7 +163,7 @@ export class Oracle {
     const logs = this.#contents.filter((content) => history.isLog(content) && isDue(content));
     // An unfinished last line is pending for as long as its file exists.
     const pending = this.#contents
-      .filter(({ exists }) => exists)
+      .filter(({ exists }) => exists && !isFinal)
       .map(({ number, bytes, completeLinesTo: from }) => ({
         id: `c${number}`,
         from,

@@ -89,6 +89,7 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
     isWide: specialty !== "overlay" && rng.chance(0.5),
     pollsDuringScan: rng.below(4),
     flushIntervalMs: seed % 2 === 0 ? 1_000 : 0,
+    ending: "idle",
     randomSeed: seed,
   };
   const writes = writeChoices(rng, layout, specialty);

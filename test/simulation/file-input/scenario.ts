@@ -32,6 +32,8 @@ export interface Settings {
   readonly pollsDuringScan: number;
   /** With 0, every poll covers all files that are not idle. */
   readonly flushIntervalMs: number;
+  /** After the last operation the agent runs until it is idle, or only until it says that it has caught up for this kind of stop. */
+  readonly ending: "idle" | "restart" | "final" | "once";
   /** For file ids, torn writes and commits in doubt. */
   readonly randomSeed: number;
 }
@@ -73,6 +75,7 @@ export const DEFAULTS: Settings = {
   isWide: false,
   pollsDuringScan: 0,
   flushIntervalMs: 0,
+  ending: "idle",
   randomSeed: 1,
 };
 

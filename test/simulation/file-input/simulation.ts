@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Backlog, StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
@@ -28,6 +29,9 @@ const QUIET_POLLS_MS = [1, 1, 1, 3, 3, 10, 20, 30, 1].map((seconds) => seconds *
 /** If something is still undelivered then, the agent gets this many more polls, of 1 s each. */
 const GRACE_POLLS = 70;
 const END_POLLS_MAX = 500;
+/** A stop gets this many polls before anything is repaired. */
+const STOP_POLLS = 20;
+const STOP_POLL_MS = 250;
 
 export interface Outcome {
   readonly scenario: Scenario;
@@ -94,7 +98,8 @@ class Simulation {
     try {
       await this.#step({ op: "start" });
       for (const op of this.#scenario.ops) await this.#step(op);
-      await this.#finish();
+      const { ending } = this.#history.settings;
+      await (ending === "idle" ? this.#finish() : this.#stopWith(ending));
     } catch (error) {
       violation = error;
     }
@@ -282,6 +287,39 @@ class Simulation {
     if (agents instanceof ExactlyOnceAgents)
       this.#oracle.checkMirrored(await agents.writtenOffsets(), agents.positions);
     this.#throwViolation();
+  }
+
+  /** Stops the agent as soon as it says that it has caught up. If it can't, everything is repaired and it tries again. */
+  async #stopWith(kind: StopGoal["kind"]): Promise<void> {
+    const agents = this.#agents;
+    const isComplete = (backlog: Backlog | undefined) => backlog?.bytes === 0 && backlog.errors.length === 0;
+    for (const op of ["free data disk", "start"] as const) await this.#step({ op });
+    if (!isComplete(await this.#catchUp(kind, STOP_POLLS))) {
+      for (const op of ["brokers up", "heal reads"] as const) await this.#step({ op });
+      if (agents instanceof ExactlyOnceAgents) await agents.ensureSession();
+      // The longest pause before a failed read is retried.
+      await this.#step({ op: "poll", ms: 30_000 });
+      const backlog = await this.#catchUp(kind, END_POLLS_MAX);
+      const hasCaughtUp = kind === "restart" ? backlog?.isPending === false : isComplete(backlog);
+      checkInvariant("a stop catches up", hasCaughtUp, () => JSON.stringify(backlog));
+    }
+    const isLimited =
+      kind === "restart" && agents.entry?.rules?.limit === true && !isComplete(agents.catchUp());
+    await this.#step({ op: "stop" });
+    if (isLimited) return await this.#finish();
+    this.#oracle.checkDelivery({ isFinal: kind !== "restart" });
+    this.#throwViolation();
+  }
+
+  async #catchUp(kind: StopGoal["kind"], pollsMax: number): Promise<Backlog | undefined> {
+    const agents = this.#agents;
+    const untilMs = this.#clock.monotonicMs() + pollsMax * STOP_POLL_MS;
+    if (agents.current !== undefined) agents.current.stopGoal = { kind, untilMs };
+    for (let polls = 0; polls < pollsMax && agents.catchUp()?.isPending !== false; polls += 1) {
+      await this.#step({ op: "poll", ms: STOP_POLL_MS });
+      await this.#step({ op: "ack all" });
+    }
+    return agents.catchUp();
   }
 
   async #drain(): Promise<void> {

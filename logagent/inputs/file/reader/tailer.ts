@@ -14,6 +14,7 @@ import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IDLE_MS, IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
+import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
 import { closeEvicted, closeFile, evict, moveToBuffer, yieldDescriptor } from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
@@ -36,6 +37,8 @@ export class Tailer {
   polledAtMs = 0;
   /** Until this time, an early poll of one file gains little and costs an extra batch. */
   crowdedUntilMs = 0;
+  /** Set when the agent is about to exit. */
+  catchUp: CatchUp | undefined;
   /** While a scan runs: the files that were polled meanwhile. */
   #polledDuringScan: Set<OpenFile> | undefined;
   readonly #context: SourceContext;
@@ -255,8 +258,10 @@ export class Tailer {
   }
 
   /** Undefined unless a timeout of the file's unfinished line or record has expired since it was last flushed. */
-  #dueFlush({ size, cursor, checkpoint, grownAtMs, flushed }: OpenFile, nowMs: number): Flush | undefined {
+  #dueFlush(file: OpenFile, nowMs: number): Flush | undefined {
+    const { size, cursor, checkpoint, grownAtMs, flushed } = file;
     if (size === cursor.offset) return undefined;
+    if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : FINAL_FLUSH;
     const rules = this.#context.settings.rulesOf(checkpoint);
     const flush = flushDue(timeoutsOfFile(rules, checkpoint.path), nowMs - grownAtMs);
     return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;

@@ -72,12 +72,21 @@ export class Throttle {
     this.#held.delete(shipment);
   }
 
+  /** Ends the shipments that a limit holds back. Their files ask for a permit again at the next poll. */
+  abortWaits(): void {
+    for (const { abort, file } of this.#held) {
+      abort.abort(new Error("the rate limit no longer applies"));
+      file.pollAt(0);
+    }
+  }
+
   /** Resolves when the file may make its next delivery. Rejects with the reason of the shipment's signal. */
   async permit(shipment: Shipment): Promise<Permit> {
     const { stream, checkpoint, cursor, abort } = shipment;
     const { settings, deps } = this.#streams.context;
     // The lines of a container that the entry doesn't select are only read to move the checkpoint.
     if (settings.topicOf(checkpoint) === NO_TOPIC) return FREE;
+    if (deps.stopGoal?.()?.kind === "final") return FREE;
     const queue = this.#queueOf(shipment);
     const bound = this.#boundOf(shipment);
     const isSkipping = () =>
@@ -130,7 +139,7 @@ export class Throttle {
   async #skipExcess(shipment: Shipment, queue: FairQueue, bound: BacklogBound): Promise<void> {
     const { stream, checkpoint, cursor } = shipment;
     const { deps, problems, logger } = this.#streams.context;
-    if (this.#isLastCopyOfEndedLog(shipment)) return;
+    if (deps.stopGoal?.() !== undefined || this.#isLastCopyOfEndedLog(shipment)) return;
     const log = {
       backlogBytes: this.#backlogBytes(stream),
       fileBytes: this.#unreadBytes(stream),

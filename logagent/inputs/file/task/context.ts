@@ -28,6 +28,7 @@ import { Problems } from "../../shared/problems.ts";
 import { RefusedLines } from "../../shared/refused-lines.ts";
 import { newTotals, type TailTotals } from "../../shared/totals.ts";
 import type { VolumeMeter } from "../../shared/volume-meter.ts";
+import type { StopGoal } from "../../stop-goal.ts";
 import type { PathOwners } from "../discovery/owners.ts";
 import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
 import type { FileRegistry } from "../registry/registry.ts";
@@ -64,6 +65,8 @@ export interface TailDeps {
   /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */
   readonly workers?: RuleWorkers | undefined;
   readonly hashKey?: Uint8Array | undefined;
+  /** Returns undefined until the agent is about to exit. */
+  readonly stopGoal?: (() => StopGoal | undefined) | undefined;
   /** Limits the number of concurrent scans. */
   readonly scans: ScanQueue;
   /** The compiled `allow` option. */

@@ -96,7 +96,9 @@ export function convertTail(input: Scope, draft: Draft, context: TailContext): v
   if (input.flag("skip_empty_lines"))
     draft.drop({ kind: "line", pattern: "^$" }, input.at("skip_empty_lines"));
   if (input.flag("exit_on_eof"))
-    input.at("exit_on_eof").mark("unsupported", "the agent keeps following its files");
+    input
+      .at("exit_on_eof")
+      .mark("unsupported", "the agent keeps following its files, unless you run it with --once");
   input.at("buffer_max_size").attempt((size) => convertLineLimit(size, settings));
   input.markRest("differs", LONG_LINE_NOTE, /^(skip|truncate)_long_lines$/);
 

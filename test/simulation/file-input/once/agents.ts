@@ -103,6 +103,10 @@ export class ExactlyOnceAgents extends Agents {
     await this.start();
   }
 
+  override catchUp(): ReturnType<Agents["catchUp"]> {
+    return this.#once?.task?.catchUp();
+  }
+
   override async close(): Promise<void> {
     await this.#thaw();
     await super.close();

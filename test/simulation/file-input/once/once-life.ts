@@ -55,6 +55,10 @@ export class OnceLife {
     await this.parts.life.rest();
   }
 
+  get task(): InputTask | undefined {
+    return this.#task;
+  }
+
   async removeEntry(): Promise<void> {
     await this.parts.life.finish(Promise.resolve(this.#task?.stop(AT_ONCE)));
     this.#task = undefined;
@@ -83,6 +87,11 @@ export class OnceLife {
       life.source = undefined;
       await life.checkpoints.persisted();
     };
-    return { entry, status: initialStatus(entry), stop: () => (stopped ??= stop()) };
+    return {
+      entry,
+      status: initialStatus(entry),
+      catchUp: () => source.catchUp(),
+      stop: () => (stopped ??= stop()),
+    };
   }
 }

@@ -5,6 +5,7 @@ import type { Entry } from "../../../../conf/collect/entry.ts";
 import { FleetMember } from "../../../../logagent/control/identity/fleet-member.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
+import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import type { Sender } from "../../../../logagent/inputs/task.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
@@ -184,6 +185,7 @@ function newSupervisor(
     return {
       entry,
       status: taskStatus(),
+      catchUp: () => UNKNOWN_BACKLOG,
       stop: () => clock.sleep(random.next() * 3_000).then(() => void tasks.delete(task)),
     };
   };

@@ -6,6 +6,7 @@ import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import type { MemberDeps } from "../../../../logagent/control/identity/member-deps.ts";
 import { Session } from "../../../../logagent/control/identity/session.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
+import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import type { InputTask } from "../../../../logagent/inputs/task.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
@@ -166,6 +167,7 @@ export class Host implements HostSpec {
     const task = {
       entry,
       status: taskStatus({ path, topic }),
+      catchUp: () => UNKNOWN_BACKLOG,
       stop: async () => {
         this.invariants.stopping(entry);
         stopping.abort("stopped");

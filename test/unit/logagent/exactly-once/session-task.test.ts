@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { entrySchema } from "../../../../conf/collect/entry.ts";
 import { SessionTask } from "../../../../logagent/exactly-once/session-task.ts";
+import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import { MemorySink } from "../../../support/fakes/memory-sink.ts";
 import { taskStatus } from "../control/status/task-status.ts";
 
@@ -9,7 +10,7 @@ test("SessionTask counts the matches of redact rules from 0, and across sessions
   const entry = entrySchema.parse({ path: "/a.log", topic: "t", redact: [{ preset: "jwt" }] });
   const status = taskStatus({ redactions: [{ rule: "jwt", matches: 2 }] });
   const task = new SessionTask(entry, {
-    start: () => ({ entry, status, stop: async () => undefined }),
+    start: () => ({ entry, status, catchUp: () => UNKNOWN_BACKLOG, stop: async () => undefined }),
     whyWaiting: () => undefined,
     onStopped: () => undefined,
   });

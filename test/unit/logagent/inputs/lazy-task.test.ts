@@ -4,6 +4,7 @@ import { pino } from "pino";
 import { type Entry, entrySchema } from "../../../../conf/collect/entry.ts";
 import { messagesOf } from "../../../../conf/diagnostics/problems.ts";
 import { initialStatus, startLazyTask } from "../../../../logagent/inputs/lazy-task.ts";
+import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import type { InputTask } from "../../../../logagent/inputs/task.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
 import { eventually } from "../../../support/process.ts";
@@ -19,6 +20,7 @@ function loading({ failures = 0 } = {}) {
     return {
       entry,
       status: { ...initialStatus(entry), state: "running" },
+      catchUp: () => UNKNOWN_BACKLOG,
       stop: async () => void events.push("stop"),
     };
   };

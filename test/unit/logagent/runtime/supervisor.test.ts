@@ -21,6 +21,7 @@ class FakeTask implements InputTask {
   isStopping = false;
   wasAborted = false;
   readonly drained = Promise.withResolvers<void>();
+  readonly catchUp = () => ({ bytes: 0, isPending: false, errors: [] });
   readonly #onStopped: () => void;
 
   constructor(entry: Entry, onStopped: () => void) {

@@ -1,0 +1,68 @@
+import { counted } from "../../base/text/format.ts";
+import { mayHideLines } from "../inputs/stop-goal.ts";
+import type { TaskCounts, TaskStatus } from "../inputs/task.ts";
+import type { EntryBacklog } from "../runtime/supervisor.ts";
+import type { ConfigState } from "./status/config-state.ts";
+
+export interface RunOutcome {
+  readonly counts: TaskCounts;
+  /** Empty if every line that was on disk has arrived, or was left out by a filter or by sampling. */
+  readonly failures: readonly string[];
+  /** The file entries that have found nothing. */
+  readonly withoutFiles: readonly string[];
+}
+
+interface EndOfRun {
+  readonly config: ConfigState;
+  /** From just before the tasks stopped. */
+  readonly tasks: readonly TaskStatus[];
+  readonly backlogs: readonly EntryBacklog[];
+  readonly counts: TaskCounts;
+  readonly checkpointFailure: string | undefined;
+}
+
+export function outcomeOf(end: EndOfRun): RunOutcome {
+  const idle = end.tasks.filter(
+    ({ path, files, bytesRead }) => path.startsWith("/") && files + bytesRead === 0,
+  );
+  return { counts: end.counts, failures: whyIncomplete(end), withoutFiles: idle.map(({ path }) => path) };
+}
+
+function whyIncomplete({ config, tasks, backlogs, counts, checkpointFailure }: EndOfRun): string[] {
+  const missing: readonly (readonly [count: number, noun: string, outcome: string])[] = [
+    [counts.bytesLost, "byte", "lost"],
+    [counts.lossesUnknown - counts.copyTruncations, "gap", "of unknown size reported as a possible loss"],
+    [counts.linesRejected, "line", "rejected by the sink"],
+    [tasks.reduce((sum, task) => sum + task.linesSkipped, 0), "line", "skipped by a rate limit"],
+  ];
+  return [
+    configFailure(config),
+    ...backlogs.map((backlog) => backlogFailure(backlog, tasks)),
+    ...missing.map(([count, noun, outcome]) =>
+      count > 0 ? `${counted(count, noun)} ${outcome}` : undefined,
+    ),
+    checkpointFailure && `cannot write the checkpoints, so the next run repeats lines: ${checkpointFailure}`,
+  ].filter((failure) => failure !== undefined);
+}
+
+/** The bytes that are known to remain. */
+export function bytesOf(backlogs: readonly EntryBacklog[]): number {
+  return backlogs.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
+}
+
+function configFailure({ applied, failed, storeAway }: ConfigState): string | undefined {
+  if (failed !== undefined) return `the collect config was rejected: ${failed.reason}`;
+  if (applied === undefined) return `no collect config: ${storeAway?.reason ?? "it was not loaded in time"}`;
+  return applied.entries === 0 ? "the collect config has no entries" : undefined;
+}
+
+function backlogFailure(
+  { path, bytes, errors }: EntryBacklog,
+  tasks: readonly TaskStatus[],
+): string | undefined {
+  if (bytes === 0) return errors[0] && `${path}: ${errors[0].message}`;
+  const cause =
+    errors[0] ?? tasks.flatMap((task) => (task.path === path ? task.problems : [])).find(mayHideLines);
+  const amount = bytes === undefined ? "an unknown number of bytes" : counted(bytes, "byte");
+  return `${path}: ${amount} not shipped${cause === undefined ? "" : ` (${cause.message})`}`;
+}

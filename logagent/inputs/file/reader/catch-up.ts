@@ -1,0 +1,148 @@
+import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
+import { isDone } from "../../../state/checkpoints/checkpoint.ts";
+import { type Backlog, mayHideLines, type StopGoal } from "../../stop-goal.ts";
+import type { OpenFile } from "../registry/open-file.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { Shipping } from "./ship.ts";
+
+/** At a final stop, an unfinished record is complete once its file has not grown for this long. */
+export const FINAL_QUIET_MS = 500;
+/** Before a restart, a task that a rate limit holds back gets this long, so that its quiet files get their share. */
+export const LIMITED_WAIT_MS = 500;
+/** A stop waits for one retry of a failed read. */
+const FAILED_READS_MAX = 1;
+
+/**
+ * A task's progress toward one {@link StopGoal}. The task searches for its files once more, and `fixTargets` notes their sizes.
+ * The usual polls do the shipping. Later bytes and later files are not waited for, so a busy writer can't delay a stop.
+ */
+export class CatchUp {
+  readonly goal: StopGoal;
+  readonly #shipping: Shipping;
+  /** The streams that have not reached their target. It is infinite while one is queued, because an archive has no size until it is open. */
+  #targets: Map<Stream, number> | undefined;
+  #fixedAtMs = 0;
+
+  constructor(goal: StopGoal, shipping: Shipping) {
+    this.goal = goal;
+    this.#shipping = shipping;
+  }
+
+  get hasTargets(): boolean {
+    return this.#targets !== undefined;
+  }
+
+  /** Call this after a search and a poll of all files. Does nothing if another scan may find more streams. */
+  fixTargets(): void {
+    const { streams, context } = this.#shipping;
+    const awaitsScan = ({ pendingSearch, checkpoint, state, isLeaving, isOpen }: Stream) =>
+      (isOpen && (isLeaving || pendingSearch?.waitsUntilMs !== undefined)) ||
+      (state === "queued" && checkpoint === undefined);
+    if (streams.all.some(awaitsScan)) return;
+    this.#targets = new Map(streams.all.map((stream) => [stream, this.#targetOf(stream)]));
+    this.#fixedAtMs = context.deps.clock.monotonicMs();
+  }
+
+  /** Whether the unfinished record at the end of an active file is to be shipped as a complete one. */
+  endsRecordOf({ stream, cursor, grownAtMs }: OpenFile, nowMs: number): boolean {
+    if (this.goal.kind === "restart" || nowMs - grownAtMs < FINAL_QUIET_MS) return false;
+    return cursor.offset < (this.#targets?.get(stream) ?? 0);
+  }
+
+  /** Measures the backlog, and makes the polls and scans due that it waits for. */
+  check(): Backlog {
+    const errors = this.#errors;
+    const targets = this.#targets;
+    if (targets === undefined) return { bytes: undefined, isPending: true, errors };
+    let bytes = 0;
+    let isPending = false;
+    for (const [stream, target] of targets) {
+      if (target === Number.POSITIVE_INFINITY) targets.set(stream, this.#targetOf(stream));
+      const left = this.#bytesLeft(stream, target);
+      if (left === 0 && !this.#hasUnknownSize(stream, target)) {
+        targets.delete(stream);
+        continue;
+      }
+      bytes += left;
+      if (!this.#mayAdvance(stream, { hasErrors: errors.length > 0 })) continue;
+      isPending = true;
+      this.#hurry(stream);
+    }
+    const isKnown = bytes > 0 || targets.size === 0;
+    return { bytes: isKnown ? bytes : undefined, isPending: isPending && !this.#isLeftToLimit, errors };
+  }
+
+  /** Call this when the files are closed. Bytes that were written during a stop remain too. */
+  remainder(): Backlog {
+    const backlog = { ...this.check(), isPending: false };
+    if (this.goal.kind === "once") return backlog;
+    const bytes = this.#shipping.streams.all.reduce((sum, stream) => sum + this.#bytesLeft(stream), 0);
+    return bytes > 0 ? { ...backlog, bytes } : backlog;
+  }
+
+  get #errors(): Backlog["errors"] {
+    const { problems, metadata } = this.#shipping.context;
+    return [...problems.all, ...(metadata?.problems ?? [])].filter(mayHideLines);
+  }
+
+  get #isLeftToLimit(): boolean {
+    const { throttle, context } = this.#shipping;
+    if (this.goal.kind !== "restart" || throttle?.status.isHeldByRate !== true) return false;
+    return context.deps.clock.monotonicMs() - this.#fixedAtMs >= LIMITED_WAIT_MS;
+  }
+
+  #targetOf(stream: Stream): number {
+    return stream.state === "queued" ? Number.POSITIVE_INFINITY : this.#sizeOf(stream);
+  }
+
+  #sizeOf(stream: Stream): number {
+    return this.#shipping.streams.files.get(stream)?.size ?? stream.checkpoint?.seen ?? 0;
+  }
+
+  #bytesLeft(stream: Stream, target = Number.POSITIVE_INFINITY): number {
+    const { checkpoint, cursor } = stream;
+    if (checkpoint === undefined || !this.#shipping.streams.has(stream)) return 0;
+    // The copy of a truncated file may be shorter than what is in flight.
+    const end = Math.max(this.#sizeOf(stream), cursor?.acks.sentTo ?? 0);
+    return Math.max(0, Math.min(target, end) - (cursor?.acks.ackedTo ?? checkpoint.offset));
+  }
+
+  #hasUnknownSize(stream: Stream, target: number): boolean {
+    const { checkpoint, state, isActive } = stream;
+    if (checkpoint === undefined || !this.#shipping.streams.has(stream)) return false;
+    if (state === "queued") return target === Number.POSITIVE_INFINITY;
+    return state === "pending" && !isActive && !isDone(checkpoint);
+  }
+
+  #mayAdvance(stream: Stream, { hasErrors }: { readonly hasErrors: boolean }): boolean {
+    const { streams, context } = this.#shipping;
+    const file = streams.files.get(stream);
+    if (stream.shipment !== undefined || stream.cursor?.acks.isSettled === false) return true;
+    if (file === undefined) {
+      if (stream.state === "pending") return !hasErrors;
+      return (
+        stream.state === "queued" || !stream.isActive || this.#flushesBy(stream.lastClose?.flushAtMs ?? 0)
+      );
+    }
+    const { checkpoint, failedReads, hasUnread, grownAtMs, flushed } = file;
+    if (failedReads > FAILED_READS_MAX || context.settings.of(checkpoint).kind === "invalid") return false;
+    if (hasUnread || !stream.isActive) return true;
+    const timeouts = timeoutsOfFile(context.settings.rulesOf(checkpoint), checkpoint.path);
+    return this.#flushesBy(grownAtMs + nextFlushMs(timeouts, flushed));
+  }
+
+  /** Whether an unfinished record whose timeout expires at `timeoutAtMs` is shipped before the agent exits. */
+  #flushesBy(timeoutAtMs: number): boolean {
+    return this.goal.kind !== "restart" || timeoutAtMs < this.goal.untilMs;
+  }
+
+  #hurry(stream: Stream): void {
+    const { streams, context } = this.#shipping;
+    const file = streams.files.get(stream);
+    if (file === undefined) {
+      if (this.goal.kind !== "restart") stream.lastClose &&= { ...stream.lastClose, flushAtMs: 0 };
+      if (stream.isActive) context.timing.hurry();
+      else if (!stream.isInFlight && stream.state !== "queued") context.timing.searchSoon();
+    } else if (file.failedReads === 0 && !file.hasUnread && file.size > file.cursor.offset) file.pollAt(0);
+  }
+}

@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { pino } from "pino";
+import { Shutdown, STALL } from "../../../../logagent/control/shutdown.ts";
+import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
+import { NO_COUNTS, type TaskStatus } from "../../../../logagent/inputs/task.ts";
+import { taskStatus } from "./status/task-status.ts";
+
+const NEVER = new AbortController().signal;
+
+/** One task, whose state is a function of the time. Each sleep advances the clock. */
+function fixture(stateAt: (nowMs: number) => Partial<TaskStatus>, { final = false } = {}) {
+  let nowMs = 0;
+  const clock = {
+    monotonicMs: () => nowMs,
+    wallMs: () => nowMs,
+    sleep: async (ms: number) => {
+      nowMs += ms;
+    },
+  };
+  const status = () => taskStatus({ ...NO_COUNTS, bytesBehind: 0, ...stateAt(nowMs) });
+  const catchUp = () => {
+    const { path, bytesBehind: bytes } = status();
+    return [{ path, bytes, isPending: bytes > 0, errors: [] }];
+  };
+  const shutdown = new Shutdown({
+    options: { drainMs: 10_000, final },
+    sinks: { catchUp, drain: async () => catchUp() },
+    view: {
+      config: () => ({ ...NO_CONFIG, applied: { revision: 1, entries: 1, origin: "local" } }),
+      tasks: () => [status()],
+      countsWithoutTask: () => NO_COUNTS,
+      checkpointFailure: () => undefined,
+    },
+    clock,
+    log: pino({ level: "silent" }),
+  });
+  return { shutdown, clock };
+}
+
+test("a stop keeps time for acknowledgments, and then for the disk buffer", async () => {
+  const { shutdown, clock } = fixture(() => ({ bytesBehind: 5 }));
+  await shutdown.catchUpForStop(NEVER);
+  assert.equal(clock.monotonicMs(), 7_000);
+  await shutdown.drain(NEVER);
+  assert.equal(clock.monotonicMs(), 9_000);
+});
+
+test("a final stop waits for a sink that recovers in time", async () => {
+  const { shutdown } = fixture((ms) => (ms < 5_000 ? { state: "waiting", bytesBehind: 5 } : {}), {
+    final: true,
+  });
+  await shutdown.catchUpForStop(NEVER);
+  assert.deepEqual(shutdown.goal, { kind: "final", untilMs: 7_000 });
+  assert.deepEqual((await shutdown.drain(NEVER)).failures, []);
+});
+
+test("--once goes on for as long as it makes progress, and gives up when it stalls", async () => {
+  for (const [state, stallMs] of [
+    ["waiting", STALL.blockedMs],
+    ["running", STALL.silentMs],
+  ] as const) {
+    const { shutdown, clock } = fixture((ms) => ({
+      state,
+      bytesBehind: Math.max(5, 10 - Math.floor(ms / 20_000)),
+    }));
+    await shutdown.catchUpOnce(NEVER);
+    assert.equal(clock.monotonicMs(), 100_000 + stallMs);
+    assert.match((await shutdown.drain(NEVER)).failures.join(), /5 bytes not shipped/);
+  }
+});
+
+test("lost, rejected and skipped lines make a run incomplete, and filtered or sampled ones don't", async () => {
+  const failuresWith = async (counts: Partial<TaskStatus>) =>
+    (await fixture(() => counts).shutdown.drain(NEVER)).failures.length;
+  for (const name of ["bytesLost", "lossesUnknown", "linesRejected", "linesSkipped"])
+    assert.equal(await failuresWith({ [name]: 1 }), 1, name);
+  assert.equal(
+    await failuresWith({ linesDropped: 1, linesSampled: 1, lossesUnknown: 1, copyTruncations: 1 }),
+    0,
+  );
+});
