@@ -172,8 +172,7 @@ export class TailSource {
     if (goal === undefined || this.#stopping.signal.aborted) return this.#remainder ?? UNKNOWN_BACKLOG;
     if (this.#tailer.catchUp?.goal !== goal) {
       this.#tailer.catchUp = new CatchUp(goal, this.shipping);
-      timing.nextMs = 0;
-      if (goal.kind === "final") this.shipping.throttle?.abortWaits();
+      this.#tailer.catchUp.begin();
     }
     if (!this.#tailer.catchUp.hasTargets) timing.hurry();
     flush.hurry();

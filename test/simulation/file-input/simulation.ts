@@ -297,8 +297,6 @@ class Simulation {
     if (!isComplete(await this.#catchUp(kind, STOP_POLLS))) {
       for (const op of ["brokers up", "heal reads"] as const) await this.#step({ op });
       if (agents instanceof ExactlyOnceAgents) await agents.ensureSession();
-      // The longest pause before a failed read is retried.
-      await this.#step({ op: "poll", ms: 30_000 });
       const backlog = await this.#catchUp(kind, END_POLLS_MAX);
       const hasCaughtUp = kind === "restart" ? backlog?.isPending === false : isComplete(backlog);
       checkInvariant("a stop catches up", hasCaughtUp, () => JSON.stringify(backlog));

@@ -5,7 +5,16 @@ import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import { scenarioOf } from "./plan.ts";
 import type { Scenario } from "./scenario.ts";
-import { append, assertHolds, copytruncate, failReads, rotate, shipped, stop } from "./scenario-test.ts";
+import {
+  append,
+  assertHolds,
+  copytruncate,
+  failReads,
+  poll,
+  rotate,
+  shipped,
+  stop,
+} from "./scenario-test.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -22,6 +31,10 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "a copytruncate that no poll has seen": { ops: [...shipped, append, copytruncate, append] },
   "an archive": { ops: [...shipped, stop, append, rotate, { op: "compress" }, append] },
   "an unreadable file": { ops: [...shipped, append, failReads] },
+  "a file whose reads failed before the stop": {
+    format: "multiline",
+    ops: [append, poll, failReads, rotate, append, failReads],
+  },
   "brokers that are down": { ops: [...shipped, { op: "brokers down" }, append, { op: "delete" }] },
 };
 

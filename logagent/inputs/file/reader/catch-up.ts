@@ -32,6 +32,17 @@ export class CatchUp {
     return this.#targets !== undefined;
   }
 
+  /** Ends the waits that could outlast the stop. */
+  begin(): void {
+    const { streams, context, throttle } = this.#shipping;
+    context.timing.nextMs = 0;
+    if (this.goal.kind === "final") throttle?.abortWaits();
+    for (const file of streams.files.values().filter(({ failedReads }) => failedReads > 0)) {
+      file.failedReads = FAILED_READS_MAX;
+      file.pollAt(0);
+    }
+  }
+
   /** Call this after a search and a poll of all files. Does nothing if another scan may find more streams. */
   fixTargets(): void {
     const { streams, context } = this.#shipping;
