@@ -17,6 +17,9 @@ const REQUEST = raw`"(?:(?P<method>[A-Z][A-Z_-]*) (?P<uri>${QUOTED}*?)(?: (?P<pr
 const BYTES = unlessHyphen("bytes", raw`\d+`);
 const ACCESS_EXTRA = "(?: +(?P<extra>.+))? *$";
 const NOT_HYPHEN = raw`(?:[^\s-]|-\S)\S*`;
+const ACCESS_USER = "(?:-?|(?P<user>(?:[^-]|-[^ ]).*?))";
+/** An item of X-Forwarded-For. Squid writes `unknown` for an address that it hides. */
+const FORWARDED = raw`(?:[\dA-Fa-f\[]*[.:][\dA-Fa-f.:\]]+|unknown)`;
 /**
  * The fields before the time. A user name can contain spaces, so it could swallow the real client of a line that has
  * unknown fields in front. Such a line must not match, and its lone hyphens give it away.
@@ -24,9 +27,11 @@ const NOT_HYPHEN = raw`(?:[^\s-]|-\S)\S*`;
 const ACCESS_STARTS = [
   // Without a port, a virtual host needs a letter to tell it from a proxy's address. With `escape=json`, nginx writes
   // nothing for a missing user.
-  raw`(?:(?P<vhost>[^\s:]+:\d+|[\d.-]*[A-Za-z_][\w.-]*) )?(?P<client>\S+) - (?:-?|(?P<user>(?:[^-]|-[^ ]).*?))`,
+  raw`(?:(?P<vhost>[^\s:]+:\d+|[\d.-]*[A-Za-z_][\w.-]*) )?(?P<client>\S+) - ${ACCESS_USER}`,
   // The second field is not a hyphen if identd has answered.
   raw`(?:(?P<vhost>[^\s:]+:\d+) )?(?P<client>\S+) ${NOT_HYPHEN} ${unlessHyphen("user", `${NOT_HYPHEN}(?: +${NOT_HYPHEN})*?`)}`,
+  // X-Forwarded-For in the place of the client. Each proxy appends the address of its own peer.
+  `(?P<client>${FORWARDED}), ?(?P<proxies>${FORWARDED}(?:, ?${FORWARDED})*) - ${ACCESS_USER}`,
 ];
 
 /** The common and combined formats, followed by `ending`. */
@@ -47,6 +52,8 @@ const SYSLOG_FACILITY =
 const SYSLOG_LEVEL = "(?P<level>emerg|alert|crit|err|warn(?:ing)?|notice|info|debug)";
 /** rsyslog writes no colon after the tag of a message that arrived in RFC 5424. */
 const SYSLOG_TAG = raw`(?P<app>[^\s\[:]+)(?:\[(?P<pid>\d+)\](?:: ?| )|(?:\[(?P<procid>[^\s\]]+)\])?: ?)`;
+/** As on macOS. Only the PID and the capital letters tell such a name from the first words of a message without a tag. */
+const SYSLOG_SPACED_TAG = raw`(?P<app>[a-z]?[A-Z][\w.-]*(?: \(?[A-Z\d][\w.-]*\)?){1,4})\[(?P<pid>\d+)\]: ?`;
 
 const JAVA_DATE = raw`(?:\d{4}[-/]\d\d[-/]\d\d|\d\d-\w{3}-\d{4}|\d\d \w{3} \d{4}|\d\d/\d\d/\d\d)`;
 const JAVA_TIME = raw`(?P<timestamp>(?:${JAVA_DATE}[T _])?\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)?)`;
@@ -101,6 +108,7 @@ export const PATTERN_PRESETS = {
   },
   syslog: {
     patterns: [
+      raw`^(?:<(?P<pri>\d{1,3})>)?${SYSLOG_TIME} ${SYSLOG_HOST} +${SYSLOG_SPACED_TAG}${MESSAGE}`,
       // RFC 3164, also with an RFC 3339 timestamp. BusyBox adds the facility and the level.
       raw`^(?:<(?P<pri>\d{1,3})>)?${SYSLOG_TIME} ${SYSLOG_HOST} +(?:${SYSLOG_FACILITY}\.${SYSLOG_LEVEL} )?(?:${SYSLOG_TAG})?${MESSAGE}`,
       // RFC 5424.
@@ -131,11 +139,11 @@ export const PATTERN_PRESETS = {
       raw`^\[${JAVA_TIME}\]\[${JAVA_LEVEL} *\]\[${JAVA_LOGGER} *\] ?${JAVA_LINE}${JAVA_TRACE}`,
       // Kafka.
       raw`^\[${JAVA_TIME}\] ${JAVA_LEVEL} ${JAVA_LINE} \(${JAVA_CLASS}\)${JAVA_TRACE}`,
+      // ZooKeeper.
+      raw`^${JAVA_TIME}(?: \[myid:(?P<myid>\d+)?\])? - ${JAVA_LEVEL} +\[(?P<thread>.*?):(?P<source>[\w$.?]+@[\d?]+)\] -${JAVA_MESSAGE}`,
       // Any other layout that starts with the time and the level.
       raw`^\[?${JAVA_TIME}\]?(?: +-)? *(?:\[(?P<thread>[^\]]*)\] +)?\[?${JAVA_LEVEL}(?: *\])? *${JAVA_MESSAGE}`,
       // The rest are rarer, and their lines don't match any pattern above.
-      // ZooKeeper.
-      raw`^${JAVA_TIME} \[myid:(?P<myid>\d+)?\] - ${JAVA_LEVEL} +\[(?P<thread>.*?):(?P<source>[\w$.?]+@[\d?]+)\] -${JAVA_MESSAGE}`,
       // Jetty.
       raw`^${JAVA_TIME}:${JAVA_LEVEL} *:(?P<logger>[^\s:]+)?:(?P<thread>.*?):${JAVA_MESSAGE}`,
       // Jenkins.

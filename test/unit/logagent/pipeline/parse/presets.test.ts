@@ -23,6 +23,14 @@ const TRACE_ID = "803b448a0489f84084905d3093480352";
 
 const CASES: Record<string, Record<string, readonly [line: string, fields: object]>> = {
   nginx: {
+    "a list of forwarded addresses": [
+      `2001:db8::7, unknown, ${access('"GET / HTTP/1.1" 200 5')}`,
+      { ...GET, client: "2001:db8::7", proxies: "unknown, 10.0.0.1" },
+    ],
+    "two forwarded addresses and a user": [
+      `1.2.3.4, ${access('"GET / HTTP/1.1" 200 5', "ann")}`,
+      { ...GET, client: "1.2.3.4", proxies: "10.0.0.1", user: "ann" },
+    ],
     "the combined format": [
       access('"GET / HTTP/1.1" 200 5 "https://a.example/" "curl/8"', "ann"),
       { ...GET, user: "ann", referer: "https://a.example/", user_agent: "curl/8" },
@@ -175,6 +183,14 @@ const CASES: Record<string, Record<string, readonly [line: string, fields: objec
     ],
   },
   syslog: {
+    "a tag with spaces": [
+      "Dec  1 10:00:01 web Code Helper (GPU)[41]: up",
+      { ...SYSLOG, app: "Code Helper (GPU)", pid: 41, message: "up" },
+    ],
+    "a message without a tag that has an index": [
+      "Dec  1 10:00:01 web Cannot read slot[3]: empty",
+      { ...SYSLOG, message: "Cannot read slot[3]: empty" },
+    ],
     "RFC 3164": [
       "Dec  1 10:00:01 web postfix/smtp[7]: sent: ok",
       { timestamp: "Dec  1 10:00:01", hostname: "web", app: "postfix/smtp", pid: 7, message: "sent: ok" },
@@ -226,6 +242,10 @@ const CASES: Record<string, Record<string, readonly [line: string, fields: objec
     ],
   },
   java: {
+    "ZooKeeper without the server's ID": [
+      `${JAVA_AT} - INFO  [Peer[myid=2]/[::]:2181:Leader@58] - up`,
+      { ...JAVA, thread: "Peer[myid=2]/[::]:2181", source: "Leader@58" },
+    ],
     "Spring Boot, with a stack trace": [
       `2026-12-01T10:00:01.123Z ERROR 7 --- [shop] [   exec-1] c.e.Orders      : failed\n${TRACE}`,
       {
@@ -399,12 +419,12 @@ for (const [preset, cases] of Object.entries(CASES)) {
 }
 
 test("an access log with another field in front fails to parse, rather than giving wrong fields", () => {
-  assert.ok(parsed({ preset: "nginx" }, `1.2.3.4, ${access('"GET / HTTP/1.1" 200 5')}`).parseError);
+  assert.ok(parsed({ preset: "nginx" }, `web-1, ${access('"GET / HTTP/1.1" 200 5')}`).parseError);
 });
 
 test("an access log's user does not swallow the client after several fields in front", () => {
   for (const preset of ["nginx", "apache"])
-    for (const front of ["1.2.3.4, 1.2.3.5,", "1.2.3.4", "web-1 |", "Dec 20 10:00:01 web nginx:"])
+    for (const front of ["1.2.3.4, 1.2.3.5", "1.2.3.4", "web-1 |", "Dec 20 10:00:01 web nginx:"])
       assert.ok(parsed({ preset }, `${front} ${access('"GET / HTTP/1.1" 200 5')}`).parseError, front);
 });
 
