@@ -23,9 +23,9 @@ export const OPTIONS = {
 /** In the graph, Node's own modules are the names without a file extension. */
 const NODE_BUILTINS = "^(?!buffer$|assert)[a-z0-9_/]+$";
 const IO_LIBRARIES = "(^|/)node_modules/(pino|lmdb|@grpc|kafkajs|@platformatic/kafka|p-queue|tail)/";
-/** These modules use Node only for a hash, a deep comparison or to load RE2. The graph has no edges from them. */
+/** These modules use Node only for a hash, a deep comparison, or to load RE2 or the local time zone. The graph has no edges from them. */
 const TRUSTED =
-  "^(store/membership/member-id|conf/fleet/(staging|merge-lists)|base/patterns/re2|logagent/pipeline/encode/keyed-hash)\\.ts$";
+  "^(store/membership/member-id|conf/fleet/(staging|merge-lists)|base/patterns/re2|base/fs/zone-file|logagent/pipeline/encode/keyed-hash)\\.ts$";
 
 /** @type {import("dependency-cruiser").IConfiguration} */
 export default {

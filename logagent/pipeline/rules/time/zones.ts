@@ -1,3 +1,6 @@
+import { readZoneSetting } from "../../../../base/fs/zone-file.ts";
+import { localOffsets, type OffsetAt } from "./local-zone.ts";
+
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 /** Zones change their offset only on quarter-hour boundaries. */
@@ -80,6 +83,9 @@ export function offsetMsOf(zone: string): number | undefined {
     : (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
 }
 
+/** Read at the first local time. */
+let localOffsetAt: OffsetAt | undefined;
+
 /** A time zone, including its daylight saving rules. */
 export class Zone {
   readonly #name: string | undefined;
@@ -125,7 +131,10 @@ export class Zone {
   }
 
   #lookUpOffset(utcMs: number): number {
-    if (this.#name === undefined) return -new Date(utcMs).getTimezoneOffset() * MINUTE_MS;
+    if (this.#name === undefined) {
+      localOffsetAt ??= localOffsets(readZoneSetting());
+      return localOffsetAt(utcMs);
+    }
     this.#format ??= new Intl.DateTimeFormat("en", { timeZone: this.#name, timeZoneName: "longOffset" });
     return (
       offsetMsOf(
