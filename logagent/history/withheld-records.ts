@@ -8,7 +8,7 @@ import {
   subtract,
   union,
 } from "../../base/byte-ranges.ts";
-import { splitRecordKey, withheldOf } from "../../conf/fleet/segment.ts";
+import { checksumOfKeys, splitRecordKey, withheldOf } from "../../conf/fleet/segment.ts";
 import type { ReadyFileSettings } from "../inputs/file/public.ts";
 import { withoutRecordRules } from "../pipeline/rules/explain.ts";
 import { NO_FILTERS, type SelectionRules } from "../pipeline/rules/selection.ts";
@@ -114,10 +114,11 @@ export class WithheldRecords {
       return recordKeys(this.#file, { from, to }, { signal, rulesOf, skipped });
     };
     const keys = await keysUnder(rules, this.#allSkipped);
-    const matches = async ({ records }: FileSegment, withheld: number) =>
-      keys?.length === records && (await keysUnder(NO_FILTERS, []))?.length === records + withheld;
+    const matches = async (segment: FileSegment, shipped: readonly number[]) =>
+      areRecordsOf(segment, shipped) &&
+      (await keysUnder(NO_FILTERS, []))?.length === segment.records + withheldOf(segment);
     // If other records were made, repeating all is better than leaving some out.
-    const isWrong = keys === undefined || (logged?.to === to && !(await matches(logged, withheldOf(logged))));
+    const isWrong = keys === undefined || (logged?.to === to && !(await matches(logged, keys)));
     // A truncation is not a mismatch. The replay continues in the file's copy.
     this.#file.checkUnchanged();
     this.isInexact ||= isWrong || logged === undefined;
@@ -126,4 +127,12 @@ export class WithheldRecords {
     const passing = filters && offsetsOf(await keysUnder(filters, []));
     this.#loaded = { index, shipped: isWrong ? undefined : offsetsOf(keys), passing };
   }
+}
+
+/**
+ * The same rules can choose other records after an upgrade, if a preset parses more lines. The checksum of several topics depends
+ * on the former routes, which are unknown.
+ */
+function areRecordsOf({ records, checksum, topics }: FileSegment, keys: readonly number[]): boolean {
+  return keys.length === records && (topics.length > 1 || checksumOfKeys(keys) === checksum);
 }

@@ -3,10 +3,13 @@ import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { compileCondition, compileField } from "./conditions.ts";
 import type { LogRecord } from "./log-record.ts";
+import type { SelectionRules } from "./selection.ts";
 
 const HASHES = 2 ** 32;
 /** What access logs write for a value that is missing. */
 const NO_VALUES: ReadonlySet<string> = new Set(["", "-"]);
+/** What tracers log outside any trace: the invalid ID of W3C Trace Context, Datadog's `0`, or the nil UUID. */
+const ZERO_ID = /^(?:0x)?0[0-]*$/;
 
 /** Returns whether the record is kept, and sets its `sampleRate`. */
 export type Sampler = (record: LogRecord) => boolean;
@@ -18,7 +21,7 @@ export type Sampler = (record: LogRecord) => boolean;
  * A record is kept if its hash is in the lowest part of the range. So a trace that is kept at one in 100 is also kept by
  * the services that sample at one in 10. Throws PatternError.
  */
-export function compileSampler(entry: Entry, meter: Meter): Sampler | undefined {
+export function compileSampler(entry: Entry & SelectionRules, meter: Meter): Sampler | undefined {
   const rules = entry.sample?.map(({ oneIn, when, by }) => ({
     oneIn,
     matches: when && compileCondition(when, entry, meter),
@@ -38,7 +41,8 @@ export function compileSampler(entry: Entry, meter: Meter): Sampler | undefined 
       if (matches?.(record) === false) continue;
       const value = textOf?.(record) ?? "";
       record.sampleRate = oneIn;
-      return (NO_VALUES.has(value) ? positionHash(record) : textHash(value)) < HASHES / oneIn;
+      const isMissing = NO_VALUES.has(value) || (!entry.hashesZeroIds && ZERO_ID.test(value));
+      return (isMissing ? positionHash(record) : textHash(value)) < HASHES / oneIn;
     }
     return true;
   };

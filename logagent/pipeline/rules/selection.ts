@@ -5,7 +5,11 @@ import type { PipelineOutput } from "./types.ts";
 export type SelectionRules = Pick<
   Entry,
   "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse" | "multiline"
-> & { readonly maxLineBytes?: number | undefined };
+> & {
+  readonly maxLineBytes?: number | undefined;
+  /** Set for the rules that 0.4.0 logged. It sampled all records with an all-zero ID as one trace. */
+  readonly hashesZeroIds?: boolean;
+};
 
 export const NO_FILTERS = { include: [], exclude: [], includeWhen: undefined, excludeWhen: undefined };
 

@@ -45,7 +45,11 @@ export class SelectionLog {
 
   get(id: string): SelectionRules | undefined {
     const text = this.#selections.get(id);
-    return text === undefined ? undefined : selectionOf(JSON.parse(text));
+    if (text === undefined) return undefined;
+    const stored: SelectionRules = JSON.parse(text);
+    const selection = selectionOf(stored);
+    if (selection === undefined || !samplesByField(selection)) return selection;
+    return { ...selection, hashesZeroIds: stored.hashesZeroIds ?? true };
   }
 
   /** Calls must not overlap. Throws disk errors. */
@@ -63,7 +67,7 @@ export class SelectionLog {
 
   #add(selection: SelectionRules | undefined): string | undefined {
     if (selection === undefined) return undefined;
-    const text = JSON.stringify(selection);
+    const text = JSON.stringify({ ...selection, ...(samplesByField(selection) && { hashesZeroIds: false }) });
     const id = idOfText(text);
     this.#isDirty ||= !this.#selections.has(id);
     this.#selections.delete(id);
@@ -76,4 +80,8 @@ export class SelectionLog {
 
 function idOfText(text: string): string {
   return hash("sha256", text, "base64url").slice(0, 12);
+}
+
+function samplesByField({ sample = [] }: SelectionRules): boolean {
+  return sample.some(({ by }) => by !== undefined);
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import {
   appendFileSync,
   readFileSync,
@@ -17,6 +18,7 @@ import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { countWithheld } from "../../../../logagent/history/backlog.ts";
 import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Sending } from "../../../../logagent/history/send-source.ts";
+import { selectionOf } from "../../../../logagent/pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
 import { streamIdOf } from "../../../../logagent/state/checkpoints/stream-ids.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
@@ -51,6 +53,16 @@ async function openLog(agoMs = 0) {
     fixture,
     path,
     tick,
+    /** Makes the delivery log name these rules, as 0.4.0 stored them, whatever the entry has. */
+    async logRulesAs(rules: Partial<FileEntry>) {
+      const text = JSON.stringify(selectionOf(fixture.entry({ ...rules, path })));
+      writeFileSync(
+        join(checkpoints.folder, "selections.json"),
+        JSON.stringify({ version: 1, selections: [text] }),
+      );
+      deliveries = await openDeliveries(false);
+      deliveries.selections.idOf = () => hash("sha256", text, "base64url").slice(0, 12);
+    },
     write(count: number, start = new Date(clock.wallMs()).toISOString()) {
       const lines = Array.from({ length: count }, (_, n) =>
         `${start} n=${written.length + n} `.padEnd(99, "."),
@@ -416,4 +428,44 @@ test("a transaction gets a delivery with withheld lines only after the sent log 
   await log.tick(1000);
   assert.deepEqual(early, []);
   assert.notDeepEqual(sink.lines(), []);
+});
+
+suite("runReplay() of lines that were sampled by their trace", () => {
+  const byTrace: Partial<FileEntry> = {
+    parse: { preset: "logfmt" },
+    format: "raw",
+    sample: [{ oneIn: 10, by: "trace" }],
+  };
+  const noTrace = `trace=${"0".repeat(32)}`;
+
+  test("sends the withheld lines with an all-zero ID", async () => {
+    await using log = await openLog();
+    log.write(300, noTrace);
+    await log.collect(byTrace);
+    assert.ok(log.withheld().length < 300);
+    assert.deepEqual((await log.replay()).lines, log.withheld());
+  });
+
+  test("sends every line with an all-zero ID that 0.4.0 withheld, and no other", async (t) => {
+    await using log = await openLog();
+    await log.logRulesAs(byTrace);
+    log.write(300, noTrace);
+    log.write(5, "trace=3");
+    const released = { ...log.fixture.entry({ ...byTrace, path: log.path }), hashesZeroIds: true };
+    t.mock.method(log.fixture, "entry", () => released, { times: 1 });
+    await log.collect(byTrace);
+    await log.collect(byTrace);
+    assert.equal(log.withheld().length, 300);
+    assert.deepEqual((await log.replay()).lines, log.withheld());
+  });
+
+  test("sends all lines if the former rules now keep as many lines, but others", async () => {
+    await using log = await openLog();
+    await log.logRulesAs({ ...byTrace, sample: [{ oneIn: 10, by: "span" }] });
+    log.write(1, "trace=3 span=4");
+    log.write(1, "trace=4 span=3");
+    await log.collect(byTrace);
+    assert.equal(log.withheld().length, 1);
+    assert.equal((await log.replay()).lines.length, 2);
+  });
 });

@@ -66,6 +66,16 @@ suite("sample", () => {
     ]);
   });
 
+  test("chooses by position outside a trace, where the ID is all zeros", () => {
+    for (const id of ["0", "0".repeat(32), "0x0000", "00000000-0000-0000-0000-000000000000"]) {
+      const { length } = kept(
+        { ...LOGFMT, sample: [{ oneIn: 4, by: "trace" }] },
+        linesOf(400, () => `trace=${id}`),
+      );
+      assert.ok(isNear(length, 100), `${length} of ${id}`);
+    }
+  });
+
   test("chooses by position if the field is missing or empty, instead of dropping all such records", () => {
     for (const line of ["level=info", "trace=- level=info", 'trace="" level=info']) {
       const { length } = kept(
