@@ -96,6 +96,13 @@ export class RateLimit {
     this.#usedAtMs = nowMs;
   }
 
+  /** How far `cost` exceeds `paid`, in the units that are limited. Undefined if it does not. */
+  shortfall({ cost, paid }: Readonly<Record<"cost" | "paid", Amount>>): Amount | undefined {
+    const bytes = this.#bytes === undefined ? 0 : Math.max(0, cost.bytes - paid.bytes);
+    const lines = this.#lines === undefined ? 0 : Math.max(0, cost.lines - paid.lines);
+    return bytes + lines > 0 ? { bytes, lines } : undefined;
+  }
+
   /** Learns what files are like from a delivery: what it has read, and what that has cost. */
   observe({ read, charged }: Readonly<Record<"read" | "charged", Amount>>): void {
     for (const unit of ["bytes", "lines"] as const) {

@@ -150,7 +150,7 @@ async function shipChunk(
   shipment.abort.signal.throwIfAborted();
   const start = cursor.offset;
   const isAtEnd = failure === undefined && base + end >= file.size;
-  await deliverLines(shipment, shipping, {
+  const outcome = await deliverLines(shipment, shipping, {
     chunk,
     permit,
     read: end < read.end ? { ...read, end } : read,
@@ -158,6 +158,7 @@ async function shipChunk(
     pipeline,
     flush: base + end === until ? FINAL_FLUSH : isAtEnd ? flush : NO_FLUSH,
   });
+  if (outcome === "deferred") return "more";
   if (permit !== undefined && cursor.offset > start) return "more";
   if (failure !== undefined) throw failure;
   if (permit !== undefined) countRead(shipment, base + end, shipping);
@@ -180,9 +181,13 @@ interface ChunkToShip {
 
 /**
  * Delivers the complete lines of a chunk, and skips its holes. A hole ends a line or record, as the end of a file does.
- * Under a rate limit this makes one delivery, and the rest of the chunk is read again.
+ * Under a rate limit this makes at most one delivery, and the rest of the chunk is read again.
  */
-async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkToShip): Promise<void> {
+async function deliverLines(
+  shipment: Shipment,
+  shipping: Shipping,
+  work: ChunkToShip,
+): Promise<"done" | "deferred"> {
   const { chunk, permit, pipeline, flush } = work;
   const { scheduler } = shipping;
   const { base, end, readAtMs, modifiedAtMs, hasHole } = work.read;
@@ -236,15 +241,16 @@ async function deliverLines(shipment: Shipment, shipping: Shipping, work: ChunkT
       : pipeline.run(input);
     const { from, to } = output.spans;
     invariant(to > from || hole === undefined, "a final flush consumes the text before a hole");
-    if (to === from) return;
+    if (to === from) break;
     if (permit !== undefined) {
+      if (!permit.use(output)) return "deferred";
       shipment.chunkTo = to;
       countRead(shipment, to, shipping);
     }
-    permit?.use(output);
     await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
     shipping.report.ruled(shipment, from, output);
   } while (permit === undefined && shipment.cursor.offset < base + end);
+  return "done";
 }
 
 /** The first hole that ends after the file offset `offset`. */

@@ -10,7 +10,7 @@ import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
 import { BacklogBound } from "../../../pipeline/rules/backlog-bound.ts";
-import { type Amount, RateLimit } from "../../../pipeline/rules/rate-limit.ts";
+import type { Amount } from "../../../pipeline/rules/rate-limit.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
@@ -19,7 +19,7 @@ import type { TaskStatus } from "../../task.ts";
 import type { LogPath, Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
 import { podOfLog } from "../task/volume-source.ts";
-import { FairQueue } from "./fair-queue.ts";
+import { Account, FairQueue } from "./fair-queue.ts";
 import type { Shipment } from "./read-chunk.ts";
 
 /** Idle limits are dropped when the number of limits has doubled, but not below this number. */
@@ -33,11 +33,11 @@ const boundsOfStreams = new WeakMap<Checkpoint, BacklogBound>();
 /** The permission for one delivery. Disposing it refunds everything if no delivery was accepted. */
 export interface Permit extends Disposable {
   readonly share: Amount;
-  /** Refunds the rest of the share. Call this before the delivery, which may wait for the sink. */
-  use(output: PipelineOutput): void;
+  /** Refunds the rest of the share. Call this before the delivery, which may wait for the sink. False: the records need another permit. */
+  use(output: PipelineOutput): boolean;
 }
 
-const FREE: Permit = { share: EVERYTHING, use: () => undefined, [Symbol.dispose]: () => undefined };
+const FREE: Permit = { share: EVERYTHING, use: () => true, [Symbol.dispose]: () => undefined };
 
 /** Applies an entry's `rateLimit` to its files: each waits for its share, or skips lines if its log is too far behind. */
 export class Throttle {
@@ -47,6 +47,7 @@ export class Throttle {
   readonly #queues = new Map<string, FairQueue>();
   #sweepAtSize = QUEUES_KEPT;
   readonly #bounds = new WeakMap<LogPath, BacklogBound>();
+  readonly #accounts = new WeakMap<LogPath, Account>();
   /** What each log's last delivery read. Logs that share a limit can have lines of very different lengths. */
   readonly #lastReads = new WeakMap<LogPath, Amount>();
   /** The shipments that a limit has made wait or skip, and that are still running. */
@@ -91,7 +92,8 @@ export class Throttle {
     const bound = this.#boundOf(shipment);
     const isSkipping = () =>
       hasOffset(deps.checkpoints.skips.aheadOf(streamIdOf(checkpoint)) ?? [], cursor.offset);
-    const isHeld = !isSkipping() && queue.isHolding;
+    const account = getOrCompute(this.#accounts, stream.path, () => new Account());
+    const isHeld = !isSkipping() && queue.isHolding(account);
     if (isHeld) {
       this.#held.add(shipment);
       await this.#skipExcess(shipment, queue, bound);
@@ -99,35 +101,28 @@ export class Throttle {
     // A larger share would be missing for the other files until this one has read its chunk.
     const wantedBytes = Math.min(this.#unreadBytes(stream), SMALL_CHUNK_BYTES);
     const need = queue.limit.needOf(wantedBytes, this.#lastReads.get(stream.path));
-    const share = isSkipping() ? undefined : await queue.take(need, abort);
+    const share = isSkipping() ? undefined : await queue.take(account, need, abort);
     if (isHeld || share === undefined) bound.held(this.#clock.monotonicMs());
-    return share === undefined ? FREE : this.#permitFor(shipment, queue.limit, share);
+    return share === undefined ? FREE : this.#permitFor(shipment, queue, account, share);
   }
 
-  #permitFor({ cursor, stream }: Shipment, limit: RateLimit, share: Amount): Permit {
+  #permitFor({ cursor, stream }: Shipment, queue: FairQueue, account: Account, share: Amount): Permit {
     const countsDropped = limitsDroppedBytes(this.#streams.context.entry);
     const { offset } = cursor;
-    let charged = share;
-    const charge = ({ bytes, lines }: Amount) => {
-      limit.consume(
-        { bytes: bytes - charged.bytes, lines: lines - charged.lines },
-        this.#clock.monotonicMs(),
-      );
-      charged = { bytes, lines };
-    };
-    let isUsed = false;
+    let charged: Amount | undefined;
     return {
       share,
       use: ({ spans: { from, to, count }, droppedRecords, droppedBytes = 0 }) => {
-        charge({ bytes: Math.max(0, to - from - (countsDropped ? 0 : droppedBytes)), lines: count });
+        const cost = { bytes: Math.max(0, to - from - (countsDropped ? 0 : droppedBytes)), lines: count };
+        if (!queue.spend(account, cost)) return false;
+        charged = cost;
+        queue.refund(account);
         const read = { bytes: to - from, lines: count + droppedRecords };
-        limit.observe({ read, charged });
+        queue.limit.observe({ read, charged });
         this.#lastReads.set(stream.path, read);
-        isUsed = true;
+        return true;
       },
-      [Symbol.dispose]() {
-        if (!isUsed || cursor.offset === offset) charge({ bytes: 0, lines: 0 });
-      },
+      [Symbol.dispose]: () => queue.refund(account, cursor.offset === offset ? charged : undefined),
     };
   }
 
@@ -210,11 +205,7 @@ export class Throttle {
       for (const [key, { limit }] of this.#queues) if (limit.isIdle(nowMs)) this.#queues.delete(key);
       this.#sweepAtSize = Math.max(QUEUES_KEPT, 2 * this.#queues.size);
     }
-    return getOrCompute(
-      this.#queues,
-      this.#keyOf(shipment),
-      () => new FairQueue(new RateLimit(this.#options), this.#clock),
-    );
+    return getOrCompute(this.#queues, this.#keyOf(shipment), () => new FairQueue(this.#options, this.#clock));
   }
 
   /** A file is limited by the path of its log, so rotation gives it no new allowance. */

@@ -129,6 +129,44 @@ suite("rateLimit", () => {
       await fixture.stop(running);
     });
 
+  for (const [name, fields, lines] of [
+    ["a long line", { rateLimit: { bytesPerSecond: 10_000 } }, ["b ".padEnd(100_000, ".")]],
+    [
+      "multiline records",
+      { rateLimit: { linesPerSecond: 40 }, multiline: { end: "[.]$" } },
+      linesOf("b", 501),
+    ],
+  ] as const)
+    test(`delays only the log that exceeds its share with ${name}`, async () => {
+      await using fixture = await openFixture();
+      write(fixture.path("b.log"), lines);
+      const running = fixture.start({ ...(fields as object), path: fixture.path("*.log") });
+      await fixture.tick(running, 1500);
+      write(fixture.path("b.log"), linesOf("later", 1));
+      await fixture.tick(running, 3000, () => write(fixture.path("a.log"), linesOf("a", 1)));
+      await fixture.tick(running, 1000);
+      assert.deepEqual(
+        ["a", "b", "later"].map((log) => fixture.shipped(log).length),
+        [12, lines.length, 0],
+      );
+      await fixture.tick(running, 9000);
+      assert.equal(fixture.shipped("later").length, 1);
+      await fixture.stop(running);
+    });
+
+  test("holds when many files have a record that exceeds their share", async () => {
+    await using fixture = await openFixture();
+    for (let n = 0; n < 6; n++) write(fixture.path(`b${n}.log`), ["b ".padEnd(30_000, ".")]);
+    const running = fixture.start({ path: fixture.path("*.log"), rateLimit: { bytesPerSecond: 10_000 } });
+    await fixture.tick(running, 3000, () => write(fixture.path("a.log"), linesOf("a", 1)));
+    await fixture.tick(running, 1000);
+    assert.equal(fixture.shipped("a").length, 12);
+    assert.ok(fixture.shipped("b").length <= 2, "50 KB are allowed, and one record more");
+    await fixture.tick(running, 17_000);
+    assert.equal(fixture.shipped("b").length, 6);
+    await fixture.stop(running);
+  });
+
   test("keeps up with a file of short lines beside a backlog of long lines", async () => {
     await using fixture = await openFixture();
     write(
