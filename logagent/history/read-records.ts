@@ -16,6 +16,7 @@ import { frameChunk } from "../inputs/file/generations.ts";
 import type { ReadyFileSettings } from "../inputs/file/public.ts";
 import { readInPool } from "../pipeline/encode/read-bytes.ts";
 import { FINAL_FLUSH, LINE_START, type LineSpans, NO_FLUSH } from "../pipeline/framing/types.ts";
+import { flushDue } from "../pipeline/rules/flush-timeouts.ts";
 import { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
 import { msToRfc3339 } from "../pipeline/rules/time/instant.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
@@ -68,7 +69,8 @@ export class RecordReader {
     this.#file = file;
     this.#scheduler = new RuleScheduler(context.deps);
     this.#pipeline = new LinePipeline(
-      { ...rulesOf(settings), encoding: this.search.encoding },
+      // A group must not wait for an unfinished line here, because no later run would flush it.
+      { ...rulesOf(settings), encoding: this.search.encoding, partialLineTimeoutMs: undefined },
       this.#scheduler.budget,
       context.deps.hashKey,
     );
@@ -89,7 +91,7 @@ export class RecordReader {
     const pipeline = this.#pipeline;
     const { context, fd, size, isLive, id: fileId, logPath: path, mtimeMs: modifiedAtMs } = this.#file;
     const { clock, ip, machineName: host = hostname() } = context.deps;
-    const { texts, metadata } = this.settings;
+    const { texts, metadata, rules } = this.settings;
     const buffer = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, pipeline.chunkBytesMin + 2 * HOLE_BYTES_MIN));
     const framing = { pipeline, linesMax: Math.min(linesMax, RUN_LINES_MAX, pipeline.linesPerRun(path)) };
     const run = async (input: PipelineInput) => {
@@ -99,7 +101,11 @@ export class RecordReader {
         { signal },
       );
     };
-    const lastFlush = isLive || this.#file.isShortCopy ? { ...NO_FLUSH, group: true } : FINAL_FLUSH;
+    // After its timeout, live shipping has included an unfinished line in its group.
+    const partialLine =
+      rules.multiline !== undefined && flushDue(rules, clock.wallMs() - modifiedAtMs).partialLine;
+    const lastFlush =
+      isLive || this.#file.isShortCopy ? { final: false, partialLine, group: true } : FINAL_FLUSH;
     let offset = this.search.lineStart(Math.max(0, from - this.leadBytes));
     let position = LINE_START;
     while (offset < Math.min(to, size)) {

@@ -36,6 +36,8 @@ export interface FoundLines {
   readonly cuts: number;
   /** Indexes of truncated lines, ascending. The skipped bytes of each extend to the start of the next line. */
   readonly truncated: readonly number[];
+  /** The last line is the start of one that `partialLine` has flushed. */
+  readonly endsUnfinished?: boolean;
 }
 
 /**
@@ -66,6 +68,7 @@ class LineFinder {
   #parts: PartMark[] = NONE;
   #truncated: number[] = NONE;
   #cuts = 0;
+  #endsUnfinished = false;
 
   constructor(search: LineSearch) {
     this.#search = search;
@@ -93,6 +96,7 @@ class LineFinder {
       parts: this.#parts,
       cuts: this.#cuts,
       truncated: this.#truncated,
+      ...(this.#endsUnfinished && { endsUnfinished: true }),
     };
   }
 
@@ -188,6 +192,7 @@ class LineFinder {
     if (to - this.#at < unitBytes) return false;
     if (this.#coding.isReturn(bytes, to - unitBytes)) to -= unitBytes;
     if (to === this.#at) return false;
+    this.#endsUnfinished = this.#position.part === 1;
     this.#mark(false);
     this.#push(to);
     return false;

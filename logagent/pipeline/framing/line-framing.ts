@@ -64,6 +64,7 @@ export function recordsOf(input: FramingInput, rules: FramingRules, found: Found
     standalone: new Set([...parts.map(({ record }) => record), ...truncated]),
     position: input.position ?? LINE_START,
     isEnd: (flush.group || flush.final) && hasSearchedAll,
+    endsUnfinished: found.endsUnfinished,
   });
   return {
     count: groups.count,

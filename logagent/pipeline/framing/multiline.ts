@@ -3,7 +3,7 @@ import type { Multiline } from "../../../conf/collect/inputs/file.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "./joiner.ts";
 import type { LineCoding } from "./line-coding.ts";
 import { stackTraceJoiner } from "./stack-traces.ts";
-import { LINE_START, type LinePosition, type PartMark } from "./types.ts";
+import { BEFORE_NEWLINE, LINE_START, type LinePosition, type PartMark } from "./types.ts";
 
 /** Limit on consecutive lines that wait for a later line to decide whether they belong to the record. */
 export const TENTATIVE_LINES_MAX = 100;
@@ -25,6 +25,8 @@ export interface Grouping {
   readonly position: LinePosition;
   /** No more lines follow, so the last group is complete. */
   readonly isEnd: boolean;
+  /** The last line is standalone only because it has no newline yet. */
+  readonly endsUnfinished?: boolean | undefined;
 }
 
 export interface Groups {
@@ -32,7 +34,7 @@ export interface Groups {
   /** The number of lines consumed. The remaining ones wait for more input. */
   readonly lines: number;
   readonly parts: readonly PartMark[];
-  /** The state at the first waiting line, or undefined if all lines were consumed. */
+  /** The state at the first waiting line, or after a group with an unfinished line. Otherwise undefined. */
   readonly position: LinePosition | undefined;
   /** The number of splits caused by `linesMax` or `bytesMax`. */
   readonly cuts: number;
@@ -51,6 +53,9 @@ export function groupLines(grouping: Grouping): Groups {
   let record = 0;
   let first = 0;
   let cuts = 0;
+  const ifFinished = grouping.endsUnfinished
+    ? { ...grouping, isEnd: true, standalone: standalone.difference(new Set([count - 1])) }
+    : undefined;
   while (first < count) {
     if (standalone.has(first)) {
       const mark = marks.get(first);
@@ -60,6 +65,14 @@ export function groupLines(grouping: Grouping): Groups {
       ends[record++] = ends[first++]!;
       part = 1;
       continue;
+    }
+    const hasUnfinishedLine =
+      ifFinished && part === 1 && endOfGroup(ifFinished, kindOf, first).next === count;
+    if (hasUnfinishedLine) {
+      parts.push({ record, part, isLast: false, of: "line", isPresumedWhole: true });
+      starts[record] = starts[first]!;
+      ends[record] = ends[count - 1]!;
+      return { count: record + 1, lines: count, parts, position: BEFORE_NEWLINE, cuts, records };
     }
     const { next, end } = endOfGroup(grouping, kindOf, first);
     if (end === "open") break;

@@ -35,6 +35,11 @@ export interface PartMark {
   readonly part: number;
   readonly isLast: boolean;
   readonly of: "line" | "group";
+  /**
+   * A timeout has ended the group in a line that probably lacks only its newline. It is shipped as a whole record, without this
+   * mark. Redaction and `exclude` still expect more text.
+   */
+  readonly isPresumedWhole?: true;
 }
 
 /** The framing state at the position where a search starts. */
@@ -46,6 +51,8 @@ export interface LinePosition extends TextPosition {
 }
 
 export const LINE_START: LinePosition = { part: 1, within: "line" };
+/** After a group that `isPresumedWhole`. Any other position in a group has a higher part number. */
+export const BEFORE_NEWLINE: LinePosition = { part: 1, within: "group" };
 
 export function isLineStart({ part, within, log }: LinePosition): boolean {
   return part === 1 && within === "line" && log === undefined;

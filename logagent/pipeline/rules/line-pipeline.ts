@@ -3,7 +3,15 @@ import { type FoundLines, NEWLINE_BYTES_MAX } from "../framing/find-lines.ts";
 import { lineCoding } from "../framing/line-coding.ts";
 import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";
 import { lineJoiner } from "../framing/multiline.ts";
-import { isLineStart, LINE_START, type LinePosition, type LineSpans } from "../framing/types.ts";
+import {
+  BEFORE_NEWLINE,
+  isLineStart,
+  LINE_START,
+  type LinePosition,
+  type LineSpans,
+  NO_FLUSH,
+  type PartMark,
+} from "../framing/types.ts";
 import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
 import { ExcludedParts } from "./excluded-parts.ts";
@@ -101,12 +109,15 @@ export class LinePipeline {
         rules,
       });
     }
-    const found = recordsOf(input, this.#framing, this.#find(input, bomBytes));
-    // Nothing follows the BOM yet.
-    if (bomBytes > 0 && found.to === bomBytes && !input.flush.final) return emptyOutput(input);
-    return rules === undefined
-      ? this.#passThrough(input, found, bomBytes)
-      : this.#applyRules(input, rules, found, bomBytes);
+    const { position } = input;
+    const isBeforeNewline =
+      position?.part === BEFORE_NEWLINE.part && position.within === BEFORE_NEWLINE.within;
+    if (isBeforeNewline) return this.#finishLine(input);
+    return this.#runPlain(
+      this.#awaitsLastLine(input) ? { ...input, flush: NO_FLUSH } : input,
+      rules,
+      bomBytes,
+    );
   }
 
   /** The recommended maximum of lines per run for this file. */
@@ -128,6 +139,39 @@ export class LinePipeline {
     };
   }
 
+  #runPlain(input: PipelineInput, rules: RecordRules | undefined, bomBytes: number): PipelineOutput {
+    const found = recordsOf(input, this.#framing, this.#find(input, bomBytes));
+    // Nothing follows the BOM yet.
+    if (bomBytes > 0 && found.to === bomBytes && !input.flush.final) return emptyOutput(input);
+    return rules === undefined
+      ? this.#passThrough(input, found, bomBytes)
+      : this.#applyRules(input, rules, found, bomBytes);
+  }
+
+  /** The newline of a group that is shipped already makes no record. If text comes first, that text is the second part. */
+  #finishLine(input: PipelineInput): PipelineOutput {
+    const { bytes, base, from, end, position } = input;
+    const { coding } = this.#framing;
+    const newline = from < end && coding.isReturn(bytes, from) ? from + coding.unitBytes : from;
+    const empty = emptyOutput(input);
+    if (coding.newline(bytes, from, end) === newline)
+      return {
+        ...empty,
+        spans: { ...empty.spans, to: base + newline + coding.unitBytes },
+        position: LINE_START,
+      };
+    const output = this.run({ ...input, position: { ...position, part: 2, within: "line" } });
+    return output.spans.to > output.spans.from ? output : empty;
+  }
+
+  /** Whether a group that has timed out waits for the longer timeout of an unfinished line, which may belong to it. */
+  #awaitsLastLine({ bytes, from, end, flush }: PipelineInput): boolean {
+    if (!flush.group || flush.partialLine || flush.final) return false;
+    if (this.#entry.partialLineTimeoutMs === undefined) return false;
+    const { coding } = this.#framing;
+    return coding.newline(bytes, Math.max(from, end - coding.unitBytes), end) === -1;
+  }
+
   /** The length of a BOM at the start of the file. It is not in the first line's value, but is in its byte range. */
   #bomBytes({ bytes, base, from, end }: PipelineInput): number {
     if (base + from > 0) return 0;
@@ -146,7 +190,8 @@ export class LinePipeline {
   /** Without record rules, lines stay in the chunk and are not copied. */
   #passThrough(input: PipelineInput, found: FoundLines, bomBytes: number): PipelineOutput {
     const { bytes, base, from, starts, ends, origin } = input;
-    const { count, to, position, parts, cuts } = found;
+    const { count, to, position, cuts } = found;
+    const parts = shippedMarks(found);
     const spans: LineSpans = {
       bytes,
       base,
@@ -180,7 +225,7 @@ export class LinePipeline {
       surroundings,
     });
     const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
-    const parts = renumberParts(taken.parts, result.outputIndexes);
+    const parts = renumberParts(shippedMarks(taken), result.outputIndexes);
     return {
       spans: {
         ...result.values,
@@ -218,6 +263,10 @@ function emptyOutput({
 }: PipelineInput): PipelineOutput {
   const spans = { bytes, base, count: 0, starts, ends, from: base + from, to: base + from };
   return { spans, position, cuts: 0, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
+}
+
+function shippedMarks({ parts }: FoundLines): readonly PartMark[] {
+  return parts.at(-1)?.isPresumedWhole ? parts.slice(0, -1) : parts;
 }
 
 /** Positions for lines after a BOM: the first line's range includes the BOM. */

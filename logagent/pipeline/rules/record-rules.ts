@@ -129,7 +129,7 @@ export class RecordRules {
       }
 
       record.offset = base + position;
-      record.part = part;
+      record.part = part?.isPresumedWhole ? undefined : part;
       record.isTruncated = truncated.size > 0 && truncated.has(taken);
       if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
       const isSelected = pipeline.select(record);

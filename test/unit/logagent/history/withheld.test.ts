@@ -469,3 +469,16 @@ suite("runReplay() of lines that were sampled by their trace", () => {
     assert.equal((await log.replay()).lines.length, 2);
   });
 });
+
+test("runReplay() sends a withheld group with its last line, before and after that line gets its newline", async () => {
+  await using log = await openLog();
+  const multiline = { start: "^E" } as NonNullable<FileEntry["multiline"]>;
+  writeFileSync(log.path, "E1\n a\n b");
+  await log.collect({ multiline, partialLineTimeoutMs: 500, sample: [{ oneIn: 1_000_000 }] });
+  for (const more of ["", "\n"]) {
+    appendFileSync(log.path, more);
+    await log.tick(5000);
+    assert.deepEqual((await log.replay()).lines, ["E1\n a\n b"]);
+  }
+  assert.deepEqual(log.fixture.sink.lines(), []);
+});
