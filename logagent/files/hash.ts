@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { fstatSync } from "node:fs";
 import { type BytesHash, type Checkpoint, isHole, NO_BYTES } from "../state/checkpoints/checkpoint.ts";
+import { findHole } from "./holes.ts";
 import { descriptorOf, type FileBytes, readBytes } from "./probe.ts";
 import { writtenSize } from "./zero-padding.ts";
 
@@ -30,6 +31,13 @@ export function isSameBytes(expected: BytesHash, bytes: Buffer): boolean {
 export function hashBefore(file: FileBytes, offset: number): BytesHash {
   const length = Math.min(TAIL_BYTES, offset);
   return length === 0 ? NO_BYTES : hashOf(readScratch(file, offset - length, length));
+}
+
+/** Like {@link hashBefore}, but NO_BYTES if those bytes include a hole. */
+export function hashUnlessHole(file: FileBytes, offset: number): BytesHash {
+  const length = Math.min(TAIL_BYTES, offset);
+  const bytes = readScratch(file, offset - length, length);
+  return findHole(bytes, 0) === undefined ? hashOf(bytes) : NO_BYTES;
 }
 
 /**

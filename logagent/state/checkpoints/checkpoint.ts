@@ -167,6 +167,7 @@ export type LossReason =
   | "truncated below what was read"
   | "shortened before it was read"
   | "rewritten in place"
+  | "written into a hole that was skipped"
   | "replaced while the agent was down"
   | "gone while nobody held it"
   | "another file may have been at the path"

@@ -25,6 +25,7 @@ const DEFAULT_WIDTH = 0.25;
 export class FileOperations {
   readonly #world: World;
   readonly #naming: Settings["naming"];
+  readonly #unwritten: (() => void)[] = [];
   #rotations = 0;
 
   constructor(world: World, { naming, otherFiles, hasImage }: Settings) {
@@ -52,6 +53,18 @@ export class FileOperations {
         break;
       case "append":
         this.#append(live ?? this.#create(path), op);
+        break;
+      case "append out of order": {
+        const inode = live ?? this.#create(path);
+        const from = inode.content.size;
+        this.#append(inode, op);
+        this.#unwritten.push(
+          world.delayWrite(inode, { from, to: Math.floor((from + inode.content.size) / 2) }),
+        );
+        break;
+      }
+      case "write back":
+        for (const write of this.#unwritten.splice(0)) write();
         break;
       case "append to foreign":
         this.#appendToForeign(world.path(op.name ?? "other.txt"), op);

@@ -111,6 +111,9 @@ export type FileOperation =
   | Op<"create", AtLog>
   /** Creates the file if it is missing. */
   | Op<"append", AtLog & Text>
+  /** As on NFS, the first half of the new bytes reads as zeros until the next `write back`. Seeds generate neither. */
+  | Op<"append out of order", AtLog & Text>
+  | Op<"write back">
   | Op<"append to rotated", AtRotated & Text>
   /** `repeat` writes the old file's lines to the new one again. */
   | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean }>
@@ -136,6 +139,8 @@ export type FileOperation =
 const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
   create: true,
   append: true,
+  "append out of order": true,
+  "write back": true,
   "append to rotated": true,
   rotate: true,
   copytruncate: true,

@@ -159,6 +159,15 @@ export class World {
     if (this.#write(inode, bytes)) inode.content.append(bytes);
   }
 
+  /** Makes a range of the content read as zeros, until the returned function is called. */
+  delayWrite(inode: Inode, { from, to }: { from: number; to: number }): () => void {
+    const { content } = inode;
+    this.#write(inode, Buffer.alloc(to - from), from);
+    return () => {
+      if (inode.content === content) this.#write(inode, content.bytes.subarray(from, to), from);
+    };
+  }
+
   /** Like `utimensat`. */
   setWriteTime(inode: Inode, mtimeNs: bigint): void {
     inode.mtimeNs = mtimeNs;
@@ -273,13 +282,13 @@ export class World {
   }
 
   /** Returns false if the file is deleted and its writer has closed it. */
-  #write(inode: Inode, bytes: Buffer): boolean {
+  #write(inode: Inode, bytes: Buffer, position = inode.content.size): boolean {
     if (inode.writerFd === undefined) {
       const [path] = inode.paths;
       if (path === undefined) return false;
       inode.writerFd = real.openSync(path, constants.O_WRONLY);
     }
-    real.writeSync(inode.writerFd, bytes, 0, bytes.byteLength, inode.content.size);
+    real.writeSync(inode.writerFd, bytes, 0, bytes.byteLength, position);
     inode.mtimeNs = this.#nowNs();
     inode.ctimeNs = inode.mtimeNs;
     return true;

@@ -4,6 +4,7 @@ import { counted } from "../../../../base/text/format.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { hasMetadata } from "../../../../conf/collect/metadata-fields.ts";
 import type { PreviewContext, RuleCounts } from "../../input.ts";
+import { awaitsFill } from "../reader/late-fills.ts";
 import { POLL_MS } from "../registry/poll-schedule.ts";
 import { TailSource } from "../tail-source.ts";
 import { SourceContext } from "../task/context.ts";
@@ -32,6 +33,8 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
       if (follow) await sleepUnlessAborted(clock, POLL_MS, { signal });
     } while (follow && !signal.aborted);
     await source.idle();
+    for (const file of source.files)
+      if (!signal.aborted && awaitsFill(file, deps.clock.monotonicMs())) await source.shipWhole(file);
     await showIncompleteEnds(source, entry, preview);
     for (const problem of [...context.problems.list(), ...(context.metadata?.problems ?? [])])
       note(problem.message);

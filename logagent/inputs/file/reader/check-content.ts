@@ -9,6 +9,7 @@ import {
   firstSize,
   hashAfterHole,
   hashBefore,
+  hashUnlessHole,
   holdsBefore,
   longerHead,
   TAIL_BYTES,
@@ -31,6 +32,7 @@ import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { createSuccessor } from "../task/new-checkpoints.ts";
 import { IDLE_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
+import { takeFilledHoles } from "./late-fills.ts";
 import { checkPolledWrite } from "./same-size-write.ts";
 
 /** A rotated file that has not grown for this long has no bytes that a poll has missed. */
@@ -64,6 +66,8 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
     replaceStream(file, reason, streams);
     return;
   }
+  if (poll.touched)
+    for (const from of takeFilledHoles(file)) streams.dispatch(checkpoint, { kind: "holeFilled", from });
   file.usage = usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
   if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
@@ -210,7 +214,8 @@ export function sampleHead(
 export function observeEnd(file: FileBytes, size: number, checkpoint: Checkpoint, streams: Streams): void {
   const { fingerprint, furthest } = checkpoint;
   if (size <= (furthest?.to ?? 0)) return;
-  const tail = hashBefore(file, size);
+  // Text may still replace a hole, unless the stream starts with it.
+  const tail = isHole(fingerprint) ? hashBefore(file, size) : hashUnlessHole(file, size);
   // After a truncation these bytes belong to the next stream, and no copy of this one would match their hash.
   if (
     tail.length === Math.min(size, TAIL_BYTES) &&

@@ -18,6 +18,8 @@ import type { OpenFile } from "../registry/open-file.ts";
 import { continues } from "../stream/compare.ts";
 import type { ShipmentState } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
+import { lateFillsOf } from "./late-fills.ts";
+import { LATE_MTIME_MS } from "./same-size-write.ts";
 
 /** A stream that is being shipped from an open file. After a truncation, the file has another stream. */
 export interface Shipment extends ShipmentState, Pick<OpenFile, "stream" | "checkpoint" | "cursor"> {
@@ -41,6 +43,8 @@ export interface ChunkRead extends ReadBytes {
   /** No byte of the chunk was written later. */
   readonly modifiedAtMs: number;
   readonly hasHole: boolean;
+  /** The chunk ends at a hole that text may still replace. */
+  readonly endsAtNewHole: boolean;
 }
 
 /**
@@ -58,6 +62,7 @@ export async function readChunk(
   const mtimeMs = file.archiveMtimeMs ?? file.mtimeMs;
   const base = cursor.offset - cursor.tail.length;
   const readAtMs = clock.wallMs();
+  const nowMs = clock.monotonicMs();
   const { end: readEnd, failure } = await readInto(file, buffer, base, clock);
   if (file.stream !== stream) return "replaced";
 
@@ -80,16 +85,39 @@ export async function readChunk(
     streams.dispatch(checkpoint, { kind: "shrank", size, sizeBefore: 0, read: cursor, paddedTo: undefined });
     file.size = size;
   }
-  const isHeadLonger = base === 0 && checkpoint.fingerprint.length < Math.min(end, FINGERPRINT_BYTES);
+  const awaited =
+    hasHole && mayBeFilled(shipment, readAtMs)
+      ? lateFillsOf(checkpoint).awaitedIn(bytes, { base, offset: cursor.offset, size: file.size, nowMs })
+      : undefined;
+  // With a hash of those zeros, their text would look like a rewrite of the file.
+  const stable = awaited === undefined ? bytes : bytes.subarray(0, awaited);
+  const isHeadLonger =
+    base === 0 && checkpoint.fingerprint.length < Math.min(stable.length, FINGERPRINT_BYTES);
   streams.dispatch(checkpoint, {
     kind: "observed",
     size: base + end,
-    fingerprint: isHeadLonger ? hashOf(bytes.subarray(0, FINGERPRINT_BYTES)) : undefined,
-    furthest: { to: base + end, tail: hashOf(bytes.subarray(-TAIL_BYTES)) },
+    fingerprint: isHeadLonger ? hashOf(stable.subarray(0, FINGERPRINT_BYTES)) : undefined,
+    furthest: { to: base + stable.length, tail: hashOf(stable.subarray(-TAIL_BYTES)) },
   });
   // The last stat says nothing about bytes that came after it, and writes through mmap may not update the mtime.
   const isStatCurrent = base + end <= sizeBefore && file.paddedTo === undefined;
-  return { base, end, failure, readAtMs, modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs, hasHole };
+  return {
+    base,
+    end: stable.length,
+    failure,
+    readAtMs,
+    modifiedAtMs: isStatCurrent ? mtimeMs : readAtMs,
+    hasHole,
+    endsAtNewHole: awaited !== undefined,
+  };
+}
+
+/** Whether a writer may still be working on the file's holes. A file server's clock counts only for a file that has not grown. */
+function mayBeFilled({ file, flush }: Shipment, wallMs: number): boolean {
+  if (flush.final || file.isDecompressed) return false;
+  // In a preallocated file, the poll has waited at the gap already.
+  if (file.paddedTo !== undefined) return false;
+  return file.grownAtMs > file.openedAtMs || wallMs - file.mtimeMs < LATE_MTIME_MS;
 }
 
 /** Reads up to `count` bytes before the next chunk. They are shipped already, so a read error must not block the file. */

@@ -11,6 +11,7 @@ import { isCopiedSince } from "../rotation/quick-search.ts";
 import type { Stat } from "../stream/transitions.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
+import { awaitsFill } from "./late-fills.ts";
 
 /** `write` updates the mtime first, and may then block before the size changes. */
 export const WRITE_TAKES_MS = 1_000;
@@ -28,7 +29,7 @@ export function checkPolledWrite(file: OpenFile, nowMs: number, streams: Streams
   const stat = { size, mtimeMs };
   // A file that was rotated after the write has a later ctime. One that was touched after its rotation does not.
   const wasActive = () => stream.isActive || (!file.isDecompressed && wasRenamed(file.stamp()));
-  if (isSameSizeWrite(checkpoint, stat, streams.context) && wasActive()) {
+  if (isSameSizeWrite(checkpoint, stat, streams.context) && wasActive() && !awaitsFill(file, nowMs)) {
     if (nowMs - getOrCompute(unsettledSinceMs, checkpoint, () => nowMs) < WRITE_TAKES_MS) {
       file.recheck();
       return undefined;

@@ -25,6 +25,7 @@ import type { ReadyFileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicBackpressure } from "./backpressure.ts";
 import { FileEncodings } from "./encodings.ts";
+import { lateFillsOf } from "./late-fills.ts";
 import { LineReport } from "./line-report.ts";
 import { type ChunkRead, isStillInFile, readChunk, readPreceding, type Shipment } from "./read-chunk.ts";
 import { type Permit, Throttle } from "./throttle.ts";
@@ -165,6 +166,7 @@ async function shipChunk(
   cursor.readTo = Math.max(cursor.offset, base + end);
   // The next shipment has the settings for the rest.
   if (end < read.end) return "stopped";
+  if (read.endsAtNewHole) return "stopped";
   if (end < chunk.bytes.byteLength) return "at end";
   return cursor.offset === start ? "line larger than chunk" : "more";
 }
@@ -213,6 +215,8 @@ async function deliverLines(
       const to = base + hole.to;
       if (permit !== undefined) countRead(shipment, to, shipping);
       await deliverHole(shipment, shipping, to, tailAt(to));
+      if (offset > 0 && offset === base + hole.from)
+        lateFillsOf(shipment.checkpoint).skipped({ from: offset, to });
       hole = nextHole(work, to);
       continue;
     }

@@ -134,6 +134,8 @@ export type StreamEvent =
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
   | ({ readonly kind: "observed"; readonly size: number; readonly stat?: Stat | undefined } & NewHashes)
+  /** Text has replaced a hole that was skipped. */
+  | { readonly kind: "holeFilled"; readonly from: number }
   /** The file may have been truncated and got the same bytes again: it was written without growing. */
   | { readonly kind: "rewritten"; readonly mtimeMs: number }
   /** The file has this size, but its content could not be compared. */
@@ -366,6 +368,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "archiveUnreadable":
       loseRest(next, changes.offset, event.reason);
+      return;
+
+    case "holeFilled":
+      lose(next, { from: event.from, to: "unknown", reason: "written into a hole that was skipped" });
       return;
 
     case "observed":

@@ -13,6 +13,27 @@ const lines = { op: "append", lines: 4 } as const;
 test("the last event of a file is flushed while files take turns to be open", () =>
   assertHolds({ format: "multiline", openFilesMax: 1, ops: [append, { ...append, log: "b.log" }] }));
 
+suite("lines that read as zeros for a moment arrive", () => {
+  const delayed = [
+    { op: "append", lines: 40 },
+    poll,
+    ackAll,
+    { op: "append out of order", lines: 9 },
+    poll,
+  ] as const;
+  for (const [name, ops] of Object.entries({
+    "at the next poll": [],
+    "after a rotation": [rotate, poll],
+    "after a crash": [crash],
+  }))
+    test(name, () =>
+      assertHolds(
+        { format: "text", ops: [...delayed, ...ops, { op: "write back" }, lines] },
+        { isLossless: true },
+      ),
+    );
+});
+
 suite("a new agent ID keeps", () => {
   test("the lines in the disk buffer", () =>
     assertHolds(

@@ -14,6 +14,7 @@ import {
 import { suite, test } from "node:test";
 import type { FileEntry } from "../../../../../../conf/collect/entry.ts";
 import { HOLE_BYTES_MIN } from "../../../../../../logagent/files/holes.ts";
+import { FILL_WAIT_MS } from "../../../../../../logagent/inputs/file/reader/late-fills.ts";
 import { LARGE_CHUNK_BYTES, SMALL_CHUNK_BYTES } from "../../../../../../logagent/inputs/shared/chunk-pool.ts";
 import type { SourceFixture } from "../../../../../support/source-fixture.ts";
 import {
@@ -199,6 +200,65 @@ suite("a hole in a log", () => {
     await fixture.stop(running);
     assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 3010));
     assertSettled(fixture);
+  });
+});
+
+suite("zeros that are filled in later, as on NFS (logstash-input-file 189)", () => {
+  /** Appends zeros in the place of `late`, and then `rest`. Returns the function that writes `late`. */
+  function appendOutOfOrder(path: string, late: Buffer, rest: Buffer): () => void {
+    const { size } = statSync(path);
+    append(path, late.length, rest);
+    return () => {
+      const fd = openSync(path, "r+");
+      writeSync(fd, late, 0, late.length, size);
+      closeSync(fd);
+    };
+  }
+
+  for (const [name, encoding, from, to] of [
+    ["whole lines", "utf-8", 0, undefined],
+    ["parts of lines", "utf-8", 25, 200],
+    ["UTF-16", "utf-16le", 0, 200],
+  ] as const)
+    test(`are shipped once and in order, also after a restart: ${name}`, async () => {
+      await using fixture = await openCase();
+      const path = fixture.path("app.log");
+      const lines = (first: number, count: number) =>
+        Buffer.from(text(numbered("app", first, count)), encoding);
+      append(path, lines(0, 1000));
+      let running = fixture.start({ path, encoding });
+      for (const first of [1000, 1100, 1200]) {
+        await fixture.run(running, 2000);
+        const bytes = lines(first, 100);
+        const end = to ?? lines(first, 50).length;
+        append(path, bytes.subarray(0, from));
+        const fill = appendOutOfOrder(path, bytes.subarray(from, end), bytes.subarray(end));
+        await fixture.run(running, FILL_WAIT_MS / 2);
+        if (first === 1200) running = await afterKill(fixture, running, () => undefined);
+        await fixture.run(running, 500);
+        await kernelTick();
+        fill();
+      }
+      await fixture.run(running, 2 * SETTLED_MS);
+      await fixture.stop(running);
+      assert.deepEqual(fixture.sink.lines(), numbered("app", 0, 1300));
+      assertSettled(fixture);
+    });
+
+  test("get one loss record if they were skipped already", async () => {
+    await using fixture = await openCase();
+    const path = fixture.path("app.log");
+    const lines = Buffer.from(text(numbered("app", 0, 1000)));
+    append(path, lines);
+    const fill = appendOutOfOrder(path, lines, lines);
+    const running = fixture.start({ path });
+    await fixture.run(running, 2 * FILL_WAIT_MS);
+    fill();
+    append(path, "next\n");
+    await fixture.run(running, SETTLED_MS);
+    await fixture.stop(running);
+    assert.equal(fixture.sink.lines().length, 2001);
+    assert.deepEqual(losses(fixture), [[lines.length, "unknown", "written into a hole that was skipped"]]);
   });
 });
 
