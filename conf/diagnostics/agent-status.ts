@@ -62,7 +62,15 @@ const statusTaskSchema = z.object({
   /** Reading is throttled by the entry's `rateLimit`. */
   isHeldByRate: z.boolean().optional(),
   /** The limit in words, and the log that it holds back furthest, with its unread bytes. Absent for older agents. */
-  heldBy: z.object({ limit: z.string(), path: z.string(), bytes: count }).optional(),
+  heldBy: z
+    .object({
+      limit: z.string(),
+      path: z.string(),
+      bytes: count,
+      /** For the journal and syslog: the unit or address that has used most of the limit lately. */
+      topSender: z.object({ name: z.string(), percent: count }).optional(),
+    })
+    .optional(),
   ...problemFields,
 });
 

@@ -1086,16 +1086,16 @@ const FLEET = {
   "rate-limited": {
     severity: "warning",
     summary: "Console only: an entry is behind because of its `rateLimit`.",
-    message: (p: AtPath & { limit: string | undefined; backlog: string; isCertain: boolean }) =>
-      `the rateLimit${p.limit === undefined ? "" : ` of ${p.limit}`} ${p.isCertain ? "is" : "may be"} delaying ${p.backlog} of ${p.path}`,
+    message: (p: AtPath & TopSender & { limit: string | undefined; backlog: string; isCertain: boolean }) =>
+      `the rateLimit${p.limit === undefined ? "" : ` of ${p.limit}`} ${p.isCertain ? "is" : "may be"} delaying ${p.backlog} of ${p.path}${topSenderText(p)}`,
     advice: "raise or remove the entry's rateLimit",
     isFixedInConfig: true,
   },
   "held-by-limit": {
     severity: "note",
     summary: "A log is behind because of its entry's `rateLimit`.",
-    message: (p: AtPath & { limit: string; backlog: string }) =>
-      `the rateLimit of ${p.limit} is delaying ${p.backlog} of ${p.path}`,
+    message: (p: AtPath & TopSender & { limit: string; backlog: string }) =>
+      `the rateLimit of ${p.limit} is delaying ${p.backlog} of ${p.path}${topSenderText(p)}`,
     advice: "find out why it logs so much, or raise the entry's rateLimit",
   },
   "lines-withheld": {
@@ -1191,3 +1191,9 @@ export function messagesOf(problems: readonly { readonly message: string }[]): s
 
 /** A status flag with a message. */
 export type Condition = Problem<FlagCode>;
+
+type TopSender = { readonly name?: string; readonly percent?: number };
+
+function topSenderText({ name, percent }: TopSender): string {
+  return name === undefined ? "" : `; ${name} uses ${percent}% of the limit`;
+}

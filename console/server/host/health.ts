@@ -69,7 +69,13 @@ export function heldByRate(
   limit = heldBy?.limit,
 ): Finding {
   const amount = bytesBehind > 0 ? formatBytes(heldBy?.bytes ?? bytesBehind) : "lines";
-  const params = { path: heldBy?.path ?? path, limit, backlog: amount, isCertain: isHeldByRate === true };
+  const params = {
+    path: heldBy?.path ?? path,
+    limit,
+    backlog: amount,
+    isCertain: isHeldByRate === true,
+    ...heldBy?.topSender,
+  };
   return { ...finding(problem("rate-limited", params)), paths: [path] };
 }
 

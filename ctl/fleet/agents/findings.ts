@@ -250,7 +250,12 @@ function volumeFindings({ worst, totals }: AgentStatus): Finding[] {
   const { linesSampled: sampled = 0, linesSkipped: skipped = 0 } = totals;
   const held = worst.flatMap(({ path, heldBy }) => {
     if (heldBy === undefined) return [];
-    const params = { path: heldBy.path, limit: heldBy.limit, backlog: formatBytes(heldBy.bytes) };
+    const params = {
+      path: heldBy.path,
+      limit: heldBy.limit,
+      backlog: formatBytes(heldBy.bytes),
+      ...heldBy.topSender,
+    };
     return { ...finding(problem("held-by-limit", params)), paths: [path] };
   });
   return sampled + skipped === 0 ? held : [...held, finding(problem("lines-withheld", { sampled, skipped }))];

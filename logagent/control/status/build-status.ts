@@ -203,7 +203,15 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
         bytesBehind,
         oldestUnackedAgeMs: Math.round(task.oldestUnackedAgeMs),
         ...(task.isHeldByRate && { isHeldByRate: true }),
-        ...(task.heldBy && { heldBy: { ...task.heldBy, path: truncated(task.heldBy.path) } }),
+        ...(task.heldBy && {
+          heldBy: {
+            ...task.heldBy,
+            path: truncated(task.heldBy.path),
+            ...(task.heldBy.topSender && {
+              topSender: { ...task.heldBy.topSender, name: truncated(task.heldBy.topSender.name) },
+            }),
+          },
+        }),
         ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), truncated),
       };
     });

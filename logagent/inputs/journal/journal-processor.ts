@@ -87,6 +87,9 @@ export class JournalProcessor {
       offset: cursor.seqnum,
       bytes: record.message,
       skippedBytes: record.skippedBytes,
+      sender:
+        entry.rateLimit &&
+        (record.fields.get("_SYSTEMD_UNIT") ?? record.fields.get("SYSLOG_IDENTIFIER"))?.[0],
       time: usesAttributes ? timeOf(record, cursor) : undefined,
       attributes: usesAttributes
         ? attributesOf(record, { isRedacted: entry.redact.length > 0 })

@@ -7,6 +7,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import { rateLimitText } from "../../../conf/collect/volume-fields.ts";
 import { topicProblems } from "../../outputs/output.ts";
 import type { Message, MessageParser } from "../../pipeline/messages/message.ts";
 import { MessageRules, type ProcessedMessage } from "../../pipeline/messages/message-rules.ts";
@@ -18,6 +19,7 @@ import { type Chunk, SMALL_CHUNK_BYTES } from "./chunk-pool.ts";
 import { MessageBatch } from "./message-batch.ts";
 import { MessageLedger, type Progress } from "./message-ledger.ts";
 import { Problems } from "./problems.ts";
+import { RecentSenders } from "./recent-senders.ts";
 import { RedactionCounts } from "./redaction-counts.ts";
 import { RefusedLines } from "./refused-lines.ts";
 import { newTotals, type TailTotals } from "./totals.ts";
@@ -65,6 +67,7 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   readonly #rules: MessageRules<Input>;
   readonly #scheduler: RuleScheduler;
   readonly #rateLimit: RateLimit | undefined;
+  readonly #senders = new RecentSenders();
   readonly #ledger: MessageLedger<Mark>;
   readonly #redactions: RedactionCounts;
   readonly #refused: RefusedLines;
@@ -133,7 +136,8 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
 
   /** `unreadBytes` is the input's backlog that has not been passed to `ship()` yet. */
   status(source: { readonly isStarting: boolean; readonly unreadBytes: number }): TaskStatus {
-    const { path, topic } = this.#entry;
+    const { path, topic, rateLimit } = this.#entry;
+    const bytesBehind = source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked;
     const waiting = topicProblems(this.#deps.sink, this.#topics);
     const running = waiting.length > 0 ? "waiting" : "running";
     const nowMs = this.#deps.clock.monotonicMs();
@@ -144,11 +148,15 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
       topics: [...new Set(this.#topics)],
       state: this.signal.aborted ? "stopped" : source.isStarting ? "starting" : running,
       problems: [...waiting, ...this.problems.list(), ...this.#scheduler.problems],
-      ...(this.#rateLimit?.isThrottling(nowMs) && { isHeldByRate: true }),
+      ...(rateLimit &&
+        this.#rateLimit?.isThrottling(nowMs) && {
+          isHeldByRate: true,
+          heldBy: { limit: rateLimitText(rateLimit), path, bytes: bytesBehind, topSender: this.#senders.top },
+        }),
       ...NO_FILES,
       ...this.totals,
       ...this.#redactions.status,
-      bytesBehind: source.unreadBytes + this.totals.bytesRead - this.totals.bytesAcked,
+      bytesBehind,
       oldestUnackedAgeMs: nowMs - (this.#ledger.oldestReadAtMs ?? nowMs),
     };
   }
@@ -204,6 +212,11 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     while (end < messages.length && end - first < allowed.lines && bytes < allowed.bytes)
       bytes += messages[end++]?.bytes.length ?? 0;
     this.#rateLimit.consume({ bytes, lines: end - first }, clock.monotonicMs());
+    for (const message of messages.slice(first, end))
+      this.#senders.add(
+        message.sender,
+        this.#rateLimit.secondsFor({ bytes: message.bytes.length, lines: 1 }),
+      );
     return end;
   }
 

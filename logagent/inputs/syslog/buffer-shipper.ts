@@ -47,7 +47,13 @@ export class BufferShipper {
   get status(): TaskStatus {
     const status = this.#shipper.status({ isStarting: this.#port === undefined, unreadBytes: 0 });
     const problems = [...(this.#port?.problems.list() ?? []), ...status.problems];
-    return { ...status, problems, bytesBehind: this.#bytesBehind };
+    const bytes = this.#bytesBehind;
+    return {
+      ...status,
+      problems,
+      bytesBehind: bytes,
+      ...(status.heldBy && { heldBy: { ...status.heldBy, bytes } }),
+    };
   }
 
   start(port: SyslogPort): void {
@@ -163,6 +169,7 @@ function messageOf(
     before,
     isOpen: stored.isOpen,
     arrival: stored,
+    sender: stored.peer.address,
     attributes: NO_ATTRIBUTES,
     mark: { acked: to, frame },
   };

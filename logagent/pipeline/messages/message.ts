@@ -17,6 +17,8 @@ export interface Message<Mark = unknown> {
   /** For redaction, if the input had to cut a message: the end of the earlier pieces, and whether another may follow. */
   readonly before?: Buffer | "lost" | undefined;
   readonly isOpen?: boolean | undefined;
+  /** The unit, program or address that the status names if its messages use up the rate limit. */
+  readonly sender?: string | undefined;
   /** The message's own timestamp, if it has one. */
   readonly time?: Instant | undefined;
   /** Used only for JSON records and `"key": "field:<name>"`. */

@@ -113,10 +113,15 @@ export class RateLimit {
 
   /** How fast such files can be read. */
   get fileBytesPerSecond(): number {
+    if (this.#read.bytes === 0) return this.#options.bytesPerSecond ?? Number.POSITIVE_INFINITY;
+    return this.#read.bytes / this.secondsFor(this.#charged);
+  }
+
+  /** How long the limit takes to allow this amount. */
+  secondsFor({ bytes, lines }: Amount): number {
     const { bytesPerSecond = Number.POSITIVE_INFINITY, linesPerSecond = Number.POSITIVE_INFINITY } =
       this.#options;
-    const seconds = Math.max(this.#charged.bytes / bytesPerSecond, this.#charged.lines / linesPerSecond);
-    return this.#read.bytes === 0 ? bytesPerSecond : this.#read.bytes / seconds;
+    return Math.max(bytes / bytesPerSecond, lines / linesPerSecond);
   }
 
   /** What reading this many bytes will probably need at most, if their lines are as long as those of `sample`. */

@@ -106,6 +106,24 @@ test("MessageShipper.ship() waits while the agent is short of memory", async () 
   assert.deepEqual([sink.lines(), chunks.heldBytes], [["x"], 0]);
 });
 
+for (const [rateLimit, topSender] of [
+  [{ linesPerSecond: 8 }, { name: "often", percent: 75 }],
+  [{ bytesPerSecond: 2000 }, { name: "long", percent: 97 }],
+] as const)
+  test(`MessageShipper.status() names the sender that uses up ${JSON.stringify(rateLimit)}`, async () => {
+    const { shipper } = fixture({ rateLimit }, { clock: new ManualClock() });
+    const messages = Array.from({ length: 40 }, (_, n) =>
+      n % 4 === 0
+        ? message(n, "x".repeat(970), { sender: "long" })
+        : message(n, "x".repeat(10), { sender: "often" }),
+    );
+    assert.equal(shipper.status(STATS).heldBy, undefined);
+    const stopped = assert.rejects(shipper.ship(messages), /is stopping/);
+    await eventually(() => assert.deepEqual(shipper.status(STATS).heldBy?.topSender, topSender));
+    await shipper.stop(DRAIN);
+    await stopped;
+  });
+
 test("MessageShipper.ship() honours the rate limit", async () => {
   let nowMs = 0;
   const clock = {
