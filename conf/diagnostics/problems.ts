@@ -550,6 +550,14 @@ const FILES = {
     isFixedInConfig: true,
     hasAdviceInMessage: true,
   },
+  "docker-local-driver": {
+    severity: "error",
+    summary: "A file is in the binary format of Docker's `local` logging driver, and is not shipped.",
+    message: ({ path }: AtPath) =>
+      `Cannot ship ${path}: it is in the binary format of Docker's "local" logging driver`,
+    advice:
+      "run the container with the json-file or journald logging driver, or exclude the file with excludePaths",
+  },
   "no-topic-for-file": {
     severity: "error",
     summary: "A file's topic cannot be derived from its path, or the entry has too many topics.",

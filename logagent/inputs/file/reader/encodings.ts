@@ -2,6 +2,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { UTF_16 } from "../../../../conf/collect/encodings.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { isDockerLocalLog } from "../../../pipeline/container/docker-local.ts";
 import {
   encodingOfFile,
   HEAD_BYTES,
@@ -68,9 +69,17 @@ export class FileEncodings {
       return this.pipelineOf(shipment);
     }
     const encoding = encodingOfFile(this.#entry.encoding, head);
-    shipment.cursor.encoding = { name: encoding, headBytes };
-    this.#compare(shipment.stream.logPath, encoding, head.subarray(0, headBytes));
+    const isDockerLocal = isDockerLocalLog(head);
+    shipment.cursor.encoding = { name: encoding, headBytes, isDockerLocal };
+    if (!isDockerLocal) this.#compare(shipment.stream.logPath, encoding, head.subarray(0, headBytes));
     return this.pipelineOf(shipment);
+  }
+
+  /** Whether the file is known to have no lines of text. If so, this reports a problem. */
+  refuses({ cursor, stream: { logPath: path } }: Shipment): boolean {
+    if (cursor.encoding?.isDockerLocal !== true) return false;
+    this.#problems.set(`${ABOUT_ENCODING}${path}`, problem("docker-local-driver", { path }));
+    return true;
   }
 
   #pipelineWith(rules: FileEntry, encoding: string): LinePipeline {
@@ -92,7 +101,8 @@ export class FileEncodings {
     const about = (of: string) => `${ABOUT_ENCODING}${of}`;
     const seen = otherEncoding(encoding, head);
     if (seen === undefined) {
-      if (this.#reported.delete(path)) this.#problems.clear(about(path));
+      this.#reported.delete(path);
+      this.#problems.clear(about(path));
       return;
     }
     const advice =

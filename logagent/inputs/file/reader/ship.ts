@@ -48,7 +48,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
   const { chunks, checkpoints } = context.deps;
   const { file, stream, checkpoint } = shipment;
   const { signal } = shipment.abort;
-  if (!shipping.topicTurns.hasTurn(shipment)) return "stopped";
+  if (!shipping.topicTurns.hasTurn(shipment) || shipping.encodings.refuses(shipment)) return "stopped";
   let needsLarge = false;
   try {
     // The first delivery needs a durable checkpoint. Waiting for it here holds no chunk.
@@ -143,6 +143,7 @@ async function shipChunk(
   const end = Math.min(read.end, until - base);
   if (permit === undefined) countRead(shipment, base + end, shipping);
   const pipeline = encodings.pipelineFor(shipment, base > 0 ? head : chunk.bytes.subarray(0, end));
+  if (encodings.refuses(shipment)) return "stopped";
   shipment.chunkTo = base + end;
   // The fingerprint is on disk before a line is sent. It tells the next run which stream the id stands for.
   const { checkpoints } = context.deps;

@@ -283,7 +283,9 @@ export class Cursor {
   /** Bytes up to here may have been sent under the stream's id, possibly by an earlier run. */
   sentTo: number;
   /** The stream's decoder, and the number of first bytes that it was chosen by. */
-  encoding: { readonly name: string; readonly headBytes: number } | undefined;
+  encoding:
+    | { readonly name: string; readonly headBytes: number; readonly isDockerLocal: boolean }
+    | undefined;
   /** Which parts of the unfinished end were shipped, and when the file had last grown then. */
   flushed: { readonly grownAtMs: number; readonly flush: Flush } | undefined;
   #caughtUpAtMs = 0;

@@ -148,3 +148,17 @@ test("TailSource clears the encoding problem of a file that is deleted", async (
   assert.deepEqual(running.context.problems.list(), []);
   await fixture.stop(running);
 });
+
+test("TailSource reports a log of Docker's local driver instead of shipping it, until the file has text", async () => {
+  await using fixture = await SourceFixture.open();
+  writeFileSync(fixture.path("a.log"), "\0\0\0\x0e\n\x06stderr\x10\x01\x1a\x02up\0\0\0\x0e".repeat(9));
+  writeFileSync(fixture.path("b.log"), "text\n");
+  const running = start(fixture, { container: "auto" });
+  const codes = () => running.context.problems.list().map(({ code }) => code);
+  await fixture.run(running, 6000);
+  assert.deepEqual([textsOf(fixture), codes()], [["text"], ["docker-local-driver"]]);
+  writeFileSync(fixture.path("a.log"), "more\n");
+  await fixture.run(running, 6000);
+  assert.deepEqual([textsOf(fixture), codes()], [["text", "more"], []]);
+  await fixture.stop(running);
+});
