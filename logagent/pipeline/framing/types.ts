@@ -36,7 +36,7 @@ export interface PartMark {
   readonly isLast: boolean;
   readonly of: "line" | "group";
   /**
-   * A timeout has ended the group in a line that probably lacks only its newline. It is shipped as a whole record, without this
+   * A timeout or a final stop has ended the record in a line that probably lacks only its newline. It is shipped as a whole record, without this
    * mark. Redaction and `exclude` still expect more text.
    */
   readonly isPresumedWhole?: true;
@@ -51,7 +51,7 @@ export interface LinePosition extends TextPosition {
 }
 
 export const LINE_START: LinePosition = { part: 1, within: "line" };
-/** After a group that `isPresumedWhole`. Any other position in a group has a higher part number. */
+/** After a record that `isPresumedWhole`. Any other position in a group has a higher part number. */
 export const BEFORE_NEWLINE: LinePosition = { part: 1, within: "group" };
 
 export function isLineStart({ part, within, log }: LinePosition): boolean {
@@ -62,6 +62,8 @@ export function isLineStart({ part, within, log }: LinePosition): boolean {
 export interface Flush {
   /** The file will not grow any more, so whatever remains is complete. */
   readonly final: boolean;
+  /** With `final`: the file is still at its path, so a program may yet continue its last line. */
+  readonly mayContinue?: true;
   /** An unterminated last line has timed out. It is emitted as a part, and more parts may follow. */
   readonly partialLine: boolean;
   /** A multiline group has timed out waiting for its next line. */
@@ -69,6 +71,7 @@ export interface Flush {
 }
 
 export const FINAL_FLUSH: Flush = { final: true, partialLine: false, group: false };
+export const STOP_FLUSH: Flush = { ...FINAL_FLUSH, mayContinue: true };
 export const NO_FLUSH: Flush = { final: false, partialLine: false, group: false };
 
 /** The value of the `part` header: `2` for a second part that is not the last, `3/3` for the last of three. */

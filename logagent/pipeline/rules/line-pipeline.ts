@@ -140,7 +140,9 @@ export class LinePipeline {
   }
 
   #runPlain(input: PipelineInput, rules: RecordRules | undefined, bomBytes: number): PipelineOutput {
-    const found = recordsOf(input, this.#framing, this.#find(input, bomBytes));
+    const framed = recordsOf(input, this.#framing, this.#find(input, bomBytes));
+    const mayContinue = input.flush.mayContinue && framed.to === input.end && this.#endsUnfinished(input);
+    const found = mayContinue && framed.count > 0 ? presumedWhole(framed) : framed;
     // Nothing follows the BOM yet.
     if (bomBytes > 0 && found.to === bomBytes && !input.flush.final) return emptyOutput(input);
     return rules === undefined
@@ -148,7 +150,7 @@ export class LinePipeline {
       : this.#applyRules(input, rules, found, bomBytes);
   }
 
-  /** The newline of a group that is shipped already makes no record. If text comes first, that text is the second part. */
+  /** The newline of a record that is shipped already makes no record. If text comes first, that text is the second part. */
   #finishLine(input: PipelineInput): PipelineOutput {
     const { bytes, base, from, end, position } = input;
     const { coding } = this.#framing;
@@ -165,9 +167,13 @@ export class LinePipeline {
   }
 
   /** Whether a group that has timed out waits for the longer timeout of an unfinished line, which may belong to it. */
-  #awaitsLastLine({ bytes, from, end, flush }: PipelineInput): boolean {
+  #awaitsLastLine(input: PipelineInput): boolean {
+    const { flush } = input;
     if (!flush.group || flush.partialLine || flush.final) return false;
-    if (this.#entry.partialLineTimeoutMs === undefined) return false;
+    return this.#entry.partialLineTimeoutMs !== undefined && this.#endsUnfinished(input);
+  }
+
+  #endsUnfinished({ bytes, from, end }: PipelineInput): boolean {
     const { coding } = this.#framing;
     return coding.newline(bytes, Math.max(from, end - coding.unitBytes), end) === -1;
   }
@@ -263,6 +269,14 @@ function emptyOutput({
 }: PipelineInput): PipelineOutput {
   const spans = { bytes, base, count: 0, starts, ends, from: base + from, to: base + from };
   return { spans, position, cuts: 0, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
+}
+
+/** Leaves the last line open, so that the rules treat any later text of that line as its rest. */
+function presumedWhole(found: FoundLines): FoundLines {
+  const record = found.count - 1;
+  const mark: PartMark = { record, part: 1, isLast: false, of: "line", isPresumedWhole: true };
+  const isSplit = found.parts.at(-1)?.record === record;
+  return { ...found, position: BEFORE_NEWLINE, parts: isSplit ? found.parts : [...found.parts, mark] };
 }
 
 function shippedMarks({ parts }: FoundLines): readonly PartMark[] {

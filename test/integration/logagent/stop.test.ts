@@ -134,6 +134,19 @@ suite("run --once", () => {
     assert.equal(shipped("a"), `${first}rotated\nnew\n`);
   });
 
+  test("applies redact and exclude to the rest of a line that an earlier run has shipped unfinished", async () => {
+    const { at, command, shipped } = hostWith({
+      redact: [{ pattern: "password=\\S+" }],
+      exclude: ["^DEBUG"],
+    });
+    for (const text of ["login password=hun", "ter2 ok\nDEBUG pri", "vate\nlast", "\n"]) {
+      appendFileSync(at("a.log"), text);
+      assert.equal((await command("run", "--once")).code, 0);
+    }
+    assert.match(shipped("a"), /^login .*\n.* ok\nlast\n$/);
+    assert.doesNotMatch(shipped("a"), /hun|ter2/);
+  });
+
   test("ends while a program keeps writing", async (context) => {
     const { at, command, shipped } = hostWith();
     writeFileSync(at("a.log"), "first\n");

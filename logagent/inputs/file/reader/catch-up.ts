@@ -137,6 +137,7 @@ export class CatchUp {
     }
     const { checkpoint, failedReads, hasUnread, grownAtMs, flushed } = file;
     if (failedReads > FAILED_READS_MAX || context.settings.of(checkpoint).kind === "invalid") return false;
+    if (file.cursor.encoding?.isDockerLocal) return false;
     if (hasUnread || !stream.isActive) return true;
     const timeouts = timeoutsOfFile(context.settings.rulesOf(checkpoint), checkpoint.path);
     return this.#flushesBy(grownAtMs + nextFlushMs(timeouts, flushed));

@@ -114,7 +114,7 @@ export async function readChunk(
 
 /** Whether a writer may still be working on the file's holes. A file server's clock counts only for a file that has not grown. */
 function mayBeFilled({ file, flush }: Shipment, wallMs: number): boolean {
-  if (flush.final || file.isDecompressed) return false;
+  if ((flush.final && !flush.mayContinue) || file.isDecompressed) return false;
   // In a preallocated file, the poll has waited at the gap already.
   if (file.paddedTo !== undefined) return false;
   return file.grownAtMs > file.openedAtMs || wallMs - file.mtimeMs < LATE_MTIME_MS;

@@ -3,7 +3,7 @@ import { doubledMs } from "../../../../base/async/backoff.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
-import { FINAL_FLUSH, type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
+import { FINAL_FLUSH, type Flush, NO_FLUSH, STOP_FLUSH } from "../../../pipeline/framing/types.ts";
 import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { RULE_WORKER_FAILED } from "../../../pipeline/scheduling/rule-workers.ts";
 import { wasCreatedOffline } from "../../../state/checkpoints/checkpoint.ts";
@@ -261,7 +261,7 @@ export class Tailer {
   #dueFlush(file: OpenFile, nowMs: number): Flush | undefined {
     const { size, cursor, checkpoint, grownAtMs, flushed } = file;
     if (size === cursor.offset) return undefined;
-    if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : FINAL_FLUSH;
+    if (this.catchUp?.endsRecordOf(file, nowMs)) return flushed.final ? undefined : STOP_FLUSH;
     const rules = this.#context.settings.rulesOf(checkpoint);
     const flush = flushDue(timeoutsOfFile(rules, checkpoint.path), nowMs - grownAtMs);
     return flush.partialLine === flushed.partialLine && flush.group === flushed.group ? undefined : flush;
