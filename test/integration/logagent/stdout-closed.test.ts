@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
-import { eventually, freePort, temporaryFolder } from "../../support/process.ts";
+import { binOf, eventually, freePort, temporaryFolder } from "../../support/process.ts";
 
 const KEY = "/logagent/a/collect_config";
-const BIN = path.join(import.meta.dirname, "../../../logagent/bin.js");
+const BIN = binOf("logagent");
 
 /** An agent that ships one file to stdout. Its store is offline, so it uses its last good config. */
 async function newFixture() {
