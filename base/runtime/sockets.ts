@@ -59,3 +59,9 @@ export function disableSessionTickets(
   context.onticketkeycallback = () => [0, NO_KEY, NO_KEY, NO_KEY, NO_KEY];
   context.enableTicketKeyCallback();
 }
+
+/** The file descriptor of a TCP or TLS socket. Undefined if the socket is closed, or Node no longer exposes it. */
+export function descriptorOf(socket: Socket): number | undefined {
+  const fd: unknown = Reflect.get(socket, "_handle")?.fd;
+  return typeof fd === "number" && fd >= 0 ? fd : undefined;
+}

@@ -85,7 +85,7 @@ export const sinkSchema = z
       .max(600_000)
       .default(30_000)
       .describe(
-        "How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then reconnects and retries.",
+        "How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then reconnects and retries. Time in which a [slow link](../troubleshooting/kafka.md#slow-links) carries the request or the response does not count.",
       ),
     createTopics: z
       .boolean()

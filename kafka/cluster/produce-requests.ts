@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { sleepUnlessAborted } from "../../base/async/clock.ts";
+import { errorCode } from "../../base/errors.ts";
 import type { KafkaConnection } from "../connection/connection.ts";
 import { DeliveryError } from "../delivery-error.ts";
 import { CODES } from "../error-codes.ts";
@@ -15,6 +16,7 @@ import {
 } from "../protocol/produce.ts";
 import { BATCH_HEADER_BYTES, type Compression, type ProducerState } from "../records/batch-header.ts";
 import type { Broker, BrokerContext } from "./broker.ts";
+import { LinkSpeed } from "./link-speed.ts";
 import { isResetForSize, RequestLimit } from "./request-limit.ts";
 
 /** Like `max.in.flight.requests.per.connection`. */
@@ -55,6 +57,7 @@ export class ProduceRequests {
   readonly #deps: ClientDeps;
   readonly #replicaWaitMs: number;
   readonly #limit: RequestLimit;
+  readonly #link: LinkSpeed;
   readonly #lineResets = new WeakMap<SealableBatch, number>();
   readonly #inFlight = new Set<Request>();
   #waiting: Waiting[] = [];
@@ -68,6 +71,7 @@ export class ProduceRequests {
     this.#broker = broker;
     this.#deps = deps;
     this.#limit = new RequestLimit(dialer.payloadBytesMax);
+    this.#link = new LinkSpeed(dialer.requestTimeoutMs);
     this.#replicaWaitMs = Math.ceil(dialer.requestTimeoutMs * REPLICA_WAIT_SHARE);
   }
 
@@ -141,7 +145,7 @@ export class ProduceRequests {
 
   /** Takes the first waiting batch of each partition, up to the size limit. */
   #takeRequest(): Request {
-    const bytesMax = this.#bytesMax;
+    const bytesMax = Math.min(this.#bytesMax, this.#link.requestBytesMax);
     const partitions = new Set<string>();
     const batches: Waiting[] = [];
     let bytes = 0;
@@ -162,7 +166,11 @@ export class ProduceRequests {
     try {
       this.#deps.observer?.onRequest?.({ bytes: request.bytes, batches: request.batches.length });
       const sealed = this.#seal(request);
-      const response = await connection.request(produceApiFor(sealed.batches, sealed.transaction), sealed);
+      const sentAtMs = this.#deps.clock.monotonicMs();
+      const response = await connection.request(produceApiFor(sealed.batches, sealed.transaction), sealed, {
+        timeoutMs: this.#link.timeoutMsFor(request.bytes),
+      });
+      this.#link.responded({ bytes: request.bytes, elapsedMs: this.#deps.clock.monotonicMs() - sentAtMs });
       this.#inFlight.delete(request);
       this.#limit.passed(request.bytes);
       this.#throttledUntilMs = Math.max(
@@ -196,6 +204,7 @@ export class ProduceRequests {
     const requests = [...this.#inFlight];
     this.#inFlight.clear();
     const largest = requests.reduce((a, b) => (b.bytes > a.bytes ? b : a));
+    if (errorCode(cause) === "ETIMEDOUT") this.#link.timedOut(largest.bytes);
     this.#isProbing =
       !this.#broker.signal.aborted &&
       isConnectionReset(cause) &&

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
-import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
+import type { Clock } from "../../base/async/clock.ts";
 import { CodedError } from "../../base/errors.ts";
+import { sendQueueBytes } from "../../base/net/send-queue.ts";
 import { DeliveryError } from "../delivery-error.ts";
 import { CODES } from "../error-codes.ts";
 import { protocolError } from "../errors.ts";
@@ -13,25 +14,22 @@ import {
 } from "../protocol/api.ts";
 import { API_VERSIONS } from "../protocol/session.ts";
 import { FrameReader } from "./frame-reader.ts";
+import { Watchdog, type WatchedRequest } from "./watchdog.ts";
 
-/** Interval of the timeout check while requests are pending. */
-const WATCH_MS = 1_000;
 const ID_MAX = 0x7fff_ffff;
 
-interface Pending extends PromiseWithResolvers<Buffer> {
-  readonly sentAtMs: number;
-}
+type Pending = PromiseWithResolvers<Buffer> & WatchedRequest;
 
 interface Options {
   readonly clock: Clock;
-  /** The connection is closed if a request gets no response for this long. */
+  /** The connection is closed if a request makes no progress for this long. */
   readonly requestTimeoutMs: number;
   /** In UTF-8. */
   readonly clientId: Buffer;
   readonly onThrottle: (throttleTimeMs: number) => void;
 }
 
-/** Pipelined requests on one socket, matched by correlation id. No timer runs while idle. Times are monotonic. */
+/** Pipelined requests on one socket, matched by correlation id. Times are monotonic. */
 export class KafkaConnection {
   /** When to replace the connection, before its SASL session expires. */
   renewAtMs = Number.POSITIVE_INFINITY;
@@ -41,16 +39,23 @@ export class KafkaConnection {
   readonly #frames = new FrameReader();
   readonly #pending = new Map<number, Pending>();
   readonly #ended = new AbortController();
+  readonly #watchdog: Watchdog;
   #versions: ReadonlyMap<number, VersionRange> = new Map([[API_VERSIONS.key, API_VERSIONS.versions]]);
   #lastId = 0;
-  /** A throttling broker responds, then mutes the connection until this time (KIP-219). Timeouts count from then. */
-  #mutedUntilMs = 0;
-  #isWatching = false;
+  /** A pending request that a later one has overtaken. Brokers respond in order, so its response is probably lost. */
+  #overtakenId = 0;
 
   constructor(socket: Socket, options: Options) {
     this.#socket = socket;
     this.#options = options;
     this.openedAtMs = options.clock.monotonicMs();
+    this.#watchdog = new Watchdog({
+      ...options,
+      signal: this.#ended.signal,
+      oldest: () => this.#pending.values().next().value,
+      sendQueueBytes: () => sendQueueBytes(socket),
+      onTimeout: (error) => this.close(error),
+    });
     const onEnd = () => this.close(new CodedError("ECONNRESET", "the connection was closed"));
     socket.on("data", (chunk: Buffer) => this.#receive(chunk));
     socket
@@ -79,19 +84,28 @@ export class KafkaConnection {
   }
 
   /** Writes immediately. The request's buffers must not change until this settles. Rejects if the connection closes. */
-  async request<Request, Response>(api: Api<Request, Response>, request: Request): Promise<Response> {
+  async request<Request, Response>(
+    api: Api<Request, Response>,
+    request: Request,
+    { timeoutMs }: Pick<WatchedRequest, "timeoutMs"> = {},
+  ): Promise<Response> {
     this.#ended.signal.throwIfAborted();
     const version = this.versionOf(api);
     const id = (this.#lastId % ID_MAX) + 1;
     const parts = encodeRequest(api, request, { version, id, clientId: this.#options.clientId });
-    const pending = { ...Promise.withResolvers<Buffer>(), sentAtMs: this.#options.clock.monotonicMs() };
+    const pending = {
+      ...Promise.withResolvers<Buffer>(),
+      sentAtMs: this.#options.clock.monotonicMs(),
+      timeoutMs,
+    };
     this.#lastId = id;
     this.#pending.set(id, pending);
     writeRequest(this.#socket, parts);
-    if (!this.#isWatching) void this.#watch();
+    this.#watchdog.start();
     const { response, throttleTimeMs } = decodeResponse(api, await pending.promise, version);
     if (throttleTimeMs > 0) {
-      this.#mutedUntilMs = Math.max(this.#mutedUntilMs, this.#options.clock.monotonicMs() + throttleTimeMs);
+      // A throttling broker responds, then mutes the connection (KIP-219).
+      this.#watchdog.restart(throttleTimeMs);
       this.#options.onThrottle(throttleTimeMs);
     }
     return response;
@@ -113,36 +127,20 @@ export class KafkaConnection {
   }
 
   #receive(chunk: Buffer): void {
+    if (!this.#pending.has(this.#overtakenId)) this.#watchdog.restart();
     try {
       for (const { id, body } of this.#frames.push(chunk)) {
         const pending = this.#pending.get(id);
         if (pending === undefined)
           throw new CodedError("EPROTO", `it sent a response with the unknown correlation ID ${id}`);
+        const [oldestId = id] = this.#pending.keys();
+        if (oldestId !== id) this.#overtakenId = oldestId;
         this.#pending.delete(id);
         pending.resolve(body);
       }
     } catch (error) {
       this.close(error);
     }
-  }
-
-  async #watch(): Promise<void> {
-    const { clock, requestTimeoutMs } = this.#options;
-    this.#isWatching = true;
-    while (this.#pending.size > 0) {
-      await sleepUnlessAborted(clock, Math.min(WATCH_MS, requestTimeoutMs / 4), this.#ended);
-      const [oldest] = this.#pending.values();
-      const waitedMs =
-        oldest === undefined ? 0 : clock.monotonicMs() - Math.max(oldest.sentAtMs, this.#mutedUntilMs);
-      if (waitedMs < requestTimeoutMs) continue;
-      this.close(
-        new CodedError(
-          "ETIMEDOUT",
-          `request timed out: no answer after ${Math.round(waitedMs)} ms (the timeout is ${requestTimeoutMs} ms)`,
-        ),
-      );
-    }
-    this.#isWatching = false;
   }
 }
 

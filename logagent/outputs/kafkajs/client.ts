@@ -1,13 +1,17 @@
-import { EventEmitter } from "node:events";
+import { addAbortListener, EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import type { Kafka, SASLOptions } from "kafkajs";
 import type { Abortable } from "../../../base/async/abort.ts";
+import type { Clock } from "../../../base/async/clock.ts";
 import { splitHostPort } from "../../../base/net/address.ts";
 import { LOOKUP_TIMEOUT_MS } from "../../../base/net/lookup.ts";
+import { sendQueueBytes } from "../../../base/net/send-queue.ts";
 import { readNamedTlsFiles } from "../../../base/net/tls-files.ts";
 import { compress, decompress } from "../../../kafka/compression/compress.ts";
 import { CONNECT_TIMEOUT_MS, dialBroker } from "../../../kafka/connection/dial.ts";
+import { FrameReader } from "../../../kafka/connection/frame-reader.ts";
 import { saslPassword } from "../../../kafka/connection/secrets.ts";
+import { Watchdog, type WatchedRequest } from "../../../kafka/connection/watchdog.ts";
 import { tlsFileError } from "../../../kafka/errors.ts";
 import { clientIdOf, type KafkaOptions } from "../../../kafka/options.ts";
 import { COMPRESSION_CODES } from "../../../kafka/records/batch-header.ts";
@@ -20,11 +24,11 @@ import type { SinkDeps } from "../options.ts";
  */
 const RENEW_BEFORE_MS = 300;
 
-/** Loads kafkajs and creates an unconnected client. `token` supplies OAUTHBEARER tokens. */
+/** Loads kafkajs and creates an unconnected client. `token` supplies OAUTHBEARER tokens. `signal` fails pending requests. */
 export async function loadKafkajs(
   options: KafkaOptions,
   token: () => Promise<string>,
-  deps: SinkDeps,
+  deps: SinkDeps & Abortable,
 ): Promise<Kafka> {
   const { default: library } = await import("kafkajs");
   const { tls, sasl } = options;
@@ -56,12 +60,14 @@ export async function loadKafkajs(
           deps.observer?.onThrottle?.(throttleTimeMs);
       },
     requestTimeout: options.requestTimeoutMs,
+    // The socket's watchdog does that, and allows for a slow link.
+    enforceRequestTimeout: false,
     // The sink does the retries, because it must know a batch's outcome before it sends the next.
     retry: { retries: 0, initialRetryTime: 100 },
     // Our dial has its own timeouts, which expire first.
     connectionTimeout: LOOKUP_TIMEOUT_MS + 2 * CONNECT_TIMEOUT_MS,
     socketFactory: ({ host, port, onConnect }) => {
-      const socket = new DialedSocket();
+      const socket = new DialedSocket(deps, options.requestTimeoutMs);
       void socket.connect(
         (abortable) => dialBroker({ host: decodeURIComponent(host), port }, tls, abortable),
         onConnect,
@@ -93,7 +99,27 @@ function saslConfig(sasl: KafkaOptions["sasl"], token: () => Promise<string>): S
 /** The subset of `net.Socket` that kafkajs uses. kafkajs needs a socket synchronously, but our dial is asynchronous. */
 class DialedSocket extends EventEmitter {
   readonly #ended = new AbortController();
+  readonly #frames = new FrameReader();
+  /** Oldest first. kafkajs writes each request with one call. */
+  readonly #pending: WatchedRequest[] = [];
+  readonly #clock: Clock;
+  readonly #closing: AbortSignal;
+  readonly #watchdog: Watchdog;
   #socket: Socket | undefined;
+
+  constructor({ clock, signal }: SinkDeps & Abortable, requestTimeoutMs: number) {
+    super();
+    this.#clock = clock;
+    this.#closing = signal;
+    this.#watchdog = new Watchdog({
+      clock,
+      requestTimeoutMs,
+      signal: this.#ended.signal,
+      oldest: () => this.#pending[0],
+      sendQueueBytes: async () => this.#socket && (await sendQueueBytes(this.#socket)),
+      onTimeout: (error) => this.#socket?.destroy(error),
+    });
+  }
 
   /** Calls `onConnect`, or emits "error". */
   async connect(dial: (options: Abortable) => Promise<Socket>, onConnect: () => void): Promise<void> {
@@ -105,15 +131,21 @@ class DialedSocket extends EventEmitter {
     }
     const socket = this.#socket;
     if (this.#ended.signal.aborted) return void socket.destroy();
+    socket.on("data", (chunk: Buffer) => this.#countResponses(chunk));
     for (const event of ["data", "end", "error"]) socket.on(event, (value) => this.emit(event, value));
     // Otherwise kafkajs would apply its long connection timeout, which allows for DNS, to the first response.
     const onTimeout = () => socket.destroy(new Error(`no response within ${CONNECT_TIMEOUT_MS} ms`));
     socket.setTimeout(CONNECT_TIMEOUT_MS, onTimeout).once("data", () => socket.setTimeout(0));
+    // kafkajs disconnects only after the pending responses, which can take minutes on a slow link.
+    const closing = addAbortListener(this.#closing, () => socket.destroy(new Error("the sink is closed")));
+    socket.once("close", () => closing[Symbol.dispose]());
     onConnect();
   }
 
   write(bytes: Buffer): void {
     this.#socket?.write(bytes);
+    this.#pending.push({ sentAtMs: this.#clock.monotonicMs() });
+    this.#watchdog.start();
   }
 
   end(): void {
@@ -123,5 +155,14 @@ class DialedSocket extends EventEmitter {
 
   unref(): void {
     this.#socket?.unref();
+  }
+
+  #countResponses(chunk: Buffer): void {
+    this.#watchdog.restart();
+    try {
+      this.#pending.splice(0, this.#frames.push(chunk).length);
+    } catch (error) {
+      this.#socket?.destroy(error as Error);
+    }
   }
 }

@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import type { Admin, Kafka, Producer } from "kafkajs";
 import { SharedPromise } from "../../../base/async/shared-promise.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
@@ -42,13 +43,18 @@ export class KafkajsDestination implements Destination {
     this.#options = options;
     this.#deps = deps;
     this.#timestamps = new Timestamps(deps);
+    // Every connection adds a listener.
+    setMaxListeners(0, this.#closing.signal);
     const tokens = new OauthTokens(options, deps.clock);
     let clients = 0;
     this.#newClient = () => {
       // Without retries a client tries only its first broker, so rotate the list for each new client.
       const first = clients++ % options.brokers.length;
       const brokers = [...options.brokers.slice(first), ...options.brokers.slice(0, first)];
-      return loadKafkajs({ ...options, brokers }, () => tokens.get(this.#closing), deps);
+      return loadKafkajs({ ...options, brokers }, () => tokens.get(this.#closing), {
+        ...deps,
+        signal: this.#closing.signal,
+      });
     };
   }
 
