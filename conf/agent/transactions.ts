@@ -35,7 +35,7 @@ export const transactionsSection = z.strictObject({
     .max(1024 ** 3)
     .default(32 * 1024 * 1024)
     .describe(
-      "Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size reaches a tenth of `memory.maxInFlightBytes`.",
+      "Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size reaches a tenth of `memory.maxInFlightBytes`. Transactions are smaller at first, and on a slow link.",
     ),
   timeoutMs: z
     .int()
@@ -43,7 +43,7 @@ export const transactionsSection = z.strictObject({
     .max(3_600_000)
     .default(15_000)
     .describe(
-      "Kafka `transaction.timeout.ms`: the brokers abort a transaction that stays open longer. If an agent fails, its open transaction blocks `read_committed` consumers for about this long.",
+      "Kafka `transaction.timeout.ms`: the brokers abort a transaction that stays open longer. If an agent fails, its open transaction blocks `read_committed` consumers for about this long. The agent extends it if even the smallest transactions time out on a slow link.",
     ),
   id: z
     .string()

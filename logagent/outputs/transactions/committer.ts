@@ -97,6 +97,7 @@ export class Committer {
 
   async #step(): Promise<void> {
     if (this.backlog.hasUnwanted) return await this.backlog.dropUnwanted();
+    if (this.#producers.hasOutdatedTimeout) return await this.#renewProducer();
     const state = this.backlog.state();
     const plan = this.#schedule.next(state);
     if (plan.kind === "wait") {
@@ -135,11 +136,17 @@ export class Committer {
     this.#transaction = undefined;
     if (!isCommitted) return await this.#aborted(transaction, isTrial ? beganAtMs : undefined);
     counts.committed += 1;
-    counts.commitSeconds += (deps.clock.monotonicMs() - beganAtMs) / 1000;
-    history.committed({ wasFull: isFull });
+    const elapsedMs = deps.clock.monotonicMs() - beganAtMs;
+    counts.commitSeconds += elapsedMs / 1000;
+    history.committed({ wasFull: isFull, elapsedMs });
     this.#mayHaveLargeBatches ||= !history.isAtSmallestSize;
     this.#producers.committed();
     this.backlog.committed(txnBatches);
+  }
+
+  async #renewProducer(): Promise<void> {
+    const resolution = await this.#producers.replace({ wasCommitRequested: false });
+    if (resolution.kind === "superseded" || resolution.kind === "in-doubt") this.#lose(resolution);
   }
 
   /** Handles a lost producer. Resolves to whether the transaction was committed. */
@@ -150,7 +157,9 @@ export class Committer {
   ): Promise<boolean> {
     const { deps, history, signal } = this.#context;
     signal.throwIfAborted();
-    const failure = history.lost(lost, { beganAtMs, nowMs: deps.clock.monotonicMs() });
+    const nowMs = deps.clock.monotonicMs();
+    const failure = history.lost(lost, { beganAtMs, nowMs });
+    if (history.keepsTimingOut && !this.#mayHaveLargeBatches) history.extendTimeout(nowMs - beganAtMs);
     const resolution = await this.#producers.recover(failure, { wasCommitRequested: isCommitRequested });
     if (resolution.kind === "superseded" || resolution.kind === "in-doubt") this.#lose(resolution);
     // A TxnBatch can't be split, because only the input knows the positions inside it.

@@ -12,6 +12,8 @@ export interface TransactionLimits {
   readonly bytes: number;
   /** `transaction.timeout.ms`. Absent if the destination has no timeout. */
   readonly timeoutMs?: number;
+  /** Slow start: transactions grow to `bytes` only as the link proves fast enough. */
+  readonly startsSmall?: boolean;
 }
 
 /** State shared by all sessions of a sink. */

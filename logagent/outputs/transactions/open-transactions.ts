@@ -29,7 +29,7 @@ export function openTransactions(
   const sink: TransactionSink = new TransactionSink({
     identity,
     destination,
-    limits: { ...transactions, lingerMs: transactions.lingerMs ?? LINGER_MS },
+    limits: { ...transactions, lingerMs: transactions.lingerMs ?? LINGER_MS, startsSmall: true },
     deps: transactions.lingerMs === undefined ? host.deps : { ...host.deps, flush: undefined },
     budget,
     onClose: leave,

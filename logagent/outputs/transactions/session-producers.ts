@@ -28,6 +28,7 @@ export class SessionProducers {
   /** Error codes logged since the last commit. */
   readonly #loggedCodes = new Set<string>();
   #producer: Producer | undefined;
+  #extendedTimeoutMs: number | undefined;
   #attempts = 0;
   #lastCommitted = 0;
   #failureCount = 0;
@@ -43,6 +44,11 @@ export class SessionProducers {
     return this.#failure;
   }
 
+  /** Only a new producer can have another transaction timeout. */
+  get hasOutdatedTimeout(): boolean {
+    return this.#extendedTimeoutMs !== this.#context.history.extendedTimeoutMs;
+  }
+
   get producer(): Producer {
     invariant(this.#producer !== undefined, "a session has a producer once it is open");
     return this.#producer;
@@ -56,7 +62,7 @@ export class SessionProducers {
     const { destination, identity, ownRuns, signal } = this.#context;
     const isSuperseded = await this.#retryForever(async () => {
       if (await this.#hasSuccessor()) return true;
-      this.#producer = await destination.fence({ signal });
+      this.#producer = await this.#fence();
       await this.#commitMark(this.#producer);
       return false;
     });
@@ -88,15 +94,22 @@ export class SessionProducers {
     this.#loggedCodes.clear();
   }
 
+  /** Reports a lost producer, and replaces it. */
+  recover(
+    lost: ProducerLost | DeliveryError,
+    options: { readonly wasCommitRequested: boolean },
+  ): Promise<Resolution> {
+    this.#context.counts.fenced += 1;
+    this.#report(lost);
+    return this.replace(options);
+  }
+
   /**
-   * Replaces a lost producer, unless a successor has taken over, and determines the outcome of the open transaction.
+   * Replaces the producer, unless a successor has taken over, and determines the outcome of the open transaction.
    * Retries until the outcome is known, and rejects when the session ends.
    */
-  async recover(
-    lost: ProducerLost | DeliveryError,
-    { wasCommitRequested }: { readonly wasCommitRequested: boolean },
-  ): Promise<Resolution> {
-    const { destination, deps, counts, signal } = this.#context;
+  async replace({ wasCommitRequested }: { readonly wasCommitRequested: boolean }): Promise<Resolution> {
+    const { destination, deps, signal } = this.#context;
     const own = {
       run: this.#run,
       committed: this.#lastCommitted,
@@ -104,13 +117,11 @@ export class SessionProducers {
     };
     const readOutcome = async () =>
       resolveOutcome(this.#markIn(await destination.read(this.#markKey, { signal })), own);
-    counts.fenced += 1;
-    this.#report(lost);
     await deps.clock.sleep(SUCCESSOR_GRACE_MS, { signal });
     return await this.#retryForever(async () => {
       const first = await readOutcome();
       if (first.kind === "superseded") return first;
-      this.#producer = await destination.fence({ signal });
+      this.#producer = await this.#fence();
       // Read again: until the fencing, our commit or a successor's could still complete.
       return await readOutcome();
     });
@@ -124,6 +135,12 @@ export class SessionProducers {
     await deps.clock.sleep(retryAtMs(error, this.#failureCount++, { nowMs, random: deps.random }) - nowMs, {
       signal,
     });
+  }
+
+  #fence(): Promise<Producer> {
+    const { destination, history, signal } = this.#context;
+    this.#extendedTimeoutMs = history.extendedTimeoutMs;
+    return destination.fence({ signal, extendedTimeoutMs: this.#extendedTimeoutMs });
   }
 
   async #hasSuccessor(): Promise<boolean> {

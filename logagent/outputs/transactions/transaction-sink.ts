@@ -63,7 +63,7 @@ export class TransactionSink implements TransactionalSink {
       budget,
       counts,
       failureLog: new FailureLog(given.deps),
-      history: new FailureHistory(given.limits.timeoutMs),
+      history: new FailureHistory(given.limits),
       ownRuns: new Set(),
     };
     this.#onClose = onClose;

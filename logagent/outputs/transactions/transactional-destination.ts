@@ -11,7 +11,7 @@ export interface TransactionalDestination extends Omit<Destination, "initProduce
    * Ensures that the positions topic exists, fences earlier producers with this transactional id, and ends their open
    * transaction. After a DeliveryError, retry with backoff.
    */
-  fence(options: Abortable): Promise<Producer>;
+  fence(options: FenceOptions): Promise<Producer>;
   /**
    * Returns the last committed value of each live key with this prefix, up to the log end offset at the time of the
    * call. It fences no producer, and waits for open transactions below that offset. Rejects with DeliveryError.
@@ -19,6 +19,11 @@ export interface TransactionalDestination extends Omit<Destination, "initProduce
   read(prefix: Uint8Array, options: Abortable): Promise<readonly Position[]>;
   /** Closes the current producer and tries to abort its open transaction. Rejects only if the signal aborts. */
   retire(options: Abortable): Promise<void>;
+}
+
+export interface FenceOptions extends Abortable {
+  /** Replaces the configured transaction timeout, as far as the brokers allow. */
+  readonly extendedTimeoutMs?: number | undefined;
 }
 
 export interface TransactionOptions {

@@ -124,7 +124,8 @@ class Link extends EventEmitter {
     if (fault === "request lost" || fault === "request swallowed") return;
     if (fault === "request repeated") timeline.after(lateMs, () => this.#serve(frame));
     const delayMs = world.latencyMs() + (fault?.startsWith("request late") ? lateMs : 0);
-    this.#lastRequestAtMs = Math.max(this.#lastRequestAtMs, timeline.nowMs + delayMs);
+    const transferMs = Math.floor(frame.length / (world.linkBytesPerMs ?? Number.POSITIVE_INFINITY));
+    this.#lastRequestAtMs = Math.max(this.#lastRequestAtMs, timeline.nowMs + delayMs) + transferMs;
     timeline.after(this.#lastRequestAtMs - timeline.nowMs, () => {
       if (fault === "request held, and cut off")
         return void world.heldRequests.push(() => this.#serve(frame));

@@ -16,6 +16,8 @@ const RECOVERY_MAX_MS = 180_000;
 const POLL_MS = 500;
 /** Longer than any transaction timeout. */
 const IDLE_MS = 30_000;
+/** One line takes 20 s, which exceeds every request timeout and transaction timeout. */
+const SLOW_LINK = { bytesPerMs: 1, lineBytes: 20_000, adaptsWithinMs: 300_000 };
 const ABANDONED_TXN = { seedOffset: 1_000_000_007, rate: 0.2, beginsWithinMs: 3_000, timeoutMs: 8_000 };
 
 export interface Outcome {
@@ -27,13 +29,16 @@ export interface Outcome {
 }
 
 /** Runs the sequence of one seed and returns any violation. It patches globals, so calls must not overlap. */
-export async function runSequence(seed: number, { keepsScenario = false } = {}): Promise<Outcome> {
+export async function runSequence(
+  seed: number,
+  { keepsScenario = false, hasSlowLink = false } = {},
+): Promise<Outcome> {
   const world = new World(seed, { keepsScenario });
   const agents = new Agents(world);
   addAbandonedTransaction(world, seed);
   const restoreSockets = replaceSockets(world, (host) => agents.all.find((agent) => agent.host === host));
   try {
-    await runWithFaults(world, agents);
+    await (hasSlowLink ? runOnSlowLink : runWithFaults)(world, agents);
     await recover(world, agents);
   } catch (error) {
     world.violation ??= error;
@@ -74,6 +79,20 @@ async function runWithFaults(world: World, agents: Agents): Promise<void> {
     agents.ship();
     await pass(world, rng.below(rng.pick(GAPS_MS)));
   }
+}
+
+/** A line must arrive while the link is slow. Then the link gets fast, and carries enough for transactions to grow. */
+async function runOnSlowLink(world: World, agents: Agents): Promise<void> {
+  const files = world.files.slice(0, 1);
+  world.linkBytesPerMs = SLOW_LINK.bytesPerMs;
+  for (const topic of TOPICS) world.cluster.create(topic, { partitions: 1, batchBytesMax: 1_000_000 });
+  for (const identity of identitiesOf(world)) agents.start(identity);
+  for (const file of files) file.append("plain", SLOW_LINK.lineBytes);
+  agents.ship();
+  await pass(world, SLOW_LINK.adaptsWithinMs);
+  await requireShipped(world, agents, { files, invariant: "a slow link delivers" });
+  world.linkBytesPerMs = undefined;
+  for (const file of files) for (let line = 0; line < 60; line++) file.append("plain", SLOW_LINK.lineBytes);
 }
 
 /** Ends the faults, stuck topics last. One process per identity survives, which may be the zombie. */

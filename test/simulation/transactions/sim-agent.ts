@@ -192,8 +192,11 @@ function openModelSink(
   const write = (line: string) => scenario?.push(`    ${host} ${line.trim()}`);
   const logger = scenario === undefined ? SILENT : pino({ base: null, timestamp: false }, { write });
   const deps = { clock: time, random: seededRandom(rng.below(2 ** 32)), logger };
+  const hasSlowLink = world.linkBytesPerMs !== undefined;
   const kafka: KafkaOptions = {
     ...DEFAULTS,
+    // The padding of the lines would compress to nothing.
+    ...(hasSlowLink && { compression: "none" }),
     brokers: [`${host}:${FIRST_PORT}`],
     requestTimeoutMs: rng.pick([1_000, 4_000]),
   };
@@ -209,6 +212,7 @@ function openModelSink(
       lingerMs: rng.pick([0, 40, 200]),
       bytes: rng.pick([2_000, 8_000, 1_000_000]),
       timeoutMs: options.timeoutMs,
+      startsSmall: hasSlowLink,
     },
     deps,
     budget: new MemoryBudget(rng.pick([64 * 1024, 64 * 1024 * 1024])),

@@ -34,6 +34,16 @@ suite("the transactional sink against a model of the brokers", () => {
     );
   });
 
+  test("delivers over a link that is too slow for its timeouts, and restores the transaction timeout afterwards", async () => {
+    let restored = 0;
+    for (const seed of seedsFrom(1, 8)) {
+      const { violation, counts } = await runSequence(seed, { hasSlowLink: true });
+      assert.equal(violation, undefined, `seed ${seed}: ${violation}`);
+      restored += counts.get("timeout lowered") ?? 0;
+    }
+    assert.ok(restored > 0);
+  });
+
   test("replays the same sequence from the same seed", async () => {
     const [one, again] = [
       await runSequence(7, { keepsScenario: true }),

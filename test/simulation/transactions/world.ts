@@ -33,6 +33,8 @@ export class World {
   /** How often each kind of event occurred. */
   readonly counts = new Map<string, number>();
   faultRates = NO_FAULTS;
+  /** The speed of each connection towards the brokers, in a scenario with a slow link. Its progress is hidden, as by a proxy. */
+  linkBytesPerMs: number | undefined;
   /** The first violation. It is stored because the agent may catch what an invariant throws. */
   violation: unknown;
   /** The event log. It is expensive, so it is kept only on request. */

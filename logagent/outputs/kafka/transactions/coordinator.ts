@@ -18,6 +18,9 @@ import type { ProducerIdAndEpoch } from "../../../../kafka/records/batch-header.
 import type { TransactionOptions } from "../../transactions/transactional-destination.ts";
 import { coordinatorError } from "./transaction-errors.ts";
 
+/** Scales an extended transaction timeout that the brokers have rejected. */
+const TIMEOUT_STEP = 0.75;
+
 /** A client of our transaction coordinator. Methods make one attempt, and reject with DeliveryError or ProducerLost. */
 export class Coordinator {
   readonly #cluster: Cluster;
@@ -25,10 +28,17 @@ export class Coordinator {
   /** `host:port`, or undefined if FindCoordinator is needed first. */
   #address: string | undefined;
   #lastBroker: Broker | undefined;
+  #timeoutMs: number;
 
-  constructor(cluster: Cluster, options: TransactionOptions) {
+  constructor(cluster: Cluster, options: TransactionOptions, timeoutMs = options.timeoutMs) {
     this.#cluster = cluster;
     this.#options = options;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** The transaction timeout that `initProducerId` requests. */
+  get timeoutMs(): number {
+    return this.#timeoutMs;
   }
 
   /** Whether the cluster has finalized transaction version 2 (KIP-890). */
@@ -41,7 +51,15 @@ export class Coordinator {
 
   /** Bumps the epoch, fencing the current producer. Fails with CONCURRENT_TRANSACTIONS while its transaction is aborted. */
   async initProducerId(): Promise<ProducerIdAndEpoch> {
-    const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, this.#options);
+    const { errorCode, ...identity } = await this.request(INIT_TRANSACTIONS, {
+      ...this.#options,
+      timeoutMs: this.#timeoutMs,
+    });
+    // The response doesn't say what the brokers' limit is.
+    if (errorCode === CODES.INVALID_TRANSACTION_TIMEOUT && this.#timeoutMs > this.#options.timeoutMs) {
+      this.#timeoutMs = Math.max(this.#options.timeoutMs, Math.floor(this.#timeoutMs * TIMEOUT_STEP));
+      return await this.initProducerId();
+    }
     this.check(errorCode, `Cannot initialize the producer for transactional id ${this.#options.id}`);
     return identity;
   }

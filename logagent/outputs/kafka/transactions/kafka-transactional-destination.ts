@@ -6,6 +6,7 @@ import type { KafkaOptions } from "../../../../kafka/options.ts";
 import type { SinkDeps } from "../../options.ts";
 import type { Position } from "../../output.ts";
 import {
+  type FenceOptions,
   type Producer,
   ProducerLost,
   type TransactionalDestination,
@@ -40,9 +41,9 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     this.#deps = deps;
   }
 
-  async fence({ signal }: Abortable): Promise<Producer> {
+  async fence(options: FenceOptions): Promise<Producer> {
     try {
-      return await untilAborted(this.#fence(signal), { signal });
+      return await untilAborted(this.#fence(options), options);
     } catch (error) {
       throw error instanceof ProducerLost ? withRemedy(error, "retry") : error;
     }
@@ -56,12 +57,12 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     await this.#producer?.retire(options);
   }
 
-  async #fence(signal: AbortSignal): Promise<Producer> {
+  async #fence({ signal, extendedTimeoutMs }: FenceOptions): Promise<Producer> {
     const { cluster } = this;
     const [options, deps] = [this.#options, this.#deps];
     this.#fencedAt = undefined;
     const positions = await this.#openPositions(cluster, signal);
-    const coordinator = new Coordinator(cluster, options);
+    const coordinator = new Coordinator(cluster, options, extendedTimeoutMs);
     const retrier = new Retrier(deps, FENCE_TIMEOUT_MS);
     const isVersion2 = await retrier.retry(() => coordinator.hasVersion2(), signal);
     const identity = await retrier.retry(() => coordinator.initProducerId(), signal);
@@ -91,7 +92,12 @@ export class KafkaTransactionalDestination extends KafkaDestination implements T
     }
     await producer.abort({ signal });
     deps.logger.info(
-      { transactionalId: options.id, epoch: identity.epoch, transactionVersion: isVersion2 ? 2 : 1 },
+      {
+        transactionalId: options.id,
+        epoch: identity.epoch,
+        transactionVersion: isVersion2 ? 2 : 1,
+        timeoutMs: coordinator.timeoutMs,
+      },
       "transactional producer initialized",
     );
     return producer;

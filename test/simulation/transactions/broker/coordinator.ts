@@ -22,6 +22,9 @@ export interface CoordinatorOptions {
   note(what: string): void;
 }
 
+/** `transaction.max.timeout.ms`. */
+const TIMEOUT_MS_MAX = 35_000;
+
 export type CoordinatorResult = ProducerIdAndEpoch & { readonly error: ErrorName };
 
 interface Entry {
@@ -52,6 +55,8 @@ export class Coordinator {
 
   /** InitProducerId. It aborts an open transaction, even if the caller's epoch is stale. */
   init(id: string, timeoutMs: number, held: ProducerIdAndEpoch | undefined): CoordinatorResult {
+    if (timeoutMs > TIMEOUT_MS_MAX) return failure("INVALID_TRANSACTION_TIMEOUT");
+    if (timeoutMs < (this.#entries.get(id)?.timeoutMs ?? 0)) this.#options.note("timeout lowered");
     const entry = this.#entries.get(id);
     if (entry === undefined) return success(this.#create(id, timeoutMs));
     const isRepeat = held !== undefined && isSame(held, entry.previous);
