@@ -987,7 +987,8 @@ const DELIVERY = {
     summary:
       "The topic rejects lines as invalid. For example, a compacted topic rejects records without a key.",
     message: rejection,
-    advice: "give each line a key, or exclude it; the rejected lines are in dataDir/dead-letters",
+    advice:
+      "ship to a topic that is not compacted, or exclude the lines; the rejected lines are in dataDir/dead-letters",
   },
 } as const satisfies Record<string, ProblemDefinition>;
 

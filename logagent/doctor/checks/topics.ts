@@ -14,6 +14,8 @@ interface PartitionFacts {
 export interface TopicNeeds {
   readonly name: string;
   readonly hasLinesWithoutKey: boolean;
+  /** True for the positions topic, which needs only the last record of each key. */
+  readonly wantsCompaction?: boolean;
 }
 
 export interface TopicFacts extends TopicNeeds {
@@ -62,15 +64,8 @@ export function checkTopic(topic: TopicFacts, context: Context): readonly Findin
       ? [failed(`${name}: ${principal} lacks Write permission on the topic`, grant)]
       : []),
     ...checkPartitions(topic, sink),
+    ...checkCompaction(topic, sink),
   ];
-  if (topic.hasLinesWithoutKey && settings["cleanup.policy"]?.includes("compact")) {
-    problems.push(
-      failed(`${name}: the topic is compacted, so it rejects records without a key`, {
-        advice: 'Set "key" in the entries for this topic. Or, if old records can be deleted by age:',
-        commands: [setting(name, { sink, value: "cleanup.policy=delete" })],
-      }),
-    );
-  }
   const replicas = Math.min(...partitions.map((partition) => partition.replicas));
   const shape = `${counted(partitions.length, "partition")} with a leader, ${counted(replicas, "replica")}`;
   if (mayWrite !== undefined) return orOk(problems, `${name}: ${shape}, writable`);
@@ -78,6 +73,19 @@ export function checkTopic(topic: TopicFacts, context: Context): readonly Findin
     ...orOk(problems, `${name}: ${shape}`),
     skipped(`Write permission on ${name}, because this broker does not report permissions`),
   ];
+}
+
+function checkCompaction(topic: TopicFacts, sink: AgentConfig["sink"]): readonly Finding[] {
+  const { name, settings, hasLinesWithoutKey, wantsCompaction } = topic;
+  if (wantsCompaction || !settings["cleanup.policy"]?.includes("compact")) return [];
+  const fix = {
+    advice:
+      "To keep every line, ship to another topic. Or, if this topic's old records can be deleted by age:",
+    commands: [setting(name, { sink, value: "cleanup.policy=delete" })],
+  };
+  return hasLinesWithoutKey
+    ? [failed(`${name}: the topic is compacted, so it rejects records without a key`, fix)]
+    : [warning(`${name}: the topic is compacted, so Kafka keeps only the last line of each key`, fix)];
 }
 
 function checkMissing(name: string, sink: AgentConfig["sink"]): Finding {

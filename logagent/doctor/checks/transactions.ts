@@ -63,7 +63,8 @@ function checkPositions(topic: TopicFacts, context: Context): readonly Finding[]
       ),
     ];
   }
-  if (policy === undefined || policy.trim() === "compact") return checkTopic(topic, context);
+  if (policy === undefined || policy.trim() === "compact")
+    return checkTopic({ ...topic, wantsCompaction: true }, context);
   const change = [
     "--alter",
     "--entity-type=topics",

@@ -235,3 +235,19 @@ test("checkIdentity() describes the agent's flags in words", () => {
   assert.match(text, /topic a cannot be written to/);
   assert.doesNotMatch(text, /topic-waiting|checkpoints-lost/);
 });
+
+test("checkTopic() reports a compacted topic with or without keys, and never advises a key", () => {
+  const partitions = [{ index: 0, leader: "reachable", replicas: 1, inSync: 1 } as const];
+  const topic = { name: "app", error: undefined, partitions, mayWrite: true };
+  const check = (policy: string, hasLinesWithoutKey: boolean) =>
+    checkTopic(
+      { ...topic, hasLinesWithoutKey, settings: { "cleanup.policy": policy } },
+      { sink: agentConfigSchema.parse({}).sink, principal: "User:a" },
+    );
+  assert.equal(statuses(check("delete", false)), "ok");
+  for (const policy of ["compact", "compact,delete"]) {
+    const findings = [...check(policy, true), ...check(policy, false)];
+    assert.equal(statuses(findings), "failed,warning");
+    assert.doesNotMatch(JSON.stringify(findings), /"advice":"[^}]*key/);
+  }
+});
