@@ -36,6 +36,7 @@ import { openStoreClient } from "./control/store-client.ts";
 import type { EstimateDeps } from "./history/estimate/respond.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
 import { loadHashKey } from "./runtime/hash-key.ts";
+import { cgroupLimits } from "./runtime/memory/cgroup.ts";
 import { processHeap } from "./runtime/memory/heap.ts";
 import { tuneHeap } from "./runtime/memory/heap-tuner.ts";
 import { fullBudgetBytes, MemoryLimit, memoryLimitBytes } from "./runtime/memory/memory-limit.ts";
@@ -313,12 +314,12 @@ function limitMemory(
 ): MemoryLimit | undefined {
   const { sinks, log: logger } = parts;
   const { max: configuredBytes, maxInFlightBytes } = config.memory;
-  const constrainedBytes = process.constrainedMemory();
-  const limitBytes = memoryLimitBytes({ configuredBytes, constrainedBytes, machineBytes: totalmem() });
+  const host = { cgroup: cgroupLimits(), machineBytes: totalmem(), rssBytes: process.memoryUsage.rss() };
+  const limitBytes = memoryLimitBytes({ configuredBytes, ...host });
   if (limitBytes === undefined) return undefined;
   fitSlotsTo(limitBytes);
   const rssBytes = () => process.memoryUsage.rss();
-  const fullBytes = fullBudgetBytes({ limitBytes, rssBytes: rssBytes(), maxInFlightBytes });
+  const fullBytes = fullBudgetBytes({ limitBytes, rssBytes: host.rssBytes, maxInFlightBytes });
   logger.info({ limitBytes, readingBytes: fullBytes }, "memory limit set");
   const onBudget = (bytes: number) => sinks.limitInFlight(bytes);
   const collect = garbageCollector();

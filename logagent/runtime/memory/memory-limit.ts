@@ -1,6 +1,7 @@
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { CodedError } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
+import type { CgroupLimits } from "./cgroup.ts";
 import {
   BUDGET_BYTES_MIN,
   type BudgetState,
@@ -14,6 +15,7 @@ import {
 export const CGROUP_SHARE = 0.85;
 /** Share of the headroom at startup that goes to unacknowledged data. Chunks and requests each need as much. */
 const BUDGET_SHARE = 1 / 4;
+const HEADROOM_BYTES_MIN = BUDGET_BYTES_MIN / BUDGET_SHARE;
 
 /** How often the RSS is sampled. */
 export const SAMPLE_MS = 250;
@@ -139,13 +141,16 @@ export class MemoryLimit implements AsyncDisposable {
 export function memoryLimitBytes(given: {
   /** `memory.max` of the agent's config. */
   readonly configuredBytes: number | undefined;
-  /** The cgroup limit. 0, or at least the machine's memory, means unlimited. */
-  readonly constrainedBytes: number;
+  readonly cgroup: CgroupLimits;
   readonly machineBytes: number;
+  readonly rssBytes: number;
 }): number | undefined {
-  const { configuredBytes, constrainedBytes, machineBytes } = given;
+  const { configuredBytes, cgroup, machineBytes, rssBytes } = given;
   if (configuredBytes !== undefined) return configuredBytes;
-  if (constrainedBytes <= 0 || constrainedBytes >= machineBytes) return undefined;
+  // A throttled agent is better than one that refuses to start.
+  const fitsBelowHigh = cgroup.highBytes * CGROUP_SHARE >= rssBytes + HEADROOM_BYTES_MIN;
+  const constrainedBytes = fitsBelowHigh ? Math.min(cgroup.highBytes, cgroup.hardBytes) : cgroup.hardBytes;
+  if (constrainedBytes >= machineBytes) return undefined;
   return Math.floor(constrainedBytes * CGROUP_SHARE);
 }
 
@@ -157,7 +162,7 @@ export function fullBudgetBytes(given: {
   readonly maxInFlightBytes: number;
 }): number {
   const { limitBytes, rssBytes, maxInFlightBytes } = given;
-  const neededBytes = rssBytes + BUDGET_BYTES_MIN / BUDGET_SHARE;
+  const neededBytes = rssBytes + HEADROOM_BYTES_MIN;
   if (limitBytes < neededBytes) {
     throw new CodedError(
       "EMEMORY",

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { relative } from "node:path";
 import { suite, test } from "node:test";
+import { cgroupLimits } from "../../../../../logagent/runtime/memory/cgroup.ts";
 import {
   CGROUP_SHARE,
   fullBudgetBytes,
@@ -73,8 +75,38 @@ suite("budgetBytes()", () => {
 });
 
 suite("memoryLimitBytes()", () => {
-  const given = (configuredBytes: number | undefined, constrainedBytes: number) =>
-    memoryLimitBytes({ configuredBytes, constrainedBytes, machineBytes: 8 * 1024 * MIB });
+  const limitWith = (
+    membership: string,
+    files: Record<string, number | string>,
+    configuredBytes?: number,
+  ) => {
+    const cgroup = cgroupLimits((path) =>
+      path === "/proc/self/cgroup" ? membership : files[relative("/sys/fs/cgroup", path)]?.toString(),
+    );
+    return memoryLimitBytes({ configuredBytes, cgroup, machineBytes: 8 * 1024 * MIB, rssBytes: 80 * MIB });
+  };
+  const given = (configuredBytes: number | undefined, hardBytes: number) =>
+    limitWith("0::/\n", { "memory.max": hardBytes }, configuredBytes);
+  const shareOf = (bytes: number) => Math.floor(bytes * CGROUP_SHARE);
+
+  test("ignores the soft limit of cgroup v1, on a host and in a container", () => {
+    for (const folder of ["memory/box", "memory"]) {
+      const files = {
+        [`${folder}/memory.limit_in_bytes`]: 1024 * MIB,
+        [`${folder}/memory.soft_limit_in_bytes`]: 200 * MIB,
+      };
+      assert.equal(limitWith("5:cpu:/\n4:memory:/box\n0::/\n", files), shareOf(1024 * MIB));
+    }
+  });
+
+  test("stays below memory.high of cgroup v2 only if the agent fits", () => {
+    const v2 = (high: number | string, max: number | string) =>
+      limitWith("0::/box\n", { "box/memory.high": `${high}\n`, "box/memory.max": `${max}\n` });
+    assert.equal(v2(200 * MIB, 1024 * MIB), shareOf(200 * MIB));
+    assert.equal(v2(50 * MIB, 1024 * MIB), shareOf(1024 * MIB));
+    assert.equal(v2("max", 50 * MIB), shareOf(50 * MIB));
+    assert.equal(v2(50 * MIB, "max"), undefined);
+  });
 
   test("uses the configured value, else a share of the cgroup limit, else none", () => {
     assert.equal(given(300 * MIB, 200 * MIB), 300 * MIB);
