@@ -1,3 +1,4 @@
+import type { SinkProblemCode } from "../conf/diagnostics/problems.ts";
 import type { DeliveryRemedy } from "./delivery-error.ts";
 
 /** How the producer handles a broker's error code. See {@link DeliveryRemedy}. */
@@ -8,6 +9,15 @@ export interface Outcome {
   readonly mayBeWritten?: boolean;
   /** The likely cause, or the setting to change. */
   readonly hint?: string;
+  /** Set if the name alone does not determine the problem to report. */
+  readonly problemCode?: SinkProblemCode;
+}
+
+/** What the meaning of a code depends on. */
+export interface ResponseOrigin {
+  /** The broker may predate Kafka 2.4, which added record errors and INVALID_RECORD. */
+  readonly mayBeOld?: boolean;
+  readonly isProduce?: boolean;
 }
 
 type Handling = Omit<Outcome, "name">;
@@ -193,7 +203,18 @@ const OUTCOMES = new Map<number, Outcome>(
 );
 
 /** Unknown codes count as unexpected. Brokers before Kafka 2.4 report an invalid record as CORRUPT_MESSAGE. */
-export function outcomeOf(code: number, { mayBeOld = false }: { readonly mayBeOld?: boolean } = {}): Outcome {
+export function outcomeOf(
+  code: number,
+  { mayBeOld = false, isProduce = false }: ResponseOrigin = {},
+): Outcome {
+  // Kafka's own policies apply only to admin requests. Event Hubs returns this code if a throttle time would exceed the timeout.
+  if (isProduce && code === CODES.POLICY_VIOLATION)
+    return {
+      name: "POLICY_VIOLATION",
+      ...RETRY_MAYBE_WRITTEN,
+      hint: "a throughput quota is probably exceeded",
+      problemCode: "kafka-quota-exceeded",
+    };
   if (mayBeOld && code === CODES.CORRUPT_MESSAGE)
     return { ...outcomeOf(CODES.INVALID_RECORD), name: "CORRUPT_MESSAGE" };
   return OUTCOMES.get(code) ?? { name: `KAFKA_ERROR_${code}`, ...UNEXPECTED };

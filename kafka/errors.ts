@@ -14,7 +14,7 @@ export function protocolError(
   what: string,
   { errorMessage: message, recordErrors, ...broker }: Partial<PartitionResult> = {},
 ): DeliveryError {
-  const { name, remedy, hint, mayBeWritten = false } = outcomeOf(code, broker);
+  const { name, remedy, hint, problemCode, mayBeWritten = false } = outcomeOf(code, broker);
   const sentence = (detail = "") => {
     const isHintNeeded = detail === "" || remedy === "wait";
     const why = [detail.slice(0, DETAIL_CHARACTERS_MAX), isHintNeeded && hint].filter(Boolean).join("; ");
@@ -25,6 +25,7 @@ export function protocolError(
     remedy: remedy === "done" ? "retry" : remedy,
     isTopicStale: remedy !== "dead-letter" && remedy !== "rewrite",
     mayBeWritten,
+    problemCode,
     refusedLines: new Map(
       remedy === "dead-letter"
         ? recordErrors?.entries().map(([line, detail]) => [line, sentence(detail)] as const)

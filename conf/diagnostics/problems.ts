@@ -876,6 +876,14 @@ const SINK = {
     advice: "check which cluster sink.brokers points to, and accept it only if it is yours",
     hasAdviceInMessage: true,
   },
+  "kafka-quota-exceeded": {
+    severity: "warning",
+    summary:
+      "A broker rejects records with `POLICY_VIOLATION`, as Azure Event Hubs does when it throttles. The agent retries.",
+    message: sinkError,
+    advice:
+      "if this persists, raise the service's throughput quota, or check the policies of a proxy in front of it",
+  },
   "kafka-request-too-large": {
     severity: "warning",
     summary: "A broker or proxy closes the connection on large requests.",

@@ -145,7 +145,7 @@ export class Cluster {
     const { broker, requests } = this.#node(leader.address);
     try {
       const result = await requests.send({ ...target, topicId: leader.topicId }, batch, producer);
-      const { remedy } = outcomeOf(result.errorCode);
+      const { remedy } = outcomeOf(result.errorCode, { isProduce: true });
       if (remedy === "retry" || remedy === "wait") this.#markFailed(leader, broker);
       if (remedy === "wait" || result.errorCode === CODES.UNKNOWN_SERVER_ERROR) broker.expireConnection();
       return result;

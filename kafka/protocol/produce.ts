@@ -1,3 +1,4 @@
+import type { ResponseOrigin } from "../error-codes.ts";
 import type { TransactionInfo } from "../records/batch-header.ts";
 import type { Api } from "./api.ts";
 import { NO_UUID, type WireReader } from "./wire.ts";
@@ -24,13 +25,11 @@ export interface ProduceRequest {
   readonly batches: readonly (PartitionAddress & { readonly parts: readonly Buffer[] })[];
 }
 
-export interface PartitionResult {
+export interface PartitionResult extends ResponseOrigin {
   readonly errorCode: number;
   readonly errorMessage: string;
   /** Reasons for rejected records, by index in the batch (KIP-467). */
   readonly recordErrors: ReadonlyMap<number, string>;
-  /** The broker may predate Kafka 2.4, which added record errors and INVALID_RECORD. */
-  readonly mayBeOld?: boolean;
 }
 
 export interface ProduceResponse {
@@ -101,6 +100,7 @@ function readResult(reader: WireReader, version: number): PartitionResult {
   return {
     errorCode,
     recordErrors,
+    isProduce: true,
     mayBeOld: version < 8,
     errorMessage: version >= 8 ? reader.string() : "",
   };

@@ -102,7 +102,7 @@ export class KafkajsDestination implements Destination {
       });
     } catch (error) {
       await dropIfBroken(shared, connecting, error);
-      throw toDeliveryError(error, what);
+      throw toDeliveryError(error, what, { isProduce: true });
     }
   }
 
@@ -216,10 +216,10 @@ function protocolCode(error: unknown): number | undefined {
   return undefined;
 }
 
-function toDeliveryError(error: unknown, what: string): DeliveryError {
+function toDeliveryError(error: unknown, what: string, { isProduce = false } = {}): DeliveryError {
   if (error instanceof DeliveryError) return error;
   const code = protocolCode(error);
-  if (code !== undefined) return protocolError(code, what, { mayBeOld: true });
+  if (code !== undefined) return protocolError(code, what, { mayBeOld: true, isProduce });
   if (
     [error, rootCause(error)].some(
       (one) => one instanceof Error && one.name === "KafkaJSSASLAuthenticationError",

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
 import { CODES } from "../../../kafka/error-codes.ts";
+import { protocolError } from "../../../kafka/errors.ts";
 import { recordedLog } from "../../support/fakes/recorded-log.ts";
 import { temporaryFolder, until } from "../../support/process.ts";
 import { partitionFor } from "../logagent/outputs/batching/partition-for.ts";
@@ -31,6 +32,7 @@ const RETRIABLE = [
   19,
   20,
   41,
+  44,
   51,
   55,
   56,
@@ -103,4 +105,13 @@ suite("a broker that responds to every batch containing one bad line with", { co
       );
     });
   }
+});
+
+test("POLICY_VIOLATION is throttling in a Produce response, and needs an operator in any other", async () => {
+  await using fixture = await SinkFixture.start();
+  fixture.cluster.script = () => ({ code: CODES.POLICY_VIOLATION });
+  await fixture.deliver(1);
+  await fixture.reason(/POLICY_VIOLATION/);
+  assert.partialDeepStrictEqual(fixture.sink.topic("t"), { problem: { code: "kafka-quota-exceeded" } });
+  assert.equal(protocolError(CODES.POLICY_VIOLATION, "Cannot create topic t").remedy, "wait");
 });
