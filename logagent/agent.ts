@@ -97,6 +97,7 @@ export async function runAgent(
         },
         onError: ({ topic, code }) =>
           metrics.countSinkError({ topic: qualifiedTopic({ sink, topic }), code }),
+        onProduced: (event) => metrics.countProduced(event),
         onGone: (error) => sinkGone.abort(error),
         onOpenFile: (topic) => own.addTopics([topic]),
       }),

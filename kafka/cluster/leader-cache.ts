@@ -9,6 +9,7 @@ export interface Leader {
   readonly address: string | undefined;
   readonly topicId: string;
   readonly epoch: number;
+  readonly nodeId: number;
   /** The node id of the preferred leader. */
   readonly preferredId: number;
 }
@@ -53,7 +54,7 @@ export class LeaderCache {
         const node = nodes.get(leaderId);
         const isStale = before !== undefined && epoch < before.epoch && !this.#failed.has(before);
         const address = node && hostPortText(node);
-        leaders.set(index, isStale ? before : { address, topicId, epoch, preferredId });
+        leaders.set(index, isStale ? before : { address, topicId, epoch, nodeId: leaderId, preferredId });
       }
       this.#byTopic.set(name, leaders);
     }

@@ -1,7 +1,7 @@
 import type { CodedError } from "../../base/errors.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { ClientDeps, ClientObserver } from "../../kafka/options.ts";
-import type { AgentRack } from "./batching/agent-rack.ts";
+import type { AgentRack, Locality } from "./batching/agent-rack.ts";
 import type { DeadLetters } from "./batching/dead-letters.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 
@@ -34,6 +34,8 @@ export interface QueueDeps extends SinkDeps {
 export interface SinkObserver extends ClientObserver {
   /** A failed attempt. `code` is stable and short: a Kafka error name, or an errno such as "ECONNREFUSED". */
   onError(event: { readonly topic: string; readonly code: string }): void;
+  /** A Kafka leader has acknowledged a batch. `bytes` is its compressed size. */
+  onProduced?(event: { readonly locality: Locality; readonly bytes: number }): void;
   /** The destination has failed permanently: standard output has lost its reader. */
   onGone?(error: CodedError): void;
   /** Called before the file output opens a topic's file. */

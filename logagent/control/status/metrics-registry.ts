@@ -15,6 +15,7 @@ export function createRegistry(
   view: AgentView,
   sinkErrors: () => Iterable<SinkErrors>,
   throttling: { readonly totalMs: number },
+  producedBytes: Readonly<Record<string, number>>,
 ): Registry {
   const registry = new Registry();
   addProcessMetrics(registry);
@@ -78,6 +79,16 @@ export function createRegistry(
     collect() {
       this.reset();
       this.inc(throttling.totalMs / 1000);
+    },
+  });
+  new Counter({
+    name: "logagent_sink_produced_bytes_total",
+    help: "Compressed bytes that the brokers of all sinks of type kafka have acknowledged. The locality is local if the broker that received them is in the agent's rack, remote if it is in another, and unknown if either has no rack.",
+    labelNames: ["locality"],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const [locality, bytes] of Object.entries(producedBytes)) this.inc({ locality }, bytes);
     },
   });
   return registry;

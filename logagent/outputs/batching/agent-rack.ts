@@ -8,6 +8,9 @@ import { hasLocalPartition, type PartitionSlice } from "./partitioner.ts";
 const DEFAULT_NAMES = ["${zone}", "${zone_id}"];
 const RACKS_SHOWN_MAX = 6;
 
+/** Whether a broker is in the agent's rack. */
+export type Locality = "local" | "remote" | "unknown";
+
 /** The agent's rack for one sink, and the topics on which the rack-aware partitioner falls back. */
 export class AgentRack {
   readonly #templates: readonly string[];
@@ -41,6 +44,11 @@ export class AgentRack {
     if (info.racks === undefined) return [problem("brokers-without-racks", topic)];
     const racks = [...info.racks.names].sort().slice(0, RACKS_SHOWN_MAX).join(", ");
     return [problem("no-local-partition", { ...topic, rack: this.#names.join(" or "), racks })];
+  }
+
+  localityOf(brokerRack: string | undefined): Locality {
+    if (brokerRack === undefined || this.names.length === 0) return "unknown";
+    return this.names.includes(brokerRack) ? "local" : "remote";
   }
 
   /** Call for each slice that is appended to the topic. */

@@ -16,7 +16,7 @@ import {
   type ProducerState,
 } from "../../../kafka/records/batch-header.ts";
 import type { Batch, Destination, TopicInfo } from "../batching/destination.ts";
-import type { SinkDeps } from "../options.ts";
+import type { QueueDeps } from "../options.ts";
 import type { Delivery } from "../output.ts";
 import { levelOf, missingTopic, topicInfo } from "./producer-settings.ts";
 import { HeaderTemplates, KafkaBatch, newKafkaBatch } from "./records/kafka-batch.ts";
@@ -40,7 +40,7 @@ const COMPRESSION_KEPT_MS = 3_600_000;
 export class KafkaDestination implements Destination {
   readonly initProducer?: (options: { readonly isFresh: boolean }) => Promise<ProducerIdAndEpoch>;
   readonly #options: KafkaOptions;
-  readonly #deps: SinkDeps;
+  readonly #deps: QueueDeps;
   readonly #buffers = new RecordBuffers();
   readonly #templates = new HeaderTemplates();
   readonly #timestamps: Timestamps;
@@ -49,7 +49,7 @@ export class KafkaDestination implements Destination {
   readonly #refusedUntilMs = new Map<string, number>();
   #cluster: Cluster;
 
-  constructor(options: KafkaOptions, deps: SinkDeps) {
+  constructor(options: KafkaOptions, deps: QueueDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#timestamps = new Timestamps(deps);
@@ -108,9 +108,10 @@ export class KafkaDestination implements Destination {
         mayBeWritten: false,
       });
     if (this.#timestamps.wouldReject(topic, batch)) throw protocolError(CODES.INVALID_TIMESTAMP, what);
+    const leaderId = this.#cluster.leaderOf(target)?.nodeId ?? -1;
     const result = await this.#cluster.produce(target, batch, producer);
     const { remedy } = outcomeOf(result.errorCode);
-    if (remedy === "done") return;
+    if (remedy === "done") return this.#countProduced(batch, leaderId);
     if (remedy === "too-large") this.#configs.delete(topic);
     if (result.errorCode === CODES.INVALID_TIMESTAMP)
       this.#timestamps.learn(topic, result, (await this.#config(topic)).aheadMaxMs);
@@ -137,6 +138,12 @@ export class KafkaDestination implements Destination {
 
   async close(): Promise<void> {
     this.#cluster.close(new CodedError("ESINKCLOSED", "the sink is closed"));
+  }
+
+  #countProduced({ recordsBytes }: KafkaBatch, leaderId: number): void {
+    const { observer, rack, brokerRacks } = this.#deps;
+    const locality = rack?.localityOf(brokerRacks?.of(leaderId)) ?? "unknown";
+    observer?.onProduced?.({ locality, bytes: BATCH_HEADER_BYTES + recordsBytes });
   }
 
   #compressionOf(topic: string, wanted: Compression): Compression {

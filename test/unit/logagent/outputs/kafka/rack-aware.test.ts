@@ -51,6 +51,7 @@ class Zones implements AsyncDisposable {
   readonly racksFile = path.join(this.folder, "kafka-racks.json");
   readonly variables = new Map([["zone", "b"]]);
   readonly cluster: FakeCluster;
+  readonly producedBytes = { local: 0, remote: 0, unknown: 0 };
 
   private constructor(cluster: FakeCluster) {
     this.cluster = cluster;
@@ -79,7 +80,15 @@ class Zones implements AsyncDisposable {
     const clusterFile = path.join(this.folder, "kafka-cluster.json");
     return openSink(
       sinkOptions({ brokers: this.cluster.brokers, clusterFile, ...options }),
-      testDeps({ variables: () => this.variables }),
+      testDeps({
+        variables: () => this.variables,
+        observer: {
+          onError: () => undefined,
+          onProduced: ({ locality, bytes }) => {
+            this.producedBytes[locality] += bytes;
+          },
+        },
+      }),
     );
   }
 
@@ -122,6 +131,22 @@ suite("a Kafka sink with rack-aware deliveries", () => {
     zones.setLocalBroker("online");
     assert.deepEqual(await zones.ship(sink), first);
   });
+
+  for (const [locality, arrange] of [
+    ["local", () => undefined],
+    ["remote", (zones: Zones) => [...LOCAL].map((partition) => zones.cluster.lead("t", partition, 2))],
+    ["unknown", (zones: Zones) => zones.variables.clear()],
+  ] as const)
+    test(`counts bytes by the rack of the actual leader: ${locality}`, async () => {
+      await using zones = await Zones.start();
+      arrange(zones);
+      await zones.shipInNewRun();
+      const counted = Object.entries(zones.producedBytes).filter(([, bytes]) => bytes > 0);
+      assert.deepEqual(
+        counted.map(([name]) => name),
+        [locality],
+      );
+    });
 
   test("leaves records with a key to the key's hash", async () => {
     await using zones = await Zones.start();
