@@ -1,6 +1,7 @@
 import type { Clock } from "../base/async/clock.ts";
 import type { Logger } from "../base/log/logger.ts";
 import type { Random } from "../base/random.ts";
+import { CLOUD_VARIABLES, UNKNOWN_VALUE } from "../conf/agent/cloud.ts";
 import type { AgentConfig } from "../conf/agent/config.ts";
 import { interpolate, type Variables } from "../conf/collect/variables.ts";
 import type { BrokerRacks } from "./cluster/broker-racks.ts";
@@ -50,7 +51,9 @@ export function payloadBytesMax({ maxRequestBytes }: KafkaOptions): number {
   return maxRequestBytes - REQUEST_OVERHEAD_BYTES;
 }
 
-/** Expands the variables in `sink.clientId`. Called for each new connection. */
+/** Expands the variables in `sink.clientId`. A cloud variable that this host lacks must not stop delivery. */
 export function clientIdOf({ clientId }: KafkaOptions, { variables }: Pick<ClientDeps, "variables">): string {
-  return interpolate(clientId, variables?.() ?? new Map());
+  if (!clientId.includes("${")) return clientId;
+  const defaults = CLOUD_VARIABLES.map((name) => [name, UNKNOWN_VALUE] as const);
+  return interpolate(clientId, new Map([...defaults, ...(variables?.() ?? [])]));
 }

@@ -366,14 +366,12 @@ function checkVariables(
   },
 ): void {
   const own = new Map(Object.entries(variables).map(([name, value]) => [name.toLowerCase(), value]));
-  const known = [...BUILT_IN_VARIABLES, ...own.keys()];
+  const known = [...new Set([...CLOUD_VARIABLES, ...BUILT_IN_VARIABLES, ...own.keys()])];
   const refuse = (option: string, message: string) =>
     context.addIssue({ code: "custom", path: [...path, option], message });
-  const hasUnknown = (text: string, names: readonly string[]) =>
-    variablesIn(text).some((name) => !names.includes(name.toLowerCase()));
-  const forRack = [...new Set([...CLOUD_VARIABLES, ...known])];
-  if (hasUnknown(rack, forRack)) refuse("rack", `only the variables ${formatVariables(forRack)}`);
-  if (hasUnknown(clientId, known))
+  const hasUnknown = (text: string) => variablesIn(text).some((name) => !known.includes(name.toLowerCase()));
+  if (hasUnknown(rack)) refuse("rack", `only the variables ${formatVariables(known)}`);
+  if (hasUnknown(clientId))
     refuse("clientId", `only variables that are defined on this agent: ${formatVariables(known)}`);
   else if (interpolate(clientId, own).length > CLIENT_ID_LENGTH_MAX)
     refuse("clientId", `at most ${CLIENT_ID_LENGTH_MAX} characters after variable expansion`);

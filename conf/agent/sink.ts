@@ -40,7 +40,7 @@ export const sinkSchema = z
       .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
       .default(CLIENT_ID_DEFAULT)
       .describe(
-        "Kafka `client.id`. It may contain `${ip}`, `${hostname}` and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own.",
+        "Kafka `client.id`. It may contain `${ip}`, `${hostname}`, cloud variables such as [`${zone}`](../guides/zones.md#warpstream-and-automq), and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own.",
       ),
     clusterId: z
       .string()

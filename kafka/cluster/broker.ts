@@ -29,6 +29,8 @@ export class Broker {
   readonly #context: BrokerContext;
   readonly #closing = new AbortController();
   #connection: KafkaConnection | undefined;
+  /** The client ID of the connection. Some services route by a zone in the ID, so a new ID needs a new connection. */
+  #clientId = "";
   #dialing: Promise<KafkaConnection> | undefined;
   #failure: { readonly error: DeliveryError; readonly count: number; readonly retryAtMs: number } | undefined;
 
@@ -54,7 +56,8 @@ export class Broker {
   /** Use the result immediately. Rejects with DeliveryError; during the reconnect backoff, with the previous error. */
   async connection(): Promise<KafkaConnection> {
     const known = this.#connection;
-    if (known?.isOpen === true && this.#nowMs < known.renewAtMs) return known;
+    const hasCurrentId = this.#clientId === this.#context.dialer.clientId;
+    if (known?.isOpen === true && hasCurrentId && this.#nowMs < known.renewAtMs) return known;
     this.#dialing ??= this.#dial().finally(() => {
       this.#dialing = undefined;
     });
@@ -92,6 +95,7 @@ export class Broker {
     if (this.#failure !== undefined && this.#nowMs < this.#failure.retryAtMs) throw this.#failure.error;
     // Requests on the new connection must not overtake those on the old one.
     await this.#connection?.drain();
+    this.#clientId = dialer.clientId;
     let dialed: Awaited<ReturnType<Dialer["dial"]>> | undefined;
     try {
       dialed = await dialer.dial(this.#address, this.#closing);

@@ -35,6 +35,11 @@ export class Dialer {
     this.#mechanism = mechanismOf(options, deps.clock);
   }
 
+  /** Changes with the agent's identity, and when its Kubernetes node gets a zone. */
+  get clientId(): string {
+    return clientIdOf(this.#options, this.#deps);
+  }
+
   /** Connects, negotiates versions, authenticates and fetches the cluster id. `signal` also closes the connection later. */
   async dial(
     address: HostPort,
@@ -45,7 +50,7 @@ export class Dialer {
     const connection = new KafkaConnection(socket, {
       clock,
       requestTimeoutMs: this.requestTimeoutMs,
-      clientId: Buffer.from(clientIdOf(this.#options, this.#deps)),
+      clientId: Buffer.from(this.clientId),
       onThrottle: (ms) => observer?.onThrottle?.(ms),
     });
     const onAbort = () => connection.close(signal.reason);

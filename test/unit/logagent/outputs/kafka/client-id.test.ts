@@ -35,3 +35,16 @@ test("sink.clientId is rejected if it is empty, too long, or has an unknown vari
   for (const clientId of ["", "a\nb", `\${host}`, `\${long}\${long}`])
     assert.deepEqual(refusedAt(clientId), ["sink.clientId"], clientId);
 });
+
+test("the client id may contain the zone, and gets it as soon as the zone is known", async () => {
+  const { clientId } = agentConfigSchema.parse({ sink: { clientId: `az=\${zone}` } }).sink;
+  const variables = new Map<string, string>();
+  await using fixture = await SinkFixture.start({ clientId }, { deps: { variables: () => variables } });
+  await fixture.deliver(1);
+  await fixture.flush();
+  variables.set("zone", "eu-1a");
+  await fixture.deliver(1);
+  await fixture.flush();
+  assert.deepEqual([...fixture.cluster.clientIds], ["az=unknown", "az=eu-1a"]);
+  fixture.assertExactlyOnce();
+});
