@@ -1,8 +1,9 @@
 // Opens outgoing connections: DNS lookup, TCP and TLS. The store client leaves TCP to grpc-js, and shares the other two steps.
 
+import { once, setMaxListeners } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import type { Abortable } from "../async/abort.ts";
+import { type Abortable, untilAborted } from "../async/abort.ts";
 import { CodedError, errorCode } from "../errors.ts";
 import type { SocketAddress } from "./address.ts";
 import { demoteAddress, inDialOrder, lookupHost } from "./lookup.ts";
@@ -10,6 +11,8 @@ import { startTls, type TlsClientOptions } from "./tls-client.ts";
 
 /** The next address is tried after this time, while the earlier attempts go on (RFC 8305 §5). */
 const ATTEMPT_DELAY_MS = 250;
+/** The same for a server that has accepted the connection. The kernel does that for a frozen server too. */
+const HANDSHAKE_DELAY_MS = 1_000;
 /** These codes only say that this machine lacks the address family, so another address's error is more useful. */
 const NO_ROUTE: readonly unknown[] = ["EADDRNOTAVAIL", "EAFNOSUPPORT", "ENETUNREACH"];
 
@@ -28,78 +31,93 @@ export function dial(
   options: DialOptions & { readonly tls: TlsClientOptions },
 ): Promise<TLSSocket>;
 export function dial(address: SocketAddress, options: DialOptions): Promise<Socket>;
-export async function dial(
+export function dial(address: SocketAddress, options: DialOptions): Promise<Socket> {
+  return dialAndGreet(address, options, async (socket) => socket);
+}
+
+/**
+ * Like {@link dial}, but an address wins only when `greet`, the protocol's first exchange, has succeeded. `greet` needs
+ * its own timeout, and may run on several sockets at once. The other sockets are destroyed.
+ */
+export async function dialAndGreet<Result>(
   address: SocketAddress,
-  { timeoutMs, tls, ...options }: DialOptions,
-): Promise<Socket> {
+  { timeoutMs, tls, signal }: DialOptions,
+  greet: (socket: Socket) => Promise<Result>,
+): Promise<Result> {
   const host = "host" in address ? address.host : "localhost";
   const targets =
     "host" in address
-      ? inDialOrder(host, await lookupHost(host, options)).map((ip) => ({ host: ip, port: address.port }))
+      ? inDialOrder(host, await lookupHost(host, { signal })).map((ip) => ({ host: ip, port: address.port }))
       : [address];
+  signal.throwIfAborted();
   const onFailed = (target: SocketAddress) => "host" in target && demoteAddress(host, target.host);
-  const timeout = new AbortController();
-  const onTimeout = () => timeout.abort(new CodedError("ETIMEDOUT", `no connection within ${timeoutMs} ms`));
+  const sockets = new Map<SocketAddress, Socket>();
+  const connecting = new AbortController();
+  setMaxListeners(0, connecting.signal);
+  const onTimeout = () =>
+    connecting.abort(new CodedError("ETIMEDOUT", `no connection within ${timeoutMs} ms`));
   const timer = timeoutMs === undefined ? undefined : setTimeout(onTimeout, timeoutMs);
-  const signal = AbortSignal.any([options.signal, timeout.signal]);
+  const attempt = async (target: SocketAddress, onAccepted: () => void) => {
+    connecting.signal.throwIfAborted();
+    const plain = connect({ ...target, noDelay: true }).on("error", () => plain.destroy());
+    sockets.set(target, plain);
+    await untilAborted(once(plain, "connect"), connecting);
+    onAccepted();
+    const socket = tls === undefined ? plain : await startTls(plain, { host, ...tls }, connecting);
+    return { target, socket, result: await greet(socket) };
+  };
   try {
-    const { socket: plain, target } = await connectFirst(targets, { signal, onFailed });
-    try {
-      const socket = tls === undefined ? plain : await startTls(plain, { host, ...tls }, { signal });
-      // The kernel accepts connections for a frozen server, and so does a load balancer without backends.
-      return socket.once("close", () => socket.bytesRead === 0 && onFailed(target));
-    } catch (error) {
-      onFailed(target);
-      throw error;
-    }
+    const { target, socket, result } = await untilAborted(firstSuccess(targets, attempt), { signal });
+    sockets.delete(target);
+    // A load balancer without backends may also complete the TLS handshake.
+    socket.once("close", () => socket.bytesRead === 0 && onFailed(target));
+    return result;
   } finally {
     clearTimeout(timer);
+    connecting.abort();
+    for (const [target, socket] of sockets) {
+      socket.destroy();
+      onFailed(target);
+    }
   }
 }
 
-/** Happy Eyeballs. Node's own `autoSelectFamily` cancels each attempt when it starts the next, which fails on slow links. */
-function connectFirst(
+/**
+ * Happy Eyeballs. Node's own `autoSelectFamily` cancels each attempt when it starts the next, which fails on slow links.
+ * A failed handshake ends the race unless another one is under way, because its error says more than a timeout would.
+ */
+async function firstSuccess<Result>(
   targets: readonly SocketAddress[],
-  { signal, onFailed }: Abortable & { readonly onFailed: (target: SocketAddress) => void },
-): Promise<{ readonly socket: Socket; readonly target: SocketAddress }> {
-  signal.throwIfAborted();
-  return new Promise((resolve, reject) => {
-    const attempts = new Map<Socket, SocketAddress>();
-    const errors: Error[] = [];
-    let timer: NodeJS.Timeout | undefined;
-    const finish = (winner?: Socket) => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", onAbort);
-      for (const [socket, target] of attempts) {
-        socket.off("error", onError);
-        if (socket === winner) continue;
-        socket.destroy();
-        onFailed(target);
-      }
+  attempt: (target: SocketAddress, onAccepted: () => void) => Promise<Result>,
+): Promise<Result> {
+  const { promise, resolve, reject } = Promise.withResolvers<Result>();
+  const untried = [...targets];
+  const inHandshake = new Set<SocketAddress>();
+  const errors: unknown[] = [];
+  let timer: NodeJS.Timeout | undefined;
+  const startNextAfter = (ms: number) => {
+    clearTimeout(timer);
+    if (untried.length > 0) timer = setTimeout(startNext, ms);
+  };
+  const startNext = () => {
+    const target = untried.shift();
+    if (target === undefined) return;
+    startNextAfter(ATTEMPT_DELAY_MS);
+    const onAccepted = () => {
+      inHandshake.add(target);
+      startNextAfter(HANDSHAKE_DELAY_MS);
     };
-    const onAbort = () => {
-      finish();
-      reject(signal.reason);
-    };
-    const onError = (error: Error) => {
-      if (errors.push(error) < targets.length) return startNext();
-      finish();
-      reject(errors.find((one) => !NO_ROUTE.includes(errorCode(one))) ?? error);
-    };
-    const startNext = () => {
-      clearTimeout(timer);
-      const target = targets[attempts.size];
-      if (target === undefined) return;
-      const socket = connect({ ...target, noDelay: true });
-      attempts.set(socket, target);
-      socket.on("error", () => socket.destroy()).once("error", onError);
-      socket.once("connect", () => {
-        finish(socket);
-        resolve({ socket, target });
-      });
-      timer = setTimeout(startNext, ATTEMPT_DELAY_MS);
-    };
-    signal.addEventListener("abort", onAbort, { once: true });
-    startNext();
-  });
+    attempt(target, onAccepted).then(resolve, (error: unknown) => {
+      if (inHandshake.delete(target) && inHandshake.size === 0) reject(error);
+      else if (errors.push(error) < targets.length) startNext();
+      else reject(errors.findLast((one) => !NO_ROUTE.includes(errorCode(one))) ?? error);
+    });
+  };
+  startNext();
+  try {
+    return await promise;
+  } finally {
+    untried.length = 0;
+    clearTimeout(timer);
+  }
 }

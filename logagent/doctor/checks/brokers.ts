@@ -85,6 +85,11 @@ function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { si
       advice: "Fix the credentials under sink.sasl.",
     });
   const fix = connectionFix(failure, { section: "sink", address }, target);
+  if (code === "ECONNRESET")
+    return {
+      ...fix,
+      advice: `Check the broker's log for a connection limit, such as max.connections.per.ip. ${fix.advice}`,
+    };
   if (isConfigured || !/ENOTFOUND|EAI_AGAIN|ECONNREFUSED|UNREACH|ETIMEDOUT/.test(code ?? "")) return fix;
   // Kafka's own tools would be redirected to the same address.
   const advice =

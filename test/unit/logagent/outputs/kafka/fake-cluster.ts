@@ -76,6 +76,8 @@ export class FakeCluster implements AsyncDisposable {
   racks: readonly string[] = [];
   /** The nodes that Metadata responses omit. */
   readonly offline = new Set<number>();
+  /** New connections are closed at once, as at `max.connections.per.ip`. */
+  isFull = false;
   /** A larger request closes the connection. */
   requestBytesMax = Number.POSITIVE_INFINITY;
   /** The only supported version of each API, by key. */
@@ -191,6 +193,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   #serve(socket: Socket, node: number, sockets: Set<Socket>): void {
+    if (this.isFull) return void socket.destroy();
     sockets.add(socket);
     socket.on("close", () => sockets.delete(socket));
     socket.on("error", () => undefined);
