@@ -55,7 +55,7 @@ export async function metricReference(): Promise<string> {
   const ofHost = (metrics: readonly Omit<Metric, "kind">[]) =>
     metrics.map((metric) => ({ ...metric, kind: hostMetricKind(metric.name) }));
   const { sums, health, config, transactions } = HOST_METRICS;
-  const ofAgent = metricsOf(createRegistry(stub({}), () => [], { totalMs: 0 }));
+  const ofAgent = metricsOf(createRegistry(stub({}), () => [], { totalMs: 0 }, {}));
   return page("the metric definitions", [
     INTRODUCTION,
     "## Agent",

@@ -39,7 +39,7 @@ interface Context {
 export const TOPIC_SETTINGS = ["min.insync.replicas", "cleanup.policy"] as const;
 
 export function checkTopic(topic: TopicFacts, context: Context): readonly Finding[] {
-  const { name, error, partitions, mayWrite, settings } = topic;
+  const { name, error, partitions, mayWrite } = topic;
   const { sink, principal } = context;
   const grant = {
     commands: [
