@@ -124,7 +124,7 @@ class DialedSocket extends EventEmitter {
   /** Calls `onConnect`, or emits "error". */
   async connect(dial: (options: Abortable) => Promise<Socket>, onConnect: () => void): Promise<void> {
     try {
-      this.#socket = await dial(this.#ended);
+      this.#socket = await dial({ signal: AbortSignal.any([this.#ended.signal, this.#closing]) });
     } catch (error) {
       if (!this.#ended.signal.aborted) this.emit("error", error);
       return;
