@@ -312,7 +312,9 @@ export const agentConfigSchema = z
           ),
       })
       .prefault({})
-      .describe("Log files that are deleted before they are fully shipped."),
+      .describe(
+        "Log files that are deleted before they are fully shipped. The agent rereads these options at `SIGHUP`.",
+      ),
     shutdown: z
       .strictObject({
         drainMs: z

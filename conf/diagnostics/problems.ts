@@ -650,7 +650,7 @@ const FILES = {
     message: ({ path, bytes, reason }: AtPath & Reason & { bytes: number }) =>
       `Stopping the agent would lose ${bytes} bytes of deleted files, such as ${path}: ${reason}`,
     advice:
-      "don't restart the agent until the sink has caught up; for the next outage, raise deletedFiles.maxBufferBytes or free space in the data directory",
+      "don't restart the agent; free space in the data directory, or raise deletedFiles.maxBufferBytes and send SIGHUP (systemctl reload logagent)",
   },
   "deleted-file-in-use": {
     severity: "error",

@@ -58,6 +58,7 @@ export interface SinkRuntime extends AsyncDisposable {
   topic(name: string): TopicStatus;
   /** Changes the memory for lines that are read and not yet acknowledged. */
   limitInFlight(bytes: number): void;
+  setDeletedFiles(options: AgentConfig["deletedFiles"]): void;
 }
 
 export interface SinkRuntimeDeps
@@ -94,7 +95,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   };
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
   const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, stopGoal, log };
-  const supervisor = openSupervisor(config, { ...parts, sink, flush, deliveries, meter, scanned });
+  const registry = openRegistry(config, parts);
+  const supervisor = openSupervisor(config, { ...parts, registry, sink, flush, deliveries, meter, scanned });
   const opened = resources.move();
   return {
     name,
@@ -117,6 +119,10 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
       // At least 1, so that chunks already read when the budget drops to 0 can be delivered one at a time.
       sink.limitInFlight(Math.max(1, bytes));
     },
+    setDeletedFiles({ maxBufferBytes, maxHeldBytes }) {
+      registry.buffer.setLimit(maxBufferBytes);
+      registry.deleted.setLimit(maxHeldBytes);
+    },
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }
@@ -126,6 +132,7 @@ export function openSupervisor(
   config: AgentConfig,
   parts: {
     readonly name?: string;
+    readonly registry?: FileRegistry;
     readonly sink: TailDeps["sink"];
     readonly exactlyOnce: LazyExactlyOnce;
     readonly taps: Taps;
@@ -138,24 +145,12 @@ export function openSupervisor(
   } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, ...rest } = parts;
-  const { checkpoints, owners, scans } = parts;
+  const { checkpoints, scans } = parts;
   // A live tail shows the lines of an entry's first sink, so that it shows each line once.
   let untapped: ReadonlySet<string> = new Set();
   const tapped = (sink: TailDeps["sink"]) => taps.wrap(sink, (path) => !untapped.has(path));
   const descriptors = descriptorsOfProcess();
-  const registry = new FileRegistry({
-    checkpoints,
-    owners,
-    openFilesMax: openFilesLimit(config.openFilesMax, descriptors).limit,
-    deletedBytesMax: config.deletedFiles.maxHeldBytes,
-    buffer: {
-      folder: dataPath(config.dataDir, "diskBuffer"),
-      bytesMax: config.deletedFiles.maxBufferBytes,
-      folders: scans.folders,
-    },
-    clock,
-    logger,
-  });
+  const registry = parts.registry ?? openRegistry(config, parts);
   startPruning({ checkpoints, folders: scans.folders, clock, logger });
   const workers = new RuleWorkers({
     startWorker: startRuleWorker,
@@ -195,6 +190,26 @@ export function openSupervisor(
     log: logger,
   });
   return supervisor;
+}
+
+function openRegistry(
+  config: AgentConfig,
+  parts: Pick<TailDeps, "checkpoints" | "owners" | "scans"> & { readonly log: Logger },
+): FileRegistry {
+  const { checkpoints, owners, scans, log: logger } = parts;
+  return new FileRegistry({
+    checkpoints,
+    owners,
+    openFilesMax: openFilesLimit(config.openFilesMax).limit,
+    deletedBytesMax: config.deletedFiles.maxHeldBytes,
+    buffer: {
+      folder: dataPath(config.dataDir, "diskBuffer"),
+      bytesMax: config.deletedFiles.maxBufferBytes,
+      folders: scans.folders,
+    },
+    clock,
+    logger,
+  });
 }
 
 function sinkOptionsOf({ sink, memory, dataDir }: AgentConfig): SinkOptions {

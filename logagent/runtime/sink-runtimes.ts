@@ -185,6 +185,11 @@ export class SinkRuntimes implements AsyncDisposable {
     return this.#all.find(({ name }) => name === sink)?.topic(topic) ?? { kind: "unknown" };
   }
 
+  /** Applies new limits to the running agent, divided equally. A lower limit deletes nothing. */
+  setDeletedFiles(options: AgentConfig["deletedFiles"]): void {
+    for (const runtime of this.#all) runtime.setDeletedFiles(dividedDeletedFiles(options, this.#all.length));
+  }
+
   /** Divides the memory for in-flight lines equally. */
   limitInFlight(bytes: number): void {
     for (const runtime of this.#all) runtime.limitInFlight(Math.ceil(bytes / this.#all.length));
@@ -218,15 +223,21 @@ function withDividedLimits(config: AgentConfig, sinks: number, log: Logger): Age
   const share = (limit: number) => Math.max(1, Math.floor(limit / sinks));
   const { limit, warning } = openFilesLimit(config.openFilesMax);
   if (warning !== undefined) log.warn({ warning }, "config warning");
-  const { maxHeldBytes, maxBufferBytes } = config.deletedFiles;
   return {
     ...config,
     openFilesMax: share(limit),
     memory: { ...config.memory, maxInFlightBytes: share(config.memory.maxInFlightBytes) },
-    deletedFiles: {
-      maxBufferBytes: Math.floor(maxBufferBytes / sinks),
-      ...(maxHeldBytes !== undefined && { maxHeldBytes: share(maxHeldBytes) }),
-    },
+    deletedFiles: dividedDeletedFiles(config.deletedFiles, sinks),
+  };
+}
+
+function dividedDeletedFiles(
+  { maxHeldBytes, maxBufferBytes }: AgentConfig["deletedFiles"],
+  sinks: number,
+): AgentConfig["deletedFiles"] {
+  return {
+    maxBufferBytes: Math.floor(maxBufferBytes / sinks),
+    ...(maxHeldBytes !== undefined && { maxHeldBytes: Math.floor(maxHeldBytes / sinks) }),
   };
 }
 

@@ -15,7 +15,9 @@ export interface DiskHolder {
  * If that space is limited, it picks the files to give up. All tasks of an agent share one instance.
  */
 export class DeletedFiles {
-  readonly #bytesMax: number;
+  #bytesMax: number;
+  /** The space in use when the limit was last lowered, or the least since then. It is allowed even above the limit. */
+  #toleratedBytes = 0;
   readonly #logger: Logger;
   /** The bytes of each file, in order of deletion. */
   readonly #files = new Map<DiskHolder, number>();
@@ -29,6 +31,12 @@ export class DeletedFiles {
 
   get heldBytes(): number {
     return this.#heldBytes;
+  }
+
+  /** A lower limit gives up no file by itself: the space in use only may not grow until it is within the limit. */
+  setLimit(bytesMax: number = Number.POSITIVE_INFINITY): void {
+    if (bytesMax < this.#bytesMax) this.#toleratedBytes = this.#heldBytes;
+    this.#bytesMax = bytesMax;
   }
 
   /** Call this after each poll of a file, whether it is deleted or not. */
@@ -52,7 +60,8 @@ export class DeletedFiles {
   /** The oldest files, across all tasks, that must be closed to get within the limit. */
   mustGo(): readonly DiskHolder[] {
     const going: DiskHolder[] = [];
-    let excessBytes = this.#heldBytes - this.#bytesMax;
+    this.#toleratedBytes = Math.min(this.#toleratedBytes, this.#heldBytes);
+    let excessBytes = this.#heldBytes - Math.max(this.#bytesMax, this.#toleratedBytes);
     for (const [file, bytes] of this.#files) {
       if (excessBytes <= 0) break;
       // The file may have been acknowledged since the last poll.

@@ -54,7 +54,8 @@ interface Wait {
  */
 export class DiskBuffer {
   readonly copies: BufferFolder;
-  readonly #options: DiskBufferOptions;
+  #bytesMax: number;
+  readonly #options: Omit<DiskBufferOptions, "bytesMax">;
   readonly #waiting = new Map<OpenFile, Wait>();
   readonly #startedAtMs: number;
   readonly #stopping = new AbortController();
@@ -66,6 +67,7 @@ export class DiskBuffer {
 
   constructor(options: DiskBufferOptions) {
     this.#options = options;
+    this.#bytesMax = options.bytesMax;
     this.copies = new BufferFolder(options.folder);
     this.#startedAtMs = options.clock.monotonicMs();
   }
@@ -74,6 +76,13 @@ export class DiskBuffer {
   start(): void {
     this.#unknown ??= this.#listUnknown();
     this.#running ??= this.#run();
+  }
+
+  /** Takes effect at the next pass. A lower limit removes no copy. */
+  setLimit(bytesMax: number): void {
+    // A file that didn't fit must get another try before it is closed.
+    if (bytesMax > this.#bytesMax) for (const wait of this.#waiting.values()) wait.failure = undefined;
+    this.#bytesMax = bytesMax;
   }
 
   /** Call this after each poll of a file, whether it has a name or not. */
@@ -94,7 +103,7 @@ export class DiskBuffer {
   /** Asks for a copy of a file that has to be closed. Returns true while that copy is still to come. */
   requestCopy(file: OpenFile): boolean {
     const wait = this.#waiting.get(file);
-    if (wait === undefined || this.#options.bytesMax === 0) return false;
+    if (wait === undefined || this.#bytesMax === 0) return false;
     wait.isUrgent = true;
     return this.#copying === file || (wait.failure === undefined && !this.#isCopied(file));
   }
@@ -260,7 +269,8 @@ export class DiskBuffer {
 
   /** The buffer leaves at least as much space free as it uses, for the logs and the checkpoints. */
   async #room(): Promise<{ readonly room: number; readonly whyFull: string }> {
-    const { folder, bytesMax, checkpoints } = this.#options;
+    const bytesMax = this.#bytesMax;
+    const { folder, checkpoints } = this.#options;
     if (bytesMax === 0) return { room: 0, whyFull: "deletedFiles.maxBufferBytes is 0" };
     await checkpoints.disk.makeFolder(folder);
     const { bavail, bsize } = await statfs(folder);

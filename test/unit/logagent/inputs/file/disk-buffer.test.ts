@@ -345,6 +345,35 @@ suite("the disk buffer", () => {
     assert.deepEqual(host.losses, [[end, end + bytes, "gone while nobody held it"]]);
   });
 
+  for (const bufferBytesMax of [0, 64 * 1024])
+    test(`takes the rest of a file when its limit is raised from ${bufferBytesMax}`, async () => {
+      await using host = await Host.open({ bufferBytesMax });
+      await host.deleteUnshipped(2_000);
+      await host.wait(5);
+      assert.notEqual(host.status.unbufferedBytes, 0);
+      host.fixture.registry.buffer.setLimit(MiB);
+      await host.wait(1);
+      assert.equal(host.status.unbufferedBytes, 0);
+      await host.kill();
+      await host.start();
+      await host.assertShips();
+      assert.deepEqual(host.losses, []);
+    });
+
+  test("loses nothing when the limits are lowered, and takes no more files", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.wait(70);
+    host.fixture.registry.buffer.setLimit(0);
+    await host.deleteUnshipped(100);
+    await host.wait(5);
+    host.fixture.registry.deleted.setLimit(1);
+    await host.wait(5);
+    assert.deepEqual([host.copies.length, host.status.unbufferedBytes], [1, 100 * LINE_BYTES]);
+    await host.assertShips();
+    assert.deepEqual(host.losses, []);
+  });
+
   test("loses nothing when it is full and the agent keeps running", async () => {
     await using host = await Host.open({ bufferBytesMax: 64 * 1024 });
     await host.deleteUnshipped(2_000);
