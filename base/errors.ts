@@ -39,6 +39,15 @@ export function ignoreDiskFull(error: unknown): undefined {
   if (!isDiskFull(error)) throw error;
 }
 
+/** A `catch` handler for reads of state that need not exist. State that is only unreadable must never count as missing. */
+export function ignoreMissing(error: unknown): undefined {
+  if (!isMissing(error)) throw error;
+}
+
+export function isMissing(error: unknown): boolean {
+  return errorCode(error) === "ENOENT" || errorCode(error) === "ENOTDIR";
+}
+
 /** Returns the result of `action`, or undefined if it throws an error with a code. Other errors propagate. */
 export function unlessSystemError<T>(action: () => T): T | undefined {
   try {

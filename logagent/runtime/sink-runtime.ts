@@ -96,6 +96,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
   const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, stopGoal, log };
   const registry = openRegistry(config, parts);
+  registry.buffer.copies.load();
   const supervisor = openSupervisor(config, { ...parts, registry, sink, flush, deliveries, meter, scanned });
   const opened = resources.move();
   return {

@@ -18,6 +18,7 @@ export const DATA_FILES = {
   podVolumes: POD_VOLUMES_FOLDER,
   checkpoints: "checkpoints",
   diskBuffer: "disk-buffer",
+  diskBufferChecksums: "disk-buffer-checksums",
   deadLetters: "dead-letters",
   syslogBuffers: "syslog-buffers",
   sinks: SINKS_FOLDER,

@@ -62,7 +62,7 @@ export async function writeNewest(disk: Disk, folder: string, content: readonly 
 
 /** Wraps an I/O error (not corruption) with the path and kind of the file, which the system error lacks. */
 export function readError(
-  what: "checkpoints" | "loss records",
+  what: "checkpoints" | "loss records" | "skipped ranges" | "disk buffer",
   path: string,
   error: unknown,
 ): CodedError<string> {

@@ -1,9 +1,10 @@
 import { join } from "node:path";
 import { type ByteRange, union } from "../../../base/byte-ranges.ts";
-import { CodedError, errorCode } from "../../../base/errors.ts";
+import { CodedError, ignoreMissing } from "../../../base/errors.ts";
 import { readWholeFile, withFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { StreamId } from "./checkpoint.ts";
+import { readError } from "./checkpoint-file.ts";
 
 const FOLDER = "skipped";
 const HEADER = JSON.stringify({ version: 1 });
@@ -45,13 +46,16 @@ export class SkipJournal {
     this.#folder = join(options.folder, FOLDER);
   }
 
-  /** Call this before anything is shipped. If a journal is unreadable, its lines are shipped, and a replay repeats them. */
+  /** Call this before anything is shipped. Throws CodedError "EUNREADABLE". */
   async load(): Promise<void> {
-    const unlessUnreadable = (error: unknown) =>
-      errorCode(error) === undefined ? Promise.reject(error) : [];
-    for (const stream of await this.#list().catch(unlessUnreadable)) {
-      this.#ahead.set(stream, await this.rangesOf(stream).catch(unlessUnreadable));
-      this.aheadOf(stream);
+    try {
+      const names = (await this.#list().catch(ignoreMissing)) ?? [];
+      for (const stream of names.filter((name) => FILE_ID.test(name))) {
+        this.#ahead.set(stream, await this.rangesOf(stream));
+        this.aheadOf(stream);
+      }
+    } catch (error) {
+      throw readError("skipped ranges", this.#folder, error);
     }
   }
 
@@ -68,7 +72,7 @@ export class SkipJournal {
 
   /** Oldest first. A torn line is left out: its range was not skipped. Throws disk errors. */
   async skipsOf(stream: StreamId): Promise<readonly Skip[]> {
-    const bytes = await readWholeFile(this.#options.disk, this.#pathOf(stream)).catch(unlessMissing);
+    const bytes = await readWholeFile(this.#options.disk, this.#pathOf(stream)).catch(ignoreMissing);
     return Array.from((bytes?.toString("latin1") ?? "").matchAll(LINE), ([, from, to, atMs]) => ({
       range: [Number(from), Number(to)],
       atMs: Number(atMs),
@@ -106,7 +110,7 @@ export class SkipJournal {
     for (const name of names) {
       if (inUse.has(name)) continue;
       this.#ahead.delete(name);
-      await disk.remove(join(this.#folder, name)).catch(unlessMissing);
+      await disk.remove(join(this.#folder, name)).catch(ignoreMissing);
     }
   }
 
@@ -118,8 +122,4 @@ export class SkipJournal {
     if (!FILE_ID.test(stream)) throw new CodedError("EBADID", `${JSON.stringify(stream)} is not a file ID`);
     return join(this.#folder, stream);
   }
-}
-
-function unlessMissing(error: unknown): undefined {
-  if (errorCode(error) !== "ENOENT") throw error;
 }

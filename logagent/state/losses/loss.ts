@@ -15,7 +15,7 @@ export interface LossRecord {
   readonly noticedAtMs: number;
 }
 
-/** A known range ends at the checkpoint's `seen`. */
+/** A known range ends at the checkpoint's `seen`, unless it is damage in the disk buffer. */
 export type Loss = Pick<LossRecord, "from" | "to" | "reason">;
 
 /** Bytes known to be lost. */

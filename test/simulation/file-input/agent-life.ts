@@ -109,7 +109,9 @@ export class AgentLife {
       logger,
     });
     const deliveries = await DeliveryLog.beside(checkpoints, { clock, logger });
-    return new AgentLife(options, { disk, checkpoints, deliveries });
+    const life = new AgentLife(options, { disk, checkpoints, deliveries });
+    life.registry.buffer.copies.load();
+    return life;
   }
 
   addEntry(entry: FileEntry): void {

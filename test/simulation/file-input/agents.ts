@@ -1,4 +1,5 @@
 import { pino } from "pino";
+import { errorCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Backlog } from "../../../logagent/inputs/stop-goal.ts";
@@ -12,7 +13,8 @@ import { type ModelDelivery, ModelSink, type SteeredSink } from "./model-sink.ts
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
 import { configOf, type ModelEntry } from "./records/entry.ts";
 import { RecordOracle } from "./records/record-oracle.ts";
-import type { Rules } from "./scenario.ts";
+import type { Rules, StatePart } from "./scenario.ts";
+import { guardFs } from "./watched-fs.ts";
 import { checkWritten, writtenLosses, writtenOffsets } from "./written-accounts.ts";
 
 export interface AgentsOptions {
@@ -59,7 +61,7 @@ export abstract class Agents {
   }
 
   get canWrite(): boolean {
-    return !this.#isDiskFull;
+    return !this.#isDiskFull && this.dataDisk.denied === undefined;
   }
 
   /** Starts an agent and adds the entry, unless they exist. */
@@ -132,6 +134,25 @@ export abstract class Agents {
     if (hadEntry) await this.start();
   }
 
+  /** Tries a start and runs `work`, while a part of the state is unreadable. The agent may refuse to start. */
+  async withUnreadable(part: StatePart, work: () => Promise<void>): Promise<void> {
+    const { dataDisk } = this;
+    dataDisk.denied = part;
+    // A running agent can't write its checkpoints either.
+    this.wasDiskFull ||= part === "data directory" && this.current !== undefined;
+    guardFs((path, call) => dataDisk.checkAccess(path, call));
+    try {
+      await this.start().catch((error: unknown) => {
+        if (errorCode(error) !== "EUNREADABLE") throw error;
+        this.options.transcript.push("    refused to start");
+      });
+      await work();
+    } finally {
+      dataDisk.denied = undefined;
+      guardFs(undefined);
+    }
+  }
+
   setDiskFull(isFull: boolean): void {
     this.#isDiskFull = isFull;
     this.wasDiskFull ||= isFull;
@@ -144,15 +165,15 @@ export abstract class Agents {
   }
 
   writtenOffsets(): Promise<Offsets> {
-    return writtenOffsets(this.dataDisk.forProcess(), this.dataFolder);
+    return writtenOffsets(this.dataDisk.memory.forProcess(), this.dataFolder);
   }
 
   writtenLosses(): Promise<readonly LossRecord[]> {
-    return writtenLosses(this.dataDisk.forProcess(), this.dataFolder);
+    return writtenLosses(this.dataDisk.memory.forProcess(), this.dataFolder);
   }
 
   audit(): Promise<void> {
-    return checkWritten(this.dataDisk.forProcess(), this.dataFolder);
+    return checkWritten(this.dataDisk.memory.forProcess(), this.dataFolder);
   }
 
   protected abstract launch(): Promise<AgentLife>;

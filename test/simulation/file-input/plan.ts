@@ -9,6 +9,7 @@ import {
   type Rules,
   type Scenario,
   type Settings,
+  STATE_PARTS,
 } from "./scenario.ts";
 import { UNUSUAL_OPERATIONS } from "./unobserved.ts";
 
@@ -65,6 +66,8 @@ const FLOOD = { lines: 110, width: 0.85 };
 const POWER_CUT: Operation = { op: "crash", powerFailure: true };
 /** Written, commit requested, committed, acknowledged. */
 const TRANSACTION_STAGES = 4;
+/** Makes the draws for unreadable state independent of the scenario's. */
+const UNREADABLE_SEED_OFFSET = 1_000_000_000;
 
 export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-least-once"): Scenario {
   const rng = new Rng(seed);
@@ -115,6 +118,27 @@ export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"])
     .filter(isOrdinary)
     .map((op) => ("during" in op && op.during ? { ...op, during: op.during.filter(isOrdinary) } : op));
   return { ...scenario, hasBirthTimes: true, ops };
+}
+
+/** The ordinary scenario of a seed, with an outage that fills the disk buffer, and then a time of unreadable state. */
+export function unreadableScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = ordinaryScenarioOf(seed, delivery);
+  const rng = new Rng(seed + UNREADABLE_SEED_OFFSET);
+  const at = rng.below(scenario.ops.length + 1);
+  const lastWrite = scenario.ops.slice(0, at).findLast((op) => op.op === "append");
+  if (lastWrite?.log === undefined) return scenario;
+  const outage: Operation[] = [
+    { op: "start" },
+    { op: "brokers down" },
+    { op: "append", log: lastWrite.log },
+    ...settle(),
+    { op: "delete", log: lastWrite.log },
+    ...settle(),
+    rng.pick<Operation>([{ op: "stop" }, { op: "stop" }, POWER_CUT, { op: "poll" }]),
+    { op: rng.pick(["brokers up", "brokers down"] as const) },
+    { op: "unreadable state", part: rng.pick(STATE_PARTS), polls: 1 + rng.below(6) },
+  ];
+  return { ...scenario, ops: scenario.ops.toSpliced(at, 0, ...outage) };
 }
 
 /** The item that a number in [0, 1) selects. */

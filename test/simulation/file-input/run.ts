@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { ordinaryScenarioOf, scenarioOf } from "./plan.ts";
+import { ordinaryScenarioOf, scenarioOf, unreadableScenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -24,6 +24,8 @@ const { values } = parseArgs({
     "count-from": { type: "string" },
     /** Only what logrotate, the kubelet and logging libraries do. */
     ordinary: { type: "boolean", default: false },
+    /** Ordinary histories in which the agent's state is unreadable for a while. */
+    unreadable: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -42,11 +44,14 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
+const variant = (["unreadable", "ordinary"] as const).find((name) => values[name]);
 const totalPath =
   values.total ??
-  `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${values.ordinary ? "-ordinary" : ""}.json`;
+  `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${variant ? `-${variant}` : ""}.json`;
 
-const generate = values.ordinary ? ordinaryScenarioOf : scenarioOf;
+const generate = variant
+  ? { ordinary: ordinaryScenarioOf, unreadable: unreadableScenarioOf }[variant]
+  : scenarioOf;
 const { MODEL_SEED } = process.env;
 const countFrom = values["count-from"];
 if (MODEL_SEED !== undefined) process.exitCode = await runOne(Number(MODEL_SEED));
@@ -82,7 +87,7 @@ async function runMany(): Promise<number> {
   const endMs =
     values.minutes === "0" ? Number.POSITIVE_INFINITY : Date.now() + Number(values.minutes) * 60_000;
   const total = { ...readTotal(totalPath, NO_TOTAL) };
-  const flag = values.ordinary ? " --ordinary" : "";
+  const flag = variant ? ` --${variant}` : "";
   let failures = 0;
   const isDone = () =>
     total.sequences >= wanted || Date.now() >= endMs || failures >= Number(values.failures);

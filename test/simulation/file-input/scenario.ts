@@ -164,12 +164,18 @@ export function isFileOperation(operation: Operation): operation is FileOperatio
   return operation.op in FILE_OPERATIONS;
 }
 
+export const STATE_PARTS = ["data directory", "disk buffer", "copies", "checksums"] as const;
+/** With `copies`, the disk buffer can be listed, but its files can't be opened. */
+export type StatePart = (typeof STATE_PARTS)[number];
+
 type AgentOperation =
   /** Time passes (default 1 s), and the agent polls. `during` happens after that many of its file system calls. */
   | Op<"poll", { ms: number; during: readonly FileOperation[]; afterCalls: number }>
   /** Time passes without a poll. */
   | Op<"wait" | "jump clock", { ms: number }>
   | Op<"start" | "stop" | "remove entry" | "change topic" | "fill data disk" | "free data disk">
+  /** A part of the agent's state (default: the disk buffer) is unreadable during a start, unless an agent runs, and `polls` polls. */
+  | Op<"unreadable state", { part: StatePart; polls: number }>
   | Op<"change rules", { rules: Rules }>
   /** As after a change of address. A running agent notices it at once, and any other at its next start. */
   | Op<"new agent id">

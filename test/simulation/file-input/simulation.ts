@@ -166,6 +166,10 @@ class Simulation {
           await this.#poll({});
         }
         return agents.crash(op);
+      case "unreadable state":
+        return agents.withUnreadable(op.part ?? "disk buffer", async () => {
+          for (let polls = op.polls ?? 1; polls > 0; polls -= 1) await this.#step({ op: "poll" });
+        });
       case "remove entry":
         return agents.removeEntry();
       case "change topic":

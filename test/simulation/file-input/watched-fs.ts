@@ -20,7 +20,15 @@ export interface FsWatcher {
   beforeStream?(): Promise<void>;
 }
 
+export type PathCall = "stat" | "open" | "list";
+
 let watcher: FsWatcher | undefined;
+let checkAccess: ((path: string, call: PathCall) => void) | undefined;
+
+/** `check` throws for the paths that the agent may not use. Undefined allows all. */
+export function guardFs(check: typeof checkAccess): void {
+  checkAccess = check;
+}
 
 /** From now on the calls of everybody but those who use `real` go by the watcher; undefined ends that. */
 export function watchFs(next: FsWatcher | undefined): void {
@@ -49,6 +57,7 @@ type ReadCallback = (error: Error | null, bytes: number, buffer: Buffer) => void
 Object.assign(fs, {
   statSync: (path: string, options?: object) => {
     watcher?.beforeCall?.(path);
+    checkAccess?.(String(path), "stat");
     const stats = real.statSync(path, options) as BigIntStats | Stats | undefined;
     if (stats !== undefined) watcher?.looked?.(stats, path);
     return stats;
@@ -61,6 +70,7 @@ Object.assign(fs, {
   },
   openSync: (path: string, ...rest: [string]) => {
     watcher?.beforeCall?.();
+    checkAccess?.(String(path), "open");
     const fd = real.openSync(path, ...rest);
     watcher?.opened?.(fd);
     return fd;
@@ -75,6 +85,7 @@ Object.assign(fs, {
   },
   readdirSync: (path: string, ...rest: []) => {
     watcher?.beforeCall?.();
+    checkAccess?.(String(path), "list");
     return real.readdirSync(path, ...rest);
   },
   readSync,

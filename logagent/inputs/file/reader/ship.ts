@@ -24,6 +24,7 @@ import type { SourceContext } from "../task/context.ts";
 import type { ReadyFileSettings } from "../task/file-settings.ts";
 import type { Streams } from "../task/streams.ts";
 import { TopicBackpressure } from "./backpressure.ts";
+import { verifyBuffered } from "./buffer-damage.ts";
 import { FileEncodings } from "./encodings.ts";
 import { lateFillsOf } from "./late-fills.ts";
 import { LineReport } from "./line-report.ts";
@@ -139,10 +140,23 @@ async function shipChunk(
   }
   if (read === "replaced") return read;
   const { base, failure } = read;
-  const { until = Number.POSITIVE_INFINITY } = settingsOf(shipment, shipping);
+  const pipeline = encodings.pipelineFor(shipment, base > 0 ? head : chunk.bytes.subarray(0, read.end));
+  const damage =
+    file.buffered &&
+    (await verifyBuffered(
+      shipment,
+      { readTo: base + read.end, unitBytes: pipeline.unitBytes },
+      shipping.streams,
+    ));
+  if (damage?.from === cursor.offset) {
+    countRead(shipment, damage.to, shipping);
+    await deliverHole(shipment, shipping, damage.to, damage.tail);
+    return "more";
+  }
+  const { until: settingsUntil = Number.POSITIVE_INFINITY } = settingsOf(shipment, shipping);
+  const until = Math.min(settingsUntil, damage?.from ?? settingsUntil);
   const end = Math.min(read.end, until - base);
   if (permit === undefined) countRead(shipment, base + end, shipping);
-  const pipeline = encodings.pipelineFor(shipment, base > 0 ? head : chunk.bytes.subarray(0, end));
   if (encodings.refuses(shipment)) return "stopped";
   shipment.chunkTo = base + end;
   // The fingerprint is on disk before a line is sent. It tells the next run which stream the id stands for.
@@ -166,7 +180,7 @@ async function shipChunk(
   if (permit !== undefined) countRead(shipment, base + end, shipping);
   cursor.readTo = Math.max(cursor.offset, base + end);
   // The next shipment has the settings for the rest.
-  if (end < read.end) return "stopped";
+  if (end < read.end) return until === settingsUntil ? "stopped" : "more";
   if (read.endsAtNewHole) return "stopped";
   if (end < chunk.bytes.byteLength) return "at end";
   return cursor.offset === start ? "line larger than chunk" : "more";
@@ -277,8 +291,8 @@ function textEnd({ chunk: { bytes }, read: { end }, flush }: ChunkToShip): numbe
 function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: BytesHash): Promise<void> {
   const from = shipment.cursor.offset;
   // A failing disk or a power failure can leave zeros in a file.
-  if (shipment.file.isBuffered)
-    shipping.streams.dispatch(shipment.checkpoint, { kind: "bufferDamaged", from });
+  if (shipment.file.buffered !== undefined && to > shipment.file.buffered.reportedTo)
+    shipping.streams.dispatch(shipment.checkpoint, { kind: "bufferDamaged", from, to: "unknown" });
   const spans = { ...NO_RECORDS, base: from, from, to };
   const readAtMs = shipping.context.deps.clock.wallMs();
   return deliver(shipment, shipping, { spans, position: LINE_START, droppedRecords: 0 }, { tail, readAtMs });

@@ -1,17 +1,20 @@
-import { closeSync, linkSync, openSync, readdirSync, rmSync } from "node:fs";
+import { type BigIntStats, closeSync, linkSync, openSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { unlessSystemError } from "../../../../base/errors.ts";
+import { ignoreMissing, isMissing, unlessSystemError } from "../../../../base/errors.ts";
 import { withFile } from "../../../../base/fs/atomic-file.ts";
-import type { Disk } from "../../../../base/fs/disk.ts";
+import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
+import { statFile } from "../../../../base/fs/file-stats.ts";
 import { type Digest, digestOfFile } from "../../../files/digest.ts";
-import { contentOf, TAIL_BYTES } from "../../../files/hash.ts";
+import { TAIL_BYTES } from "../../../files/hash.ts";
 import { lastLineStart, Probe } from "../../../files/probe.ts";
 import { copyRanges } from "../../../files/sparse-copy.ts";
-import { statOf } from "../../../files/stat.ts";
 import type { NamedFile } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { readError } from "../../../state/checkpoints/checkpoint-file.ts";
 import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { compare } from "../stream/compare.ts";
+import { extendChecksums } from "./buffer-checksums.ts";
+import { BufferedCopy } from "./buffered-copy.ts";
 import type { NewlyOpen, OpenFile } from "./open-file.ts";
 
 /** A copy has this much of the start of its stream, for the fingerprint and the encoding. */
@@ -23,8 +26,7 @@ export interface Copy {
   /** The offset in the stream at which it ends. */
   readonly size: number;
   readonly diskBytes: number;
-  /** The same for all names of a copy. */
-  readonly ino: bigint;
+  readonly stats: BigIntStats;
   /** When it was last written, in milliseconds since the Unix epoch. */
   readonly changedAtMs: number;
 }
@@ -33,14 +35,28 @@ type Stream = Pick<Checkpoint, "id" | "streamId">;
 
 /**
  * The files of the disk buffer. Each stream has one sparse file that is named after its stream ID, and has the stream's bytes at
- * their own offsets. It is just one more copy of the stream: the checkpoint's hashes verify it, so it needs no index.
+ * their own offsets. It is just one more copy of the stream: the checkpoint's hashes identify it, so it needs no index.
+ * A file of the same name in a second folder has its checksums.
  */
 export class BufferFolder {
   readonly path: string;
+  readonly checksumsPath: string;
   #listed: Map<string, Copy> | undefined;
 
   constructor(path: string) {
     this.path = path;
+    this.checksumsPath = `${path}-checksums`;
+  }
+
+  /**
+   * Call this before the agent's first scan, which would record the streams of unlisted copies as lost. Later errors never
+   * remove a copy from the listing. Throws CodedError "EUNREADABLE".
+   */
+  load(): void {
+    const copies = this.#copies;
+    // A crash or a downgrade leaves checksums without a copy.
+    for (const name of unlessSystemError(() => readdirSync(this.checksumsPath)) ?? [])
+      if (!copies.has(name)) unlessSystemError(() => rmSync(join(this.checksumsPath, name)));
   }
 
   /** By name. A copy with several names is listed under each. */
@@ -50,7 +66,7 @@ export class BufferFolder {
 
   /** Each copy once. */
   get distinct(): readonly Copy[] {
-    return [...new Map(this.#copies.values().map((copy) => [copy.ino, copy])).values()];
+    return [...new Map(this.#copies.values().map((copy) => [copy.stats.ino, copy])).values()];
   }
 
   get diskBytes(): number {
@@ -72,9 +88,10 @@ export class BufferFolder {
 
   /** Undefined unless the stream has a copy with unshipped bytes. */
   copyOf(checkpoint: Checkpoint): NamedFile | undefined {
-    const path = this.pathOf(checkpoint);
-    const stats = this.endOf(checkpoint) > checkpoint.offset ? statOf(path) : undefined;
-    return stats && { path, stats };
+    if (this.endOf(checkpoint) <= checkpoint.offset) return undefined;
+    const id = this.#nameOf(checkpoint);
+    const stats = this.#current(id)?.stats;
+    return stats && { path: join(this.path, id), stats };
   }
 
   /** Opens a stream's copy. Undefined if it ends before `sentTo`, or fails the checkpoint's hashes. Throws disk errors. */
@@ -83,8 +100,14 @@ export class BufferFolder {
     let copy: ReturnType<BufferFolder["open"]>;
     try {
       const probe = new Probe(fd);
-      if (probe.size >= sentTo && compare(checkpoint, contentOf(fd, probe.size)) !== "different")
-        copy = { probe, archiveMtimeMs: probe.mtimeMs, isBuffered: true, end: digestOfFile(fd, probe.size) };
+      const end = digestOfFile(fd, probe.size);
+      const buffered = new BufferedCopy(
+        { fd, checksumsPath: this.#checksumsOf(checkpoint) },
+        end.size,
+        checkpoint,
+      );
+      if (end.size >= sentTo && compare(checkpoint, buffered.content(probe.size)) !== "different")
+        copy = { probe, archiveMtimeMs: probe.mtimeMs, buffered, end };
       return copy;
     } finally {
       if (copy === undefined) closeSync(fd);
@@ -93,7 +116,7 @@ export class BufferFolder {
 
   /**
    * Adds as many whole lines to a file's copy as fit into `room` bytes. A new copy starts at `offset`, and its name is
-   * durable only after the folder is synced. Throws disk errors.
+   * durable only after the folders are synced. Throws disk errors.
    */
   async append(
     file: OpenFile,
@@ -110,12 +133,14 @@ export class BufferFolder {
       { from: 0, to: end > 0 ? 0 : Math.min(HEAD_BYTES, from) },
       { from, to },
     ];
+    if (end === 0) rmSync(this.#checksumsOf(checkpoint), { force: true });
     file.retain();
     try {
       await withFile(disk, { path: this.pathOf(checkpoint), create: true, noFollow: true }, async (copy) => {
         await copyRanges(fd, copy, ranges);
         await copy.setMtime?.(file.archiveMtimeMs ?? file.mtimeMs);
         await copy.sync();
+        await this.#writeChecksums(checkpoint, { disk, copy, offset });
       });
     } finally {
       file.release();
@@ -125,7 +150,10 @@ export class BufferFolder {
 
   /** Shares a stream's copy with another id, which has turned out to be the same stream. False if that fails. */
   share(from: Stream, to: Stream): boolean {
-    unlessSystemError(() => linkSync(this.pathOf(from), this.pathOf(to)));
+    unlessSystemError(() => {
+      linkSync(this.pathOf(from), this.pathOf(to));
+      linkSync(this.#checksumsOf(from), this.#checksumsOf(to));
+    });
     this.measure(to);
     return this.endOf(to) >= this.endOf(from);
   }
@@ -140,20 +168,47 @@ export class BufferFolder {
   remove(stream: Stream): void {
     for (const name of namesOf(stream)) {
       this.#copies.delete(name);
-      unlessSystemError(() => rmSync(join(this.path, name)));
+      unlessSystemError(() => {
+        for (const folder of [this.path, this.checksumsPath]) rmSync(join(folder, name), { force: true });
+      });
     }
   }
 
   /** Updates what is known about a copy from the disk. */
   measure(stream: Stream): void {
     for (const name of namesOf(stream)) {
-      const stats = statOf(join(this.path, name));
-      if (stats?.isFile() !== true) this.#copies.delete(name);
-      else {
-        const [size, diskBytes] = [Number(stats.size), Number(stats.blocks) * 512];
-        this.#copies.set(name, { size, diskBytes, ino: stats.ino, changedAtMs: Number(stats.ctimeMs) });
-      }
+      const copy = this.#current(name);
+      if (copy === undefined) this.#copies.delete(name);
+      else this.#copies.set(name, copy);
     }
+  }
+
+  /** A copy that is unreadable is taken to be unchanged. Opening it reports the error. */
+  #current(name: string): Copy | undefined {
+    try {
+      return statCopy(join(this.path, name));
+    } catch {
+      return this.#copies.get(name);
+    }
+  }
+
+  async #writeChecksums(
+    stream: Stream,
+    { disk, copy, offset }: { readonly disk: Disk; readonly copy: DiskFile; readonly offset: number },
+  ): Promise<void> {
+    await withFile(
+      disk,
+      { path: this.#checksumsOf(stream), create: true, noFollow: true },
+      async (checksums) => {
+        await extendChecksums({ copy, checksums }, [0, HEAD_BYTES]);
+        await extendChecksums({ copy, checksums }, [Math.max(0, offset - TAIL_BYTES), await copy.size()]);
+        await checksums.sync();
+      },
+    );
+  }
+
+  #checksumsOf(stream: Stream): string {
+    return join(this.checksumsPath, this.#nameOf(stream));
   }
 
   /** The stream ID, unless 0.4.0 has made a later copy under the file ID after a downgrade. */
@@ -162,12 +217,39 @@ export class BufferFolder {
     return sizeOf(stream.id) > sizeOf(streamIdOf(stream)) ? stream.id : streamIdOf(stream);
   }
 
-  /** Listed on first use. Most agents never have the folder. */
+  /** Listed on first use. Most agents never have the folder. Throws CodedError "EUNREADABLE". */
   get #copies(): Map<string, Copy> {
-    if (this.#listed !== undefined) return this.#listed;
-    this.#listed = new Map();
-    for (const id of unlessSystemError(() => readdirSync(this.path)) ?? []) this.measure({ id });
+    this.#listed ??= listCopies(this.path);
     return this.#listed;
+  }
+}
+
+function listCopies(folder: string): Map<string, Copy> {
+  const copies = new Map<string, Copy>();
+  try {
+    for (const name of readdirSync(folder)) {
+      const copy = statCopy(join(folder, name));
+      if (copy !== undefined) copies.set(name, copy);
+    }
+  } catch (error) {
+    if (!isMissing(error)) throw readError("disk buffer", folder, error);
+  }
+  return copies;
+}
+
+/** Undefined if there is no such file. Throws other disk errors. */
+function statCopy(path: string): Copy | undefined {
+  try {
+    const stats = statFile(path);
+    if (stats?.isFile() !== true) return undefined;
+    return {
+      size: Number(stats.size),
+      diskBytes: Number(stats.blocks) * 512,
+      stats,
+      changedAtMs: Number(stats.ctimeMs),
+    };
+  } catch (error) {
+    return ignoreMissing(error);
   }
 }
 

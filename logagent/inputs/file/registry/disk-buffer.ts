@@ -255,7 +255,8 @@ export class DiskBuffer {
     }
     if (copies.all.size === copiesBefore) return;
     await disk.syncFolder(copies.path);
-    // The folder itself may be new.
+    await disk.syncFolder(copies.checksumsPath);
+    // The folders themselves may be new.
     if (copiesBefore === 0) await disk.syncFolder(dirname(copies.path));
   }
 
@@ -273,6 +274,7 @@ export class DiskBuffer {
     const { folder, checkpoints } = this.#options;
     if (bytesMax === 0) return { room: 0, whyFull: "deletedFiles.maxBufferBytes is 0" };
     await checkpoints.disk.makeFolder(folder);
+    await checkpoints.disk.makeFolder(this.copies.checksumsPath);
     const { bavail, bsize } = await statfs(folder);
     const used = this.copies.diskBytes;
     const share = Math.floor((bavail * bsize + used) / 2);

@@ -9,6 +9,7 @@ import { WrittenEnd } from "../../../files/zero-padding.ts";
 import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Cursor, Stream } from "../stream/stream.ts";
+import type { BufferedCopy } from "./buffered-copy.ts";
 import type { CloseCost, DescriptorHolder } from "./descriptor-limit.ts";
 import type { PollSchedule } from "./poll-schedule.ts";
 
@@ -30,7 +31,7 @@ export interface NewlyOpen {
   readonly probe: Probe;
   /** Set for decompressed content: the mtime of the archive. A copy in the disk buffer counts as one. */
   readonly archiveMtimeMs?: number | undefined;
-  readonly isBuffered?: boolean;
+  readonly buffered?: BufferedCopy | undefined;
   /** The orphan whose descriptor this is. A copy of it may be in progress. */
   readonly orphan?: OpenFile;
   /** The file's content was compared a full kernel tick after its times were first seen, so the times will show any change. */
@@ -60,8 +61,8 @@ export type Eviction =
 export class OpenFile implements DescriptorHolder {
   readonly fd: number;
   readonly archiveMtimeMs: number | undefined;
-  /** The file is a copy in the disk buffer. */
-  readonly isBuffered: boolean;
+  /** Set if the file is a copy in the disk buffer. */
+  readonly buffered: BufferedCopy | undefined;
   readonly openedAtMs: number;
   /** The stream that is in the file now. A truncation replaces it. */
   stream: Stream;
@@ -102,14 +103,14 @@ export class OpenFile implements DescriptorHolder {
   readonly #references: { count: number };
 
   constructor(
-    { probe, archiveMtimeMs, isBuffered = false, isStill = false, orphan }: NewlyOpen,
+    { probe, archiveMtimeMs, buffered, isStill = false, orphan }: NewlyOpen,
     stream: Stream,
     nowMs: number,
   ) {
     this.fd = probe.fd;
     this.stream = stream;
     this.archiveMtimeMs = archiveMtimeMs;
-    this.isBuffered = isBuffered;
+    this.buffered = buffered;
     this.#references = orphan === undefined ? { count: 1 } : orphan.#references;
     this.#isFresh = !isStill;
     this.#isStill = isStill;
@@ -137,6 +138,10 @@ export class OpenFile implements DescriptorHolder {
     const { checkpoint } = this.stream;
     invariant(checkpoint !== undefined, "the stream of an open file has a checkpoint");
     return checkpoint;
+  }
+
+  get isBuffered(): boolean {
+    return this.buffered !== undefined;
   }
 
   /** The file is the content of an archive or a copy in the disk buffer, so nothing writes to it. */
@@ -238,7 +243,10 @@ export class OpenFile implements DescriptorHolder {
     if (isChanged) this.#timesSinceMs = nowMs;
     this.#isStill &&= !isChanged;
     this.#isFresh = touched && nowMs - this.#timesSinceMs < KERNEL_TICK_MS;
-    this.size = this.#writtenSize(this.fd, stats.size, { touched, nowMs });
+    // New zeros at the end of a copy in the disk buffer are damage, not padding.
+    this.size = this.isBuffered
+      ? Math.min(sizeBefore, stats.size)
+      : this.#writtenSize(this.fd, stats.size, { touched, nowMs });
     if (this.size !== sizeBefore) this.grownAtMs = nowMs;
     this.#diskBytes = stats.blocks * BLOCK_BYTES;
     this.#mtimeMs = stats.mtimeMs;

@@ -1,6 +1,5 @@
 import { closeSync, openSync } from "node:fs";
 import { type Clock, sleepUnlessAborted } from "../../../../base/async/clock.ts";
-import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { currentPath } from "../../../files/open.ts";
 import { statOf } from "../../../files/stat.ts";
@@ -175,13 +174,16 @@ export class FileRegistry {
     });
   }
 
-  /** Reads the stream of each of these checkpoints that only the agent holds, as an orphan or in the disk buffer. */
+  /**
+   * Reads the stream of each of these checkpoints that only the agent holds, as an orphan or in the disk buffer. Throws if a
+   * copy can't be opened, because the caller would forget its stream.
+   */
   forEachHeld(checkpoints: readonly Checkpoint[], read: (checkpoint: Checkpoint, fd: number) => void): void {
     const orphans = new Map(this.#orphans.keys().map(({ checkpoint, fd }) => [checkpoint, fd]));
     for (const checkpoint of checkpoints) {
       const orphan = orphans.get(checkpoint);
       const copy = orphan === undefined ? this.buffer.copies.copyOf(checkpoint) : undefined;
-      const fd = orphan ?? (copy && unlessSystemError(() => openSync(copy.path, "r")));
+      const fd = orphan ?? (copy && openSync(copy.path, "r"));
       if (fd === undefined) continue;
       read(checkpoint, fd);
       if (fd !== orphan) closeSync(fd);

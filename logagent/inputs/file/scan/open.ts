@@ -184,7 +184,7 @@ export function openBuffered(
 
 /** Resumes a nameless file that an earlier task left open. It waits until this scan has searched for older streams. */
 export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Streams): void {
-  const { archiveMtimeMs, isDecompressed, isBuffered } = file;
+  const { archiveMtimeMs, isDecompressed, buffered } = file;
   const stats = statOpenFile(file.fd);
   const known = streams.of(checkpoint);
   if (known !== undefined) streams.remove(known);
@@ -201,7 +201,7 @@ export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Stre
   streams.open(stream, {
     probe: new Probe(file.fd, stats),
     archiveMtimeMs,
-    isBuffered,
+    buffered,
     orphan: file,
   }).isDeleted = !isDecompressed;
 }

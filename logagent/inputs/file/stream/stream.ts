@@ -1,7 +1,7 @@
 import { invariant } from "../../../../base/invariant.ts";
 import type { FileStamp } from "../../../files/times.ts";
 import { type Flush, LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
-import { type BytesHash, type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
+import { type BytesHash, type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { AckTracker } from "./acks.ts";
 import { type Age, compareAges, UNKNOWN_AGE } from "./age.ts";
 import { wasAtPath } from "./blind-window.ts";
@@ -288,6 +288,8 @@ export class Cursor {
     | undefined;
   /** Which parts of the unfinished end were shipped, and when the file had last grown then. */
   flushed: { readonly grownAtMs: number; readonly flush: Flush } | undefined;
+  /** The stream is read from the disk buffer, where changed bytes mean damage, and never another stream. */
+  isBuffered = false;
   #caughtUpAtMs = 0;
   #pausedUntilMs = 0;
 
@@ -305,6 +307,7 @@ export class Cursor {
   get known(): Known {
     const { fingerprint, furthest, seen } = this.acks.checkpoint;
     const { offset, tail, sentTo } = this;
+    if (this.isBuffered) return { fingerprint: NO_BYTES, offset, tail: NO_BYTES, seen, sentTo };
     return { fingerprint, offset, tail, furthest, seen, sentTo };
   }
 

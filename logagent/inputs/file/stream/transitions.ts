@@ -13,6 +13,7 @@
 //   copyFound             missing               rotated    bytes seen after the end of the copy
 //   archiveFound          missing               archived   bytes seen after the end of the archive
 //   bufferOpened          unlinked, archived    archived   bytes seen after the end of the copy in the disk buffer
+//   bufferDamaged         archived              the same   the damaged lines
 //   searchEnded           missing               done       the rest
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
@@ -51,7 +52,7 @@ import {
   type WithheldFrom,
   withheldFromOf,
 } from "../../../state/checkpoints/checkpoint.ts";
-import { countLoss, type Loss } from "../../../state/losses/loss.ts";
+import { countLoss, type Loss, lostBytes } from "../../../state/losses/loss.ts";
 import { neverAtPathMs } from "./blind-window.ts";
 
 export type Location =
@@ -129,8 +130,8 @@ export type StreamEvent =
   | { readonly kind: "archiveOpened"; readonly end: CopyEnd }
   /** The stream's file is deleted, and it continues in the disk buffer. `reason` applies if that copy is incomplete. */
   | { readonly kind: "bufferOpened"; readonly end: CopyEnd; readonly reason: LossReason }
-  /** The stream's copy in the disk buffer has zeros from this offset on, where the stream may have had lines. */
-  | { readonly kind: "bufferDamaged"; readonly from: number }
+  /** The stream's copy in the disk buffer has damaged lines. `unknown`: it has zeros, where the stream may have had lines. */
+  | ({ readonly kind: "bufferDamaged" } & Pick<Loss, "from" | "to">)
   | { readonly kind: "archiveUnreadable"; readonly reason: LossReason }
   /** The file still has this stream, and at least `size` bytes. */
   | ({ readonly kind: "observed"; readonly size: number; readonly stat?: Stat | undefined } & NewHashes)
@@ -362,9 +363,14 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       next.location = "archived";
       return;
 
-    case "bufferDamaged":
-      lose(next, { from: event.from, to: "unknown", reason: "damaged in the disk buffer" });
+    case "bufferDamaged": {
+      const { seen } = changes;
+      lose(next, { from: event.from, to: event.to, reason: "damaged in the disk buffer" });
+      // The stream goes on. What has replaced the lost bytes counts as seen too, and is acknowledged like a hole.
+      changes.seen = seen;
+      changes.account.seen += lostBytes(event);
       return;
+    }
 
     case "archiveUnreadable":
       loseRest(next, changes.offset, event.reason);

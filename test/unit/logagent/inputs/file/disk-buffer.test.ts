@@ -18,6 +18,7 @@ import { join } from "node:path";
 import { mock, suite, test } from "node:test";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { union } from "../../../../../base/byte-ranges.ts";
 import { CodedError } from "../../../../../base/errors.ts";
 import { audit } from "../../../../../logagent/cli/audit/audit.ts";
 import { locateFiles, withBuffered } from "../../../../../logagent/cli/audit/file-locations.ts";
@@ -30,6 +31,7 @@ import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { DECOMPRESSED_MAX } from "../../../../../logagent/inputs/file/task/streams.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type FixtureOptions, type Running, SourceFixture } from "../../../../support/source-fixture.ts";
+import { unreadable } from "../../../../support/unreadable.ts";
 
 const ERROR = 50;
 const LINE_BYTES = 100;
@@ -72,6 +74,11 @@ class Host implements AsyncDisposable {
     return existsSync(this.bufferFolder)
       ? readdirSync(this.bufferFolder).map((name) => join(this.bufferFolder, name))
       : [];
+  }
+
+  get checksums(): string[] {
+    const folder = this.fixture.registry.buffer.copies.checksumsPath;
+    return existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : [];
   }
 
   get losses() {
@@ -147,6 +154,7 @@ class Host implements AsyncDisposable {
 
   async start(): Promise<void> {
     await this.fixture.openCheckpoints();
+    this.fixture.registry.buffer.copies.load();
     this.running = this.fixture.start({ path: this.path });
   }
 
@@ -155,7 +163,7 @@ class Host implements AsyncDisposable {
     this.fixture.sink.openTopic("t");
     await this.fixture.run(this.running, 30_000);
     assert.deepEqual(this.fixture.sink.lines(), lines);
-    assert.deepEqual(this.copies, []);
+    assert.deepEqual([...this.copies, ...this.checksums], []);
   }
 
   async audit() {
@@ -419,10 +427,11 @@ suite("the disk buffer", () => {
       assert.deepEqual(host.losses[0], [200 * LINE_BYTES, 500 * LINE_BYTES, "gone while nobody held it"]);
     });
 
-  test("reports a block of a copy that has become zeros", async () => {
+  test("reports a block that has become zeros in a copy without checksums, as 0.4.0 wrote it", async () => {
     await using host = await Host.open();
     await host.deleteUnshipped(300);
     await host.stop();
+    rmSync(host.checksums[0]!);
     const fd = openSync(host.copies[0] ?? "", "r+");
     writeSync(fd, Buffer.alloc(5_000), 0, 5_000, 300 * LINE_BYTES);
     closeSync(fd);
@@ -501,6 +510,24 @@ suite("the disk buffer", () => {
     await host.assertShips();
   });
 
+  test("fails a start that cannot list it, and keeps the copies of a running agent", async () => {
+    await using host = await Host.open();
+    await host.deleteUnshipped(300);
+    await host.stop();
+    {
+      using _ = unreadable(host.bufferFolder);
+      await assert.rejects(host.start(), { code: "EUNREADABLE" });
+    }
+    await host.start();
+    {
+      using _ = unreadable(host.bufferFolder);
+      await host.wait(5);
+      assert.match(host.status.problems.map(({ message }) => message).join(), /disk-buffer/);
+    }
+    await host.assertShips();
+    assert.deepEqual([host.losses, host.status.problems], [[], []]);
+  });
+
   test("removes the copy of a removed entry after a day, with a loss record", async () => {
     await using host = await Host.open();
     const fd = openSync(host.path, "a");
@@ -527,6 +554,133 @@ suite("the disk buffer", () => {
     host.running = host.fixture.start({ path: host.path });
     await host.assertShips();
     assert.deepEqual(host.losses, []);
+  });
+});
+
+suite("a damaged copy in the disk buffer", () => {
+  const DAMAGED = "damaged in the disk buffer";
+
+  function overwrite(path: string | undefined, at: number, text: string): void {
+    const fd = openSync(path!, "r+");
+    writeSync(fd, text, at);
+    closeSync(fd);
+  }
+
+  async function stoppedWithCopy(lines = 300): Promise<Host> {
+    const host = await Host.open();
+    await host.deleteUnshipped(lines);
+    await host.stop();
+    return host;
+  }
+
+  /** Exactly the lines from `first` to before `end` are missing, and are in loss records. */
+  async function assertLoses(host: Host, first: number, end: number): Promise<void> {
+    await host.assertShips(host.written.toSpliced(first, end - first));
+    const ranges = host.losses
+      .filter(([, to]) => to !== "unknown")
+      .map(([from, to]) => [Number(from), Number(to)] as const);
+    assert.deepEqual(union(ranges), first === end ? [] : [[first * LINE_BYTES, end * LINE_BYTES]]);
+    assert.equal(host.losses.at(-1)?.[2], first === end ? undefined : DAMAGED);
+    await host.fixture.checkpoints.persisted();
+    const { problems, totals } = await host.audit();
+    assert.deepEqual([problems, totals.lost], [[], (end - first) * LINE_BYTES]);
+  }
+
+  // The lines 200 to 499 are unshipped, and a block has 4,096 bytes.
+  for (const [name, at, text, first, end] of [
+    ["one changed byte", 30_010, "y", 286, 328],
+    ["zeros", 30_010, "\0".repeat(5_000), 286, 369],
+    ["another file's lines", 30_010, "other\n".repeat(1_000), 286, 369],
+    ["a changed fingerprint", 10, "y", 0, 0],
+    ["a change right before the offset", 19_990, "y", 200, 205],
+    ["a changed last byte", 49_999, "y", 491, 500],
+    ["zeros at its end", 45_050, "\0".repeat(4_950), 409, 500],
+  ] as const)
+    test(`with ${name} loses only the lines in those blocks`, async () => {
+      await using host = await stoppedWithCopy();
+      overwrite(host.copies[0], at, text);
+      await host.start();
+      await assertLoses(host, first, end);
+    });
+
+  test("gets one loss record for damage that is longer than a chunk", async () => {
+    await using host = await stoppedWithCopy(25_000);
+    overwrite(host.copies[0], MiB, "y".repeat(1.25 * MiB));
+    await host.start();
+    await assertLoses(host, 10_485, 23_593);
+    assert.equal(host.losses.length, 1);
+  });
+
+  test("is noticed after a renewal of the file ID", async () => {
+    await using host = await stoppedWithCopy();
+    overwrite(host.copies[0], 30_010, "y");
+    await host.fixture.openCheckpoints();
+    host.fixture.checkpoints.renewIds();
+    host.running = host.fixture.start({ path: host.path });
+    await assertLoses(host, 286, 328);
+  });
+
+  test("is noticed if the copy has grown since the damage", async () => {
+    await using host = await Host.open({ bufferBytesMax: 32 * 1024 });
+    await host.deleteUnshipped(300);
+    await host.wait(5);
+    assert.equal(statSync(host.copies[0]!).size, 36_300);
+    overwrite(host.copies[0], 36_290, "y");
+    host.fixture.registry.buffer.setLimit(MiB);
+    await host.stop();
+    await host.start();
+    await assertLoses(host, 327, 369);
+  });
+
+  for (const [name, damage] of Object.entries({
+    changed: (path: string) => overwrite(path, 2_019_990, "y"),
+    zeroed: (path: string) => overwrite(path, 2_019_950, "\0".repeat(50)),
+    truncated: (path: string) => truncateSync(path, 2_019_950),
+  }))
+    test(`is noticed if its end is ${name} while the agent has it open`, async () => {
+      await using host = await stoppedWithCopy(20_000);
+      await host.start();
+      await host.wait(2);
+      damage(host.copies[0]!);
+      await assertLoses(host, 20_193, 20_200);
+    });
+
+  test("ships no part of the line at which a crash ended the copying, even after another restart", async () => {
+    await using host = await stoppedWithCopy();
+    truncateSync(host.copies[0]!, 30_050);
+    rmSync(host.checksums[0]!);
+    await host.start();
+    await host.wait(2);
+    await host.stop();
+    await host.start();
+    await assertLoses(host, 300, 500);
+  });
+
+  test("loses nothing if only its checksums are damaged", async () => {
+    await using host = await stoppedWithCopy();
+    overwrite(host.checksums[0], 76, "yy");
+    truncateSync(host.checksums[0]!, 125);
+    await host.start();
+    await assertLoses(host, 0, 0);
+  });
+
+  test("resumes at a line of UTF-16", async () => {
+    await using host = await Host.open({ shipped: 0 });
+    // U+010A has the byte of a newline.
+    const lines = Array.from({ length: 300 }, (_, at) => `${at}`.padEnd(49, "xxxxxx\u010a"));
+    writeFileSync(host.path, Buffer.from(`\ufeff${lines.join("\n")}\n`, "utf16le"));
+    await host.deleteUnshipped(0);
+    await host.stop();
+    overwrite(host.copies[0], 10_000, "y");
+    await host.fixture.openCheckpoints();
+    host.running = host.fixture.start({ path: host.path, encoding: "utf-16le" });
+    host.fixture.sink.openTopic("t");
+    await host.fixture.run(host.running, 5_000);
+    assert.deepEqual(host.losses, [[8_102, 12_302, DAMAGED]]);
+    assert.deepEqual(
+      host.fixture.sink.lines().map((line) => Number.parseInt(line, 10)),
+      [...lines.keys()].toSpliced(81, 42),
+    );
   });
 });
 
