@@ -82,7 +82,7 @@ export async function runAgent(
   const store = resources.use(
     openStoreClient(config.store, (state) => member.connectionChanged(state), login),
   );
-  const own = WrittenFiles.open(config, { isAgent: true });
+  const own = WrittenFiles.open(config, { isAgent: true, log });
   const sinkGone = new AbortController();
   const variables = (): Variables => variablesOf(config, member.session?.ip);
   const throttling = new Throttling(clock);

@@ -1,4 +1,5 @@
 import { type BigIntStats, fstatSync, statSync } from "node:fs";
+import { isMissing } from "../errors.ts";
 
 /** Files in procfs have no creation time (btime). */
 const FILE_WITHOUT_BTIME = "/proc/version";
@@ -35,4 +36,13 @@ function withoutFakeBtime(stats: BigIntStats): BigIntStats {
 function isBtimeFaked(): boolean {
   const probe = statSync(FILE_WITHOUT_BTIME, { bigint: true, throwIfNoEntry: false });
   return probe !== undefined && probe.birthtimeNs !== 0n;
+}
+
+/** Unlike `existsSync`, this is also true if an error hides whether the path exists. */
+export function mayExist(path: string): boolean {
+  try {
+    return statFile(path) !== undefined;
+  } catch (error) {
+    return !isMissing(error);
+  }
 }

@@ -1,4 +1,5 @@
 import { CodedError, errorCode, errorMessage } from "../errors.ts";
+import type { Logger } from "../log/logger.ts";
 import { readWholeFile, writeFileAtomically } from "./atomic-file.ts";
 import type { Disk } from "./disk.ts";
 
@@ -28,6 +29,31 @@ export function versionedFile<Content extends object>(options: {
     },
     write: (content) => writeFileAtomically(disk, path, Buffer.from(JSON.stringify({ version, ...content }))),
   };
+}
+
+/** For a file that can be rebuilt. If it is damaged, it is renamed to `<path>.damaged` and counts as missing. Throws other errors. */
+export async function readOrSetAside<Content>(
+  file: VersionedFile<Content>,
+  { disk, logger }: { readonly disk: Disk; readonly logger: Logger },
+): Promise<Content | undefined> {
+  try {
+    return await file.read();
+  } catch (error) {
+    if (errorCode(error) !== "EDAMAGED") throw error;
+    const { path } = file;
+    logger.warn(
+      { path, reason: errorMessage(error) },
+      "state file is damaged; setting it aside and rebuilding it",
+    );
+    // If this fails, the next write replaces the file.
+    await disk.rename(path, `${path}.damaged`).catch(() => undefined);
+    return undefined;
+  }
+}
+
+/** Whether `read()` failed without seeing the content. The file may be intact, so it has to be kept and read again. */
+export function isUnreadable(error: unknown): boolean {
+  return errorCode(error) !== "EDAMAGED" && errorCode(error) !== "EVERSION";
 }
 
 async function readText(disk: Disk, path: string): Promise<string | undefined> {

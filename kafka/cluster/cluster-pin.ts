@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { errorMessage } from "../../base/errors.ts";
 import { nodeDisk } from "../../base/fs/node-disk.ts";
-import { type VersionedFile, versionedFile } from "../../base/fs/versioned-file.ts";
+import { readOrSetAside, type VersionedFile, versionedFile } from "../../base/fs/versioned-file.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { DeliveryError } from "../delivery-error.ts";
 import type { KafkaOptions } from "../options.ts";
@@ -56,11 +56,12 @@ export class ClusterPin {
     if (clusterId !== "auto") return clusterId === "any" ? undefined : clusterId;
     if (this.#id !== undefined && !this.#isSaved) return this.#id;
     try {
-      return pinnedId(await this.#file?.read(), brokers);
+      const pin = this.#file && (await readOrSetAside(this.#file, { disk: nodeDisk, logger: this.#logger }));
+      return pinnedId(pin, brokers);
     } catch (cause) {
       throw new DeliveryError(
         "ECLUSTERFILE",
-        `${errorMessage(cause)}: remove ${this.#file?.path} to accept the cluster that the brokers now belong to`,
+        `${errorMessage(cause)}: make ${this.#file?.path} readable, or remove it to accept the cluster that the brokers now belong to`,
         { remedy: "wait", cause },
       );
     }

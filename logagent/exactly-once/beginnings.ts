@@ -2,7 +2,7 @@ import { dirname } from "node:path";
 import { z } from "zod";
 import { errorMessage } from "../../base/errors.ts";
 import type { Disk } from "../../base/fs/disk.ts";
-import { versionedFile } from "../../base/fs/versioned-file.ts";
+import { isUnreadable, versionedFile } from "../../base/fs/versioned-file.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
@@ -21,7 +21,7 @@ interface MigrationDeps {
 
 /**
  * Agents before 0.4.0 kept the start of a new exactly-once entry in a file of its own until the brokers responded. This
- * turns the file into offline checkpoints, and removes it once they are durable. Never rejects.
+ * turns the file into offline checkpoints, and removes it once they are durable. Rejects if the file is unreadable.
  */
 export async function migrateBeginnings(entries: readonly FileEntry[], deps: MigrationDeps): Promise<void> {
   const { path, disk, checkpoints, logger } = deps;
@@ -33,6 +33,7 @@ export async function migrateBeginnings(entries: readonly FileEntry[], deps: Mig
       if (entry !== undefined && !checkpoints.wasApplied(entry.path)) enter(entry, beginning, checkpoints);
     }
   } catch (error) {
+    if (isUnreadable(error)) throw error;
     logger.error(
       { reason: errorMessage(error) },
       "cannot read the start state of new exactly-once entries; files rotated since their first start are not shipped",

@@ -1,6 +1,6 @@
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Disk } from "../../base/fs/disk.ts";
+import { mayExist } from "../../base/fs/file-stats.ts";
 import { type Entry, isFileEntry } from "../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import type { Condition } from "../../conf/diagnostics/problems.ts";
@@ -51,14 +51,15 @@ export class LazyExactlyOnce {
     this.#whenNoTaskStops = whenNoTaskStops;
     this.#entries = entries;
     this.#modes = undefined;
-    this.#migrated ??= this.#migrate();
+    // `load()` retries, and its task reports the failure.
+    this.#migrateOnce().catch(() => undefined);
   }
 
   async load(registry: ExactlyOnceDeps["registry"]): Promise<ExactlyOnce> {
     const [{ ExactlyOnce }, openSink] = await Promise.all([
       import("./exactly-once.ts"),
       this.#deps.loadSink(),
-      this.#migrated,
+      this.#migrateOnce(),
     ]);
     this.#loaded ??= new ExactlyOnce({
       ...this.#deps,
@@ -73,12 +74,20 @@ export class LazyExactlyOnce {
   /** See {@link ExactlyOnce.close}. */
   async close(options: { readonly signal: AbortSignal }): Promise<void> {
     await this.#loaded?.close(options);
-    await this.#migrated;
+    await this.#migrated?.catch(() => undefined);
+  }
+
+  #migrateOnce(): Promise<void> {
+    this.#migrated ??= this.#migrate().catch((error: unknown) => {
+      this.#migrated = undefined;
+      throw error;
+    });
+    return this.#migrated;
   }
 
   async #migrate(): Promise<void> {
     const path = join(this.#deps.checkpoints.folder, BEGINNINGS_FILE);
-    if (!existsSync(path)) return;
+    if (!mayExist(path)) return;
     const { migrateBeginnings } = await import("./beginnings.ts");
     await migrateBeginnings(this.#entries.filter(isFileEntry).filter(isExactlyOnce), { ...this.#deps, path });
   }

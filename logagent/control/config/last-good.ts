@@ -3,7 +3,7 @@ import { z } from "zod";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import { isUnreadable, type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { isAboutFiles } from "../../../conf/collect/entry.ts";
 import { readEntries } from "../../../conf/collect/parse-config.ts";
@@ -47,7 +47,7 @@ export function lastGoodFile(disk: Disk, path: string): VersionedFile<LastGood> 
   return versionedFile({ disk, path, version: 1, parse: (value) => contentSchema.parse(value) });
 }
 
-/** Undefined if the file is missing. Also undefined, and logged, if it is unreadable or for another `key`. */
+/** Undefined if the file is missing. Also undefined, and logged, if it is damaged or for another `key`. Throws disk errors. */
 export async function readLastGood(
   file: Pick<VersionedFile<LastGood>, "read">,
   { key, log }: { readonly key: string; readonly log: Logger },
@@ -57,6 +57,7 @@ export async function readLastGood(
     if (found === undefined || found.key === key) return found;
     log.warn({ savedKey: found.key, key }, "ignoring the last good config, which belongs to another key");
   } catch (error) {
+    if (isUnreadable(error)) throw error;
     log.error({ reason: errorMessage(error) }, "last good config not readable");
   }
   return undefined;

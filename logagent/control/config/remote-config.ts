@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { errorMessage } from "../../../base/errors.ts";
+import { CodedError, errorMessage } from "../../../base/errors.ts";
 import type { VersionedFile } from "../../../base/fs/versioned-file.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
@@ -67,6 +67,8 @@ export class RemoteConfig {
   /** Keys whose marker has been handled on the current stream. */
   readonly #marked = new Set<string>();
   #hasStoreResponded = false;
+  /** Why the last good config is unreadable. */
+  #readFailure: string | undefined;
   /** Cached. The file is read once, and may lag behind afterwards. */
   #lastGood: Promise<LastGood | undefined> | undefined;
   readonly #follower: HostFollower;
@@ -142,6 +144,9 @@ export class RemoteConfig {
     const lost = await lostKeys(source, { host, saved, read }, { signal });
     const { lists, stored, missed, isAllLost, keyState } = resolveLists(host, { read, saved, lost });
     if (!this.#follower.follows(lists.groups)) return;
+    // Only the last good config tells whether the store has lost this host's keys. The follower retries.
+    if (stored.length === 0 && this.#readFailure !== undefined)
+      throw new CodedError("EUNREADABLE", `Cannot read the last good config: ${this.#readFailure}`);
     if (!this.#hasStoreResponded || this.#follower.isFailing)
       log.info({ key: host.keys.list, revision: read.revision }, "config read from the store");
     this.#hasStoreResponded = true;
@@ -245,6 +250,10 @@ export class RemoteConfig {
   async #fallBackAfterGrace(signal: AbortSignal): Promise<void> {
     await sleepUnlessAborted(this.#deps.clock, STORE_GRACE_MS, { signal });
     if (!signal.aborted && !this.#hasStoreResponded) await this.#applyLastGood();
+    while (!signal.aborted && this.#state.applied === undefined && this.#readFailure !== undefined) {
+      await sleepUnlessAborted(this.#deps.clock, STORE_GRACE_MS, { signal });
+      if (!signal.aborted && (await this.#readLastGood()) !== undefined) return await this.#applyLastGood();
+    }
   }
 
   /** Does nothing if a config is already applied. */
@@ -274,10 +283,21 @@ export class RemoteConfig {
     return lastGood === undefined ? [] : savedSources(lastGood);
   }
 
-  #readLastGood(): Promise<LastGood | undefined> {
+  async #readLastGood(): Promise<LastGood | undefined> {
     const { lastGood: file, host, log } = this.#deps;
     this.#lastGood ??= readLastGood(file, { key: host.keys.list, log });
-    return this.#lastGood;
+    const reading = this.#lastGood;
+    try {
+      const lastGood = await reading;
+      this.#readFailure = undefined;
+      return lastGood;
+    } catch (error) {
+      const reason = errorMessage(error);
+      if (reason !== this.#readFailure) log.error({ reason }, "last good config not readable, retrying");
+      this.#readFailure = reason;
+      if (this.#lastGood === reading) this.#lastGood = undefined;
+      return undefined;
+    }
   }
 }
 

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { errorCode } from "../../../base/errors.ts";
+import { isUnreadable } from "../../../base/fs/versioned-file.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { lastGoodFile } from "../config/last-good.ts";
 import type { MemberDeps } from "./member-deps.ts";
@@ -27,8 +27,8 @@ export async function ownerOfLastGood({
   const lastGood = await lastGoodFile(disk, dataPath(config.dataDir, "lastGood"))
     .read()
     .catch((error: unknown) => {
-      // The session reports an unreadable file.
-      if (errorCode(error) === undefined) throw error;
+      // The session reports a damaged file. An unreadable one may name another owner, whose file IDs must be renewed.
+      if (isUnreadable(error)) throw error;
     });
   const [prefix = "", suffix = ""] = config.store.key.split("%s");
   const key = lastGood?.key;

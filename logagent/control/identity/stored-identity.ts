@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import { readOrSetAside, type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Sender } from "../../inputs/task.ts";
@@ -53,13 +53,7 @@ export class StoredIdentity {
   /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
   static async open(location: Location, log: Logger): Promise<StoredIdentity> {
     const file = identityFile(location);
-    try {
-      return new StoredIdentity(file, (await file.read()) ?? {});
-    } catch (error) {
-      if (errorCode(error) !== "EDAMAGED") throw error;
-      log.warn({ reason: errorMessage(error) }, "cannot read the saved agent ID, determining it again");
-      return new StoredIdentity(file, {});
-    }
+    return new StoredIdentity(file, (await readOrSetAside(file, { disk: location.disk, logger: log })) ?? {});
   }
 
   get conditions(): readonly Condition[] {

@@ -1,6 +1,7 @@
 import { z } from "zod";
+import { errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import { isUnreadable, type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
 import { type IssuedLogin, loginSchema } from "../../../conf/fleet/login.ts";
 import { dataPath } from "../../state/data-files.ts";
 
@@ -16,13 +17,18 @@ export function loginFile({ disk, dataDir }: Location): VersionedFile<z.output<t
   return versionedFile({ disk, path, version: 1, parse: (value) => contentSchema.parse(value) });
 }
 
-/**
- * Undefined if the file is missing, unusable or another agent's: a new login replaces it. The error is dropped, because
- * a JSON syntax error quotes the file.
- */
-export async function readSavedLogin(location: Location, agentId: string): Promise<IssuedLogin | undefined> {
+/** Undefined if the file is missing, unusable or another agent's. `onFailure` is told why it is unusable. */
+export async function readSavedLogin(
+  location: Location,
+  agentId: string,
+  onFailure?: (reason: string) => void,
+): Promise<IssuedLogin | undefined> {
   const saved = await loginFile(location)
     .read()
-    .catch(() => undefined);
+    // A JSON syntax error quotes the file, which has a password.
+    .catch(
+      (error: unknown) =>
+        void onFailure?.(isUnreadable(error) ? errorMessage(error) : "it is damaged, or has another format"),
+    );
   return saved?.agentId === agentId ? { user: saved.user, password: saved.password } : undefined;
 }

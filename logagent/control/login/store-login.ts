@@ -47,17 +47,16 @@ export class StoreLogin implements LoginSource {
   #isSuspect = false;
   #failure: string | undefined;
 
-  private constructor(deps: StoreLoginDeps, saved: IssuedLogin | undefined) {
+  private constructor(deps: StoreLoginDeps) {
     this.#deps = deps;
     this.#loop = new Wakeable(deps.clock);
     this.#saveLog = new LogRateLimiter({ clock: deps.clock, intervalMs: SAVE_LOG_EVERY_MS });
-    this.#login = saved;
-    this.#saved = saved;
   }
 
   static async open(deps: StoreLoginDeps): Promise<StoreLogin> {
-    const { disk, config } = deps;
-    return new StoreLogin(deps, await readSavedLogin({ disk, dataDir: config.dataDir }, config.ip));
+    const login = new StoreLogin(deps);
+    await login.#load();
+    return login;
   }
 
   current(): IssuedLogin | undefined {
@@ -81,6 +80,7 @@ export class StoreLogin implements LoginSource {
     let received = 0;
     let askAtMs = 0;
     for (let failures = 0; !signal.aborted; ) {
+      if (this.#login === undefined) await this.#load();
       await this.#save();
       if (this.#login !== undefined && !this.#isSuspect) {
         await this.#loop.pause(SAVE_RETRY_MS, signal);
@@ -129,6 +129,16 @@ export class StoreLogin implements LoginSource {
     [this.#isSuspect, this.#failure] = [true, undefined];
     await this.#save();
     return true;
+  }
+
+  async #load(): Promise<void> {
+    const { disk, config, log } = this.#deps;
+    this.#saved = await readSavedLogin({ disk, dataDir: config.dataDir }, config.ip, (reason) => {
+      if (this.#saveLog.admit("read") !== undefined)
+        log.warn({ reason }, "cannot read the saved store login");
+    });
+    this.#login = this.#saved;
+    if (this.#login !== undefined) this.#failure = undefined;
   }
 
   async #save(): Promise<void> {

@@ -1,6 +1,7 @@
 import { join } from "node:path";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorMessage, ignoreMissing } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
+import { isUnreadable } from "../../../base/fs/versioned-file.ts";
 import { isOfKind } from "../../../conf/collect/entry.ts";
 import { type SyslogEntry, syslogAddress, syslogEntrySchema } from "../../../conf/collect/inputs/syslog.ts";
 import { parseEntry } from "../../../conf/collect/parse-entry.ts";
@@ -14,7 +15,7 @@ const NAME = /^(tcp|udp|tls)-(.+)-(\d+)$/;
 export type LeftoverBuffer =
   | { readonly kind: "known"; readonly entry: SyslogEntry }
   /** `entry` is a placeholder in which only the address is real. */
-  | { readonly kind: "unknown"; readonly entry: SyslogEntry; readonly problem: Problem };
+  | { readonly kind: "unknown" | "unreadable"; readonly entry: SyslogEntry; readonly problem: Problem };
 
 /** `<buffers>/tcp-0.0.0.0-5514` */
 export function bufferFolder(buffers: string, { syslog }: SyslogEntry): string {
@@ -71,6 +72,12 @@ async function readLeftoverBuffer(
     if (entry?.path === placeholder.path) return { kind: "known", entry };
   } catch (error) {
     reason = errorMessage(error);
+    if (isUnreadable(error))
+      return {
+        kind: "unreadable",
+        entry: placeholder,
+        problem: problem("syslog-buffer-read-failed", { folder: location.folder, reason }),
+      };
   }
   return {
     kind: "unknown",
@@ -89,10 +96,5 @@ function asEntry(written: unknown): SyslogEntry | undefined {
 }
 
 async function namesIn(disk: Disk, folder: string): Promise<readonly string[]> {
-  try {
-    return await disk.list(folder);
-  } catch (error) {
-    if (errorCode(error) === "ENOENT" || errorCode(error) === "ENOTDIR") return [];
-    throw error;
-  }
+  return (await disk.list(folder).catch(ignoreMissing)) ?? [];
 }

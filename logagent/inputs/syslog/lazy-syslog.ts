@@ -1,5 +1,5 @@
-import { existsSync } from "node:fs";
 import { errorMessage } from "../../../base/errors.ts";
+import { mayExist } from "../../../base/fs/file-stats.ts";
 import { nodeDisk as disk } from "../../../base/fs/node-disk.ts";
 import { systemRandom as random } from "../../../base/random.ts";
 import { type Entry, isOfKind } from "../../../conf/collect/entry.ts";
@@ -51,7 +51,7 @@ export class LazySyslog implements DetachedWork {
   setEntries(entries: readonly Entry[], sender: Sender): void {
     this.#paths = new Set(entries.filter((entry) => isOfKind(entry, "syslog")).map(({ path }) => path));
     this.#defaultState = { kind: "drain", sender };
-    if (this.#loading !== undefined || existsSync(this.#deps.folder)) void this.#reconcile();
+    if (this.#loading !== undefined || mayExist(this.#deps.folder)) void this.#reconcile();
   }
 
   renewIds(): void {
@@ -71,7 +71,9 @@ export class LazySyslog implements DetachedWork {
 
   async #reconcile(): Promise<void> {
     try {
-      await (await this.#load()).reconcile();
+      const sources = await this.#load();
+      if (this.#defaultState.kind === "close") sources.stopRetrying();
+      await sources.reconcile();
     } catch (error) {
       this.#deps.logger.error({ reason: errorMessage(error) }, "syslog buffers are not shipped");
     }

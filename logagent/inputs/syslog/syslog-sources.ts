@@ -1,3 +1,4 @@
+import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
@@ -16,6 +17,8 @@ import { SyslogPort } from "./syslog-port.ts";
 import type { StopOptions, SyslogDeps } from "./types.ts";
 
 const NEVER = new AbortController().signal;
+/** The time between two attempts to read the buffers of earlier runs. */
+const LEFTOVER_RETRY_MS = 30_000;
 
 /** The desired state of a listen address. */
 export type DesiredState =
@@ -31,6 +34,7 @@ export class SyslogSources {
   readonly #desiredFor: (path: string) => DesiredState;
   readonly #slots = new Map<string, AddressSlot>();
   #adopted: Promise<void> | undefined;
+  readonly #closing = new AbortController();
   #endedCounts = NO_COUNTS;
 
   constructor(deps: SyslogDeps, desiredFor: (path: string) => DesiredState) {
@@ -64,17 +68,28 @@ export class SyslogSources {
     await Promise.all(this.#slots.values().map((slot) => slot.reconcile()));
   }
 
+  /** Call this at shutdown, before the last `reconcile()`. */
+  stopRetrying(): void {
+    this.#closing.abort("closed");
+  }
+
+  async #retryLeftovers(): Promise<void> {
+    await sleepUnlessAborted(this.#deps.clock, LEFTOVER_RETRY_MS, this.#closing);
+    if (!this.#closing.signal.aborted) this.#adopted = this.#adoptLeftovers();
+  }
+
   async #adoptLeftovers(): Promise<void> {
     const { folder, logger } = this.#deps;
     try {
-      for (const leftover of await findLeftoverBuffers(this.#deps))
-        await this.#slotOf(leftover.entry.path).adopt(leftover);
+      const leftovers = await findLeftoverBuffers(this.#deps);
+      for (const leftover of leftovers) await this.#slotOf(leftover.entry.path).adopt(leftover);
+      if (leftovers.some(({ kind }) => kind === "unreadable")) void this.#retryLeftovers();
     } catch (error) {
       logger.error(
         { folder, reason: errorMessage(error) },
         "syslog buffers of earlier runs cannot be listed",
       );
-      this.#adopted = undefined;
+      void this.#retryLeftovers();
     }
   }
 
@@ -158,6 +173,7 @@ class AddressSlot {
   adopt(leftover: LeftoverBuffer): Promise<void> {
     return this.#enqueue(async () => {
       if (this.#hasTask || this.#port !== undefined) return;
+      this.#orphanStatus = undefined;
       if (leftover.kind === "known") this.#port = new SyslogPort(leftover.entry, this.#deps);
       else {
         this.#deps.logger.error(

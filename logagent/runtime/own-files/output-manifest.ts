@@ -2,8 +2,10 @@ import { hash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { z } from "zod";
-import { errorCode } from "../../../base/errors.ts";
+import { errorCode, ignoreMissing, unlessSystemError } from "../../../base/errors.ts";
+import { statFile } from "../../../base/fs/file-stats.ts";
 import { compileGlob, GlobError, matchesAny } from "../../../base/patterns/glob.ts";
+import { tryParseJson } from "../../../base/text/json.ts";
 import { excludedPaths } from "../../../conf/collect/excluded-paths.ts";
 import { statOf } from "../../files/stat.ts";
 
@@ -40,21 +42,21 @@ export function manifestsIn(sinkFolder: string): readonly OutputManifest[] {
   const folder = join(sinkFolder, MANIFESTS_FOLDER);
   try {
     const names = statOf(folder) === undefined ? [] : readdirSync(folder).slice(0, MANIFESTS_MAX);
-    return names.flatMap((name) => readManifest(join(folder, name)) ?? []);
+    return names.flatMap((name) => unlessSystemError(() => readManifest(join(folder, name))) ?? []);
   } catch (error) {
     if (errorCode(error) === undefined) throw error;
     return [];
   }
 }
 
-/** Returns undefined if the manifest is missing or invalid. */
+/** Returns undefined if the manifest is missing or invalid. Throws disk errors. */
 export function readManifest(path: string): OutputManifest | undefined {
-  const stats = statOf(path);
-  if (stats?.isFile() !== true || stats.size > MANIFEST_BYTES_MAX) return undefined;
   try {
-    return manifestSchema.parse(JSON.parse(readFileSync(path, "utf8")));
-  } catch {
-    return undefined;
+    const stats = statFile(path);
+    if (stats?.isFile() !== true || stats.size > MANIFEST_BYTES_MAX) return undefined;
+    return manifestSchema.safeParse(tryParseJson(readFileSync(path, "utf8"))).data;
+  } catch (error) {
+    return ignoreMissing(error);
   }
 }
 

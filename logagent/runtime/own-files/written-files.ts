@@ -1,5 +1,7 @@
 import { fstatSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import { unambiguousActivePaths } from "../../../base/patterns/rotated-names.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
@@ -46,7 +48,11 @@ export class WrittenFiles implements OwnFiles {
   readonly #dataDirs: readonly string[];
   readonly #sinkFolder: string | undefined;
   readonly #streams: readonly Stream[];
-  readonly #outputs: Set<string>;
+  readonly #log: Logger | undefined;
+  /** Oldest first. */
+  #outputs = new Set<string>();
+  /** The manifest of earlier runs. It is not replaced until it has been read. */
+  #earlier: "unread" | "unreadable" | "read" = "unread";
   #reads: OutputManifest["reads"] = [];
   #writeTimer: NodeJS.Timeout | undefined;
   #isManifestCurrent = false;
@@ -55,28 +61,28 @@ export class WrittenFiles implements OwnFiles {
   private constructor(
     { dataDir, sink, sinks = {} }: Config,
     streams: readonly Stream[],
-    outputs: readonly string[],
+    log: Logger | undefined,
   ) {
     this.#dataDir = dataDir;
     this.#dataDirs = [dataDir, ...Object.keys(sinks).map((name) => join(dataDir, DATA_FILES.sinks, name))];
     this.#sinkFolder = sink.type === "file" ? sink.path : undefined;
     this.#streams = streams;
-    this.#outputs = new Set(outputs);
+    this.#log = log;
   }
 
   /** `isAgent` is false for commands that only inspect an agent: their stdout and stderr are not the agent's. */
-  static open(config: Config, { isAgent }: { readonly isAgent: boolean }): WrittenFiles {
-    const { type, path } = config.sink;
+  static open(
+    config: Config,
+    { isAgent, log }: { readonly isAgent: boolean; readonly log?: Logger },
+  ): WrittenFiles {
+    const { type } = config.sink;
     const streams = [
       ...redirectedStream(STDERR, "this agent's own log"),
       ...(type === "stdout" ? redirectedStream(STDOUT, "this agent's own output") : []),
     ];
-    return new WrittenFiles(
-      config,
-      isAgent ? streams : [],
-      (type === "file" && readManifest(manifestPath({ sinkFolder: path, dataDir: config.dataDir }))?.files) ||
-        [],
-    );
+    const files = new WrittenFiles(config, isAgent ? streams : [], log);
+    files.#readEarlier();
+    return files;
   }
 
   get version(): number {
@@ -113,17 +119,34 @@ export class WrittenFiles implements OwnFiles {
     const path = manifestPath({ sinkFolder: this.#sinkFolder, dataDir: this.#dataDir });
     const write = () => {
       this.#writeTimer = undefined;
-      this.#isManifestCurrent = writeManifest(path, { files: [...this.#outputs], reads: this.#reads });
+      this.#isManifestCurrent =
+        this.#readEarlier() && writeManifest(path, { files: [...this.#outputs], reads: this.#reads });
     };
     if (this.#outputs.size <= UNBATCHED_FILES_MAX) write();
     else this.#writeTimer ??= setTimeout(write, BATCH_DELAY_MS);
+  }
+
+  /** Adds the outputs of earlier runs, once. Returns false while their manifest is unreadable. */
+  #readEarlier(): boolean {
+    if (this.#earlier === "read" || this.#sinkFolder === undefined) return true;
+    try {
+      const manifest = readManifest(manifestPath({ sinkFolder: this.#sinkFolder, dataDir: this.#dataDir }));
+      this.#outputs = new Set([...(manifest?.files ?? []), ...this.#outputs]);
+      this.#version += 1;
+      this.#earlier = "read";
+    } catch (error) {
+      if (this.#earlier === "unread")
+        this.#log?.warn({ reason: errorMessage(error) }, "cannot read the file sink's manifest, retrying");
+      this.#earlier = "unreadable";
+    }
+    return this.#earlier === "read";
   }
 
   #isData(path: string): boolean {
     if (!DATA_NAMES.some((name) => path.includes(name))) return false;
     return [path, dirname(path)].some(
       (one) =>
-        DATA_NAMES.includes(basename(one, ".tmp")) &&
+        DATA_NAMES.includes(basename(one).replace(/\.(tmp|damaged)$/, "")) &&
         this.#dataDirs.some((dataDir) => isSameFolder(dirname(one), dataDir)),
     );
   }
@@ -132,6 +155,7 @@ export class WrittenFiles implements OwnFiles {
     const sinkFolder = this.#sinkFolder;
     if (sinkFolder === undefined) return undefined;
     if (basename(dirname(path)) === MANIFESTS_FOLDER) return "a manifest of a file sink";
+    this.#readEarlier();
     const names = withRotated(path).map((one) => basename(one));
     if (names.some((name) => this.#outputs.has(name)) && isSameFolder(dirname(path), sinkFolder))
       return "this agent's own output";

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { Clock } from "../../../base/async/clock.ts";
-import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { errorCode, errorMessage, ignoreMissing } from "../../../base/errors.ts";
 import { withFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
@@ -80,7 +80,7 @@ export class DeliveryLog {
   readonly #entries = new WeakMap<FileSegment, FileEntry | undefined>();
   /** The encodings of open segments. Segments of finished files are written again and again until they close. */
   readonly #lines = new WeakMap<FileSegment, string>();
-  #closed: FileSegment[];
+  #closed: FileSegment[] = [];
   readonly #sent: SentSegments;
   /** By file ID: where the log ends, if a crash has left it ahead of the checkpoint. */
   readonly #aheadTo = new Map<string, number>();
@@ -88,51 +88,33 @@ export class DeliveryLog {
   #previousSinceMs: number | undefined;
   #sinceMs: number;
   /** The length of the current file, without a write that is in progress. */
-  #bytes: number;
+  #bytes = 0;
+  /** Until the files of earlier runs are read, nothing is written. */
+  #isLoaded = false;
   #isDirty = false;
   #isFailing = false;
   #readers = 0;
   #rotating: Promise<void> | undefined;
 
-  private constructor(
-    options: DeliveryLogOptions,
-    found: {
-      readonly previous: Generation | undefined;
-      readonly current: Generation | undefined;
-      recent: FileSegment[];
-      readonly sent: SentSegments;
-      readonly selections: SelectionLog;
-    },
-  ) {
+  private constructor(options: DeliveryLogOptions) {
+    const { folder, disk, hasCheckpoints, clock } = options;
     this.#options = options;
-    this.#closed = found.recent;
-    this.#sent = found.sent;
-    this.selections = found.selections;
-    const hasCheckpoint = (file: string) => options.offsetOf(file) !== undefined;
-    for (const { file, to } of [...decodeSegments(found.current?.tail ?? "", hasCheckpoint), ...found.recent])
-      if (to > (this.#aheadTo.get(file) ?? options.offsetOf(file) ?? 0)) this.#aheadTo.set(file, to);
-    this.#previousSinceMs = found.current && found.previous?.sinceMs;
-    this.#sinceMs = found.current?.sinceMs ?? (options.hasCheckpoints ? options.clock.wallMs() : 0);
-    this.#bytes = found.current?.bytes ?? 0;
+    this.#sent = new SentSegments(disk, join(folder, SENT));
+    this.selections = new SelectionLog(disk, join(folder, SELECTIONS));
+    this.#sinceMs = hasCheckpoints ? clock.wallMs() : 0;
   }
 
-  /** A file that is unreadable or has another version counts as missing, and is replaced. */
+  /** A file that is damaged or has another version is replaced. If one is unreadable, each flush and each read tries again. */
   static async open(options: DeliveryLogOptions): Promise<DeliveryLog> {
-    const { folder, disk } = options;
-    const [previous, current, recent, sent, selections] = await Promise.all([
-      inspect(disk, join(folder, PREVIOUS)),
-      inspect(disk, join(folder, CURRENT), TAIL_BYTES),
-      readText(disk, join(folder, RECENT)),
-      SentSegments.open(disk, join(folder, SENT)),
-      SelectionLog.open(disk, join(folder, SELECTIONS)),
-    ]);
-    return new DeliveryLog(options, {
-      previous,
-      current,
-      sent,
-      selections,
-      recent: current === undefined ? [] : decodeSegments(recent),
+    const log = new DeliveryLog(options);
+    await log.#load().catch((error: unknown) => {
+      if (errorCode(error) === undefined) throw error;
+      options.logger.warn(
+        { folder: options.folder, reason: errorMessage(error) },
+        "cannot read the delivery log; shipping continues",
+      );
     });
+    return log;
   }
 
   /** Opens the log in the folder of the checkpoints, and has it written ahead of them. */
@@ -210,6 +192,7 @@ export class DeliveryLog {
     const recent = [...this.#open.values()];
     const compactSent = this.#sent.prepareCompaction();
     try {
+      if (!this.#isLoaded) await this.#load();
       const closed = this.#closed.length;
       await this.selections.flush();
       await this.#append(closed);
@@ -241,8 +224,9 @@ export class DeliveryLog {
     this.#open.clear();
   }
 
-  /** `snapshot` is called at the instant that the reader shows. */
+  /** `snapshot` is called at the instant that the reader shows. Throws disk errors. */
   async read(snapshot: () => void): Promise<DeliveryLogReader> {
+    if (!this.#isLoaded) await this.#load();
     while (this.#rotating !== undefined) await this.#rotating.catch(() => undefined);
     this.#addCommitted(this.#sent.takeCommitted(this.#options.offsetOf));
     snapshot();
@@ -269,6 +253,32 @@ export class DeliveryLog {
         this.#readers -= 1;
       },
     };
+  }
+
+  /** Puts the files of earlier runs before what is in memory. Throws disk errors, and changes nothing then. */
+  async #load(): Promise<void> {
+    const { folder, disk, offsetOf } = this.#options;
+    const [previous, current, recentText, sent, selections] = await Promise.all([
+      inspect(disk, join(folder, PREVIOUS)),
+      inspect(disk, join(folder, CURRENT), TAIL_BYTES),
+      readText(disk, join(folder, RECENT)),
+      readText(disk, join(folder, SENT)),
+      readText(disk, join(folder, SELECTIONS)),
+    ]);
+    // A flush and a read may load at the same time.
+    if (this.#isLoaded) return;
+    this.#isLoaded = true;
+    this.#sent.restore(sent);
+    this.selections.restore(selections);
+    if (current === undefined) return;
+    const recent = decodeSegments(recentText);
+    this.#closed = [...recent, ...this.#closed];
+    const hasCheckpoint = (file: string) => offsetOf(file) !== undefined;
+    for (const { file, to } of [...decodeSegments(current.tail, hasCheckpoint), ...recent])
+      if (to > (this.#aheadTo.get(file) ?? offsetOf(file) ?? 0)) this.#aheadTo.set(file, to);
+    this.#previousSinceMs = previous?.sinceMs;
+    this.#sinceMs = current.sinceMs;
+    this.#bytes = current.bytes;
   }
 
   /** The segments are not merged, because after a crash the log may have some already, which a reader skips. */
@@ -341,8 +351,7 @@ async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generat
       return { sinceMs, bytes, tail: tail.toString() };
     });
   } catch (error) {
-    if (errorCode(error) === undefined) throw error;
-    return undefined;
+    return ignoreMissing(error);
   }
 }
 

@@ -1,5 +1,5 @@
 /** The file operations of the delivery log. They throw disk errors. */
-import { errorCode } from "../../../base/errors.ts";
+import { ignoreMissing } from "../../../base/errors.ts";
 import { readWholeFile, withFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 
@@ -20,14 +20,9 @@ export function appendText(
   });
 }
 
-/** Empty if the file is missing or unreadable. Readers then find a gap in the log. */
+/** Empty if the file is missing. */
 export async function readText(disk: Disk, path: string): Promise<string> {
-  try {
-    return (await readWholeFile(disk, path)).toString();
-  } catch (error) {
-    if (errorCode(error) === undefined) throw error;
-    return "";
-  }
+  return (await readWholeFile(disk, path).catch(ignoreMissing))?.toString() ?? "";
 }
 
 /** The lines in a file's first `bytes` bytes. */

@@ -6,7 +6,6 @@ import { getOrCompute } from "../../../base/memoize.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
 import { ENTRIES_MAX } from "../../../conf/collect/parse-config.ts";
 import { type SelectionRules, selectionOf } from "../../pipeline/rules/selection.ts";
-import { readText } from "./log-files.ts";
 
 const VERSION = 1;
 /** Room for the current entries and as many former ones. */
@@ -22,20 +21,22 @@ export class SelectionLog {
   readonly #disk: Disk;
   readonly #path: string;
   /** As JSON, by ID. The least recently applied first. */
-  readonly #selections = new Map<string, string>();
+  #selections = new Map<string, string>();
   readonly #ids = new WeakMap<SelectionRules, { readonly id: string | undefined }>();
   #isDirty = false;
 
-  private constructor(disk: Disk, path: string) {
+  constructor(disk: Disk, path: string) {
     this.#disk = disk;
     this.#path = path;
   }
 
-  static async open(disk: Disk, path: string): Promise<SelectionLog> {
-    const log = new SelectionLog(disk, path);
-    const { data } = fileSchema.safeParse(tryParseJson(await readText(disk, path)));
-    for (const text of data?.selections ?? []) log.#selections.set(idOfText(text), text);
-    return log;
+  /** Adds the content of the file. Call this before the first flush. */
+  restore(content: string): void {
+    const saved = fileSchema.safeParse(tryParseJson(content)).data?.selections ?? [];
+    this.#selections = new Map([
+      ...saved.map((text) => [idOfText(text), text] as const),
+      ...this.#selections,
+    ]);
   }
 
   /** Remembers an entry's selection, and returns its ID. Undefined if the entry ships every record. */

@@ -1,6 +1,6 @@
 import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { appendText, readText } from "./log-files.ts";
+import { appendText } from "./log-files.ts";
 import { decodeSegments, encodeSegment, type FileSegment } from "./segment-codec.ts";
 
 /** Beyond this many files, the oldest is forgotten. Only files whose checkpoints are gone add up. */
@@ -23,16 +23,18 @@ export class SentSegments {
   #lastWrite: Promise<void> = Promise.resolve();
   /** The last write has not started, so it will include any change. */
   #isWriteQueued = false;
+  #isRestored = false;
 
-  private constructor(disk: Disk, path: string) {
+  constructor(disk: Disk, path: string) {
     this.#disk = disk;
     this.#path = path;
   }
 
-  static async open(disk: Disk, path: string): Promise<SentSegments> {
-    const sent = new SentSegments(disk, path);
-    for (const segment of decodeSegments(await readText(disk, path))) sent.#remember(segment);
-    return sent;
+  /** Adds the content of the file, which is not written until then. */
+  restore(content: string): void {
+    const sentSince = new Set(this.#unsettled.keys());
+    for (const segment of decodeSegments(content)) if (!sentSince.has(segment.file)) this.#remember(segment);
+    this.#isRestored = true;
   }
 
   /** Call this before the sink gets the delivery. */
@@ -94,7 +96,7 @@ export class SentSegments {
   }
 
   #queueWrite(): void {
-    if (this.#isWriteQueued) return;
+    if (this.#isWriteQueued || !this.#isRestored) return;
     this.#isWriteQueued = true;
     this.#lastWrite = this.#lastWrite.then(() => this.#write());
   }

@@ -15,6 +15,7 @@ import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import type { Checkpoint } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { eventually } from "../../../support/process.ts";
+import { unreadable } from "../../../support/unreadable.ts";
 import { type Agent, ExactlyOnceFixture } from "./exactly-once-fixture.ts";
 
 /** Simulates a kill: the data folder stays as it is at this moment. */
@@ -295,5 +296,20 @@ test("a damaged beginnings file of an older agent is reported and removed", asyn
   await fixture.start();
   await fixture.arrived();
   assert.ok(fixture.logged.some(({ msg }) => /cannot read the start state/.test(msg)));
+  assert.ok(!existsSync(file));
+});
+
+test("an unreadable beginnings file of an older agent is kept, reported and retried", async () => {
+  await using fixture = new ExactlyOnceFixture();
+  const file = join(fixture.folder, "data", "checkpoints", "beginnings.json");
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, '{"version":1,"beginnings":[]}');
+  fixture.write();
+  {
+    using _ = unreadable(file);
+    const { supervisor } = await fixture.start();
+    await eventually(() => assert.equal(supervisor.statuses[0]?.problems[0]?.code, "task-start-failed"));
+  }
+  await fixture.arrived();
   assert.ok(!existsSync(file));
 });

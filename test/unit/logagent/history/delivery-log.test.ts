@@ -9,6 +9,7 @@ import { reconciled } from "../../../../logagent/history/reconcile.ts";
 import type { ShippedFile } from "../../../../logagent/outputs/output.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
 import { eventually, temporaryFolder } from "../../../support/process.ts";
+import { unreadable } from "../../../support/unreadable.ts";
 
 /** One record at `from`, which was read `from` seconds after the epoch. */
 const segment = (from: number, to: number, file = "a") => {
@@ -328,3 +329,27 @@ test("the delivery log keeps the counts by topic, unless a part of a segment lac
     ],
   );
 });
+
+for (const name of ["deliveries.jsonl", "deliveries.recent.jsonl"])
+  test(`the delivery log keeps an unreadable ${name}, and continues it when it is readable`, async () => {
+    const { folder, open } = fixture();
+    const first = await open();
+    first.add(segment(0, 10));
+    await first.flush();
+    let log: DeliveryLog;
+    {
+      using _ = unreadable(path.join(folder, name));
+      log = await open(true);
+      log.add(segment(10, 20));
+      await log.flush();
+      await assert.rejects(contents(log), { code: "ELOOP" });
+    }
+    await log.flush();
+    assert.deepEqual(await contents(await open(true)), {
+      sinceMs: 0,
+      ranges: [
+        [0, 10, 1],
+        [10, 20, 1],
+      ],
+    });
+  });

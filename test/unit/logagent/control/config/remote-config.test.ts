@@ -317,6 +317,22 @@ suite("RemoteConfig", () => {
       },
     ));
 
+  for (const [state, reads] of [
+    ["offline", 0],
+    ["empty", 50],
+  ] as const)
+    test(`retries the last good config after a disk error while the store is ${state}`, () =>
+      withConfig(
+        { gets: Array(reads).fill(absent(1)), lastGood: new CodedError("EIO", "i/o error") },
+        async ({ clock, applied, file }) => {
+          await clock.advance(5_000);
+          assert.deepEqual(applied, []);
+          file.read = async () => ({ key: KEY, revision: 70, value: GOOD });
+          await clock.advance(10_000);
+          assert.deepEqual(applied, [["/a"]]);
+        },
+      ));
+
   test("keeps the last good config when the store lost its history, until something is put", () =>
     withConfig(
       { gets: [absent(1)], lastGood: { key: KEY, revision: 70, value: GOOD } },
