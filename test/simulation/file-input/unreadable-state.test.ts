@@ -28,7 +28,7 @@ for (const part of STATE_PARTS)
     test("ships the copy of an earlier run", () =>
       assertLossless(...shipped, down, ...deleteUnshipped, stop, up, unreadable, stop));
 
-    test("ships that copy before the newer file of its log", () =>
+    test("ships that copy and the newer file of its log", () =>
       assertLossless(...shipped, down, ...deleteUnshipped, append, stop, up, unreadable));
 
     test("ships a copy that no task had open", () =>

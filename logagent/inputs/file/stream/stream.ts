@@ -288,8 +288,7 @@ export class Cursor {
     | undefined;
   /** Which parts of the unfinished end were shipped, and when the file had last grown then. */
   flushed: { readonly grownAtMs: number; readonly flush: Flush } | undefined;
-  /** The stream is read from the disk buffer, where changed bytes mean damage, and never another stream. */
-  isBuffered = false;
+  #isBuffered = false;
   #caughtUpAtMs = 0;
   #pausedUntilMs = 0;
 
@@ -307,13 +306,19 @@ export class Cursor {
   get known(): Known {
     const { fingerprint, furthest, seen } = this.acks.checkpoint;
     const { offset, tail, sentTo } = this;
-    if (this.isBuffered) return { fingerprint: NO_BYTES, offset, tail: NO_BYTES, seen, sentTo };
+    if (this.#isBuffered) return { fingerprint: NO_BYTES, offset, tail: NO_BYTES, seen, sentTo };
     return { fingerprint, offset, tail, furthest, seen, sentTo };
   }
 
   /** When the end of the file was last reached, or 0. */
   get caughtUpAtMs(): number {
     return this.#caughtUpAtMs;
+  }
+
+  /** In the disk buffer, changed or missing bytes mean damage, and not another stream. */
+  setBuffered(isBuffered: boolean): void {
+    this.#isBuffered = isBuffered;
+    if (isBuffered) this.sentTo = this.offset;
   }
 
   /** Moves past the delivered bytes. */

@@ -407,6 +407,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
         lowerSeen(changes, size);
         return;
       }
+      // Nothing writes to a copy in the disk buffer, so the bytes before its new end are still the stream's.
+      if (location === "archived" && before.presence !== "present" && size < changes.seen) {
+        lose(next, { from: size, to: changes.seen, reason: "damaged in the disk buffer" });
+        rewindFurthest(changes, size, { to: read.offset, tail: read.tail });
+        return;
+      }
       const reason = "shortened before it was read";
       // The file may have been truncated further and written again. Only a hash rules that out.
       const verified = (changes.furthest?.to ?? 0) <= size ? (changes.furthest?.to ?? 0) : 0;

@@ -228,7 +228,7 @@ export class Streams {
     if (stream.lastClose?.stamp.size === BigInt(file.size)) file.grownAtMs = stream.lastClose.grownAtMs;
     stream.lastClose = undefined;
     this.#attach(file, stream);
-    file.cursor.isBuffered = file.isBuffered;
+    file.cursor.setBuffered(file.isBuffered);
     this.#countSlot(file, 1);
     this.archives.release(stream);
     this.#changes += 1;

@@ -576,9 +576,7 @@ suite("a damaged copy in the disk buffer", () => {
   /** Exactly the lines from `first` to before `end` are missing, and are in loss records. */
   async function assertLoses(host: Host, first: number, end: number): Promise<void> {
     await host.assertShips(host.written.toSpliced(first, end - first));
-    const ranges = host.losses
-      .filter(([, to]) => to !== "unknown")
-      .map(([from, to]) => [Number(from), Number(to)] as const);
+    const ranges = host.losses.map(([from, to]) => [Number(from), Number(to)] as const);
     assert.deepEqual(union(ranges), first === end ? [] : [[first * LINE_BYTES, end * LINE_BYTES]]);
     assert.equal(host.losses.at(-1)?.[2], first === end ? undefined : DAMAGED);
     await host.fixture.checkpoints.persisted();
