@@ -110,7 +110,7 @@ test("SyslogSources reads the unreadable buffer of a removed entry again", async
   const deps: Partial<SyslogDeps> = { folder, disk, clock, logger };
   const sources = new SyslogSources(deps as SyslogDeps, () => ({
     kind: "drain",
-    sender: { ip: "a", partitionBy: undefined },
+    sender: { ip: "a", partitionBy: "a" },
   }));
   const code = () => sources.drainStatuses[0]?.problems[0]?.code;
   {

@@ -523,6 +523,9 @@ suite("the disk buffer", () => {
       using _ = unreadable(host.bufferFolder);
       await host.wait(5);
       assert.match(host.status.problems.map(({ message }) => message).join(), /disk-buffer/);
+      // A merge with the positions in Kafka must not take the copy for missing either.
+      const { registry, checkpoints } = host.fixture;
+      assert.throws(() => registry.forEachHeld([...checkpoints.all()], () => undefined), { code: "ELOOP" });
     }
     await host.assertShips();
     assert.deepEqual([host.losses, host.status.problems], [[], []]);
