@@ -57,6 +57,8 @@ export interface AgentOptions {
   /** Other agents run in the same process, so this one must not limit the memory or tune the heap. */
   readonly sharesProcess?: boolean;
   readonly systemd?: Notifier;
+  /** Subscribes to new versions of the agent config. Only `deletedFiles` takes effect. */
+  readonly onReload?: (listener: (config: AgentConfig) => void) => Disposable;
   /** Ship what is on disk, and then stop without a signal. */
   readonly once?: { readonly onProgress?: ((progress: Progress) => void) | undefined } | undefined;
 }
@@ -70,7 +72,7 @@ export async function runAgent(
   config: AgentConfig,
   log: Logger,
   signals: AgentSignals,
-  { sharesProcess = false, systemd, once }: AgentOptions = {},
+  { sharesProcess = false, systemd, once, onReload }: AgentOptions = {},
 ): Promise<RunOutcome> {
   const hashKey = loadHashKey(config);
   await using resources = new AsyncDisposableStack();
@@ -110,6 +112,7 @@ export async function runAgent(
       log,
     }),
   );
+  resources.use(onReload?.(({ deletedFiles }) => sinks.setDeletedFiles(deletedFiles)));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { sinks, log }));
   const member: FleetMember = await FleetMember.open({
     config,

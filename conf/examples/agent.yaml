@@ -88,8 +88,9 @@ sink:
   # Bootstrap brokers, as `host:port`. The agent discovers the rest of the cluster from them.
   # list of 1 to 256 strings [LOGAGENT_SINK_BROKERS]
   brokers: [127.0.0.1:9092]
-  # Kafka `client.id`. It may contain `${ip}`, `${hostname}` and the names in `variables`. Agents with the same client
-  # ID share a quota; `logagent-${ip}` gives each agent its own.
+  # Kafka `client.id`. It may contain `${ip}`, `${hostname}`, cloud variables such as
+  # [`${zone}`](../guides/zones.md#warpstream-and-automq), and the names in `variables`. Agents with the same client ID
+  # share a quota; `logagent-${ip}` gives each agent its own.
   # string [LOGAGENT_SINK_CLIENT_ID]
   clientId: logagent
   # ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the
@@ -113,7 +114,8 @@ sink:
   # integer, 32 KiB to 100 MiB [LOGAGENT_SINK_MAX_REQUEST_BYTES]
   maxRequestBytes: 8388608
   # How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then
-  # reconnects and retries.
+  # reconnects and retries. Time in which a [slow link](../troubleshooting/kafka.md#slow-links) carries the request or
+  # the response does not count.
   # integer, 1000 to 600000 [LOGAGENT_SINK_REQUEST_TIMEOUT_MS]
   requestTimeoutMs: 30000
   # Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.
@@ -202,11 +204,12 @@ sink:
     # integer, 0 to 60000 [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
     # lingerMs:
     # Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size
-    # reaches a tenth of `memory.maxInFlightBytes`.
+    # reaches a tenth of `memory.maxInFlightBytes`. Transactions are smaller at first, and on a slow link.
     # integer, 64 KiB to 1 GiB [LOGAGENT_SINK_TRANSACTIONS_BYTES]
     bytes: 33554432
     # Kafka `transaction.timeout.ms`: the brokers abort a transaction that stays open longer. If an agent fails, its
-    # open transaction blocks `read_committed` consumers for about this long.
+    # open transaction blocks `read_committed` consumers for about this long. The agent extends it if even the smallest
+    # transactions time out on a slow link.
     # integer, 1000 to 3600000 [LOGAGENT_SINK_TRANSACTIONS_TIMEOUT_MS]
     timeoutMs: 15000
     # Kafka `transactional.id`, which must be unique to this agent. Defaults to `logagent-<agent-id>`.
@@ -333,7 +336,7 @@ memory:
   # integer, 4 MiB to 4 GiB [LOGAGENT_MEMORY_MAX_IN_FLIGHT_BYTES]
   maxInFlightBytes: 67108864
 
-# Log files that are deleted before they are fully shipped.
+# Log files that are deleted before they are fully shipped. The agent rereads these options at `SIGHUP`.
 deletedFiles:
   # Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart. It
   # never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can

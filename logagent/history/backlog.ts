@@ -5,11 +5,10 @@ import { isFileEntry } from "../../conf/collect/entry.ts";
 import { definitionOf, severityRank } from "../../conf/diagnostics/problems.ts";
 import { msOf } from "../files/times.ts";
 import { listGenerations } from "../inputs/file/generations.ts";
-import { BufferFolder, type SourceContext } from "../inputs/file/public.ts";
+import type { SourceContext } from "../inputs/file/public.ts";
 import { isIgnoredByAge } from "../pipeline/rules/ignore-older.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { isWrittenUnseen } from "../state/checkpoints/checkpoint.ts";
-import { dataPath } from "../state/data-files.ts";
 import { eachSegment } from "./delivered.ts";
 import { messageEntries, startingEntries } from "./scope.ts";
 
@@ -24,7 +23,8 @@ export async function whyNotDrained(
   if (messageEntries(runtime).length > 0) await options.clock.sleep(MESSAGES_SEEN_MS, options);
   const reasons = startingEntries(runtime).map((path) => `${path}: its task is not running yet`);
   for (const context of [...runtime.scanned.values()]) reasons.push(...(await unseenFiles(context, options)));
-  reasons.push(...bufferedWithoutTask(runtime));
+  for (const { path, bytes } of runtime.bufferedWithoutTask())
+    reasons.push(`${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`);
   const entries = new Map(runtime.supervisor.tasks.map(({ entry }) => [entry.path, entry]));
   for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems, state } of runtime.supervisor
     .statuses) {
@@ -57,19 +57,6 @@ export async function countWithheld(runtime: SinkRuntime, options: Abortable): P
       lines += sampled + skipped;
     });
   return lines;
-}
-
-/** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
-function bufferedWithoutTask({ config, checkpoints, supervisor }: SinkRuntime): readonly string[] {
-  const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
-  const { all } = new BufferFolder(dataPath(config.dataDir, "diskBuffer"));
-  const texts = [...all].flatMap(([id, { size }]) => {
-    const { path = id, entry = "", offset = 0 } = checkpoints.everNamed(id) ?? {};
-    if (running.has(entry) || size <= offset) return [];
-    return `${path}: ${counted(size - offset, "byte")} in the disk buffer, and no entry ships them`;
-  });
-  // A copy can have several names.
-  return [...new Set(texts)];
 }
 
 async function unseenFiles(context: SourceContext, options: Abortable): Promise<readonly string[]> {

@@ -59,6 +59,8 @@ export interface SinkRuntime extends AsyncDisposable {
   /** Changes the memory for lines that are read and not yet acknowledged. */
   limitInFlight(bytes: number): void;
   setDeletedFiles(options: AgentConfig["deletedFiles"]): void;
+  /** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
+  bufferedWithoutTask(): readonly { readonly path: string; readonly bytes: number }[];
 }
 
 export interface SinkRuntimeDeps
@@ -123,6 +125,17 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     setDeletedFiles({ maxBufferBytes, maxHeldBytes }) {
       registry.buffer.setLimit(maxBufferBytes);
       registry.deleted.setLimit(maxHeldBytes);
+    },
+    bufferedWithoutTask() {
+      const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
+      const byInode = [...registry.buffer.copies.all].flatMap(([id, { size, stats }]) => {
+        const { path = id, entry = "", offset = 0 } = checkpoints.everNamed(id) ?? {};
+        return running.has(entry) || size <= offset
+          ? []
+          : [[stats.ino, { path, bytes: size - offset }] as const];
+      });
+      // A copy can have several names.
+      return [...new Map(byInode).values()];
     },
     [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };

@@ -203,10 +203,11 @@ export class SinkRuntimes implements AsyncDisposable {
   /** Stops all tasks, and waits for acknowledgments until the signal is aborted. Resolves with what they have left behind. */
   async drain(options: { readonly signal: AbortSignal }): Promise<readonly EntryBacklog[]> {
     const ofSinks = await Promise.all(
-      this.#all.map(async ({ supervisor, exactlyOnce }) => {
+      this.#all.map(async ({ supervisor, exactlyOnce, bufferedWithoutTask }) => {
+        const buffered = bufferedWithoutTask().map((copy) => ({ ...copy, isPending: false, errors: [] }));
         const backlogs = await supervisor.close(options);
         await exactlyOnce.close(options);
-        return backlogs;
+        return [...backlogs, ...buffered];
       }),
     );
     return ofSinks.flat();

@@ -1,7 +1,9 @@
 import { Command } from "commander";
+import { errorMessage } from "../../../base/errors.ts";
 import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
+import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { LoadedAgentConfig } from "../../../conf/agent/load.ts";
 import type { RunOutcome } from "../../control/run-outcome.ts";
 import { configOption, loadConfig, MISSING_CONFIG } from "./config-option.ts";
@@ -48,12 +50,26 @@ async function run(command: Command): Promise<void> {
       config,
       log,
       { stop: stop.signal, force: force.signal },
-      { systemd, once },
+      { systemd, once, onReload: (listener) => reloadOnHangup(command, listener, log) },
     );
     if (isOnce || config.shutdown.final) report(outcome, log);
   } finally {
     unsubscribe();
   }
+}
+
+function reloadOnHangup(command: Command, apply: (config: AgentConfig) => void, log: Logger): Disposable {
+  const reload = async () => {
+    try {
+      const { config } = await configOf(command);
+      apply(config);
+      log.info(config.deletedFiles, "deletedFiles reloaded; other options need a restart");
+    } catch (error) {
+      log.error({ reason: errorMessage(error) }, "cannot reload the agent config, keeping the running one");
+    }
+  };
+  process.on("SIGHUP", reload);
+  return { [Symbol.dispose]: () => void process.off("SIGHUP", reload) };
 }
 
 function report({ counts, failures, withoutFiles }: RunOutcome, log: Logger): void {

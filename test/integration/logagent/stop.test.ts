@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, readFileSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { suite, test } from "node:test";
@@ -26,6 +26,35 @@ function hostWith(entry: object = {}, options: object = {}) {
 function logLine(output: string, message: string) {
   return JSON.parse(output.split("\n").find((line) => line.includes(message)) ?? assert.fail(output));
 }
+
+test("SIGHUP applies a larger disk buffer, and an invalid config changes nothing", async () => {
+  const { at, configure, start, command, shipped } = host();
+  const collect = [{ path: at("a.log"), topic: "a" }];
+  const offline = {
+    collect,
+    sink: { brokers: [`127.0.0.1:${await freePort()}`] },
+    shutdown: { drainMs: 100 },
+  };
+  configure({ ...offline, deletedFiles: { maxBufferBytes: 0 } });
+  writeFileSync(at("a.log"), "one\n");
+  await using agent = await start();
+  await agent.waitForLine("ECONNREFUSED");
+  rmSync(at("a.log"));
+  configure(offline);
+  process.kill(agent.pid, "SIGHUP");
+  await agent.waitForLine("deletedFiles reloaded");
+  writeFileSync(at("agent.yaml"), "sink: [");
+  process.kill(agent.pid, "SIGHUP");
+  await agent.waitForLine("cannot reload");
+  assert.equal((await agent.stop()).code, 0);
+
+  configure({ collect: [{ path: at("other.log"), topic: "a" }] });
+  const withoutEntry = await command("run", "--once");
+  assert.match(logLine(withoutEntry.stderr, "not every line").reasons[0], /a\.log: 4 bytes not shipped/);
+  configure({ collect });
+  assert.equal((await command("run", "--once")).code, 0);
+  assert.equal(shipped("a"), "one\n");
+});
 
 suite("a stop before a restart", () => {
   test("ships a new file's backlog, counts its unfinished line, and leaves that line whole", async () => {
