@@ -183,7 +183,7 @@ export async function runAgent(
     if (once === undefined) await rejectWhenAborted({ signal: stop }).catch(() => undefined);
     else await shutdown.catchUpOnce(stop, once.onProgress);
     systemd?.stopping();
-    if (stop.aborted) await shutdown.catchUpForStop(AbortSignal.any([signals.force, signal]));
+    if (signals.stop.aborted) await shutdown.catchUpForStop(AbortSignal.any([signals.force, signal]));
   }
   const loops = [
     member.run(signal),

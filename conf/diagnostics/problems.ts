@@ -550,6 +550,14 @@ const FILES = {
     isFixedInConfig: true,
     hasAdviceInMessage: true,
   },
+  "archive-not-shipped": {
+    severity: "error",
+    summary:
+      "The glob of `run --once` matches a compressed file that is not a rotated copy of a log that the agent follows.",
+    message: ({ path }: AtPath) => `Not shipped: ${path} is compressed; decompress it, or narrow the glob`,
+    advice: "decompress the file, or narrow the glob",
+    hasAdviceInMessage: true,
+  },
   "docker-local-driver": {
     severity: "error",
     summary: "A file is in the binary format of Docker's `local` logging driver, and is not shipped.",

@@ -1,7 +1,6 @@
 import { counted } from "../../base/text/format.ts";
-import { mayHideLines } from "../inputs/stop-goal.ts";
+import { type EntryBacklog, mayHideLines, type StopGoal } from "../inputs/stop-goal.ts";
 import type { TaskCounts, TaskStatus } from "../inputs/task.ts";
-import type { EntryBacklog } from "../runtime/supervisor.ts";
 import type { ConfigState } from "./status/config-state.ts";
 
 export interface RunOutcome {
@@ -13,6 +12,7 @@ export interface RunOutcome {
 }
 
 interface EndOfRun {
+  readonly goal: StopGoal | undefined;
   readonly config: ConfigState;
   /** From just before the tasks stopped. */
   readonly tasks: readonly TaskStatus[];
@@ -28,7 +28,7 @@ export function outcomeOf(end: EndOfRun): RunOutcome {
   return { counts: end.counts, failures: whyIncomplete(end), withoutFiles: idle.map(({ path }) => path) };
 }
 
-function whyIncomplete({ config, tasks, backlogs, counts, checkpointFailure }: EndOfRun): string[] {
+function whyIncomplete({ goal, config, tasks, backlogs, counts, checkpointFailure }: EndOfRun): string[] {
   const missing: readonly (readonly [count: number, noun: string, outcome: string])[] = [
     [counts.bytesLost, "byte", "lost"],
     [counts.lossesUnknown - counts.copyTruncations, "gap", "of unknown size reported as a possible loss"],
@@ -36,7 +36,7 @@ function whyIncomplete({ config, tasks, backlogs, counts, checkpointFailure }: E
     [tasks.reduce((sum, task) => sum + task.linesSkipped, 0), "line", "skipped by a rate limit"],
   ];
   return [
-    configFailure(config),
+    configFailure(config, goal),
     ...backlogs.map((backlog) => backlogFailure(backlog, tasks)),
     ...missing.map(([count, noun, outcome]) =>
       count > 0 ? `${counted(count, noun)} ${outcome}` : undefined,
@@ -50,10 +50,21 @@ export function bytesOf(backlogs: readonly EntryBacklog[]): number {
   return backlogs.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
 }
 
-function configFailure({ applied, failed, storeAway }: ConfigState): string | undefined {
+/** `--once` also waits while it runs the last good config, because the store may have more entries. */
+export function awaitsConfig(
+  { applied, failed, storeIsOlder }: ConfigState,
+  goal: StopGoal | undefined,
+): boolean {
+  if (failed !== undefined) return false;
+  return applied === undefined || (goal?.kind === "once" && applied.origin === "disk" && !storeIsOlder);
+}
+
+function configFailure(config: ConfigState, goal: StopGoal | undefined): string | undefined {
+  const { applied, failed, storeAway } = config;
   if (failed !== undefined) return `the collect config was rejected: ${failed.reason}`;
-  if (applied === undefined) return `no collect config: ${storeAway?.reason ?? "it was not loaded in time"}`;
-  return applied.entries === 0 ? "the collect config has no entries" : undefined;
+  if (awaitsConfig(config, goal))
+    return `no current collect config: ${storeAway?.reason ?? "it was not loaded in time"}`;
+  return applied?.entries === 0 ? "the collect config has no entries" : undefined;
 }
 
 function backlogFailure(
@@ -63,6 +74,9 @@ function backlogFailure(
   if (bytes === 0) return errors[0] && `${path}: ${errors[0].message}`;
   const cause =
     errors[0] ?? tasks.flatMap((task) => (task.path === path ? task.problems : [])).find(mayHideLines);
-  const amount = bytes === undefined ? "an unknown number of bytes" : counted(bytes, "byte");
-  return `${path}: ${amount} not shipped${cause === undefined ? "" : ` (${cause.message})`}`;
+  const amount =
+    bytes === undefined
+      ? "cannot tell whether all bytes are shipped"
+      : `${counted(bytes, "byte")} not shipped`;
+  return `${path}: ${amount}${cause === undefined ? "" : ` (${cause.message})`}`;
 }

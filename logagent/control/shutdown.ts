@@ -1,11 +1,10 @@
 import { type Clock, sleepUnlessAborted } from "../../base/async/clock.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
-import type { StopGoal } from "../inputs/stop-goal.ts";
+import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
 import { addCounts } from "../inputs/task.ts";
 import type { SinkRuntimes } from "../runtime/sink-runtimes.ts";
-import type { EntryBacklog } from "../runtime/supervisor.ts";
-import { bytesOf, outcomeOf, type RunOutcome } from "./run-outcome.ts";
+import { awaitsConfig, bytesOf, outcomeOf, type RunOutcome } from "./run-outcome.ts";
 import type { AgentView } from "./status/agent-view.ts";
 
 /** The pause between two checks of the backlog. With many files it is longer: this many times the duration of a check. */
@@ -92,7 +91,7 @@ export class Shutdown {
       if (timeout.signal.aborted)
         log.warn(
           { drainMs: options.drainMs },
-          "timed out waiting for acknowledgments; unacknowledged lines will be resent",
+          "timed out waiting for acknowledgments; the next run sends those lines again",
         );
     } finally {
       drained.abort("drained");
@@ -104,7 +103,7 @@ export class Shutdown {
         { bytes: bytesOf(behind), entries: behind.length, first: behind[0].path },
         "stopped before everything on disk was shipped",
       );
-    const facts = { config: view.config(), checkpointFailure: view.checkpointFailure() };
+    const facts = { goal: this.#goal, config: view.config(), checkpointFailure: view.checkpointFailure() };
     return outcomeOf({ ...facts, tasks, backlogs, counts: this.#counts });
   }
 
@@ -136,8 +135,7 @@ export class Shutdown {
     while (!signal.aborted) {
       const beganAtMs = clock.monotonicMs();
       const backlogs = sinks.catchUp();
-      const { applied, failed } = view.config();
-      const isPending = (applied ?? failed) === undefined || backlogs.some((one) => one.isPending);
+      const isPending = awaitsConfig(view.config(), goal) || backlogs.some((one) => one.isPending);
       if (!isPending || beganAtMs >= goal.untilMs || givesUp?.(backlogs)) return;
       const nowMs = clock.monotonicMs();
       const pauseMs = Math.max(CHECK.everyMs, (nowMs - beganAtMs) * CHECK.pauseFactor);

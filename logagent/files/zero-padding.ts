@@ -29,6 +29,11 @@ export class WrittenEnd {
   #to: number | undefined;
   #gap: { readonly at: number; readonly sinceMs: number } | undefined;
 
+  /** Whether the last result covers all text: no zeros are left to search, and no gap is waited for. */
+  get isSettled(): boolean {
+    return this.#zerosLeft <= 0 && (this.#to ?? 0) >= this.#textTo;
+  }
+
   /**
    * Returns how many bytes of a file of this size are written. `touched`: a stat shows a possible change since the last poll.
    * Unreadable bytes count as written, so the error shows when they are shipped.

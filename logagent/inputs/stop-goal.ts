@@ -23,6 +23,10 @@ export interface Backlog {
   readonly errors: readonly Problem[];
 }
 
+export interface EntryBacklog extends Backlog {
+  readonly path: string;
+}
+
 export const UNKNOWN_BACKLOG: Backlog = { bytes: undefined, isPending: true, errors: [] };
 
 /** The backlog of a task that has not found its input yet. A task that fails to start is not waited for. */
@@ -38,8 +42,16 @@ const REJECTIONS: readonly Problem["code"][] = [
   "lines-exceed-request-limit",
 ];
 
+/** Warnings about files that are not read. */
+const UNREAD: readonly Problem["code"][] = [
+  "out-of-descriptors",
+  "symlink-refused",
+  "volume-missed",
+  "volume-unsupported",
+];
+
 /** Whether a problem may keep a task from finding, reading or shipping lines. */
 export function mayHideLines({ code }: Problem): boolean {
   if (REJECTIONS.includes(code)) return false;
-  return code === "out-of-descriptors" || severityRank(definitionOf(code).severity) <= severityRank("error");
+  return UNREAD.includes(code) || severityRank(definitionOf(code).severity) <= severityRank("error");
 }

@@ -4,7 +4,7 @@ import type { StatusTask } from "../../conf/diagnostics/agent-status.ts";
 import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
 import type { TailDeps } from "./file/task/context.ts";
-import type { Backlog } from "./stop-goal.ts";
+import type { Backlog, EntryBacklog } from "./stop-goal.ts";
 
 export type { TailDeps };
 
@@ -70,6 +70,8 @@ export interface DetachedWork {
   setEntries(entries: readonly Entry[], sender: Sender): void;
   /** The file IDs were renewed: see `Sender.idSalt`. */
   renewIds(): void;
+  /** See `InputTask`. */
+  catchUp(): readonly EntryBacklog[];
   /** Called at shutdown, before the tasks are stopped. Never rejects. */
   close(options: { readonly signal: AbortSignal }): Promise<void>;
 }

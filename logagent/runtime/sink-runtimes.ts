@@ -5,6 +5,7 @@ import { DEFAULT_SINK, qualifiedTopic, splitQualifiedTopic } from "../../conf/co
 
 import type { Condition } from "../../conf/diagnostics/problems.ts";
 import type { NamespaceBytes } from "../inputs/shared/volume-meter.ts";
+import type { EntryBacklog } from "../inputs/stop-goal.ts";
 import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus } from "../inputs/task.ts";
 import type { SinkObserver } from "../outputs/options.ts";
 import type { TopicStatus, TransactionCounts } from "../outputs/output.ts";
@@ -12,7 +13,7 @@ import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import type { LossRecord } from "../state/losses/loss.ts";
 import { openFilesLimit } from "./open-files-limit.ts";
 import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
-import type { EntryBacklog, Supervisor } from "./supervisor.ts";
+import type { Supervisor } from "./supervisor.ts";
 
 export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer"> {
   readonly observerOf: (name: string) => SinkObserver;

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
-import { type Backlog, mayHideLines, UNKNOWN_BACKLOG } from "../inputs/stop-goal.ts";
+import { type EntryBacklog, UNKNOWN_BACKLOG } from "../inputs/stop-goal.ts";
 import {
   addCounts,
   type DetachedWork,
@@ -28,10 +28,6 @@ export interface SupervisorDeps {
   readonly drainMs: number;
   readonly clock: Clock;
   readonly log: Logger;
-}
-
-export interface EntryBacklog extends Backlog {
-  readonly path: string;
 }
 
 /** The desired and actual state of one entry path. */
@@ -125,13 +121,13 @@ export class Supervisor {
       // The task that replaces one that is stopping has yet to start.
       task === undefined || stopping !== undefined ? { path, ...UNKNOWN_BACKLOG } : backlogOf(task),
     );
-    return [...ofTasks, ...this.#detachedBacklogs];
+    return [...ofTasks, ...this.#detached.flatMap((work) => work.catchUp())];
   }
 
   /** Stops all tasks, draining until the signal is aborted. Resolves with what they have left behind. Idempotent. */
   async close(options: { readonly signal: AbortSignal }): Promise<readonly EntryBacklog[]> {
     const { tasks } = this;
-    const detached = this.#detachedBacklogs;
+    const detached = this.#detached.flatMap((work) => work.catchUp());
     this.#isClosed = true;
     const abortDrains = () => this.#abortDrains.abort(options.signal.reason);
     if (options.signal.aborted) abortDrains();
@@ -143,17 +139,6 @@ export class Supervisor {
     options.signal.removeEventListener("abort", abortDrains);
     await this.#deps.onClosed?.();
     return [...tasks.map(backlogOf), ...detached];
-  }
-
-  get #detachedBacklogs(): readonly EntryBacklog[] {
-    return this.#detached
-      .flatMap((work) => work.statuses)
-      .map(({ path, bytesBehind: bytes, problems }) => ({
-        path,
-        bytes,
-        isPending: bytes > 0,
-        errors: problems.filter(mayHideLines),
-      }));
   }
 
   #setDesired(path: string, desired: Entry | undefined): void {

@@ -40,8 +40,12 @@ function runCommand() {
   restoreVariables();
   if (command === "logctl")
     /** @type {{ keepCompiledCode(): void }} */ (load("./compiled-code.cjs")).keepCompiledCode();
-  /** @type {{ holdSignals(command: string, args: string[]): void }} */ else
-    (load("./hold-signals.cjs")).holdSignals(command, args);
+  else {
+    const { holdSignals } = /** @type {typeof import("../../base/hold-signals.js")} */ (
+      load("./hold-signals.cjs")
+    );
+    holdSignals(command, args);
+  }
   const { main } = /** @type {{ main(argv: string[]): Promise<number> }} */ (load("./main.cjs"));
   // A program that has nothing left to wait for, and has not ended, has failed.
   process.once("beforeExit", () => {

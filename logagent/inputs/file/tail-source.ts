@@ -255,7 +255,9 @@ export class TailSource {
     this.#context.timing.nextSearchMs = 0;
     await this.#scan();
     await this.#pollChanged();
-    if (!this.#scanner.isStale && !this.#stopping.signal.aborted) catchUp.fixTargets();
+    const needsScan =
+      catchUp.goal.kind === "restart" ? this.#scanner.isStale : this.#scanner.mayHaveMissedFiles;
+    if (!needsScan && !this.#stopping.signal.aborted) catchUp.fixTargets();
   }
 
   async #pollChanged(): Promise<void> {

@@ -7,6 +7,7 @@ import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { dataPath } from "../../state/data-files.ts";
 import type { Input, InputDeps } from "../input.ts";
 import { startLazyTask } from "../lazy-task.ts";
+import { type EntryBacklog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
 import {
   type DetachedWork,
   NO_COUNTS,
@@ -52,6 +53,11 @@ export class LazySyslog implements DetachedWork {
     this.#paths = new Set(entries.filter((entry) => isOfKind(entry, "syslog")).map(({ path }) => path));
     this.#defaultState = { kind: "drain", sender };
     if (this.#loading !== undefined || mayExist(this.#deps.folder)) void this.#reconcile();
+  }
+
+  catchUp(): readonly EntryBacklog[] {
+    if (this.#loading === undefined) return [];
+    return this.#sources?.catchUp() ?? [{ path: this.#deps.folder, ...UNKNOWN_BACKLOG }];
   }
 
   renewIds(): void {

@@ -3,6 +3,7 @@ import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { initialStatus } from "../lazy-task.ts";
+import { type Backlog, type EntryBacklog, startingBacklog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
 import {
   addCounts,
   type InputTask,
@@ -34,6 +35,8 @@ export class SyslogSources {
   readonly #desiredFor: (path: string) => DesiredState;
   readonly #slots = new Map<string, AddressSlot>();
   #adopted: Promise<void> | undefined;
+  /** Stands for the buffers of earlier runs until they are adopted. */
+  #unlisted: Backlog | undefined;
   readonly #closing = new AbortController();
   #endedCounts = NO_COUNTS;
 
@@ -54,6 +57,15 @@ export class SyslogSources {
 
   startTask(entry: SyslogEntry, { ip, partitionBy }: Sender): InputTask {
     return this.#slotOf(entry.path).startTask(entry, { ip, partitionBy });
+  }
+
+  /** See `InputTask`. This covers the buffers that no longer have an entry. */
+  catchUp(): readonly EntryBacklog[] {
+    if (this.#unlisted !== undefined) return [{ path: this.#deps.folder, ...this.#unlisted }];
+    return [...this.#slots].flatMap(([path, slot]) => {
+      const backlog = slot.catchUp();
+      return backlog === undefined ? [] : { path, ...backlog };
+    });
   }
 
   renewIds(): void {
@@ -80,15 +92,20 @@ export class SyslogSources {
 
   async #adoptLeftovers(): Promise<void> {
     const { folder, logger } = this.#deps;
+    this.#unlisted = UNKNOWN_BACKLOG;
     try {
       const leftovers = await findLeftoverBuffers(this.#deps);
       for (const leftover of leftovers) await this.#slotOf(leftover.entry.path).adopt(leftover);
+      this.#unlisted = undefined;
       if (leftovers.some(({ kind }) => kind === "unreadable")) void this.#retryLeftovers();
     } catch (error) {
       logger.error(
         { folder, reason: errorMessage(error) },
         "syslog buffers of earlier runs cannot be listed",
       );
+      this.#unlisted = startingBacklog([
+        problem("syslog-buffer-read-failed", { folder, reason: errorMessage(error) }),
+      ]);
       void this.#retryLeftovers();
     }
   }
@@ -146,6 +163,12 @@ class AddressSlot {
       ...status,
       problems: [...status.problems, problem("syslog-buffer-not-drained", { folder })],
     };
+  }
+
+  /** Undefined unless it has a buffer without an entry. */
+  catchUp(): Backlog | undefined {
+    if (this.#hasTask) return undefined;
+    return this.#drainer?.catchUp() ?? (this.#orphanStatus && startingBacklog(this.#orphanStatus.problems));
   }
 
   /** The previous task must have stopped. Throws PatternError. */

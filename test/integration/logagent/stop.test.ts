@@ -52,7 +52,8 @@ test("SIGHUP applies a larger disk buffer, and an invalid config changes nothing
   const withoutEntry = await command("run", "--once");
   assert.match(logLine(withoutEntry.stderr, "not every line").reasons[0], /a\.log: 4 bytes not shipped/);
   configure({ collect });
-  assert.equal((await command("run", "--once")).code, 0);
+  const { code, stderr } = await command("run", "--once");
+  assert.equal(code, 0, stderr);
   assert.equal(shipped("a"), "one\n");
 });
 
@@ -127,7 +128,7 @@ suite("a final stop", () => {
       writeFileSync(at("a.log"), "one\n");
       await using agent = await start();
       assert.equal((await agent.stop()).code, 1);
-      assert.match(logLine(agent.output(), "not every line").reasons[0], /bytes not shipped/);
+      assert.match(logLine(agent.output(), "not every line").reasons[0], /4 bytes not shipped|cannot tell/);
     });
 
   test("ships everything if SIGHUP and SIGTERM come before the agent has read its config", async () => {
@@ -174,6 +175,45 @@ suite("run --once", () => {
     }
     assert.match(shipped("a"), /^login .*\n.* ok\nlast\n$/);
     assert.doesNotMatch(shipped("a"), /hun|ter2/);
+  });
+
+  test("waits for the archive of a rotated log that is still being written", async () => {
+    const { at, command, shipped, expect } = hostWith();
+    writeFileSync(at("a.log"), "a\n");
+    await command("run", "--once");
+    const archive = gzipSync(`a\n${numbered(3_000)}`);
+    writeFileSync(at("a.log.1.gz"), archive.subarray(0, 3_000));
+    writeFileSync(at("new"), "new\n");
+    renameSync(at("new"), at("a.log"));
+    const second = command("run", "--once");
+    await expect("a", "a\nnew\n");
+    appendFileSync(at("a.log.1.gz"), archive.subarray(3_000));
+    assert.equal((await second).code, 0);
+    assert.equal(shipped("a"), `a\nnew\n${numbered(3_000)}`);
+  });
+
+  test("finds text far into the zeros of a preallocated file, and reports a compressed file", async () => {
+    const { at, command, shipped } = hostWith();
+    const zeros = (megabytes: number) => "\0".repeat(megabytes * 1e6);
+    writeFileSync(at("a.log"), `first\n${zeros(12)}last\n${zeros(1)}`);
+    writeFileSync(at("b.log"), gzipSync("old\n"));
+    const { stderr } = await command("run", "--once");
+    assert.match(logLine(stderr, "not every line").reasons.join(), /b\.log is compressed/);
+    assert.equal(shipped("a"), "first\nlast\n");
+  });
+
+  test("ships the syslog buffer of a removed entry", async () => {
+    const [port, deadPort] = await Promise.all([freePort(), freePort()]);
+    const { at, configure, start, command, shipped } = hostWith(
+      { path: undefined, syslog: { listen: `tcp://127.0.0.1:${port}` } },
+      { sink: { brokers: [`127.0.0.1:${deadPort}`] }, shutdown: { drainMs: 100 } },
+    );
+    await using agent = await start();
+    await eventually(() => once(connect(port, "127.0.0.1").end("hello\n").resume(), "close"));
+    await agent.stop();
+    configure({ collect: [{ path: at("a.log"), topic: "b" }] });
+    assert.equal((await command("run", "--once")).code, 0);
+    assert.equal(shipped("a"), "hello\n");
   });
 
   test("ends while a program keeps writing", async (context) => {

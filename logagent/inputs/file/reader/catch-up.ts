@@ -6,9 +6,9 @@ import type { Stream } from "../stream/stream.ts";
 import type { Shipping } from "./ship.ts";
 
 /** At a final stop, an unfinished record is complete once its file has not grown for this long. */
-export const FINAL_QUIET_MS = 500;
+const FINAL_QUIET_MS = 500;
 /** Before a restart, a task that a rate limit holds back gets this long, so that its quiet files get their share. */
-export const LIMITED_WAIT_MS = 500;
+const LIMITED_WAIT_MS = 500;
 /** A stop waits for one retry of a failed read. */
 const FAILED_READS_MAX = 1;
 
@@ -19,7 +19,7 @@ const FAILED_READS_MAX = 1;
 export class CatchUp {
   readonly goal: StopGoal;
   readonly #shipping: Shipping;
-  /** The streams that have not reached their target. It is infinite while one is queued, because an archive has no size until it is open. */
+  /** The streams that have not reached their target. A target is infinite while the size is unknown. */
   #targets: Map<Stream, number> | undefined;
   #fixedAtMs = 0;
 
@@ -37,7 +37,10 @@ export class CatchUp {
     const { streams, context, throttle } = this.#shipping;
     context.timing.nextMs = 0;
     if (this.goal.kind === "final") throttle?.abortWaits();
-    for (const file of streams.files.values().filter(({ failedReads }) => failedReads > 0)) {
+    for (const file of streams.files.values()) {
+      // A write through mmap may not have changed the file's times.
+      if (file.paddedTo !== undefined) file.recheck();
+      if (file.failedReads === 0) continue;
       file.failedReads = FAILED_READS_MAX;
       file.pollAt(0);
     }
@@ -50,14 +53,14 @@ export class CatchUp {
       (isOpen && (isLeaving || pendingSearch?.waitsUntilMs !== undefined)) ||
       (state === "queued" && checkpoint === undefined);
     if (streams.all.some(awaitsScan)) return;
-    this.#targets = new Map(streams.all.map((stream) => [stream, this.#targetOf(stream)]));
     this.#fixedAtMs = context.deps.clock.monotonicMs();
+    this.#targets = new Map(streams.all.map((stream) => [stream, this.#targetOf(stream)]));
   }
 
   /** Whether the unfinished record at the end of an active file is to be shipped as a complete one. */
   endsRecordOf({ stream, cursor, grownAtMs }: OpenFile, nowMs: number): boolean {
     if (this.goal.kind === "restart" || nowMs - grownAtMs < FINAL_QUIET_MS) return false;
-    return cursor.offset < (this.#targets?.get(stream) ?? 0);
+    return this.goal.kind === "final" || cursor.offset < (this.#targets?.get(stream) ?? 0);
   }
 
   /** Measures the backlog, and makes the polls and scans due that it waits for. */
@@ -103,7 +106,14 @@ export class CatchUp {
   }
 
   #targetOf(stream: Stream): number {
-    return stream.state === "queued" ? Number.POSITIVE_INFINITY : this.#sizeOf(stream);
+    return this.#awaitsSize(stream) ? Number.POSITIVE_INFINITY : this.#sizeOf(stream);
+  }
+
+  /** An archive has no size until it is open. The zeros of a preallocated file may hide text, unless a writer is still filling them. */
+  #awaitsSize(stream: Stream): boolean {
+    const file = this.#shipping.streams.files.get(stream);
+    if (file === undefined) return stream.state === "queued";
+    return this.goal.kind !== "restart" && file.mayHideText && file.grownAtMs <= this.#fixedAtMs;
   }
 
   #sizeOf(stream: Stream): number {
@@ -121,7 +131,7 @@ export class CatchUp {
   #hasUnknownSize(stream: Stream, target: number): boolean {
     const { checkpoint, state, isActive } = stream;
     if (checkpoint === undefined || !this.#shipping.streams.has(stream)) return false;
-    if (state === "queued") return target === Number.POSITIVE_INFINITY;
+    if (this.#awaitsSize(stream)) return target === Number.POSITIVE_INFINITY;
     return state === "pending" && !isActive && !isDone(checkpoint);
   }
 
@@ -155,6 +165,9 @@ export class CatchUp {
       if (this.goal.kind !== "restart") stream.lastClose &&= { ...stream.lastClose, flushAtMs: 0 };
       if (stream.isActive) context.timing.hurry();
       else if (!stream.isInFlight && stream.state !== "queued") context.timing.searchSoon();
-    } else if (file.failedReads === 0 && !file.hasUnread && file.size > file.cursor.offset) file.pollAt(0);
+      return;
+    }
+    const awaitsFlush = !file.hasUnread && file.size > file.cursor.offset;
+    if (file.failedReads === 0 && (awaitsFlush || file.mayHideText)) file.pollAt(0);
   }
 }

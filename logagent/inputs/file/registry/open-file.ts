@@ -172,6 +172,11 @@ export class OpenFile implements DescriptorHolder {
     return this.#paddedTo;
   }
 
+  /** Whether further polls may find text in its trailing zeros, even if nothing more is written. */
+  get mayHideText(): boolean {
+    return this.#paddedTo !== undefined && !this.#writtenEnd.isSettled;
+  }
+
   /** Whether it has bytes that were not searched for lines yet. */
   get hasUnread(): boolean {
     return this.size > this.cursor.readTo;

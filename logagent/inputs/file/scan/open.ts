@@ -290,7 +290,7 @@ function resumePlain(
     ).length > 0;
   if (checkpoint === undefined) {
     if (logPath === undefined) return { stream, state: "changed" };
-    if (isCompressed(fd)) context.logger.info({ path: file.path }, "skipping compressed file");
+    if (isCompressed(fd)) reportSkippedArchive(file, context);
     stream.lastClose = { stamp: stats, grownAtMs: 0, flushAtMs: Number.POSITIVE_INFINITY };
     // The lines of a shredded file may be in an archive that the scan has skipped.
     return { stream, state: awaitsCopy || !isActive ? "changed" : "closed" };
@@ -508,4 +508,15 @@ function isOfOtherFile(other: Checkpoint, { path, stats }: ProbedFile, { deps }:
   if (stats.birthtimeNs !== 0n || other.path === path) return false;
   const mount = deps.scans.mounts.mountOf(path);
   return mount !== undefined && hasUnstableInodes(mount);
+}
+
+/** `--once` promises every matching file. An archive may hold lines of an earlier run, unless the entry has shipped none. */
+function reportSkippedArchive(
+  { path }: NamedFile,
+  { entry, deps, logger, problems, isFirstRun }: SourceContext,
+): void {
+  if (deps.stopGoal?.()?.kind !== "once" || entry.from === "end")
+    logger.info({ path }, "skipping compressed file");
+  else if (isFirstRun) problems.set("archives", problem("archive-not-shipped", { path }));
+  else logger.warn({ path }, "skipping compressed file");
 }

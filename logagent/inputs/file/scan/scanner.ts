@@ -52,6 +52,11 @@ export class Scanner {
     return this.#racedScans.values().some((scans) => scans <= RACED_SCANS_MAX);
   }
 
+  /** Like `isStale`, however long that has lasted. An archive that is still being written has this effect too. */
+  get mayHaveMissedFiles(): boolean {
+    return this.#racedScans.size > 0;
+  }
+
   get mayOpenMore(): boolean {
     return this.#deferred.size > 0 && this.#context.deps.registry.descriptors.free > 0;
   }

@@ -110,6 +110,8 @@ export class SourceContext {
   readonly timing = new ScanSchedule();
   readonly flush: FlushSchedule;
   readonly pacing: Pacing;
+  /** The entry had no checkpoint when the task started. */
+  readonly isFirstRun: boolean;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
 
@@ -118,6 +120,8 @@ export class SourceContext {
     this.patterns = withLinkedPaths(entry, deps.owners.links);
     this.confine = confinement(entry, deps.volumes);
     this.deps = deps;
+    const [known] = deps.checkpoints.ofEntry(entry.path);
+    this.isFirstRun = known === undefined;
     this.flush = deps.flush ?? new FlushSchedule(deps.clock);
     this.pacing = new Pacing(this.flush, entry.container);
     this.logger = deps.logger.child({ entry: entry.path, topic: entry.topic });

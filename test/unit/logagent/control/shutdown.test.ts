@@ -9,7 +9,10 @@ import { taskStatus } from "./status/task-status.ts";
 const NEVER = new AbortController().signal;
 
 /** One task, whose state is a function of the time. Each sleep advances the clock. */
-function fixture(stateAt: (nowMs: number) => Partial<TaskStatus>, { final = false } = {}) {
+function fixture(
+  stateAt: (nowMs: number) => Partial<TaskStatus>,
+  { final = false, isFromDisk = false } = {},
+) {
   let nowMs = 0;
   const clock = {
     monotonicMs: () => nowMs,
@@ -27,7 +30,10 @@ function fixture(stateAt: (nowMs: number) => Partial<TaskStatus>, { final = fals
     options: { drainMs: 10_000, final },
     sinks: { catchUp, drain: async () => catchUp() },
     view: {
-      config: () => ({ ...NO_CONFIG, applied: { revision: 1, entries: 1, origin: "local" } }),
+      config: () => ({
+        ...NO_CONFIG,
+        applied: { revision: 1, entries: 1, origin: isFromDisk ? "disk" : "store" },
+      }),
       tasks: () => [status()],
       countsWithoutTask: () => NO_COUNTS,
       checkpointFailure: () => undefined,
@@ -79,4 +85,11 @@ test("lost, rejected and skipped lines make a run incomplete, and filtered or sa
     await failuresWith({ linesDropped: 1, linesSampled: 1, lossesUnknown: 1, copyTruncations: 1 }),
     0,
   );
+});
+
+test("--once waits for the store while it runs the last good config, and fails without it", async () => {
+  const { shutdown, clock } = fixture(() => ({}), { isFromDisk: true });
+  await shutdown.catchUpOnce(NEVER);
+  assert.equal(clock.monotonicMs(), STALL.blockedMs);
+  assert.match((await shutdown.drain(NEVER)).failures.join(), /no current collect config/);
 });
