@@ -25,6 +25,20 @@ suite("during an outage, the file input", () => {
       ops: [...shipped, down, ...rotateAndDelete, ...rotateAndDelete, stop, start, ...rotateAndDelete, stop],
     }));
 
+  test("reports the rest of a copy that a full disk interrupted, although no checkpoint has its size", () =>
+    assertHolds({
+      delivery: "at-least-once",
+      ops: [
+        { op: "create" },
+        poll,
+        { op: "poll", ms: 35_000 },
+        { op: "fill data disk" },
+        append,
+        { op: "delete" },
+        stop,
+      ],
+    }));
+
   test("keeps a deleted file that it has closed, and what was written to it before", () =>
     assertHolds({
       ops: [

@@ -2,7 +2,7 @@ import { type BigIntStats, closeSync, linkSync, openSync, readdirSync, rmSync } 
 import { join } from "node:path";
 import { ignoreMissing, isMissing, unlessSystemError } from "../../../../base/errors.ts";
 import { withFile } from "../../../../base/fs/atomic-file.ts";
-import type { Disk, DiskFile } from "../../../../base/fs/disk.ts";
+import type { Disk } from "../../../../base/fs/disk.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
 import { type Digest, digestOfFile } from "../../../files/digest.ts";
 import { TAIL_BYTES } from "../../../files/hash.ts";
@@ -95,7 +95,10 @@ export class BufferFolder {
   }
 
   /** Opens a stream's copy. Undefined if it ends before `sentTo`, or fails the checkpoint's hashes. Throws disk errors. */
-  open(checkpoint: Checkpoint, sentTo: number): (NewlyOpen & { readonly end: Digest }) | undefined {
+  open(
+    checkpoint: Checkpoint,
+    sentTo: number,
+  ): (NewlyOpen & { readonly end: Digest; readonly hasUnknownEnd: boolean }) | undefined {
     const fd = openSync(this.pathOf(checkpoint), "r");
     let copy: ReturnType<BufferFolder["open"]>;
     try {
@@ -107,7 +110,13 @@ export class BufferFolder {
         checkpoint,
       );
       if (end.size >= sentTo && compare(checkpoint, buffered.content(probe.size)) !== "different")
-        copy = { probe, archiveMtimeMs: probe.mtimeMs, buffered, end };
+        copy = {
+          probe,
+          archiveMtimeMs: probe.mtimeMs,
+          buffered,
+          end,
+          hasUnknownEnd: buffered.hasUnknownEnd(),
+        };
       return copy;
     } finally {
       if (copy === undefined) closeSync(fd);
@@ -136,12 +145,18 @@ export class BufferFolder {
     if (end === 0) rmSync(this.#checksumsOf(checkpoint), { force: true });
     file.retain();
     try {
-      await withFile(disk, { path: this.pathOf(checkpoint), create: true, noFollow: true }, async (copy) => {
-        await copyRanges(fd, copy, ranges);
-        await copy.setMtime?.(file.archiveMtimeMs ?? file.mtimeMs);
-        await copy.sync();
-        await this.#writeChecksums(checkpoint, { disk, copy, offset });
-      });
+      const options = { create: true, noFollow: true };
+      // Both files exist before the first byte, which tells an interrupted copy from one that 0.4.0 wrote.
+      await withFile(disk, { ...options, path: this.pathOf(checkpoint) }, (copy) =>
+        withFile(disk, { ...options, path: this.#checksumsOf(checkpoint) }, async (checksums) => {
+          await copyRanges(fd, copy, ranges);
+          await copy.setMtime?.(file.archiveMtimeMs ?? file.mtimeMs);
+          await copy.sync();
+          await extendChecksums({ copy, checksums }, [0, HEAD_BYTES]);
+          await extendChecksums({ copy, checksums }, [Math.max(0, offset - TAIL_BYTES), await copy.size()]);
+          await checksums.sync();
+        }),
+      );
     } finally {
       file.release();
       this.measure(checkpoint);
@@ -190,21 +205,6 @@ export class BufferFolder {
     } catch {
       return this.#copies.get(name);
     }
-  }
-
-  async #writeChecksums(
-    stream: Stream,
-    { disk, copy, offset }: { readonly disk: Disk; readonly copy: DiskFile; readonly offset: number },
-  ): Promise<void> {
-    await withFile(
-      disk,
-      { path: this.#checksumsOf(stream), create: true, noFollow: true },
-      async (checksums) => {
-        await extendChecksums({ copy, checksums }, [0, HEAD_BYTES]);
-        await extendChecksums({ copy, checksums }, [Math.max(0, offset - TAIL_BYTES), await copy.size()]);
-        await checksums.sync();
-      },
-    );
   }
 
   #checksumsOf(stream: Stream): string {

@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { ByteRange } from "../../../../base/byte-ranges.ts";
+import { mayExist } from "../../../../base/fs/file-stats.ts";
 import { type Content, holdsBefore } from "../../../files/hash.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -21,13 +22,13 @@ export class BufferedCopy {
   readonly #file: ChecksummedFile;
   /** Without trailing zeros. */
   readonly #size: number;
-  readonly #lacksSeenBytes: boolean;
+  readonly #seen: number;
   readonly #hadLoss: boolean;
 
   constructor(file: ChecksummedFile, size: number, { seen, account }: Checkpoint) {
     this.#file = file;
     this.#size = size;
-    this.#lacksSeenBytes = size < seen;
+    this.#seen = seen;
     this.#hadLoss = account.lost > 0;
   }
 
@@ -57,12 +58,19 @@ export class BufferedCopy {
     return start < end ? [start, end] : undefined;
   }
 
+  /** Whether the copying was interrupted, and the checkpoint is too old to say how much is missing. */
+  hasUnknownEnd(): boolean {
+    if (this.#size <= this.#seen) return false;
+    return mayExist(this.#file.checksumsPath) && !hasChecksumBefore(this.#file, this.#size);
+  }
+
   /** An empty range at the end of the copy, if the stream went on after that end. */
   #tornEndBefore(to: number): ByteRange | undefined {
     const size = this.#size;
     if (to < size) return undefined;
     // An earlier run may have recorded the missing end as lost, which lowers the seen size.
-    const isTorn = this.#lacksSeenBytes || (this.#hadLoss && !hasChecksumBefore(this.#file, size));
+    const isTorn =
+      size < this.#seen || this.hasUnknownEnd() || (this.#hadLoss && !hasChecksumBefore(this.#file, size));
     return isTorn ? [size, size] : undefined;
   }
 

@@ -172,6 +172,8 @@ export function openBuffered(
       end: copy.end,
       reason: "gone while nobody held it",
     });
+    if (copy.hasUnknownEnd)
+      streams.dispatch(checkpoint, { kind: "bufferDamaged", from: copy.end.size, to: "unknown" });
     streams.open(stream, copy);
     context.logger.info({ path: checkpoint.path, file: checkpoint.id }, "resuming in the disk buffer");
     return { stream, state: "reading" };
