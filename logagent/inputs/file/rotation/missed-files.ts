@@ -93,7 +93,9 @@ export class MissedFiles {
     const history = this.#historyOf(facts, last, candidates);
     const suspects = (await this.#unknownFiles(history)).filter(
       (file) =>
-        isInWindow(file) && (this.#mayBeCopy(file, history) || this.#mayHaveBeenAtPath(file, history)),
+        isInWindow(file) &&
+        (this.#mayBeCopy(file, history) || this.#mayHaveBeenAtPath(file, history)) &&
+        context.deps.own?.whatIs(file.path, file.stats) === undefined,
     );
     const isUnreported = (file: NamedFile) =>
       !checkpoints.some(({ unclear }) => unclear?.includes(file.path));
