@@ -558,6 +558,15 @@ const FILES = {
     advice: "decompress the file, or narrow the glob",
     hasAdviceInMessage: true,
   },
+  "buffer-without-entry": {
+    severity: "error",
+    summary:
+      "At the end of `run --once` or a final stop, the disk buffer has lines of a removed entry or sink.",
+    message: (_: Record<string, never>) =>
+      "the lines are in the disk buffer; restore their entry and its sink to ship them",
+    advice: "restore the entry and its sink",
+    hasAdviceInMessage: true,
+  },
   "docker-local-driver": {
     severity: "error",
     summary: "A file is in the binary format of Docker's `local` logging driver, and is not shipped.",

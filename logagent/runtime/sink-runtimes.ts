@@ -11,6 +11,7 @@ import type { SinkObserver } from "../outputs/options.ts";
 import type { TopicStatus, TransactionCounts } from "../outputs/output.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import type { LossRecord } from "../state/losses/loss.ts";
+import { abandonedBuffers } from "./abandoned-buffers.ts";
 import { openFilesLimit } from "./open-files-limit.ts";
 import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
 import type { Supervisor } from "./supervisor.ts";
@@ -203,15 +204,15 @@ export class SinkRuntimes implements AsyncDisposable {
 
   /** Stops all tasks, and waits for acknowledgments until the signal is aborted. Resolves with what they have left behind. */
   async drain(options: { readonly signal: AbortSignal }): Promise<readonly EntryBacklog[]> {
+    const buffered = abandonedBuffers(this.#all);
     const ofSinks = await Promise.all(
-      this.#all.map(async ({ supervisor, exactlyOnce, bufferedWithoutTask }) => {
-        const buffered = bufferedWithoutTask().map((copy) => ({ ...copy, isPending: false, errors: [] }));
+      this.#all.map(async ({ supervisor, exactlyOnce }) => {
         const backlogs = await supervisor.close(options);
         await exactlyOnce.close(options);
-        return [...backlogs, ...buffered];
+        return backlogs;
       }),
     );
-    return ofSinks.flat();
+    return [...ofSinks.flat(), ...buffered];
   }
 
   /** Closes the sinks and writes the checkpoints. */

@@ -28,5 +28,5 @@ export class ProgressLine implements Disposable {
 }
 
 function megabytes(bytes: number): string {
-  return (bytes / 1e6).toFixed(1);
+  return (bytes / 1e6).toFixed(2);
 }

@@ -1,7 +1,15 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { open } from "node:fs/promises";
 import { connect } from "node:net";
 import { suite, test } from "node:test";
@@ -216,13 +224,25 @@ suite("run --once", () => {
     assert.equal(shipped("a"), "hello\n");
   });
 
-  test("ends while a program keeps writing", async (context) => {
+  test("fails if a removed sink has left a disk buffer", async () => {
+    const { at, command } = hostWith();
+    mkdirSync(at("data/sinks/old/disk-buffer"), { recursive: true, mode: 0o700 });
+    writeFileSync(at("data/sinks/old/disk-buffer/5xe2ryl81b4l51"), "one\n");
+    const { stderr } = await command("run", "--once");
+    assert.match(logLine(stderr, "not every line").reasons[0], /sinks\/old\/disk-buffer/);
+  });
+
+  test("ends while a program keeps writing, even in one line", async (context) => {
     const { at, command, shipped } = hostWith();
     writeFileSync(at("a.log"), "first\n");
-    const writer = setInterval(() => appendFileSync(at("a.log"), "more\n"), 2);
+    const writer = setInterval(() => {
+      appendFileSync(at("a.log"), "more\n");
+      appendFileSync(at("b.log"), ".");
+    }, 2);
     context.after(() => clearInterval(writer));
     assert.equal((await command("run", "--once")).code, 0);
-    assert.match(shipped("a"), /^first\n(more\n)+$/);
+    assert.match(shipped("a"), /^\.+$/m);
+    assert.match(shipped("a").replace(/\.+\n/, ""), /^first\n(more\n)+$/);
   });
 
   test("waits for a rate limit instead of skipping lines", async () => {

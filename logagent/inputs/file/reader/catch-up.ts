@@ -7,6 +7,8 @@ import type { Shipping } from "./ship.ts";
 
 /** At a final stop, an unfinished record is complete once its file has not grown for this long. */
 const FINAL_QUIET_MS = 500;
+/** A record that keeps growing, such as a progress bar, is waited for this long. */
+const GROWING_WAIT_MS = 3_000;
 /** Before a restart, a task that a rate limit holds back gets this long, so that its quiet files get their share. */
 const LIMITED_WAIT_MS = 500;
 /** A stop waits for one retry of a failed read. */
@@ -58,9 +60,15 @@ export class CatchUp {
   }
 
   /** Whether the unfinished record at the end of an active file is to be shipped as a complete one. */
-  endsRecordOf({ stream, cursor, grownAtMs }: OpenFile, nowMs: number): boolean {
-    if (this.goal.kind === "restart" || nowMs - grownAtMs < FINAL_QUIET_MS) return false;
-    return this.goal.kind === "final" || cursor.offset < (this.#targets?.get(stream) ?? 0);
+  endsRecordOf(file: OpenFile, nowMs: number): boolean {
+    if (nowMs - file.grownAtMs < FINAL_QUIET_MS) return this.isOverdue(file, nowMs);
+    return this.goal.kind === "final" || this.#owesRest(file);
+  }
+
+  /** Whether the stop has waited long enough for a record that keeps growing. */
+  isOverdue(file: OpenFile, nowMs: number): boolean {
+    const dueMs = Math.min(this.#fixedAtMs + GROWING_WAIT_MS, this.goal.untilMs - FINAL_QUIET_MS);
+    return nowMs >= dueMs && this.#owesRest(file) && file.cursor.caughtUpAtMs >= this.#fixedAtMs;
   }
 
   /** Measures the backlog, and makes the polls and scans due that it waits for. */
@@ -103,6 +111,13 @@ export class CatchUp {
     const { throttle, context } = this.#shipping;
     if (this.goal.kind !== "restart" || throttle?.status.isHeldByRate !== true) return false;
     return context.deps.clock.monotonicMs() - this.#fixedAtMs >= LIMITED_WAIT_MS;
+  }
+
+  /** Whether an active file is short of a target that includes its unfinished record. */
+  #owesRest({ stream, cursor }: OpenFile): boolean {
+    return (
+      this.goal.kind !== "restart" && stream.isActive && cursor.offset < (this.#targets?.get(stream) ?? 0)
+    );
   }
 
   #targetOf(stream: Stream): number {

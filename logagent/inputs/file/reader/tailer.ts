@@ -242,7 +242,8 @@ export class Tailer {
       // A file that was just reopened reads its unfinished end twice. A third read may come after its turn.
       const isReread = stream.isActive && cursor.caughtUpAtMs >= file.grownAtMs;
       if (!hasTurn) this.#observeEnd(file);
-      else if (isReread && this.#dueFlush(file, nowMs) !== undefined) this.#flush(file, nowMs);
+      else if ((isReread || this.catchUp?.isOverdue(file, nowMs)) && this.#dueFlush(file, nowMs))
+        this.#flush(file, nowMs);
       else this.ship(file, NO_FLUSH);
     } else if (stream.isActive) this.#flush(file, nowMs);
     else if (stream.state === "lingering" || mayRead(file, nowMs)) this.#finishRotated(file, nowMs);
@@ -346,11 +347,15 @@ export class Tailer {
     return series.reachedEnd(file, this.#context.deps.clock.monotonicMs());
   }
 
+  #nextToRead(file: OpenFile): OpenFile | undefined {
+    if (!this.#streams.polls.isDue(file, 0)) return this.#nextInSeries(file);
+    // The file may have grown since it was read, and its next poll will tell. A stop has no time for a tick per flush.
+    return this.catchUp && this.#dueFlush(file, this.#context.deps.clock.monotonicMs()) && file;
+  }
+
   /** Thousands of files in a series may wait for each other, so the next one does not wait for its poll. */
   async #passTurn(file: OpenFile): Promise<void> {
-    // The file may have grown since it was read. Its next poll will tell.
-    if (this.#streams.polls.isDue(file, 0)) return;
-    const next = this.#nextInSeries(file);
+    const next = this.#nextToRead(file);
     if (next === undefined) return;
     // With one file per turn of the event loop, polling the waiting files would take nearly all the time.
     if (!this.#streams.isWide) await nextTurn();
