@@ -32,6 +32,14 @@ spec:
       # Collect logs on tainted nodes too.
       tolerations:
         - operator: Exists
+      # EKS Fargate and virtual kubelets run no DaemonSets. Pods for those nodes would stay Pending, and stall upgrades.
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms:
+              - matchExpressions:
+                  - { key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate] }
+                  - { key: type, operator: NotIn, values: [virtual-kubelet] }
       # The agent uses the Kubernetes API only with the component node-labels.
       automountServiceAccountToken: false
       # A Service named logagent-… would inject LOGAGENT_* variables, which the agent reads as options.

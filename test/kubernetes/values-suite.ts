@@ -39,6 +39,20 @@ export function testValues(): void {
     assert.match(yaml, /- http:\/\/etcd:2379/);
   });
 
+  test("agent.env replaces a variable of the chart, and the agent's user is not the store's", async () => {
+    const own = { name: "LOGAGENT_IP", value: "a" };
+    const yaml = await render(json({ "agent.env": [own] }), "logagent");
+    await shell("kubectl apply --server-side --dry-run=server --filename -", yaml);
+    const agent = resource(yaml, "DaemonSet", "logagent").spec.template.spec;
+    assert.deepEqual(
+      agent.containers[0].env.filter(({ name }: typeof own) => name === own.name),
+      [own],
+    );
+    const store = resource(yaml, "StatefulSet", "logagent-store").spec.template.spec;
+    for (const id of ["runAsUser", "runAsGroup"])
+      assert.notEqual(agent.securityContext[id], store.securityContext[id]);
+  });
+
   test("existing Secrets replace the generated ones", async () => {
     const yaml = await validated(`--set store.tls.existingSecret=a,agent.tls.existingSecret=b \
       --set kafka.tls.enabled=true,kafka.tls.existingSecret=c \

@@ -71,7 +71,7 @@ agent:
   # Merged over the generated agent config. See docs/reference/agent-config.md. Lists are replaced, so `allow` must
   # include /var/log/pods/**. The probes and mounts depend on `http` and `dataDir`, so leave those unset.
   config: {}
-  # Additional environment variables, volumes and mounts, as in a pod spec.
+  # Additional environment variables, volumes and mounts, as in a pod spec. A variable replaces the chart's of that name.
   env: []
   volumes: []
   volumeMounts: []
@@ -80,7 +80,8 @@ agent:
   nodeLabels: false
   # Log files in the pods' emptyDir volumes and PersistentVolumeClaims. See docs/guides/pod-volumes.md.
   podVolumes:
-    # Mounts the kubelet's pods directory, which also holds the Secrets of every pod on the node.
+    # Mounts the kubelet's pods directory, which also holds the Secrets of every pod on the node. Claims and in-memory
+    # volumes in it are writable as far as their file permissions allow.
     enabled: false
     # The kubelet's --root-dir.
     kubeletDir: /var/lib/kubelet
@@ -102,7 +103,14 @@ agent:
   # Collect logs on tainted nodes too.
   tolerations:
     - operator: Exists
-  affinity: {}
+  # EKS Fargate and virtual kubelets run no DaemonSets. Pods for those nodes would stay Pending, and stall upgrades.
+  affinity:
+    nodeAffinity:
+      requiredDuringSchedulingIgnoredDuringExecution:
+        nodeSelectorTerms:
+          - matchExpressions:
+              - { key: eks.amazonaws.com/compute-type, operator: NotIn, values: [fargate] }
+              - { key: type, operator: NotIn, values: [virtual-kubelet] }
   podAnnotations: {}
   podLabels: {}
   # Merged over the user and groups that `runtime` needs. Lists are replaced, so supplementalGroups must include 0.

@@ -171,13 +171,13 @@ priorityClassName: {{ quote . }}
 
 {{/*
 As JSON. containerd's logs are root:root 0640, hence the group. Capabilities would not help: they have no effect for
-non-root users here.
+non-root users here. The store runs as 65532, and its volume is within reach of podVolumes.
 */}}
 {{- define "logagent.agentPodSecurity" -}}
 {{- $agent := .Values.agent -}}
 {{- $needsRoot := or (ne $agent.runtime "containerd") (and $agent.podVolumes.enabled $agent.podVolumes.readAllFiles) -}}
 {{- $pod := $agent.podSecurityContext | default dict -}}
-{{- $user := dig "runAsUser" (dig "runAsUser" (ternary 0 65532 $needsRoot) $pod) ($agent.securityContext | default dict) -}}
+{{- $user := dig "runAsUser" (dig "runAsUser" (ternary 0 65531 $needsRoot) $pod) ($agent.securityContext | default dict) -}}
 {{- if kindIs "invalid" $user -}}
   {{- fail "The agent's runAsUser cannot be null: the init container gives the data directory to that user." -}}
 {{- end -}}
@@ -190,7 +190,18 @@ non-root users here.
 {{- toJson (mergeOverwrite $defaults $pod) -}}
 {{- end }}
 
+{{/* Each name appears once, because server-side apply rejects duplicates. */}}
 {{- define "logagent.agentEnv" -}}
+{{- $overridden := list -}}
+{{- range .Values.agent.env }}{{ $overridden = append $overridden .name }}{{ end -}}
+{{- $env := list -}}
+{{- range include "logagent.defaultAgentEnv" . | fromYamlArray -}}
+  {{- if not (has .name $overridden) }}{{ $env = append $env . }}{{ end -}}
+{{- end -}}
+{{- toYaml (concat $env (.Values.agent.env | default list)) -}}
+{{- end }}
+
+{{- define "logagent.defaultAgentEnv" -}}
 # A variable instead of a flag, so that `kubectl exec … logagent doctor` uses this config too.
 - { name: LOGAGENT_CONFIG, value: /etc/logagent/config/agent.yaml }
 - name: LOGAGENT_IP
@@ -207,7 +218,6 @@ non-root users here.
     secretKeyRef: { name: {{ quote .existingSecret }}, key: {{ quote .passwordKey }} }
 {{- end }}
 {{- end }}
-{{- with .Values.agent.env }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}
 
 {{/* No subPath, so that updates to the Secrets reach the pod. */}}
