@@ -19,6 +19,8 @@ import { sharedAuthenticator } from "./shared-mode.ts";
 
 /** A store that was restored from an old backup, or that lost its disks, has no authentication and no collect config. */
 const CHECK_EVERY_MS = 60_000;
+/** Well below the time for which agents keep their rules after a restore. */
+const CONFIG_CHECK_MS = 5_000;
 
 /** Runs until it is stopped. Throws UsageError or CommandFailed at startup. */
 export async function runKubernetesController(session: Session, flags: ControllerFlags): Promise<void> {
@@ -61,7 +63,11 @@ export async function runKubernetesController(session: Session, flags: Controlle
 /** The jobs that `/readyz` reports on. */
 function* storeJobs({ config, auth, logins }: ControllerOptions, context: ControllerContext): Generator<Job> {
   if (config !== undefined)
-    yield { action: "write the collect config", run: configWriter(config, context), everyMs: CHECK_EVERY_MS };
+    yield {
+      action: "write the collect config",
+      run: configWriter(config, context),
+      everyMs: CONFIG_CHECK_MS,
+    };
   if (logins === undefined) return;
   let wasEnabled = true;
   const check = async () => {
@@ -80,22 +86,33 @@ function* storeJobs({ config, auth, logins }: ControllerOptions, context: Contro
 }
 
 /**
- * The first run replaces the stored config, and later runs only restore a missing one, so that an old controller doesn't undo
- * its successor's write. It doesn't validate against the running agents: during an upgrade, they still have their previous `allow`.
+ * The first run replaces the stored config, and later runs only one that is missing or has gone back to an earlier revision.
+ * So an old controller doesn't undo its successor's write. It doesn't validate against the running agents: during an upgrade, they still have their previous `allow`.
  */
 export function configWriter(
   { key, value }: NonNullable<ControllerOptions["config"]>,
-  { client, log, signal }: Pick<ControllerContext, "client" | "log" | "signal">,
+  {
+    client,
+    log,
+    signal,
+  }: Pick<ControllerContext, "log" | "signal"> & {
+    readonly client: Pick<ControllerContext["client"], "get" | "put">;
+  },
 ): () => Promise<void> {
-  let isFirst = true;
+  let seenRevision = Number.POSITIVE_INFINITY;
   return async () => {
-    const warnings = checkConfig(value);
     const { kv } = await client.get(key, { signal });
-    if (kv === undefined || (isFirst && !kv.value.equals(value))) {
-      const { header } = await client.put(key, value, { signal });
-      log.info({ key, revision: header.revision, warnings }, "collect config written");
-    } else if (isFirst) log.info({ key, revision: kv.modRevision }, "collect config is current");
-    isFirst = false;
+    if (kv !== undefined && kv.modRevision >= seenRevision) {
+      seenRevision = kv.modRevision;
+      return;
+    }
+    const warnings = checkConfig(value);
+    const isCurrent = kv?.value.equals(value) === true;
+    seenRevision = isCurrent ? kv.modRevision : (await client.put(key, value, { signal })).header.revision;
+    log.info(
+      { key, revision: seenRevision, warnings },
+      isCurrent ? "collect config is current" : "collect config written",
+    );
   };
 }
 

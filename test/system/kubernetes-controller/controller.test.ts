@@ -5,10 +5,13 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { pino } from "pino";
+import { systemClock } from "../../../base/async/clock.ts";
 import { systemRandom } from "../../../base/random.ts";
 import { configWriter } from "../../../ctl/fleet/kubernetes/controller.ts";
 import { Logins } from "../../../ctl/fleet/kubernetes/logins.ts";
 import { sharedAuthenticator } from "../../../ctl/fleet/kubernetes/shared-mode.ts";
+import { History } from "../../simulation/fleet/store/history.ts";
+import { StoreLink } from "../../simulation/fleet/store/store-link.ts";
 import {
   agentPair,
   Cluster,
@@ -63,6 +66,27 @@ test("later checks restore a missing config, and keep a changed one", async () =
   assert.equal(await storedAfter(client.put(GROUP_KEY, "[]", call())), String(value));
   assert.equal(await storedAfter(client.put(GROUP_KEY, "[]", call())), "[]");
   assert.equal(await storedAfter(client.delete(GROUP_KEY, call())), String(value));
+});
+
+test("a later check replaces a config that has gone back to an earlier revision", async () => {
+  let history = new History();
+  for (const value of ["[]", "[ ]"]) history.put(GROUP_KEY, value);
+  const client = new StoreLink({
+    name: "controller",
+    reach: () => history,
+    delayMs: () => 0,
+    clock: systemClock,
+    random: systemRandom,
+  });
+  client.check();
+  const value = Buffer.from('[{"path": "/a.log", "topic": "new"}]');
+  const write = configWriter({ key: GROUP_KEY, value }, { client, log: pino({ enabled: false }), ...call() });
+  await write();
+  history = new History();
+  history.put(GROUP_KEY, "[]");
+  client.check();
+  await write();
+  assert.deepEqual((await client.get(GROUP_KEY, call())).kv?.value, value);
 });
 
 test("--manage-auth deletes a hand-made user of the agents' certificate, and a second run writes nothing", async () => {
