@@ -4,6 +4,7 @@ import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
 import { parse } from "yaml";
+import { namedBlocks } from "../../install/packages/doc-blocks.ts";
 import { startLogstore } from "../../support/etcd/logstore.ts";
 import { startAgent } from "../../support/harness.ts";
 import { eventually, temporaryFolder } from "../../support/process.ts";
@@ -191,4 +192,19 @@ test("a rollout controller with the operator role finishes a detached rollout", 
   }
   const { stdout, stderr } = await controller;
   assert.doesNotMatch(stdout + stderr, /denied/);
+});
+
+test("the guide's role for a group's owner changes that group and nothing else", async () => {
+  const { role } = namedBlocks("docs/guides/store/authentication.md", "Group owners", ["role"]);
+  for (const command of role.trim().split("\n")) await root.ok(command.replace("logctl ", ""));
+  const owner = await addUser("shop-team");
+  await root.ok("user grant-role shop-team shop-owner");
+  await owner.ok("put /logagent/groups/shop/collect_config []");
+  for (const key of [
+    "groups/db/collect_config",
+    "groups/shop2/collect_config",
+    "groups/all/rollout",
+    "web1/groups",
+  ])
+    await owner.denied(`put --force /logagent/${key} []`, /permission denied/);
 });
