@@ -195,6 +195,14 @@ const AGENT = {
     message: () => "The agent's store user has no permission to read the group keys",
     advice: "run logctl fleet enroll for this host again; the agent loads its groups within five minutes",
   },
+  "config-went-back": {
+    severity: "error",
+    summary:
+      "The store has an earlier revision of the collect config than the agent has run, as after a [restore](../guides/store/backup.md).",
+    message: ({ keys, lost }: { keys: string; lost: string }) =>
+      `The collect config went back to an earlier revision${lost === "" ? "" : `, and lost ${lost}`}. Keys: ${keys}`,
+    advice: "put the current config again; to accept the earlier one, put that again",
+  },
   "positions-vanished": {
     severity: "warning",
     summary: "The [exactly-once](../guides/exactly-once.md) positions topic has lost positions.",
@@ -1051,7 +1059,8 @@ const FLEET = {
   },
   "config-refused": {
     severity: "critical",
-    summary: "The agent rejected its newest collect config, and keeps running the previous one.",
+    summary:
+      "The agent rejected its newest collect config, or that of one of its groups. The rejected config keeps its last good value.",
     message: ({ revision, reason }: Reason & { revision: number }) =>
       `revision ${revision} rejected: ${reason}`,
     advice: "fix the collect config and put it again; logctl put validates it first",

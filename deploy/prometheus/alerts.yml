@@ -231,7 +231,7 @@ groups:
       - alert: LogagentFlagged
         expr: |
           count by (job, flag) (
-            logagent_flag{flag=~"identity-.*|.*-not-written|store-older-than-config|groups-not-readable|store-login-failed|memory-above-limit"}
+            logagent_flag{flag=~"identity-.*|.*-not-written|store-older-than-config|config-went-back|groups-not-readable|store-login-failed|memory-above-limit"}
           )
         for: 10m
         labels: { severity: warning }

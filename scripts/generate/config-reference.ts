@@ -53,7 +53,7 @@ store under \`/logagent/<agent-id>/collect_config\` for one host, or \`/logagent
 ]
 \`\`\`
 
-An unknown field or an invalid value makes the agent reject the whole config and keep running the previous one. Validate a
+An unknown field or an invalid value makes the agent reject that host's or [group's](../guides/groups.md#an-invalid-group) config and keep its last good value. Validate a
 config with \`logagent check --config agent.yaml --collect collect.json\`, or [in your editor](../guides/editor-support.md).
 For the syntax of globs and regular expressions, see [Patterns](patterns.md).`;
 

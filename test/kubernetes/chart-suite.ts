@@ -4,7 +4,17 @@ import { after, before, suite, test } from "node:test";
 import { namedBlocks } from "../install/packages/doc-blocks.ts";
 import { eventually } from "../support/process.ts";
 import { NODE_NAME, replaced, shell, Topic, WAIT } from "./node.ts";
-import { AGENT_PODS, GUIDE, KUBECTL, logctlFunction, lossRecords } from "./release.ts";
+import {
+  AGENT_PODS,
+  asOperator,
+  GROUP_CONFIG,
+  GUIDE,
+  inAgent,
+  KUBECTL,
+  logctlFunction,
+  lossRecords,
+  restore,
+} from "./release.ts";
 import {
   allLines,
   assertMetadata,
@@ -268,9 +278,37 @@ export function testChart(): void {
     await shell(`${KUBECTL} rollout status statefulset/logagent-store --timeout 3m`);
   });
 
-  test("the guide's commands back up the store and uninstall the release", async () => {
+  test("after the guide's backup and restore, a newer redaction rule stays in force", async () => {
     const { backup } = namedBlocks(GUIDE, "Back up the store", ["backup"]);
     await shell(`cd /run; ${logctlFunction()}\n${backup} test -s backup.db`);
+    const entry = {
+      path: "/var/log/pods/default_restored*/*/*.log",
+      topic: "kubernetes",
+      format: "json",
+      redact: [{ fields: ["password"] }],
+    };
+    await shell(`${UPGRADE} --set-json 'collectConfig.entries=${JSON.stringify([entry])}'`);
+    await eventually(
+      async () => assert.match(await inAgent("cat /var/lib/logagent/last-good.json"), /redact/),
+      WAIT,
+    );
+    const script = "while :; do lines 1 1 password=hunter2; sleep 0.2; done";
+    const workload: Workload = { name: "restored", kind: "Deployment", script };
+    await create(workload);
+    await restore("/run/backup.db");
+    await eventually(async () => {
+      const { config, flags } = JSON.parse(
+        await asOperator(`get --print-value-only /logagent/${NODE_NAME}/status`),
+      );
+      assert.ok(config.applied > 1e9 && !flags.includes("config-went-back"));
+    }, WAIT);
+    assert.match(await asOperator(`get ${GROUP_CONFIG}`), /redact/);
+    await shell("kubectl delete deployment restored");
+    const passwords = recordsOf(topic, workload).map(({ line }) => line.split("password=")[1]);
+    assert.deepEqual(new Set(passwords), new Set(["***"]));
+  });
+
+  test("the guide's commands uninstall the release", async () => {
     await shell(namedBlocks(GUIDE, "Uninstall", ["uninstall"]).uninstall);
     assert.doesNotMatch(
       await shell("kubectl get clusterroles,clusterrolebindings,priorityclasses --output name"),

@@ -1,6 +1,8 @@
 /** The guide's release of the chart, as its operator and its agents see it. */
 import assert from "node:assert/strict";
+import { packageVersion } from "../../base/version.ts";
 import { namedBlocks } from "../install/packages/doc-blocks.ts";
+import { read } from "../packaging/deploy/deployed-files.ts";
 import { eventually } from "../support/process.ts";
 import { NODE_NAME, shell, WAIT } from "./node.ts";
 
@@ -98,6 +100,44 @@ export async function lossRecords(): Promise<{ readonly path: string }[]> {
 export async function rolledOut(): Promise<void> {
   for (const name of ["statefulset/logagent-store", "deployment/logagent-controller", "daemonset/logagent"])
     await shell(`${KUBECTL} rollout status ${name} --timeout 5m`);
+}
+
+/** Follows the guide's steps. */
+export async function restore(backup: string): Promise<void> {
+  const command = /logctl snapshot restore.*?--mark-compacted/s.exec(read(GUIDE))?.[0];
+  await shell(`${KUBECTL} scale statefulset/logagent-store --replicas 0
+    ${KUBECTL} wait --for delete pod/logagent-store-{0,1,2} --timeout 2m`);
+  const restoreMember = async (member: string) => {
+    const name = `restore-${member}`;
+    const image = `registry.example.com/logagent:${packageVersion()}`;
+    const spec = {
+      securityContext: { runAsUser: 65532, runAsGroup: 65532 },
+      terminationGracePeriodSeconds: 1,
+      containers: [
+        {
+          name,
+          image,
+          command: ["sleep", "600"],
+          volumeMounts: [{ name: "data", mountPath: "/var/lib/logstore" }],
+        },
+      ],
+      volumes: [{ name: "data", persistentVolumeClaim: { claimName: `data-${member}` } }],
+    };
+    await shell(
+      `${KUBECTL} create --filename -`,
+      JSON.stringify({ apiVersion: "v1", kind: "Pod", metadata: { name }, spec }),
+    );
+    await shell(
+      `${KUBECTL} wait --for condition=Ready pod/${name} --timeout 2m; ${KUBECTL} cp ${backup} ${name}:/tmp/backup.db`,
+    );
+    await shell(
+      `${KUBECTL} exec --stdin ${name} -- sh -e`,
+      `mv /var/lib/logstore/data /var/lib/logstore/old; NAME=${member}\n${command}`,
+    );
+    await shell(`${KUBECTL} delete pod/${name}`);
+  };
+  await Promise.all([0, 1, 2].map((index) => restoreMember(`logagent-store-${index}`)));
+  await shell(`${KUBECTL} scale statefulset/logagent-store --replicas 3`);
 }
 
 export async function uninstall(): Promise<void> {

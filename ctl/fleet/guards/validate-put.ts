@@ -75,7 +75,9 @@ function groupsOfSetting(setting: Setting, ofHost: readonly string[]): readonly 
 
 function warningsOf({ oldRefusals, conflicts, noLongerOnce, idleOff }: Verdict): readonly string[] {
   return [
-    ...oldRefusals.map((reason) => `no change can be applied until this is fixed: ${reason}`),
+    ...oldRefusals.map(
+      (reason) => `still rejected, which blocks every change on agents before 0.5.0: ${reason}`,
+    ),
     ...messagesOf(conflicts.map(conflictProblem)),
     ...noLongerOnce.map(
       (path) => `${shownValue(path)} is no longer shipped exactly once, so its lines may be duplicated`,

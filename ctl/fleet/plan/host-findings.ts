@@ -36,7 +36,10 @@ export function hostFindings({ affected, total, unknown, unreadable, hostsWithLi
       ),
       ...about(isWipe ? [] : emptied.map(({ ip }) => ip), "would be left with no entries"),
       ...shared(validated, ({ oldRefusals }) =>
-        oldRefusals.map((reason) => `cannot apply any change until this is fixed: ${reason}`),
+        oldRefusals.map(
+          (reason) =>
+            `cannot test a rollout, or before 0.5.0 apply any change, until this is fixed: ${reason}`,
+        ),
       ),
       ...shared(validated, ({ conflicts }) =>
         conflicts.map(

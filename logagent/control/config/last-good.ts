@@ -33,6 +33,14 @@ const configSchema = z.object({
 const contentSchema = configSchema.extend({
   /** During a rollout: the config that ran before it, if the agent had rejected the plain lists with this digest. */
   fallback: z.object({ refusedDigest: z.string(), config: configSchema }).optional(),
+  /** The keys that have gone back to these earlier revisions, and what the config has lost, in words. */
+  wentBack: z
+    .object({
+      keys: z.array(sourceSchema.pick({ key: true, revision: true })),
+      lost: z.string(),
+      exposesData: z.boolean(),
+    })
+    .optional(),
 });
 
 /** The revision of a last good config that came from `collect` or `collectFile`, and was never in a store. */

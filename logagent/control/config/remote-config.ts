@@ -32,6 +32,8 @@ import {
   withSaved,
 } from "./last-good.ts";
 import { StoreAvailability } from "./store-availability.ts";
+import { usableLists } from "./usable-lists.ts";
+import { type Past, type WentBack, wentBack } from "./went-back.ts";
 
 export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusRequest"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
@@ -52,11 +54,13 @@ export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusReques
 
 /** How long startup waits for the store before it uses the last good config. */
 export const STORE_GRACE_MS = 2_000;
+/** After a restore, a config that would expose data waits this long, so that a controller or a script can replace it first. */
+export const WENT_BACK_GRACE_MS = 30_000;
 const NO_KEYS: Snapshot = new Map();
 
 /**
  * Follows the collect config in the store. Each key takes its value from the store, or from the last good config if
- * that store never had the key. A deleted key is an empty list. Invalid lists change only `state`.
+ * that store never had the key. A deleted key is an empty list. An invalid list keeps its last good value.
  */
 export class RemoteConfig {
   readonly #deps: RemoteConfigDeps;
@@ -66,6 +70,12 @@ export class RemoteConfig {
   #keyState: KeyState = "unknown";
   /** Keys whose marker has been handled on the current stream. */
   readonly #marked = new Set<string>();
+  /** The keys that the store had lost at the last read. */
+  #missed: readonly string[] = [];
+  #wentBack: WentBack | undefined;
+  /** See WENT_BACK_GRACE_MS. Undefined unless the config has just gone back. */
+  #grace: { isOver: boolean } | undefined;
+  readonly #closing = new AbortController();
   #hasStoreResponded = false;
   /** Why the last good config is unreadable. */
   #readFailure: string | undefined;
@@ -110,7 +120,12 @@ export class RemoteConfig {
     const { isDeniedGroups } = this.#follower;
     const { hasFleet, groups } = this.#deps.host;
     const ofGroups = isDeniedGroups ? { isDeniedGroups } : hasFleet && { groups };
-    return { ...this.#state, ...ofGroups, ...(storeAway && { storeAway }) };
+    return {
+      ...this.#state,
+      ...ofGroups,
+      ...(storeAway && { storeAway }),
+      ...(this.#wentBack && { wentBack: this.#wentBack }),
+    };
   }
 
   /** Needed because a watch does not report a lost connection. */
@@ -132,6 +147,7 @@ export class RemoteConfig {
   async run(signal: AbortSignal): Promise<void> {
     const fallback = this.#fallBackAfterGrace(signal);
     await this.#follower.run(signal);
+    this.#closing.abort("closed");
     this.#availability.close();
     await fallback;
     await this.#lastGoodWriter.close();
@@ -153,10 +169,13 @@ export class RemoteConfig {
     this.#availability.succeeded();
 
     this.#keyState = keyState;
+    // A lost key that appears while the agent watches was written just now, whatever its revision.
+    const refilled = read.isFirst ? [] : this.#missed;
+    this.#noteWentBack(lists, { lastGood: await this.#readLastGood(), refilled });
     this.#noteMissed(missed, read.revision);
     // An agent that joins a store runs its local config until the store has any config for it.
     const isJoining = stored.length === 0 && all.some(isLocalWithEntries);
-    if (isAllLost || isJoining) await this.#keepLastGood();
+    if (isAllLost || isJoining || this.#grace?.isOver === false) await this.#keepLastGood();
     else
       await this.#validateAndApply(lists, {
         revision: lists.revision || read.revision,
@@ -179,25 +198,57 @@ export class RemoteConfig {
     if (lists.digest === this.#seen?.digest && isDeepStrictEqual(revisionsOf(lists), revisionsOf(this.#seen)))
       return;
     this.#seen = lists;
+    const before = { lastGood: await this.#readLastGood(), refusedDigest: this.#state.failed?.digest };
     let config: MergedConfig;
     try {
       config = this.#deps.parse(lists, false);
     } catch (error) {
       const reason = errorMessage(error);
-      this.#deps.log.error({ revision, reason }, "config rejected, keeping the running config");
+      this.#deps.log.error({ revision, reason }, "config rejected, keeping its last good value");
       this.#change({
         ...this.#state,
         failed: { revision, reason, digest: lists.digest, mistakesDigest: mistakesDigest(error) },
       });
-      const fallback = (await this.#readLastGood())?.fallback;
-      if (fallback?.refusedDigest === lists.digest) this.#rollBack(fallback.config);
-      else await this.#applyLastGood();
-      return;
+      return await this.#applyUsable(lists, before);
     }
     const lastGood = lastGoodOf({ key: this.#deps.host.keys.list, revision }, lists, config.merged);
-    const before = { lastGood: await this.#readLastGood(), refusedDigest: this.#state.failed?.digest };
+    this.#state = { ...this.#state, failed: undefined };
     this.#apply(config, { lists, revision, origin: "store" }, deferMs);
     this.#save(withFallback(lastGood, before), deferMs);
+  }
+
+  /** Applies the valid ones among rejected lists. */
+  async #applyUsable(wanted: HostLists, before: Parameters<typeof withFallback>[1]): Promise<void> {
+    const { host, parse } = this.#deps;
+    const fallback = before.lastGood?.fallback;
+    if (fallback?.refusedDigest === wanted.digest) return this.#rollBack(fallback.config);
+    const saved = before.lastGood === undefined ? [] : savedSources(before.lastGood);
+    // A joining agent keeps its local config until the store's is valid as a whole.
+    const usable = saved.some(isLocalWithEntries) ? undefined : usableLists({ host, wanted, saved, parse });
+    if (usable === undefined) return await this.#applyLastGood();
+    const { lists, config, revision } = usable;
+    this.#apply(config, { lists, revision, origin: "store" });
+    const lastGood = lastGoodOf({ key: host.keys.list, revision: lists.revision }, lists, config.merged);
+    this.#save(withFallback(lastGood, before), 0);
+  }
+
+  #noteWentBack(lists: HostLists, { lastGood, refilled }: Pick<Past, "lastGood" | "refilled">): void {
+    const { host, clock, log, onChange } = this.#deps;
+    const found = wentBack(lists, { lastGood, refilled, known: this.#wentBack, prefix: host.keys.prefix });
+    if (!isDeepStrictEqual(found, this.#wentBack)) {
+      this.#wentBack = found;
+      if (found !== undefined) log.error(found, "collect config went back to an earlier revision");
+      onChange(0);
+    }
+    if (found?.exposesData !== true || found.lost === lastGood?.wentBack?.lost) this.#grace = undefined;
+    else if (this.#grace === undefined) {
+      const grace = { isOver: false };
+      this.#grace = grace;
+      void sleepUnlessAborted(clock, WENT_BACK_GRACE_MS, this.#closing).then(() => {
+        grace.isOver = true;
+        if (this.#grace === grace) this.resync();
+      });
+    }
   }
 
   /** A rollout replaced lists that this host rejects, and has been rolled back. */
@@ -206,12 +257,14 @@ export class RemoteConfig {
     this.#applySaved(before);
   }
 
-  #save(lastGood: LastGood, deferMs: number): void {
+  #save({ wentBack: _, ...config }: LastGood, deferMs: number): void {
+    const lastGood = { ...config, ...(this.#wentBack && { wentBack: this.#wentBack }) };
     this.#lastGood = Promise.resolve(lastGood);
     this.#lastGoodWriter.save(lastGood, deferMs);
   }
 
   #noteMissed(missed: readonly string[], storeRevision: number): void {
+    this.#missed = missed;
     const storeIsOlder = missed.length > 0;
     if (storeIsOlder === this.#state.storeIsOlder) return;
     if (storeIsOlder) {
@@ -224,7 +277,7 @@ export class RemoteConfig {
     this.#change({ ...this.#state, storeIsOlder });
   }
 
-  /** For a store that has none of the keys. */
+  /** For a store that has none of the keys, or whose keys have just gone back. */
   async #keepLastGood(): Promise<void> {
     this.#seen = undefined;
     if (this.#state.failed !== undefined) this.#change({ ...this.#state, failed: undefined });
@@ -236,8 +289,7 @@ export class RemoteConfig {
     const { revision, origin } = from;
     const { apply, log } = this.#deps;
     apply(entries, revision);
-    const isTrusted = origin === "store" && { failed: undefined };
-    this.#change({ ...this.#state, ...isTrusted, applied: appliedConfig(config, from) }, deferMs);
+    this.#change({ ...this.#state, applied: appliedConfig(config, from) }, deferMs);
     log.info({ revision, entries: entries.length, origin }, "config applied");
     if (warnings.length > 0) log.warn({ revision, warnings }, "config applied, with warnings");
   }

@@ -77,7 +77,15 @@ export class Session {
       conditions.push(problem("identity-awaited", { ip: this.ip }));
     if (this.#hasRivals && !this.status.isKeyTaken)
       conditions.push(problem("identity-contested", { ip: this.ip }));
-    if (this.config.state.isDeniedGroups) conditions.push(problem("groups-not-readable", {}));
+    const { isDeniedGroups, wentBack } = this.config.state;
+    if (isDeniedGroups) conditions.push(problem("groups-not-readable", {}));
+    if (wentBack !== undefined)
+      conditions.push(
+        problem("config-went-back", {
+          keys: wentBack.keys.map(({ key }) => key).join(", "),
+          lost: wentBack.lost,
+        }),
+      );
     return conditions;
   }
 

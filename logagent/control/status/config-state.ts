@@ -29,7 +29,7 @@ export interface AppliedConfig {
 /** Which config is running, and which was rejected. `/tasks` serves this as JSON, so the field names are stable. */
 export interface ConfigState {
   readonly applied: AppliedConfig | undefined;
-  /** Set if the newest lists are invalid. The applied config keeps running. */
+  /** Set if the newest lists are invalid. The invalid ones keep their last good value. */
   readonly failed: Readonly<ConfigFailure> | undefined;
   /** The groups in the agent's config file. Absent if it does not follow groups. */
   readonly groups?: readonly string[];
@@ -37,6 +37,8 @@ export interface ConfigState {
   readonly isDeniedGroups?: true;
   /** The store has no config and no proof that it was deleted: the store lost its history, or was replaced. */
   readonly storeIsOlder: boolean;
+  /** Keys have earlier revisions than the agent has seen, as after a restore. `lost` names the entries and fields. */
+  readonly wentBack?: { readonly keys: readonly { readonly key: string }[]; readonly lost: string };
   /** The error of the last write of the last good config, if it failed. */
   readonly saveFailure: string | undefined;
   /** Set during an outage. The applied config keeps running. */

@@ -1,6 +1,17 @@
 import type { Commit, History } from "../store/history.ts";
 import { keyOf } from "../store/key-versions.ts";
-import { effectiveFor, type HostSpec, type Keys, mergedList } from "./oracle.ts";
+import { GROUPS } from "./lists.ts";
+import {
+  type EffectiveValue,
+  effectiveFor,
+  groupKey,
+  type HostSpec,
+  type Keys,
+  memberKey,
+  mergedList,
+  ownKey,
+  REFUSED,
+} from "./oracle.ts";
 
 /** A revision of a store, and its time. */
 export interface Moment {
@@ -54,16 +65,39 @@ export function candidatesAt(
     const keeping = proof === "deleted" ? [] : choices.map((choice) => [...choice, one]);
     choices = proof === "never there" ? keeping : [...choices, ...keeping];
   }
-  return choices.map((choice) => {
-    const used: CachedValue[] = [];
-    const line = mergedList(host, (key) => {
-      const { value = null, isStaged = false } =
-        effective(key) ?? choice.find((one) => one.key === key) ?? {};
-      if (value !== null && !used.some((one) => one.key === key)) used.push({ key, value, isStaged });
-      return value ?? undefined;
-    });
-    return { line, cached: used };
+  return choices.flatMap((choice) => {
+    const newest: ValueAt = (key) => effective(key) ?? choice.find((one) => one.key === key);
+    const whole = candidateOf(host, newest);
+    return whole.line === REFUSED && !host.isLegacy ? [whole, ...mixtures(host, newest, cached)] : whole;
   });
+}
+
+type ValueAt = (key: string) => EffectiveValue | undefined;
+
+/** A host that rejects its keys runs a valid config in which each key has either its newest or its last good value. */
+function mixtures(host: HostSpec, newest: ValueAt, cached: readonly CachedValue[]): readonly Candidate[] {
+  const lastGood: ValueAt = (key) => cached.find((one) => one.key === key);
+  const keys = [memberKey(host.ip), ownKey(host.ip), ...[...GROUPS, "all"].map(groupKey)];
+  const values = new Map(keys.map((key) => [key, newest(key)]));
+  const membership = [...host.groups, "all", values.get(keys[0]!)?.value, lastGood(keys[0]!)?.value].join();
+  const mayApply = (key: string) =>
+    GROUPS.every((name) => key !== groupKey(name) || membership.includes(name));
+  let keptSets: (readonly string[])[] = [[]];
+  for (const key of keys.filter((one) => mayApply(one) && values.get(one)?.value !== lastGood(one)?.value))
+    keptSets = keptSets.flatMap((kept) => [kept, [...kept, key]]);
+  return keptSets
+    .map((kept) => candidateOf(host, (key) => (kept.includes(key) ? lastGood(key) : values.get(key))))
+    .filter(({ line }) => line !== REFUSED);
+}
+
+function candidateOf(host: HostSpec, valueAt: ValueAt): Candidate {
+  const used: CachedValue[] = [];
+  const line = mergedList(host, (key) => {
+    const { value = null, isStaged = false } = valueAt(key) ?? {};
+    if (value !== null && !used.some((one) => one.key === key)) used.push({ key, value, isStaged });
+    return value ?? undefined;
+  });
+  return { line, cached: used };
 }
 
 function proofOf({ key, isStaged }: CachedValue, moment: Moment): "deleted" | "never there" | "unclear" {

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
 import { type Candidate, candidatesAt, type Moment } from "./moments.ts";
@@ -85,7 +86,10 @@ export class TaskInvariants {
     this.#saved = [...this.#saved, this.#applied];
     this.#forgetOverwritten();
     for (const [path, task] of this.#tasks)
-      task.isOutdated ||= entries.find((entry) => entry.path === path)?.topic !== task.entry.topic;
+      task.isOutdated ||= !isDeepStrictEqual(
+        entries.find((entry) => entry.path === path),
+        task.entry,
+      );
   }
 
   starting(entry: Entry): void {

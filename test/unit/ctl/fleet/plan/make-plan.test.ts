@@ -168,7 +168,7 @@ suite("makePlan(): rejections", () => {
     assert.deepEqual(made.refusals, []);
     assert.match(
       made.warnings.join(),
-      /^1 host \(a\) cannot apply any change until this is fixed: group all, entry "\/srv\/a"/,
+      /^1 host \(a\) cannot test a rollout, or before 0\.5\.0 apply any change, until this is fixed: group all, entry "\/srv\/a"/,
     );
     assert.match(
       plan(all(outside, { path: "/srv/b", topic: "a" }), keys).refusals.join(),
