@@ -48,7 +48,8 @@ export interface WatchListener<Item> {
   /** `items` is the complete list of objects. */
   listed(items: readonly Item[]): void;
   changed(item: Item, isDeleted: boolean): void;
-  failed(reason: string): void;
+  /** `status` is that of the HTTP response, if there was one. */
+  failed(reason: string, status?: number): void;
   /** The API server has sent a list or an event. */
   responded(): void;
 }
@@ -60,6 +61,8 @@ export interface WatchOptions<Item> {
   readonly clock: Clock;
   readonly random: Random;
   readonly signal: AbortSignal;
+  /** Called before each watch request. If the result aborts, the watch resumes on a new connection. */
+  readonly reconnectSignal?: () => AbortSignal;
 }
 
 /** Resolves when the signal aborts. Errors go to the listener, and are retried. */
@@ -70,20 +73,24 @@ export async function watchResource<Item>(options: WatchOptions<Item>): Promise<
   for (let failures = 0; !signal.aborted; ) {
     const startedAtMs = clock.monotonicMs();
     let waitMs = 0;
+    let reconnect: AbortSignal | undefined;
     try {
       version ??= await list(options, listFrom);
       const from: string = version;
-      for await (const reached of watch(options, from)) version = reached;
+      reconnect = options.reconnectSignal?.();
+      const request = { ...options, signal: reconnect ? AbortSignal.any([signal, reconnect]) : signal };
+      for await (const reached of watch(request, from)) version = reached;
       if (clock.monotonicMs() - startedAtMs >= HEALTHY_WATCH_MS) listener.responded();
       else if (version === from) listener.failed("the watch ended early, without an event");
     } catch (error) {
       if (signal.aborted) return;
+      if (reconnect?.aborted) continue;
       const status = error instanceof ApiError ? error.status : undefined;
       if (status === GONE || (error instanceof ApiError && error.isVersionTooLarge)) {
         listFrom = status === GONE && version !== undefined ? notOlderThan(version) : LATEST_VERSION;
         version = undefined;
       }
-      if (status !== GONE) listener.failed(errorMessage(error));
+      if (status !== GONE) listener.failed(errorMessage(error), status);
       if (error instanceof ApiError) waitMs = Math.min(error.retryAfterMs, RETRY_AFTER_MS_MAX);
     }
     if (clock.monotonicMs() - startedAtMs >= HEALTHY_WATCH_MS) failures = 0;

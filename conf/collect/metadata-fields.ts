@@ -83,7 +83,7 @@ const kubernetesField = z.strictObject({
     .max(600_000)
     .default(10_000)
     .describe(
-      "How long a pod's first lines wait for its metadata, in milliseconds. Then they are shipped without it.",
+      "How long a pod's first lines wait for its metadata, in milliseconds. Then they are shipped without it, unless `missingMetadata` keeps them waiting.",
     ),
 });
 
@@ -99,12 +99,17 @@ export const metadataFields = {
     .describe(
       "Adds each Docker container's ID, name, image and labels, from the file `config.v2.json` beside its log. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
     ),
+  missingMetadata: z.enum(["wait", "ship"]).optional().meta({
+    description:
+      "What happens to a container's lines while a selector, hint, parser, filter or route lacks its metadata. `wait` keeps them on the host. `ship` sends them without those rules, so an excluded pod's lines can leave. Needs agent 0.5.0 or later.",
+    default: "wait",
+  }),
 };
 
 export type MetadataFields = z.output<z.ZodObject<typeof metadataFields>>;
 
 /** The fields that the entry's metadata is under. */
-export function metadataKinds(entry: MetadataFields): (keyof MetadataFields)[] {
+export function metadataKinds(entry: MetadataFields): (keyof typeof METADATA_NAMES)[] {
   return (["kubernetes", "docker"] as const).filter((kind) => entry[kind]);
 }
 
@@ -137,9 +142,11 @@ export function checkMetadataFields(
   },
   context: z.RefinementCtx,
 ): void {
-  if (entry.kubernetes === undefined) return;
   const refuse = (name: string, message: string) =>
     context.addIssue({ code: "custom", path: [name], message });
+  if (entry.missingMetadata !== undefined && !hasMetadata(entry))
+    refuse("missingMetadata", '"kubernetes" or "docker" to be set with it');
+  if (entry.kubernetes === undefined) return;
   if (entry.kubernetes.parsers !== undefined && entry.parse === undefined)
     refuse("parse", 'a parser for the other pods, because "kubernetes.parsers" is set');
   if (entry.kubernetes.volumes === true) {

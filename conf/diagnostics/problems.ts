@@ -592,16 +592,16 @@ const FILES = {
   },
   "kubernetes-unavailable": {
     severity: "warning",
-    summary: "The agent cannot watch its node's pods. New pods' lines are shipped without their metadata.",
-    message: ({ reason }: Reason) =>
-      `Cannot watch pods, so new pods' lines are shipped without metadata: ${reason}`,
+    summary:
+      "The agent cannot watch its node's pods. New pods' lines wait if a rule needs their metadata, and are otherwise shipped without it.",
+    message: ({ reason }: Reason) => `Cannot watch pods, so new pods have no metadata: ${reason}`,
     advice:
       "check that the API server is reachable, and that the agent's service account may list and watch pods",
   },
   "kubernetes-metadata-incomplete": {
     severity: "warning",
     summary:
-      "The agent cannot watch namespaces or its node, or doesn't find one. Lines are shipped without that metadata, or with its last known values.",
+      "The agent cannot watch namespaces or its node, or doesn't find one. The last known values apply. Without any, lines wait if a rule needs them.",
     message: ({ kind, reason }: Reason & { kind: string }) =>
       `Cannot get current ${kind} metadata: ${reason}`,
     advice:
@@ -610,10 +610,20 @@ const FILES = {
   "pod-not-found": {
     severity: "warning",
     summary:
-      "A pod has a log, but the API server doesn't list it on this node. It may have been deleted before the agent started.",
+      "A pod has a log, but the API server doesn't list it on this node. It may have been deleted before the agent saw it, or be a static pod without a mirror pod.",
     message: ({ pod, node }: { pod: string; node: string }) =>
-      `The API server lists no pod ${pod} on node ${node}, so its lines are shipped without metadata`,
-    advice: "if this affects all pods, set kubernetes.nodeName in the agent config",
+      `The API server lists no pod ${pod} on node ${node}, so it has no metadata`,
+    advice:
+      "for a static pod, check that the kubelet can create its mirror pod; if this affects all pods, set kubernetes.nodeName in the agent config",
+  },
+  "waiting-for-metadata": {
+    severity: "error",
+    summary:
+      "Lines stay on the host, because the entry's rules need pod or container metadata that is unknown. They are lost a day after their log is deleted.",
+    message: ({ path, files, bytes }: AtPath & { files: number; bytes: number }) =>
+      `${bytes} bytes of ${path}${files > 1 ? ` and ${files - 1} more` : ""} wait for the metadata that the entry's rules need`,
+    advice:
+      'fix the cause that the entry\'s other problems name, or set "missingMetadata": "ship" to send the lines without those rules',
   },
   "volume-not-mounted": {
     severity: "error",
@@ -656,9 +666,9 @@ const FILES = {
   },
   "docker-config-unreadable": {
     severity: "warning",
-    summary: "A Docker container's config file cannot be read, so its lines are shipped without metadata.",
-    message: ({ path }: AtPath) =>
-      `Cannot read ${path}, so the container's lines are shipped without metadata`,
+    summary:
+      "A Docker container's config file cannot be read. Its lines wait if a rule needs its metadata, and are otherwise shipped without it.",
+    message: ({ path }: AtPath) => `Cannot read ${path}, so the container has no metadata`,
     advice: "let the agent's user read the file, and cover it with allow in the agent config",
   },
   "decompression-failed": {

@@ -6,6 +6,7 @@ import type { TaskState, TaskStatus } from "../task.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { TailSource } from "./tail-source.ts";
 import type { SourceContext } from "./task/context.ts";
+import { metadataWaitProblems } from "./task/missing-metadata.ts";
 import type { Streams } from "./task/streams.ts";
 
 /** A path is reported as missing only after this long, because rotation briefly leaves no file. */
@@ -38,6 +39,7 @@ export function tailStatus(
       .writtenPaths(entry.path)
       .map((path) => problem("deleted-file-in-use", { path })),
     ...(context.metadata?.problems ?? []),
+    ...metadataWaitProblems(streams),
     ...descriptorProblem(waitingFiles, context),
     // Every file waits while its topic does.
     ...(waiting.length === 0 ? waitProblems(streams) : []),
@@ -144,6 +146,7 @@ function waitProblems({ files, series, context }: Streams): readonly Problem[] {
   for (const [stream, file] of files) {
     if (!file.hasUnread || stream.shipment !== undefined) continue;
     if (nowMs - Math.max(stream.sinceMs, file.cursor.caughtUpAtMs) < WAIT_SHOWN_MS) continue;
+    if (context.settings.lacksMetadata(file.checkpoint)) continue;
     const path = stream.logPath;
     if (series.isWaiting(file))
       return [problem("waiting-for-older-file", { path, older: series.before(file)?.stream.logPath })];

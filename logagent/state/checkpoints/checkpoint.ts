@@ -173,6 +173,7 @@ export type LossReason =
   | "another file may have been at the path"
   | "deleted, and held for longer than there was room"
   | "deleted, and left by its entry"
+  | "deleted, and its metadata stayed unknown"
   | "deleted, and still open in another program"
   | "unmounted, and not in the disk buffer"
   | "damaged in the disk buffer"

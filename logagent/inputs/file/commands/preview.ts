@@ -22,7 +22,7 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
   if (entry.kubernetes !== undefined)
     note("a preview has no labels or other metadata from the Kubernetes API");
   const context = new SourceContext(
-    entry,
+    sources ? { ...entry, missingMetadata: "ship" } : entry,
     sources ? { ...deps, openMetadata: sources.openMetadataSource } : deps,
   );
   const source = new TailSource(context);

@@ -20,21 +20,27 @@ export class DockerPodSource implements MetadataSource {
     this.#openPods = openPods;
   }
 
+  get decidesRules(): boolean {
+    return this.#docker.decidesRules;
+  }
+
   get problems(): readonly Problem[] {
     return [...this.#docker.problems, ...(this.#pods?.problems ?? [])];
   }
 
   lookUp(path: string, mayWait: boolean): FileMetadata | "waiting" | "excluded" {
     const container = this.#docker.lookUp(path);
-    // Without Docker's metadata, `namespaces`, `selector` and hints can't apply either.
-    if (container.metadata === undefined) return { ...container, isUnfiltered: true };
-    const podPath = container.metadata.docker?.labels[LOG_PATH_LABEL];
+    const podPath = container.metadata?.docker?.labels[LOG_PATH_LABEL];
     if (podPath === undefined) return container;
     this.#pods ??= this.#openPods();
     const pod = this.#pods.lookUp(podPath, mayWait);
+    if (pod === "excluded") this.#merged.delete(container);
     if (typeof pod === "string") return pod;
     const known = this.#merged.get(container);
     if (known?.pod === pod) return known.both;
+    // The cache forgets a deleted pod even if its lines still wait for the sink, because no checkpoint's path names it.
+    const isForgotten = pod.metadata?.kubernetes?.uid === undefined;
+    if (known !== undefined && isForgotten) return known.both;
     const both = { ...pod, metadata: { ...pod.metadata, ...container.metadata } };
     this.#merged.set(container, { pod, both });
     return both;

@@ -4,9 +4,10 @@ import { z } from "zod";
 import { setNewest } from "../../../../base/memoize.ts";
 import { tryParseJson } from "../../../../base/text/json.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { lacksFilters, withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
+import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
+import { decidingMetadata } from "./deciding-metadata.ts";
 
 const CONFIG_FILE = "config.v2.json";
 const CONFIG_BYTES_MAX = 4 * 1024 * 1024;
@@ -24,6 +25,7 @@ const configSchema = z.object({
 
 /** Reads a container's metadata from the file that Docker Engine keeps beside its log. */
 export class DockerSource implements MetadataSource {
+  readonly decidesRules: boolean;
   readonly #context: Pick<SourceContext, "entry" | "deps" | "peek">;
   readonly #unknown: FileMetadata;
   /** By the path of the config file, least recently read first. */
@@ -33,7 +35,8 @@ export class DockerSource implements MetadataSource {
   constructor(context: Pick<SourceContext, "entry" | "deps" | "peek">) {
     this.#context = context;
     const rules = withoutMetadataFilters(context.entry);
-    this.#unknown = lacksFilters(rules, context.entry) ? { rules, isUnfiltered: true } : { rules };
+    this.decidesRules = decidingMetadata(context.entry).identity;
+    this.#unknown = { rules, isUnfiltered: this.decidesRules };
   }
 
   get problems(): readonly Problem[] {

@@ -9,8 +9,9 @@ import {
   relatedLabels,
 } from "../../../../conf/collect/metadata-fields.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { lacksFilters, withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
+import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
+import { decidingMetadata, isFromApiServer, type MetadataPart } from "./deciding-metadata.ts";
 import { instanceOf, type Pod } from "./pod.ts";
 import type { CachedPod, PodCache } from "./pod-cache.ts";
 import { type PodPath, parsePodPath } from "./pod-path.ts";
@@ -18,7 +19,6 @@ import { type PodPath, parsePodPath } from "./pod-path.ts";
 /** Pods without current metadata. The table is cleared when it is full. */
 const UNKNOWN_PODS_MAX = 10_000;
 const PARSED_PATHS_MAX = 4_096;
-const NAMES_IN_PATH = ["kubernetes.namespace", "kubernetes.pod", "kubernetes.container"];
 const HINT_PREFIX = "logagent/";
 const LISTED_PODS_MAX = 3;
 const WARNING_SHOWN_MS = 600_000;
@@ -34,6 +34,7 @@ export class PodSource implements MetadataSource {
   readonly #isSelected: (labels: Pod["labels"]) => boolean;
   readonly #release: (() => Promise<void>) | undefined;
   readonly #unfiltered: FileEntry;
+  readonly #decides: Readonly<Record<MetadataPart, boolean>>;
   readonly #kinds: readonly RelatedKind[];
   /** Maps each variant of the rules to a copy without the filters on a namespace's or node's labels. */
   readonly #withoutFilters = {
@@ -48,7 +49,7 @@ export class PodSource implements MetadataSource {
   readonly #known = new WeakMap<CachedPod, Map<string, FileMetadata | "excluded">>();
   /** When each pod without current metadata was first looked up, by `logId`. */
   readonly #askedAtMs = new Map<string, number>();
-  /** The latest pods whose lines were shipped without metadata, or that have an invalid hint. By `logId`. */
+  /** The latest pods that lack metadata, or have an invalid hint. By `logId`. */
   readonly #warnings = new Map<string, { readonly problem: Problem; readonly atMs: number }>();
 
   constructor(
@@ -61,12 +62,14 @@ export class PodSource implements MetadataSource {
     this.#cache = deps.cache;
     this.#clock = deps.clock;
     this.#isSelected = compileSelector(options.selector ?? "") ?? (() => true);
-    this.#unfiltered = withoutMetadataFilters(
-      entry,
-      (name) => name.startsWith("kubernetes.") && !NAMES_IN_PATH.includes(name),
-    );
+    this.#unfiltered = withoutMetadataFilters(entry, isFromApiServer);
+    this.#decides = decidingMetadata(entry);
     this.#kinds = relatedKinds(entry);
     this.#release = deps.cache?.use(this.#kinds);
+  }
+
+  get decidesRules(): boolean {
+    return this.#decides.pod;
   }
 
   get problems(): readonly Problem[] {
@@ -78,7 +81,10 @@ export class PodSource implements MetadataSource {
         const failure = this.#cache?.relatedWatches[kind].failure;
         return failure ? problem("kubernetes-metadata-incomplete", { kind, reason: failure.reason }) : [];
       }),
-      ...[...this.#warnings.values()].flatMap(({ problem, atMs }) => (atMs > sinceMs ? problem : [])),
+      ...[...this.#warnings].flatMap(([logId, { problem, atMs }]) => {
+        const isConfirmed = problem.code !== "pod-not-found" || this.#isUnlisted(logId);
+        return atMs > sinceMs && isConfirmed ? problem : [];
+      }),
     ];
   }
 
@@ -87,19 +93,19 @@ export class PodSource implements MetadataSource {
   }
 
   lookUpPod(where: PodPath | undefined, mayWait: boolean): FileMetadata | "waiting" | "excluded" {
-    if (where === undefined) return { rules: this.#unfiltered };
+    if (where === undefined) return { rules: this.#unfiltered, isUnfiltered: this.#decides.pod };
     const { namespace, pod: name, container, logId, instance } = where;
     if (this.#options.namespaces?.includes(namespace) === false) return "excluded";
     const cache = this.#cache;
     const cached = cache?.get(logId);
     if (cache?.isCurrent(logId) === false && this.#isWithinTimeout(logId) && mayWait) return "waiting";
     if (cached === undefined) {
-      if (cache !== undefined)
+      if (cache !== undefined) {
+        cache.podWatch.expectEventSince(this.#askedAtMs.get(logId) ?? 0);
         this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${name}`, node: cache.nodeName }));
-      const { selector, hints } = this.#options;
-      const isUnfiltered = Boolean(selector || hints) || lacksFilters(this.#unfiltered, this.#entry);
+      }
       const metadata = { kubernetes: { namespace, pod: name, container } };
-      return { rules: this.#unfiltered, metadata, ...(isUnfiltered && { isUnfiltered }) };
+      return { rules: this.#unfiltered, metadata, isUnfiltered: this.#decides.pod };
     }
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
     const byInstance = getOrCompute(this.#known, cached, () => new Map());
@@ -118,7 +124,13 @@ export class PodSource implements MetadataSource {
     await this.#release?.();
   }
 
-  /** A new namespace's event can arrive after that of its first pod. No line waits for a watch that fails. */
+  /** Whether a pod is unknown although the API server has had the chance to report it. */
+  #isUnlisted(logId: string): boolean {
+    if (this.#cache === undefined || this.#cache.get(logId) !== undefined) return false;
+    return this.#cache.podWatch.hasReachedServerSince(this.#askedAtMs.get(logId) ?? 0);
+  }
+
+  /** A new namespace's event can arrive after that of its first pod. A watch that fails gets no time. */
   #awaits(kind: RelatedKind, cached: CachedPod, { namespace }: PodPath): boolean {
     const watch = this.#cache?.relatedWatches[kind];
     if (watch === undefined || watch.failure !== undefined) return false;
@@ -140,7 +152,7 @@ export class PodSource implements MetadataSource {
     const nowMs = this.#clock.monotonicMs();
     if (this.#askedAtMs.size >= UNKNOWN_PODS_MAX && !this.#askedAtMs.has(logId)) this.#askedAtMs.clear();
     const askedAtMs = getOrCompute(this.#askedAtMs, logId, () => nowMs);
-    // During a long outage, new pods don't wait at all.
+    // During a long outage, new pods get no time at all.
     const sinceMs = Math.min(askedAtMs, this.#cache?.podWatch.failure?.sinceMs ?? nowMs);
     return nowMs - sinceMs < this.#options.timeoutMs;
   }
@@ -158,13 +170,16 @@ export class PodSource implements MetadataSource {
     const ids = instanceOf(pod, where);
     const hinted = this.#withPresets({ multiline: hint("multiline"), parse: hint("parser") }, where);
     const filtered = this.#withChosenParser(hinted, pod, where);
-    const rules = this.#kinds
-      .filter((kind) => cached[kind] === undefined)
-      .reduce((all, kind) => this.#withoutFiltersOn(kind, all), filtered);
+    const missingKinds = this.#kinds.filter((kind) => cached[kind] === undefined);
+    const rules = missingKinds.reduce((all, kind) => this.#withoutFiltersOn(kind, all), filtered);
+    const missing: MetadataPart[] = [...missingKinds];
+    // An ephemeral container can be newer than the cached pod.
+    if (image === undefined) missing.push("image");
+    if (this.#options.status && ids === "pending") missing.push("status");
     const { namespaceMetadata, nodeMetadata } = this.#options;
     return {
       rules,
-      ...(lacksFilters(rules, filtered) && { isUnfiltered: true }),
+      isUnfiltered: missing.some((part) => this.#decides[part]),
       metadata: {
         kubernetes: {
           namespace,

@@ -3,6 +3,7 @@ import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { type Backlog, mayHideLines, type StopGoal } from "../../stop-goal.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
+import { metadataWaitProblems } from "../task/missing-metadata.ts";
 import type { Shipping } from "./ship.ts";
 
 /** At a final stop, an unfinished record is complete once its file has not grown for this long. */
@@ -104,7 +105,8 @@ export class CatchUp {
 
   get #errors(): Backlog["errors"] {
     const { problems, metadata } = this.#shipping.context;
-    return [...problems.all, ...(metadata?.problems ?? [])].filter(mayHideLines);
+    const waits = metadataWaitProblems(this.#shipping.streams);
+    return [...problems.all, ...waits, ...(metadata?.problems ?? [])].filter(mayHideLines);
   }
 
   get #isLeftToLimit(): boolean {
@@ -154,6 +156,9 @@ export class CatchUp {
     const { streams, context } = this.#shipping;
     const file = streams.files.get(stream);
     if (stream.shipment !== undefined || stream.cursor?.acks.isSettled === false) return true;
+    // Overdue metadata may never arrive, but a final stop is the last chance for these lines.
+    if (stream.checkpoint && context.settings.lacksMetadata(stream.checkpoint))
+      return this.goal.kind === "final";
     if (file === undefined) {
       if (stream.state === "pending") return !hasErrors;
       return (

@@ -12,6 +12,7 @@ import { nextPollMs, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
+import { giveUpOnMetadata, hasMetadataWaitExpired } from "../task/missing-metadata.ts";
 import { IDLE_MS, IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import type { CatchUp } from "./catch-up.ts";
@@ -127,7 +128,7 @@ export class Tailer {
     };
     stream.shipment = shipment;
     const { settings, deps } = this.#context;
-    // A file's lines are safe only while it is open or has a path, so they don't wait for metadata otherwise.
+    // A file's lines are safe only while it is open or has a path, so they don't wait for optional metadata otherwise.
     const mayWait = !file.isDeleted && deps.registry.descriptors.hasRoomFor(1);
     settings.refresh(checkpoint, {
       offset: cursor.offset,
@@ -236,6 +237,9 @@ export class Tailer {
     if (stream.isLeaving) {
       // The next task must find the oldest file first.
       if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeFile(file, streams);
+    } else if (file.size > cursor.offset && this.#context.settings.lacksMetadata(file.checkpoint)) {
+      if (hasMetadataWaitExpired(file, streams, nowMs)) giveUpOnMetadata(file, streams);
+      else this.#observeEnd(file);
     } else if (file.hasUnread) {
       if (isOverdue(file, nowMs)) this.#linger(file, nowMs);
       const hasTurn = mayRead(file, nowMs) && streams.series.mayRead(file, nowMs) && !cursor.isPaused(nowMs);

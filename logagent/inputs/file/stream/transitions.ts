@@ -17,6 +17,7 @@
 //   searchEnded           missing               done       the rest
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
+//   metadataExpired       unlinked, archived    done       the rest
 //   closed                unlinked, archived    missing    none yet; done if nothing is left to ship
 //   expired               any                   removed    the rest, if any bytes were not shipped
 //   streamsMissed         any                   the same   of unknown size
@@ -187,6 +188,8 @@ export type StreamEvent =
   | { readonly kind: "evicted"; readonly sentTo: number }
   /** The stream's deleted file is closed because no entry collects it. */
   | { readonly kind: "unowned" }
+  /** The stream's log is long deleted, and the metadata that decides about its lines is still unknown. */
+  | { readonly kind: "metadataExpired" }
   /** The stream's volume is unmounted. The bytes up to `savedTo` are sent or in the disk buffer. */
   | { readonly kind: "unmounted"; readonly savedTo: number; readonly mayReturn: boolean }
   /** No task has seen its file for the retention period, and the file is gone. */
@@ -506,6 +509,16 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "unowned":
       loseRest(next, changes.offset, "deleted, and left by its entry");
+      return;
+
+    case "metadataExpired":
+      lose(next, {
+        from: changes.offset,
+        to: changes.seen,
+        reason: "deleted, and its metadata stayed unknown",
+      });
+      endAsDeleted(changes, before);
+      next.location = "done";
       return;
 
     case "unmounted":

@@ -11,7 +11,7 @@ export interface FileMetadata {
   /** The entry, or a variant of it with other rules. Equal variants are the same object. */
   readonly rules: FileEntry;
   readonly metadata?: ContainerMetadata;
-  /** The metadata is unknown, and the entry might not ship this file if it were known. */
+  /** The metadata is unknown, and the entry might drop, route or mask these lines otherwise if it were known. */
   readonly isUnfiltered?: boolean;
   /** Another container wrote the bytes from this offset on. */
   readonly until?: number;
@@ -22,6 +22,8 @@ export type StreamOffset = Pick<Checkpoint, "id" | "offset">;
 
 /** Finds the metadata of a task's files. */
 export interface MetadataSource {
+  /** Whether the metadata decides which lines leave the host, or how they are masked. */
+  readonly decidesRules: boolean;
   readonly problems: readonly Problem[];
   /**
    * With `mayWait`, returns `waiting` for a bounded time, while the metadata may be about to arrive. `excluded`: the entry
@@ -35,7 +37,7 @@ export type ReadyFileSettings = { readonly kind: "ready"; readonly texts: FileTe
 
 export type FileSettings =
   | ReadyFileSettings
-  /** The file waits for its metadata, or for its lines in flight. The wait ends by itself. */
+  /** The file waits for its metadata, or for its lines in flight. */
   | { readonly kind: "waiting" }
   | { readonly kind: "invalid"; readonly problem: string };
 
@@ -45,6 +47,7 @@ const WAITING: FileSettings = { kind: "waiting" };
 export class FileSettingsTable {
   readonly #entry: FileEntry;
   readonly #source: MetadataSource | undefined;
+  readonly #requiresMetadata: boolean;
   readonly #settings = new WeakMap<Checkpoint, FileSettings>();
   /** Where each file's last shipment began. */
   readonly #starts = new WeakMap<Checkpoint, StreamOffset>();
@@ -58,6 +61,7 @@ export class FileSettingsTable {
   constructor(entry: FileEntry, source: MetadataSource | undefined) {
     this.#entry = entry;
     this.#source = source;
+    this.#requiresMetadata = source?.decidesRules === true && entry.missingMetadata !== "ship";
     const isCommon = source === undefined && entry.pathPattern === undefined;
     this.#common = isCommon ? { kind: "ready", texts: entry, rules: entry } : undefined;
     this.#excluded = {
@@ -68,10 +72,21 @@ export class FileSettingsTable {
   }
 
   of(checkpoint: Checkpoint): FileSettings {
-    return this.#common ?? this.#settings.get(checkpoint) ?? this.#find(checkpoint.path, true, checkpoint);
+    return (
+      this.#common ??
+      this.#settings.get(checkpoint) ??
+      this.#findForShipment(checkpoint.path, true, checkpoint)
+    );
   }
 
-  /** The current settings of any file of the entry, without waiting for metadata. */
+  /** Whether the file's lines stay on the host because metadata that decides about them is overdue. It may never arrive. */
+  lacksMetadata(checkpoint: Checkpoint): boolean {
+    if (!this.#requiresMetadata) return false;
+    const found = this.#source?.lookUp(checkpoint.path, true, checkpoint);
+    return typeof found === "object" && found.isUnfiltered === true;
+  }
+
+  /** The current settings of any file of the entry, without waiting for metadata. The caller must check `isUnfiltered`. */
   ofPath(path: string): FileSettings {
     return this.#common ?? this.#find(path, false);
   }
@@ -99,7 +114,7 @@ export class FileSettingsTable {
     if (this.#source === undefined) return;
     const start = { id: checkpoint.id, offset };
     this.#starts.set(checkpoint, start);
-    const found = this.#find(checkpoint.path, mayWait, start);
+    const found = this.#findForShipment(checkpoint.path, mayWait, start);
     const topic = found.kind === "ready" ? found.texts.topic : undefined;
     const mustDrain = hasLinesInFlight && topic !== (this.#topics.get(checkpoint) ?? topic);
     this.#settings.set(checkpoint, mustDrain ? WAITING : found);
@@ -116,6 +131,12 @@ export class FileSettingsTable {
       found.rules !== settings.rules ||
       !isDeepStrictEqual(found.metadata, settings.metadata)
     );
+  }
+
+  #findForShipment(path: string, mayWait: boolean, at: StreamOffset): FileSettings {
+    if (!this.#requiresMetadata) return this.#find(path, mayWait, at);
+    const found = this.#find(path, true, at);
+    return found.kind === "ready" && found.isUnfiltered ? WAITING : found;
   }
 
   #find(path: string, mayWait: boolean, at?: StreamOffset): FileSettings {

@@ -167,6 +167,7 @@ export class PodVolumes implements LinkedVolumes {
     const pods = new PodSource(entry, entry.kubernetes, { cache: this.#cache, clock: deps.clock });
     const problemsOf = () => [...pods.problems, ...this.#problemsOf(entry).slice(0, LISTED_PROBLEMS_MAX)];
     return {
+      decidesRules: pods.decidesRules,
       get problems() {
         return problemsOf();
       },

@@ -224,8 +224,9 @@ suite("pod metadata", () => {
     assert.deepEqual(Object.fromEntries(versions), { old: "1", new: "2", hash: "3" });
   });
 
-  test("without it, lines are shipped after the timeout, unfiltered, even from a deleted file", async () => {
+  test("missingMetadata ships lines without it, unfiltered, even from a deleted file", async () => {
     await using node = await startNode({
+      missingMetadata: "ship",
       kubernetes: { selector: "app=web" },
       includeWhen: [{ "kubernetes.labels.app": "web" }],
       topic: "logs-${labels.app}",
@@ -239,6 +240,7 @@ suite("pod metadata", () => {
       [topic, line, kubernetes],
       ["logs-unknown", "one", { namespace: "shop", pod: "a", container: "app" }],
     );
+    node.cache().podWatch.responded();
     assert.deepEqual([node.problems(), node.totals().bytesLost], [["pod-not-found"], 0]);
   });
 
@@ -510,6 +512,79 @@ test("in Docker's directory, a pod's container also gets the pod's metadata", as
   );
 });
 
+for (const [rules, waits] of [
+  [{ routes: [{ topic: "audit", when: { "kubernetes.labels.audit": "true" } }] }, true],
+  [{ excludeWhen: [{ "kubernetes.owner.kind": "Job" }] }, true],
+  [{ excludeWhen: [{ "kubernetes.container": "proxy" }] }, false],
+  [{ sample: [{ oneIn: 1000, by: "kubernetes.uid" }] }, false],
+  [{ fields: { app: "${labels.app}" } }, false],
+] as const)
+  test(`an unknown pod's lines ${waits ? "wait" : "are shipped"} with ${JSON.stringify(rules)}`, async () => {
+    await using node = await startNode({ kubernetes: { timeoutMs: 0 }, ...rules });
+    node.write(podLog("a"), criLines("one"));
+    await node.run();
+    assert.deepEqual([node.records().length, node.totals().linesDropped], [waits ? 0 : 1, 0]);
+  });
+
+for (const name of ["kubernetes.image", "kubernetes.imageId"])
+  test(`a filter on ${name} keeps the lines of a container that is newer than its cached pod`, async () => {
+    await using node = await startNode({
+      kubernetes: { timeoutMs: 0, status: true },
+      parse: { preset: "json" },
+      excludeWhen: [{ [name]: "shell" }],
+    });
+    node.add("a");
+    node.write(podLog("a", { container: "debugger" }), criLines("{}"));
+    await node.run();
+    assert.deepEqual([node.records(), node.totals().linesDropped], [[], 0]);
+  });
+
+const DOCKER_ROW = '{"log":"hi\\n","stream":"stdout","time":"2026-12-01T09:04:05.1Z"}\n';
+const dockerConfig = (Labels: object) =>
+  JSON.stringify({ ID: "c1", Name: "web", Config: { Image: "i", Labels } });
+
+for (const rules of [
+  { excludeWhen: [{ "docker.labels.private": "true" }] },
+  { fields: { name: "${docker.name}" }, excludeWhen: [{ name: "vault" }] },
+  { kubernetes: { namespaces: ["shop"] } },
+])
+  test(`lines wait for Docker's config with ${JSON.stringify(rules)}`, async () => {
+    await using node = await startNode({ docker: true, ...rules });
+    node.write("containers/c1/c1-json.log", DOCKER_ROW);
+    await node.run();
+    assert.deepEqual([node.records(), node.problems()], [[], ["docker-config-unreadable"]]);
+    node.write("containers/c1/config.v2.json", dockerConfig({}));
+    await node.run();
+    assert.equal(node.records().length, 1);
+  });
+
+test("a removed Docker container keeps its pod's metadata after the cache has forgotten the pod", async () => {
+  await using node = await startNode({ docker: true, kubernetes: { selector: "app=web" } });
+  node.add("a", WEB);
+  node.write(
+    "containers/c1/config.v2.json",
+    dockerConfig({ "io.kubernetes.container.logpath": `/${podLog("a")}` }),
+  );
+  node.write("containers/c1/c1-json.log", DOCKER_ROW);
+  await node.run();
+  rmSync(node.fixture.path("containers/c1/config.v2.json"));
+  node.cache().podWatch.listed([]);
+  node.fixture.clock.advance(2 * DELETED_KEPT_MS);
+  node.cache().podWatch.listed([]);
+  node.write("containers/c1/c1-json.log", DOCKER_ROW);
+  await node.run(15_000);
+  assert.deepEqual(
+    node.records().map(({ kubernetes }) => kubernetes.uid),
+    ["uid-a", "uid-a"],
+  );
+});
+
+test("missingMetadata needs metadata, and is absent from an entry that doesn't set it", () => {
+  const path = "/var/log/pods/*/*/*.log";
+  assert.throws(() => entriesOf({ path, missingMetadata: "ship" }), /"kubernetes" or "docker"/);
+  assert.doesNotMatch(JSON.stringify(entriesOf({ path, kubernetes: { hints: true } })), /missingMetadata/);
+});
+
 test("compileSelector() follows kubectl's syntax", () => {
   const labels = { app: "web", "example.com/tier": "", v: "2" };
   const matching = [
@@ -605,8 +680,23 @@ suite("namespace and node metadata", () => {
       assert.partialDeepStrictEqual(node.records(), [expected]);
     });
 
-  test("without the permission, lines neither wait nor are filtered by those labels, until it is granted", async () => {
+  test("without the permission, lines wait only for the labels that a filter tests", async () => {
+    const excludeWhen = [{ "kubernetes.namespaceLabels.a.io/team": "red" }];
+    await using node = await startNode({ kubernetes, excludeWhen });
+    const watches = node.cache().relatedWatches;
+    for (const watch of Object.values(watches)) watch.failed("forbidden", 403);
+    node.add("a");
+    node.write(podLog("a"), criLines("one"));
+    await node.run(12_000);
+    assert.deepEqual(node.records(), []);
+    watches.namespace.listed([shop("blue")]);
+    await node.run();
+    assert.equal(node.records().length, 1);
+  });
+
+  test("without the permission, missingMetadata skips the filters on those labels, until it is granted", async () => {
     await using node = await startNode({
+      missingMetadata: "ship",
       kubernetes,
       includeWhen: [{ "kubernetes.namespaceLabels.a.io/team": "blue" }],
       excludeWhen: [{ "kubernetes.labels.app": "web" }],
