@@ -351,6 +351,27 @@ inNamespace(import.meta.filename, () => {
       assertOwnMetadata(await host.hasLinesOf([...pods, last]));
     });
 
+    test("without the API server, lines that wait for metadata don't block a pod's deletion", async () => {
+      await using host = await start({
+        kubernetes: { volumes: true, selector: "app=shop", namespaceMetadata: {}, timeoutMs: 500 },
+        excludeWhen: [{ "kubernetes.namespaceLabels.logging": "off" }],
+      });
+      const deleted = host.node.run("deleted", { kind: "memory", app: "shop" });
+      const staying = host.node.run("staying", { kind: "memory", app: "shop" });
+      for (const pod of [deleted, staying]) pod.write(5);
+      await host.reports(/and 1 more wait for the metadata/);
+      host.node.isDown = true;
+      await deleted.delete();
+      staying.write(5);
+      host.node.isDown = false;
+      await host.put({ ...host.entry, missingMetadata: "ship" });
+      await host.hasLinesOf([deleted, staying]);
+      assert.deepEqual(
+        host.losses().map(({ to }) => to),
+        ["unknown", "unknown"],
+      );
+    });
+
     test("without the API server, shipping goes on and a pod can still be deleted", async () => {
       await using host = await start();
       const pod = host.node.run("web", { kind: "memory", app: "shop" });

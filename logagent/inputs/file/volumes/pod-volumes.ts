@@ -32,11 +32,13 @@ import {
 import { findVolume, type Unavailable } from "./kubelet-folder.ts";
 import { removeLink, VolumeLink } from "./link.ts";
 import {
+  awaitsMetadata,
   closeFiles,
   closeIdleFiles,
   leaveBuffer,
   type Reader,
   type ReleaseDeps,
+  reportUnwatched,
   scanOnceMore,
   scanSoon,
 } from "./release.ts";
@@ -94,6 +96,8 @@ export class PodVolumes implements LinkedVolumes {
   readonly #links = new Map<string, VolumeLink>();
   /** The links that are being released, including those that another pod's link has replaced. */
   readonly #releases = new Set<VolumeLink>();
+  /** The folders that get no link until the watch is back, because their waiting files would block a pod's deletion. */
+  readonly #suspended = new Set<string | undefined>();
   readonly #holds = new Set<{ readonly logPath: string; readonly close: () => void }>();
   readonly #selections = new WeakMap<OwnerConfig, Selection>();
   /** Since when each pod is stopping, by `logId`. Monotonic. */
@@ -232,7 +236,9 @@ export class PodVolumes implements LinkedVolumes {
       !this.#hasExited(mount.cached) && this.#entriesFor(mount).length > 0;
     const seesExits = this.#users > 0 && podWatch.failure === undefined;
     const unavailable: (Unavailable & { readonly mount: PodMount })[] = [];
+    if (seesExits) this.#suspended.clear();
     for (const folder of new Set([...this.#mounts.keys(), ...this.#links.keys()])) {
+      if (this.#suspended.has(folder)) continue;
       const wanted = this.#mounts.get(folder)?.filter(isWanted) ?? [];
       const link = this.#links.get(folder ?? "");
       if (link !== undefined && this.#releases.has(link)) continue;
@@ -244,7 +250,7 @@ export class PodVolumes implements LinkedVolumes {
         for (const { cached } of wanted) this.#cache.markRead(cached.pod.logId);
         link.isPinned = seesExits;
         // Without the watch, nothing tells when the pod exits.
-        if (!seesExits && link.blocksDeletion) closeIdleFiles(link, this.#deps);
+        if (!seesExits && link.blocksDeletion) this.#unblockDeletion(link);
         continue;
       }
       let isLinked = false;
@@ -263,6 +269,14 @@ export class PodVolumes implements LinkedVolumes {
     if (!podWatch.hasListed) return;
     for (const name of unlessSystemError(() => readdirSync(owners.links)) ?? [])
       if (!this.#links.has(name)) removeLink(join(owners.links, name));
+  }
+
+  #unblockDeletion(link: VolumeLink): void {
+    closeIdleFiles(link, this.#deps);
+    if (this.#users === 0 || !awaitsMetadata(link, this.#deps)) return;
+    this.#suspended.add(link.mount.folder);
+    if (link.mount.kind !== "claim") reportUnwatched(link, this.#deps);
+    this.#startRelease(link, false);
   }
 
   /** Returns why the volume can't be linked now. */

@@ -112,3 +112,30 @@ export function closeIdleFiles(link: VolumeLink, { readers, clock }: ReleaseDeps
         file.givesWaySinceMs ??= clock.monotonicMs();
     }
 }
+
+/** Whether a file in the volume stays open because its lines lack their metadata. */
+export function awaitsMetadata(link: VolumeLink, { readers }: ReleaseDeps): boolean {
+  return readers
+    .values()
+    .some(({ streams: { files, context } }) =>
+      files
+        .values()
+        .some(
+          (file) =>
+            link.has(file.stream.logPath) &&
+            !file.isShipped &&
+            context.settings.lacksMetadata(file.checkpoint),
+        ),
+    );
+}
+
+/** Reports a possible loss for each log in a volume that may be written and deleted while the agent doesn't read it. */
+export function reportUnwatched(link: VolumeLink, { readers }: ReleaseDeps): void {
+  for (const { streams } of readers)
+    for (const { checkpoint, isActive, logPath } of streams.all)
+      if (isActive && checkpoint !== undefined && link.has(logPath))
+        streams.dispatch(checkpoint, {
+          kind: "streamsMissed",
+          reason: "unmounted, and not in the disk buffer",
+        });
+}
