@@ -294,6 +294,7 @@ async function sourceOf(
       runtime,
       history,
       rules: reader.settings.rules,
+      metadata: reader.settings.metadata,
       sinceMs,
       untilMs,
       hasLineTimes,

@@ -5,10 +5,12 @@
 
 import { type ByteRange, clip, overlaps, subtract, union } from "../../base/byte-ranges.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
+import { testedFields } from "../../conf/collect/field-rules.ts";
 import type { Selection } from "../../conf/fleet/replay.ts";
 import { withheldOf } from "../../conf/fleet/segment.ts";
 import type { ReadyFileSettings } from "../inputs/file/public.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
+import { type ContainerMetadata, isMetadataName } from "../pipeline/rules/container-metadata.ts";
 import { hasFilters, NO_FILTERS, type SelectionRules, selectionOf } from "../pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
@@ -24,6 +26,7 @@ export interface WithheldSearch extends Pick<Selection, "sinceMs" | "untilMs"> {
   readonly history: Readonly<IdHistory>;
   /** The file's current rules. */
   readonly rules: FileEntry;
+  readonly metadata: ContainerMetadata | undefined;
   /** Without line times, the times at which the lines were read select them. */
   readonly hasLineTimes: boolean;
   readonly searched: ByteRange;
@@ -73,7 +76,8 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
     const isUnknown = isGap || (selection !== undefined && former === undefined);
     const found = rulesToRun(segment, { rules, former: former ?? current, allSkipped });
     const mayBeAnyRecord = isGap || (isUnknown && found !== "none");
-    if (found === "regrouped" || (isUnknown && needsFormerFilters)) refused.push(range);
+    const lacksMetadata = typeof found === "object" && testsUnknownMetadata(found.filters, search);
+    if (found === "regrouped" || lacksMetadata || (isUnknown && needsFormerFilters)) refused.push(range);
     else if (mayBeAnyRecord) stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
     else if (found !== "none") stretches.push({ ...found, range, logged: segment });
   }
@@ -108,7 +112,7 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
 }
 
 const REFUSED =
-  'its former filters are unknown, or do not fit because "maxLineBytes" or "multiline" has changed. Restore those options, or set "replayFiltered"';
+  'its former filters are unknown, test unknown metadata, or do not fit because "maxLineBytes" or "multiline" has changed. Restore those options, or set "replayFiltered"';
 
 function unloggedText([from, to]: ByteRange): string {
   return `the delivery log lacks bytes ${from}-${to}, so the current rules choose their withheld lines, and may leave some out. A replay without --withheld sends all lines, also those that Kafka has`;
@@ -159,6 +163,19 @@ function rulesToRun(
   const isJournalExact = rules.multiline === undefined && overlaps(allSkipped, [from, to]);
   if (byRules === 0 && filters === undefined && isJournalExact) return "none";
   return { rules: filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED), filters };
+}
+
+/** A former filter would pass a line that it has dropped, if the metadata that it tests has become unknown since. */
+function testsUnknownMetadata(
+  filters: SelectionRules | undefined,
+  { rules, metadata }: WithheldSearch,
+): boolean {
+  const known = Object.entries(metadata ?? {}).flatMap(([kind, members]) =>
+    Object.keys(members).map((member) => `${kind}.${member}.`),
+  );
+  return testedFields(filters ?? {}).some(
+    ({ name }) => isMetadataName(rules, name) && !known.some((prefix) => `${name}.`.startsWith(prefix)),
+  );
 }
 
 /** Whether each record under the former rules is within one record under the current ones. */

@@ -272,6 +272,16 @@ suite("runReplay() of withheld lines", () => {
       assert.deepEqual((await log.replay()).lines, log.withheld());
     });
 
+  test("refuses lines whose former filter tests metadata that is unknown now", async () => {
+    await using log = await openLog();
+    await log.logRulesAs({ docker: true, sample, excludeWhen: [{ "docker.name": "vault" }] });
+    log.write(100);
+    await log.collect({ docker: true, sample });
+    const { lines, problems } = await log.replay();
+    assert.deepEqual(lines, []);
+    assert.match(String(problems), /unknown metadata/);
+  });
+
   test("does not send the lines of an excluded record one by one after multiline is removed", async () => {
     await using log = await openLog();
     const rules = log.fixture.entry({
