@@ -15,7 +15,10 @@ const HOUR_MS = 3_600_000;
 const SECRET = "hunter2";
 
 const PUBLIC = { labels: { tier: "public" } };
-const PRIVATE = { labels: { tier: "private" }, annotations: { "logagent/exclude": "true", parser: "columns" } };
+const PRIVATE = {
+  labels: { tier: "private" },
+  annotations: { "logagent/exclude": "true", parser: "columns" },
+};
 
 /** Each of these drops the lines of a private pod. */
 const EXCLUDING = [
@@ -54,7 +57,11 @@ for (let index = 0; index < SEEDS; index++) {
     node.api.become("healthy");
     await node.run(900_000, 30_000);
     // At the limit of open files, the files in the disk buffer have their day one after the other.
-    for (let day = 0; day < STEPS && node.problems().some(({ code }) => code === "waiting-for-metadata"); day++) {
+    for (
+      let day = 0;
+      day < STEPS && node.problems().some(({ code }) => code === "waiting-for-metadata");
+      day++
+    ) {
       await node.run(28 * HOUR_MS, 4 * HOUR_MS);
       await node.run(120_000, 5_000);
     }
@@ -94,7 +101,7 @@ async function runPods(node: Awaited<ReturnType<typeof startNode>>, rng: Rng): P
       // The others are like static pods whose mirror pods come late.
       if (rng.chance(0.8)) announce(pod);
       write(pod);
-      // The kubelet doesn't rotate a log in its first seconds.
+      // The fake clock is ahead of the file times, so a file that is rotated before a scan would look too old to ship.
       await node.run(2_000);
     }
     const pod = rng.pick(running());

@@ -53,11 +53,17 @@ test("a static pod's deleted rotated file waits for its mirror pod for more than
   await node.restart();
   node.api.add("a", { uid: "mirror", annotations: { "kubernetes.io/config.mirror": "uid-a" } });
   await node.run(10_000);
-  assert.deepEqual(node.records().map((record) => JSON.parse(record).line), ["one", "two"]);
+  assert.deepEqual(
+    node.records().map((record) => JSON.parse(record).line),
+    ["one", "two"],
+  );
   assert.deepEqual([node.problems(), node.losses()], [[], []]);
 });
 
-for (const [state, cause] of [["silent", /timed out/], ["forbidding", /RBAC.*pods/]] as const)
+for (const [state, cause] of [
+  ["silent", /timed out/],
+  ["forbidding", /RBAC.*pods/],
+] as const)
   test(`the status blames an API server that turns ${state}, and never the pod`, async () => {
     await using node = await startNode(ENTRY);
     await node.run(20_000);
