@@ -183,6 +183,30 @@ export function testChart(): void {
     await allArrive(excluded, 0);
   });
 
+  test("without access to the pods, new pods' lines wait, and an excluded pod's never leave", async () => {
+    const script = "lines 1 10; idle";
+    const secret: Workload = {
+      name: "secret",
+      kind: "Pod",
+      script,
+      annotations: { "logagent/exclude": "true" },
+    };
+    const waiting: Workload = { name: "waiting", kind: "Pod", script };
+    const bindTo = (name: string) =>
+      shell(`kubectl patch clusterrolebinding logagent.logagent --field-manager helm --type json \
+        --patch '[{"op": "replace", "path": "/subjects/0/name", "value": "${name}"}]'`);
+    await bindTo("nobody");
+    await shell(`${KUBECTL} delete ${AGENT_PODS}`);
+    await Promise.all([secret, waiting].map(create));
+    await eventually(async () => {
+      const status = await asOperator(`get /logagent/${NODE_NAME}/status`);
+      assert.match(status, /and 1 more wait for the metadata/);
+      assert.match(status, /lacks the RBAC permission to list and watch pods/);
+    }, WAIT).finally(() => bindTo("logagent"));
+    await allArrive(waiting, 10);
+    await allArrive(secret, 0);
+  });
+
   test("namespace and node metadata is absent until the chart grants access to it", async () => {
     assert.ok(topic.records.every(({ kubernetes }) => kubernetes?.namespaceUid === undefined));
     const workload: Workload = {
