@@ -22,6 +22,7 @@ const storedSchema = z.object({
     })
     .optional(),
   notBeforeUs: count,
+  unfinished: z.array(z.string()).readonly().optional(),
   losses: z.object({
     entries: count,
     unknown: count,

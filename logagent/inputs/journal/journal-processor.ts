@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import type { Message } from "../../pipeline/messages/message.ts";
+import { CONTAINER_LINE_TIMEOUT_MS } from "../../pipeline/rules/flush-timeouts.ts";
 import { type Attributes, type AttributeValue, integerOf } from "../../pipeline/rules/schemas/attributes.ts";
 import { type Instant, instantOf } from "../../pipeline/rules/time/instant.ts";
 import type { JournalProgress } from "./checkpointer.ts";
@@ -10,6 +11,7 @@ import type { JournalFile } from "./file-header.ts";
 import { type GapKind, vanishedWithBoot } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
 import { type JournalLoss, LOSS_REASONS, withLoss } from "./losses.ts";
+import { PartialLines } from "./partial-lines.ts";
 import { advancedTo, backlogOf, type JournalPosition, pruned, tailKeyOf } from "./position.ts";
 import type { ParsedEntry } from "./seek.ts";
 
@@ -35,18 +37,38 @@ export type PositionedProgress = JournalProgress & { readonly position: JournalP
 export class JournalProcessor {
   readonly #deps: ProcessorDeps;
   readonly #filter: JournalFilter;
+  readonly #lines: PartialLines<JournalProgress>;
   #progress: PositionedProgress;
+  /** While messages are held: the progress before the first, its timestamp, and when it was read. */
+  #held:
+    | { readonly before: PositionedProgress; readonly timeUs: number; readonly readAtMs: number }
+    | undefined;
   #source = { seqnumId: "", bootId: "", id: "" };
 
   constructor(deps: ProcessorDeps, progress: PositionedProgress) {
     this.#deps = deps;
     this.#filter = new JournalFilter(deps.entry.journal);
+    this.#lines = new PartialLines(progress.unfinished);
     this.#progress = progress;
   }
 
   /** The read progress, which is ahead of the acknowledged progress. */
   get progress(): PositionedProgress {
     return this.#progress;
+  }
+
+  /** The progress that may be stored once all returned messages are acknowledged. */
+  get releasedProgress(): PositionedProgress {
+    return this.#held?.before ?? this.#progress;
+  }
+
+  /** The size of the messages that wait for the rest of a container's line. */
+  get heldBytes(): number {
+    return this.#lines.heldBytes;
+  }
+
+  hasHeldFor(ms: number): boolean {
+    return this.#held !== undefined && Math.abs(this.#deps.wallMs() - this.#held.readAtMs) >= ms;
   }
 
   /** Call with the first new entry of each journalctl run. */
@@ -73,13 +95,38 @@ export class JournalProcessor {
     this.#progress = { ...this.#progress, position: { ...position, abandoned } };
   }
 
-  /** Advances past an entry. Returns undefined if the entry is not shipped. */
-  process({ record, cursor, isCopy }: ParsedEntry): Message<JournalProgress> | undefined {
+  /** Advances past an entry, and appends the messages that are ready to `out`. */
+  process(entry: ParsedEntry, out: Message<JournalProgress>[]): void {
+    const { timeUs } = entry.cursor;
+    const waitedUs = Math.abs(timeUs - (this.#held?.timeUs ?? timeUs));
+    if (waitedUs > CONTAINER_LINE_TIMEOUT_MS * 1000) out.push(...this.release());
+    const before = this.#progress;
+    const message = this.#advancePast(entry);
+    if (message === undefined) return;
+    if (!this.#lines.hold(entry.record, message)) {
+      out.push(message);
+      return;
+    }
+    this.#held ??= { before, timeUs, readAtMs: this.#deps.wallMs() };
+    if (this.#lines.isDue) out.push(...this.release());
+  }
+
+  /** Returns the held messages. Only the last one moves the cursor, so a restart never begins between two joined pieces. */
+  release(): readonly Message<JournalProgress>[] {
+    const before = this.releasedProgress;
+    const { messages, unfinished } = this.#lines.release();
+    this.#held = undefined;
+    this.#progress = { ...this.#progress, unfinished: unfinished.length > 0 ? unfinished : undefined };
+    return messages.map((one) => ({ ...one, mark: one === messages.at(-1) ? this.#progress : before }));
+  }
+
+  /** Returns undefined if the entry is not shipped. */
+  #advancePast({ record, cursor, isCopy }: ParsedEntry): Message<JournalProgress> | undefined {
     const isWanted = !this.#isBeforeStart(cursor) && !isCopy;
     const suppressed = isWanted ? this.#filter.suppressedBy(record) : undefined;
     if (suppressed !== undefined) this.#recordLoss(suppressed, LOSS_REASONS.suppressed);
-    const { position, notBeforeUs, losses } = this.#progress;
-    this.#progress = { position: advancedTo(position, cursor), notBeforeUs, losses };
+    const { position, notBeforeUs, losses, unfinished } = this.#progress;
+    this.#progress = { position: advancedTo(position, cursor), notBeforeUs, losses, unfinished };
     if (!isWanted || !this.#filter.matches(record) || this.#isOwn(record, cursor)) return undefined;
     const { usesAttributes, entry } = this.#deps;
     return {

@@ -2,6 +2,7 @@ import { doubledMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Message } from "../../pipeline/messages/message.ts";
+import { CONTAINER_LINE_TIMEOUT_MS } from "../../pipeline/rules/flush-timeouts.ts";
 import type { MessageShipper } from "../shared/message-shipper.ts";
 import type { JournalProgress } from "./checkpointer.ts";
 import type { Cursor } from "./cursor.ts";
@@ -12,6 +13,7 @@ import { FILTER_FIELDS } from "./journal-filter.ts";
 import type { JournalProcessor } from "./journal-processor.ts";
 import type { JournalScan } from "./journal-scanner.ts";
 import { followJournal } from "./journalctl.ts";
+import { PARTIAL_FIELDS } from "./partial-lines.ts";
 import {
   filesToFollow,
   isPastFiles,
@@ -30,7 +32,7 @@ const GAP_TRIES_MAX = 2;
 const GAPS_ACCEPTED_MS = 1_000;
 /** The abort reason for a restart that is not a failure. */
 const RESTART = new Error("restarting journalctl at another position");
-const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS];
+const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS, ...PARTIAL_FIELDS];
 
 interface ReaderDeps {
   readonly processor: JournalProcessor;
@@ -85,6 +87,8 @@ export class JournalReader {
   #wasSilent = false;
   /** The tail keys of the files that the previous journalctl didn't read to the end. */
   #unreached: readonly string[] = [];
+  /** How long the held messages wait for the rest of a container's line. */
+  #holdMs = CONTAINER_LINE_TIMEOUT_MS;
 
   constructor(deps: ReaderDeps) {
     this.#deps = deps;
@@ -114,6 +118,21 @@ export class JournalReader {
     }
   }
 
+  /** Ends the run if it has read all of `files`, and messages have been held for `holdMs`. `shipOverdue()` then ships them. */
+  expireHeld(files: readonly JournalFile[], holdMs = CONTAINER_LINE_TIMEOUT_MS): void {
+    const { processor } = this.#deps;
+    if (this.#run?.isBusy || !processor.hasHeldFor(holdMs)) return;
+    if (unreadFiles(processor.progress.position, files).length > 0) return;
+    this.#holdMs = holdMs;
+    this.fail(RESTART);
+  }
+
+  /** Call this between runs, because the shipper is not reentrant. */
+  async shipOverdue(): Promise<void> {
+    const { processor, shipper } = this.#deps;
+    if (processor.hasHeldFor(this.#holdMs)) await shipper.ship(processor.release());
+  }
+
   /** Kills the running journalctl, making `follow()` reject with this error. */
   fail(error: unknown): void {
     this.#run?.abort.abort(error);
@@ -124,6 +143,7 @@ export class JournalReader {
     const { processor, clock } = this.#deps;
     const run = this.#run;
     if (run === undefined || run.isBusy) return false;
+    this.expireHeld(files);
     const unread = unreadFiles(processor.progress.position, files);
     if (!unread.some(({ directory }) => directory === run.directory)) {
       run.backlog = undefined;
@@ -175,7 +195,7 @@ export class JournalReader {
     const wasArchived = ({ id }: JournalFile) => run.files.some((file) => file.id === id && file.isArchived);
     if (!missed.every((file) => wasArchived(file) || this.#unreached.includes(tailKeyOf(file)))) return false;
     processor.abandon(missed);
-    shipper.advanceTo(processor.progress);
+    shipper.advanceTo(processor.releasedProgress);
     return true;
   }
 
@@ -207,14 +227,14 @@ export class JournalReader {
   /** Returns false if journalctl must be restarted from the current position. */
   async #ship(records: readonly JournalRecord[], run: Run): Promise<boolean> {
     const { processor, shipper } = this.#deps;
-    const before = processor.progress;
+    const before = processor.releasedProgress;
     const messages: Message<JournalProgress>[] = [];
     try {
       return await this.#processRecords(records, run, messages);
     } finally {
       // Ship even after an error: the position is already past these messages, and the next run starts there.
       await shipper.ship(messages);
-      if (processor.progress !== before) shipper.advanceTo(processor.progress);
+      if (processor.releasedProgress !== before) shipper.advanceTo(processor.releasedProgress);
     }
   }
 
@@ -241,8 +261,7 @@ export class JournalReader {
         if (!this.#acceptGap({ cursor, missing }, files)) return false;
       }
       if (!run.hasNewOutput) this.#onFirstNewEntry(run, cursor);
-      const message = processor.process(entry);
-      if (message !== undefined) messages.push(message);
+      processor.process(entry, messages);
     }
     return true;
   }

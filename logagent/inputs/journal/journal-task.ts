@@ -33,6 +33,8 @@ export type JournalTask = InputTask & { readonly status: JournalStatus };
 
 /** How often the file headers are read. */
 export const SCAN_EVERY_MS = 5_000;
+/** At a final stop or with `--once`, the rest of a container's line is waited for this long. */
+const FINAL_HOLD_MS = 500;
 const RETRY = { baseMs: 500, maxMs: 10_000 };
 
 export type JournalDeps = MessageDeps &
@@ -95,8 +97,9 @@ class RunningJournalTask implements JournalTask {
       .slice(0, STATUS_LOSSES_MAX)
       .map((loss) => ({ ...loss, reason: lossText(loss) }));
     const journal = { entriesBehind: backlog.entries, entriesLost: this.#entriesLost, losses };
+    const unreadBytes = backlog.bytes + (this.#reading?.processor.heldBytes ?? 0);
     return {
-      ...this.#shipper.status({ isStarting: this.#isStarting, unreadBytes: backlog.bytes }),
+      ...this.#shipper.status({ isStarting: this.#isStarting, unreadBytes }),
       journal,
       inputStats: inputStatsOf(journal),
     };
@@ -105,6 +108,8 @@ class RunningJournalTask implements JournalTask {
   catchUp(): Backlog {
     const position = this.#ackedPosition;
     const files = position && this.#targetFiles();
+    const isRestart = this.#target?.goal?.kind === "restart";
+    if (files !== undefined) this.#reading?.reader.expireHeld(files, isRestart ? undefined : FINAL_HOLD_MS);
     return this.#shipper.catchUp(position && files && backlogOf(position, files).bytes);
   }
 
@@ -142,6 +147,7 @@ class RunningJournalTask implements JournalTask {
         // Persist the first cursor before reading, so that `"from": "end"` doesn't skip entries after a crash.
         if (this.#isStarting && !(await this.#checkpointer.write()))
           throw new Error("the initial cursor cannot be saved to disk");
+        await reader.shipOverdue();
         const scan = await this.#scan();
         this.#isStarting = false;
         await reader.follow(scan);

@@ -1,0 +1,65 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { host } from "../../../integration/logagent/standalone-host.ts";
+import { type Fields, TestJournal } from "../../../support/journal.ts";
+import { journalFixture } from "./journal-fixture.ts";
+
+const redact = [{ pattern: "key=\\w+" }];
+const last = (MESSAGE: string, more?: Fields) => ({ MESSAGE, CONTAINER_ID: "a", PRIORITY: "6", ...more });
+const piece = (text: string, more?: Fields) => last(text, { CONTAINER_PARTIAL_MESSAGE: "true", ...more });
+const docker = (ordinal: number) => ({ CONTAINER_ID: "b", CONTAINER_PARTIAL_ORDINAL: `${ordinal}` });
+
+test("joins the pieces of each container and stream", async (t) => {
+  const { journal, start } = journalFixture(t);
+  const stderr = { PRIORITY: "3" };
+  journal.write([
+    piece("a"),
+    piece("b", stderr),
+    piece("c", docker(1)),
+    "other",
+    piece("1"),
+    last("2", stderr),
+    last("3", docker(2)),
+    last("1"),
+    last("whole"),
+  ]);
+  await start().ships(["a11", "b2", "c3", "other", "whole"]);
+});
+
+test("masks a piece that is late, or that follows a missing one", async (t) => {
+  const { journal, start } = journalFixture(t);
+  journal.write([piece("a ", docker(1)), last("ening", docker(3)), piece("b key=op")]);
+  journal.timeUs += 6_000_000;
+  journal.write([last("ening end")]);
+  await start({ redact }).ships(["a ", "***", "b ***", "*** end"]);
+});
+
+test("joins a line across a restart, and ships one whose end never comes", async (t) => {
+  const { journal, start, later } = journalFixture(t);
+  journal.write(["before", piece("a"), "other"]);
+  const first = start();
+  await first.ships(["before"]);
+  await first.stop();
+  journal.write([last("b"), piece("c")]);
+  const { ships, sink } = start();
+  await ships(["ab", "other"]);
+  await later(() => assert.deepEqual(sink.lines(), ["ab", "other", "c"]));
+});
+
+test("run --once ships an unfinished line, and the next run masks its rest", async () => {
+  const journal = new TestJournal();
+  const { configure, command, shipped } = host();
+  configure({
+    allow: [`${journal.folder}/**`],
+    collect: [{ journal: { directory: journal.folder }, topic: "j", redact }],
+  });
+  for (const entries of [
+    [piece("a key=op"), "other"],
+    [last("ening"), last("whole")],
+  ]) {
+    journal.write(entries);
+    const { code, stderr } = await command("run", "--once");
+    assert.equal(code, 0, stderr);
+  }
+  assert.equal(shipped("j"), "a ***\nother\n***\nwhole\n");
+});
