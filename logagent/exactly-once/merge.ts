@@ -228,8 +228,12 @@ function forget(checkpoint: Checkpoint, checkpoints: CheckpointStore): void {
 }
 
 /** Takes the offset from the topic if it is further along. */
-function advance(checkpoint: Checkpoint, { offset, tail, position, withheldFrom }: SharedCheckpoint): void {
+function advance(
+  checkpoint: Checkpoint,
+  { offset, tail, position, startPosition, withheldFrom }: SharedCheckpoint,
+): void {
   if (offset <= checkpoint.offset) return;
+  if (startPosition) Object.assign(checkpoint, { startPosition });
   if (withheldFrom)
     Object.assign(checkpoint, {
       withheldFrom: earliestWithheld(withheldFrom, checkpoint.withheldFrom ?? {}),

@@ -14,13 +14,21 @@ import { bytesAt } from "../files/probe.ts";
 import { endBeforePossibleHole } from "../files/zero-padding.ts";
 import { frameChunk } from "../inputs/file/generations.ts";
 import type { ReadyFileSettings } from "../inputs/file/public.ts";
+import { startsWithinLine } from "../pipeline/container/rotated-lines.ts";
 import { readInPool } from "../pipeline/encode/read-bytes.ts";
-import { FINAL_FLUSH, LINE_START, type LineSpans, NO_FLUSH } from "../pipeline/framing/types.ts";
+import {
+  FINAL_FLUSH,
+  LINE_START,
+  type LinePosition,
+  type LineSpans,
+  NO_FLUSH,
+} from "../pipeline/framing/types.ts";
 import { flushDue } from "../pipeline/rules/flush-timeouts.ts";
 import { LinePipeline } from "../pipeline/rules/line-pipeline.ts";
 import { msToRfc3339 } from "../pipeline/rules/time/instant.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import { RuleScheduler } from "../pipeline/scheduling/rule-scheduler.ts";
+import { followingOf, startPositionOf } from "./adjacent-files.ts";
 import { LineSearch } from "./line-search.ts";
 import type { StoredFile } from "./stored-files.ts";
 
@@ -49,6 +57,7 @@ export class RecordReader {
   readonly #file: StoredFile;
   readonly #scheduler: RuleScheduler;
   readonly #pipeline: LinePipeline;
+  #startPosition: LinePosition | undefined;
 
   /**
    * `rulesOf` replaces the file's current rules, but must keep their framing. Throws CodedError "EUNREADABLE" if the entry
@@ -107,12 +116,15 @@ export class RecordReader {
     const lastFlush =
       isLive || this.#file.isShortCopy ? { final: false, partialLine, group: true } : FINAL_FLUSH;
     let offset = this.search.lineStart(Math.max(0, from - this.leadBytes));
-    let position = LINE_START;
+    if (offset === 0) this.#startPosition ??= await startPositionOf(this.#file, rules, { signal });
+    let position = (offset === 0 && this.#startPosition) || LINE_START;
+    const lacksStart = startsWithinLine(position);
     while (offset < Math.min(to, size)) {
       this.#file.checkOpen();
       const base = offset;
       const precedingBytes = Math.min(base, pipeline.precedingBytes(position));
-      const preceding = bytesAt(fd, base - precedingBytes, precedingBytes);
+      const preceding: PipelineInput["preceding"] =
+        lacksStart && precedingBytes === base ? "lost" : bytesAt(fd, base - precedingBytes, precedingBytes);
       const chunk = await readFully(fd, buffer.subarray(0, size - base), base);
       this.#file.checkUnchanged();
       const isAtEnd = base + chunk.length >= size;
@@ -129,14 +141,18 @@ export class RecordReader {
       };
       const hole = findAlignedHole(chunk, { base, from: 0, unitBytes: pipeline.unitBytes });
       const end = hole?.from ?? (isAtEnd ? chunk.length : endBeforePossibleHole(chunk));
-      const flush = hole !== undefined ? FINAL_FLUSH : isAtEnd ? lastFlush : NO_FLUSH;
-      const input = { bytes: chunk, base, preceding, from: 0, position, end, flush, origin };
+      const next = isAtEnd && hole === undefined ? await followingOf(this.#file, { signal }) : undefined;
+      const following = next === "gone" ? undefined : next;
+      const flush = hole !== undefined ? FINAL_FLUSH : isAtEnd && next !== "gone" ? lastFlush : NO_FLUSH;
+      const input = { bytes: chunk, base, preceding, following, from: 0, position, end, flush, origin };
       for await (const output of frameChunk(input, framing, run)) {
         [offset, position] = [output.spans.to, output.position];
         yield { spans: output.spans, chunk, readAtMs };
         if (offset >= to) break;
       }
       signal.throwIfAborted();
+      if (next === "gone" && offset < Math.min(to, size))
+        throw new CodedError("EUNREADABLE", `${path}: the file with the rest of its last line is gone`);
       if (hole !== undefined && offset === base + hole.from)
         [offset, position] = [base + hole.to, LINE_START];
       else if (isAtEnd) return;

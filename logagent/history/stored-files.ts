@@ -49,6 +49,8 @@ export interface StoredFile extends Disposable, IdRange {
   /** It was copied before its original's last write, so it too may end within a line. */
   readonly isShortCopy?: boolean;
   readonly context: SourceContext;
+  /** Where it was listed, and its checkpoint if it has one. */
+  readonly source?: { readonly candidate: Candidate; readonly checkpoint: Checkpoint | undefined };
   /** Call this before a read. See {@link OpenGeneration.checkOpen}. */
   checkOpen(): void;
   /** Call this after a read. Throws CodedError "EMOVED" if the file has been truncated or rewritten since it was opened. */
@@ -127,6 +129,7 @@ export async function openStored(candidate: Candidate, options: Abortable): Prom
     isLive: role === "live" && !isArchive,
     isShortCopy: isCopy || (checkpoint?.offset ?? 0) > size,
     context,
+    source: { candidate, checkpoint },
     checkOpen: () => generation.checkOpen(),
     checkUnchanged() {
       generation.checkOpen();

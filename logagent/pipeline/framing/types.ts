@@ -99,8 +99,17 @@ export interface StreamPosition extends TextPosition {
 export interface LogPosition {
   /** Omits streams that are at the start of a line. */
   readonly streams?: Readonly<Partial<Record<StreamName, StreamPosition>>>;
-  /** Set inside an oversized row. `isFull` means that the row ends its stream's line. */
+  /** Set inside an oversized or unterminated row. `isFull` means that the row ends its stream's line. */
   readonly row?: { readonly stream: StreamName; readonly isFull: boolean };
+  /** Set once a line at the end of a rotated file was completed with rows of the next file. */
+  readonly joined?: JoinedRows;
+}
+
+export interface JoinedRows {
+  /** Identifies the next file by its first bytes, which include these rows. */
+  readonly head: { readonly length: number; readonly hash: string };
+  /** By stream: the offset in the next file at which the rest of the line ends. */
+  readonly ends: Readonly<Partial<Record<StreamName, number>>>;
 }
 
 /** The stream of a container log line. `plain` is for lines that are not in a runtime's format. */

@@ -6,6 +6,7 @@ import {
 import type { Entry } from "../../../conf/collect/entry.ts";
 import type { RowFormat } from "../container/find-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";
+import { endInFile, withRestOfLines } from "../container/rotated-lines.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { ExcludedParts } from "./excluded-parts.ts";
@@ -69,7 +70,9 @@ export class ContainerPipeline {
     }: { readonly format: RowFormat; readonly bomBytes: number; readonly rules: RecordRules | undefined },
   ): PipelineOutput {
     const { base, from, origin } = input;
-    const log = readLog({ ...input, format, position: input.position?.log ?? {} }, this.#log);
+    const own = { ...input, format, position: input.position?.log ?? {} };
+    const extended = input.following && withRestOfLines(own, input.following, this.#log);
+    const log = readLog(extended?.input ?? own, this.#log);
     const { rows, records } = log;
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
@@ -85,7 +88,7 @@ export class ContainerPipeline {
       isEnd: (record) => records.floorToRow(record) === record,
     });
     const taken = result?.taken ?? found.count;
-    const { to, position } = records.endAfter(taken);
+    const { to, position } = endInFile(records.endAfter(taken), { input: own, rows, added: extended?.added });
     const marks = records.parts.filter(({ record }) => record < taken);
     const parts = renumberParts(marks, result?.outputIndexes);
     const truncated = [...records.truncated].filter(([record]) => record < taken);

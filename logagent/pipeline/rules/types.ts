@@ -1,5 +1,5 @@
 import type { ByteRange } from "../../../base/byte-ranges.ts";
-import type { Flush, LinePosition, LineSpans } from "../framing/types.ts";
+import type { Flush, JoinedRows, LinePosition, LineSpans } from "../framing/types.ts";
 import type { RecordOrigin } from "./log-record.ts";
 
 /** A chunk that was read from a file. Positions are indexes into `bytes`. */
@@ -12,6 +12,8 @@ export interface PipelineInput {
    * more.
    */
   readonly preceding?: Buffer | "lost" | undefined;
+  /** With the final flush of a rotated container log: the first bytes of the next file, and their hash. */
+  readonly following?: { readonly bytes: Buffer; readonly head: JoinedRows["head"] } | undefined;
   /** Where the previous run's spans ended. */
   readonly from: number;
   /** From the previous run for this file. If absent, a line starts at `from`. */

@@ -88,6 +88,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly tail: BytesHash;
   /** The framing state at `offset`. Absent at the start of a line. */
   readonly position?: LinePosition;
+  /** The framing state at offset 0, if a container log begins with the rest of a line from the previous file. */
+  readonly startPosition?: LinePosition;
   /** The largest observed size. If the file disappears, the bytes from `offset` to here are lost. */
   readonly seen: number;
   /** A larger size that no hash verifies, as when the file was unreadable. It may belong to different content. */

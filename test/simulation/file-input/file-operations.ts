@@ -63,6 +63,10 @@ export class FileOperations {
         );
         break;
       }
+      case "begin line":
+      case "end line":
+        world.appendCutRow(live ?? this.#create(path), op.op === "begin line" ? "P" : "F");
+        break;
       case "write back":
         for (const write of this.#unwritten.splice(0)) write();
         break;

@@ -141,6 +141,43 @@ export function unreadableScenarioOf(seed: number, delivery: Settings["delivery"
   return { ...scenario, ops: scenario.ops.toSpliced(at, 0, ...outage) };
 }
 
+/** A container's log that is rotated between the rows of its lines. No file is deleted, so each line must arrive. */
+export function cutLinesScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const rng = new Rng(seed);
+  const choices: Choice<Operation>[] = [
+    [6, () => ({ op: "poll", ms: rng.pick([250, 1_000, 2_500, 6_000]) })],
+    [3, () => ({ op: "append", lines: 1 + rng.below(4) })],
+    [3, () => ({ op: rng.pick(["ack all", "ack", "brokers down", "brokers up"] as const) })],
+    [2, () => [rng.pick<Operation>([{ op: "stop" }, { op: "crash" }, POWER_CUT]), { op: "start" }]],
+    [1, () => ({ op: "compress" })],
+    [1, () => ({ op: rng.pick(["verify", "replay withheld"] as const) })],
+    [
+      delivery === "exactly-once" ? 1 : 0,
+      () => ({ op: rng.pick(["abort transaction", "lose session"] as const) }),
+    ],
+  ];
+  const some = (max: number) => Array.from({ length: rng.below(max + 1) }, () => choose(rng, choices)).flat();
+  const cutLine = (): Operation[] => [
+    { op: "begin line" },
+    ...some(3),
+    { op: "rotate" },
+    ...some(2),
+    { op: "end line" },
+    ...some(10),
+  ];
+  return {
+    delivery,
+    format: rng.pick(["json", "text", "multiline"] as const),
+    isContainer: true,
+    rules: { redact: true, parse: rng.chance(0.5) },
+    naming: rng.pick(["numbered", "dated"] as const),
+    openFilesMax: rng.pick([1, 2, ENOUGH, ENOUGH, ENOUGH]),
+    ending: rng.pick(["idle", "final", "once"] as const),
+    randomSeed: seed,
+    ops: [{ op: "append" }, ...settle(), ...cutLine(), ...cutLine(), ...cutLine()],
+  };
+}
+
 /** The item that a number in [0, 1) selects. */
 export function pick<T>(items: readonly T[], at: number): T {
   return items[Math.floor(at * items.length)] as T;

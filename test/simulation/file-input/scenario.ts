@@ -114,6 +114,8 @@ export type FileOperation =
   /** As on NFS, the first half of the new bytes reads as zeros until the next `write back`. Seeds generate neither. */
   | Op<"append out of order", AtLog & Text>
   | Op<"write back">
+  /** A container's first and last row of one line on stderr, cut in its password. Any operation may come between them. */
+  | Op<"begin line" | "end line">
   | Op<"append to rotated", AtRotated & Text>
   /** `repeat` writes the old file's lines to the new one again. */
   | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean }>
@@ -141,6 +143,8 @@ const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
   append: true,
   "append out of order": true,
   "write back": true,
+  "begin line": true,
+  "end line": true,
   "append to rotated": true,
   rotate: true,
   copytruncate: true,

@@ -47,6 +47,8 @@ export interface Outcome {
   readonly losses: number;
   /** The withheld lines that replays have sent. */
   readonly replayed: number;
+  /** The values in Kafka. Empty if the lines are plain. */
+  readonly values: readonly string[];
 }
 
 /** Runs a scenario, then repairs everything and lets the agent finish. Only one can run at a time in a process. */
@@ -120,6 +122,7 @@ class Simulation {
       deliveries: this.#agents.sink.deliveryCount,
       losses: this.#oracle.losses.length,
       replayed: this.#agents.records.replayedEvents,
+      values: this.#agents.records.records.map(({ value }) => value),
     };
   }
 

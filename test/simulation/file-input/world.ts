@@ -134,6 +134,11 @@ export class World {
     content.events.push(...added.filter((event) => event.offset < content.size));
   }
 
+  appendCutRow(inode: Inode, tag: "P" | "F"): void {
+    const row = this.events?.cutRow(tag, this.#options.wallMs());
+    if (row !== undefined) this.append(inode, Buffer.concat([inode.content.unwritten, row]));
+  }
+
   create(path: string, log: string = path): Inode {
     this.#makeFolder(dirname(path));
     const writerFd = real.openSync(path, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL);

@@ -28,7 +28,8 @@ import { verifyBuffered } from "./buffer-damage.ts";
 import { FileEncodings } from "./encodings.ts";
 import { lateFillsOf } from "./late-fills.ts";
 import { LineReport } from "./line-report.ts";
-import { type ChunkRead, isStillInFile, readChunk, readPreceding, type Shipment } from "./read-chunk.ts";
+import { type ChunkRead, isStillInFile, readChunk, type Shipment } from "./read-chunk.ts";
+import { RotatedLines } from "./rotated-lines.ts";
 import { type Permit, Throttle } from "./throttle.ts";
 
 /** Why shipping ended. */
@@ -45,7 +46,7 @@ type ChunkEnd = ShipEnd | "more" | "line larger than chunk";
 
 /** Reads, frames and delivers from the file's cursor to its end, chunk by chunk. Rejects with what `read` throws. */
 export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<ShipEnd> {
-  const { context, throttle } = shipping;
+  const { context, throttle, rotatedLines } = shipping;
   const { chunks, checkpoints } = context.deps;
   const { file, stream, checkpoint } = shipment;
   const { signal } = shipment.abort;
@@ -54,6 +55,7 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
   try {
     // The first delivery needs a durable checkpoint. Waiting for it here holds no chunk.
     if (!checkpoints.isDurable(checkpoint)) await untilAborted(checkpoints.persisted(checkpoint), { signal });
+    if (rotatedLines.needsSearch(shipment)) await rotatedLines.searchBefore(shipment);
     for (;;) {
       signal.throwIfAborted();
       if (file.stream !== stream) return "replaced";
@@ -122,18 +124,19 @@ async function shipChunk(
   { chunk, permit }: Pick<ChunkToShip, "chunk" | "permit">,
 ): Promise<ChunkEnd> {
   const { file, stream, checkpoint, cursor, flush } = shipment;
-  const { context, encodings } = shipping;
+  const { context, encodings, rotatedLines } = shipping;
   if (file.stream !== stream) return "replaced";
   let head: Buffer | undefined;
   let preceding: PipelineInput["preceding"];
   let read: ChunkRead | "replaced";
+  if (cursor.offset === 0 && !rotatedLines.begin(shipment)) return "stopped";
   file.retain();
   try {
     // These bytes are read first: if the chunk then shows the same stream, they belong to it too.
     const needsHead = cursor.encoding === undefined && cursor.offset > cursor.tail.length;
     if (needsHead) head = await encodings.readHead(shipment);
     const precedingBytes = encodings.pipelineOf(shipment).precedingBytes(cursor.position);
-    if (precedingBytes > 0) preceding = readPreceding(shipment, precedingBytes);
+    if (precedingBytes > 0) preceding = rotatedLines.preceding(shipment, precedingBytes);
     read = file.stream === stream ? await readChunk(shipment, chunk.bytes, shipping.streams) : "replaced";
   } finally {
     file.release();
@@ -171,6 +174,7 @@ async function shipChunk(
     permit,
     read: end < read.end ? { ...read, end } : read,
     preceding,
+    following: isAtEnd && flush.final ? rotatedLines.following(shipment) : undefined,
     pipeline,
     flush: base + end === until ? FINAL_FLUSH : isAtEnd ? flush : NO_FLUSH,
   });
@@ -193,6 +197,7 @@ interface ChunkToShip {
   readonly permit: Permit | undefined;
   readonly read: ChunkRead;
   readonly preceding: PipelineInput["preceding"];
+  readonly following: PipelineInput["following"];
   readonly pipeline: LinePipeline;
 }
 
@@ -243,6 +248,7 @@ async function deliverLines(
       bytes: hole === undefined ? chunk.bytes : chunk.bytes.subarray(0, hole.from),
       base,
       preceding: work.preceding,
+      following: hole === undefined ? work.following : undefined,
       from: offset - base,
       position,
       end: hole?.from ?? Math.max(textEnd(work), offset - base),
@@ -266,6 +272,7 @@ async function deliverLines(
       shipment.chunkTo = to;
       countRead(shipment, to, shipping);
     }
+    if (flush.final && to === shipment.file.size) shipping.rotatedLines.ending(shipment, output.position);
     await deliver(shipment, shipping, output, { tail: tailAt(to), readAtMs });
     shipping.report.ruled(shipment, from, output);
   } while (permit === undefined && shipment.cursor.offset < base + end);
@@ -445,6 +452,7 @@ export class Shipping {
   /** Undefined if the entry has no `rateLimit`. */
   readonly throttle: Throttle | undefined;
   readonly report: LineReport;
+  readonly rotatedLines: RotatedLines;
 
   /** Throws PatternError. */
   constructor(streams: Streams) {
@@ -458,5 +466,6 @@ export class Shipping {
     this.topicTurns = new TopicBackpressure(context, this.chunkQuota);
     this.throttle = entry.rateLimit && new Throttle(entry.rateLimit, streams);
     this.report = new LineReport(context);
+    this.rotatedLines = new RotatedLines(streams);
   }
 }

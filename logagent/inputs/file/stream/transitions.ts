@@ -96,6 +96,8 @@ export type StreamEvent =
   | { readonly kind: "fileGone" }
   /** The stream's place among the streams of its path is now known. See `Checkpoint.startedAtMs`. */
   | { readonly kind: "ordered"; readonly startedAtMs: number }
+  /** The stream begins with the rest of a container's line. */
+  | { readonly kind: "lineContinued"; readonly startPosition: LinePosition }
   /** Other streams may have been at its path since `sinceMs`. The default is when it was last seen there. */
   | { readonly kind: "unwatched"; readonly sinceMs?: number }
   /** A complete search has covered its path up to `atMs`. */
@@ -290,6 +292,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "ordered":
       changes.startedAtMs = event.startedAtMs;
+      return;
+
+    case "lineContinued":
+      changes.startPosition = event.startPosition;
       return;
 
     case "unwatched":

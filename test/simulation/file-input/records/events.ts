@@ -21,8 +21,8 @@ export interface TimeRange {
   readonly untilMs: number;
 }
 
-/** Every event has a password. */
-export const SECRET = /hunter\d+z/;
+/** Every event has a password. Of one that `cutRow` splits, the second half counts too. */
+export const SECRET = /hunter\d+z|ter0\d+z/;
 
 const LEVELS: readonly Level[] = ["error", "debug", "info", "info", "info"];
 const STACK_TRACE_EVERY = 3;
@@ -31,6 +31,7 @@ const SPLIT_ROW_EVERY = 4;
 export class Events {
   readonly #settings: Pick<Settings, "format" | "isContainer">;
   readonly #byNumber = new Map<number, LogEvent>();
+  #cutRows = 0;
 
   constructor(settings: Pick<Settings, "format" | "isContainer">) {
     this.#settings = settings;
@@ -77,6 +78,23 @@ export class Events {
     };
     this.#byNumber.set(number, event);
     return event;
+  }
+
+  /** Half of a line that has `head <n>;` before its password and `tail <n>;` after it. Undefined if the other half is next. */
+  cutRow(tag: "P" | "F", atMs: number): Buffer | undefined {
+    if (tag !== (this.#cutRows % 2 === 0 ? "P" : "F")) return undefined;
+    const number = Math.floor(this.#cutRows++ / 2);
+    const time = new Date(atMs).toISOString();
+    const fields = {
+      time,
+      level: "info",
+      head: `head ${number};`,
+      password: `hunter0${number}z`,
+      tail: `tail ${number};`,
+    };
+    const line = this.#settings.format === "json" ? JSON.stringify(fields) : Object.values(fields).join(" ");
+    const cut = line.indexOf("ter0");
+    return Buffer.from(`${time} stderr ${tag} ${tag === "P" ? line.slice(0, cut) : line.slice(cut)}\n`);
   }
 
   /** From the time of the event at one share of all events, through that of the event at another. */

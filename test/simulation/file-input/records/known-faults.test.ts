@@ -1,25 +1,17 @@
 // Open bugs of the rules, replays and verify. See ../known-faults.test.ts.
 import { suite } from "node:test";
-import { ackAll, append, copytruncate, knownFault, poll } from "../scenario-test.ts";
+import { ackAll, append, knownFault, poll, rotate, stop } from "../scenario-test.ts";
 
 suite("not yet true: no secret is in Kafka", () => {
   knownFault(
-    "if a rotation cuts its line in two",
+    "if a rotation cuts its line in two, and the first file is lost before that half is shipped",
     "no secret is in Kafka",
-    "It redacts each part by itself.",
+    "The second half looks like a whole line. The loss record shows that it may not be one.",
     {
       format: "json",
       isContainer: true,
-      ops: [
-        { op: "append", part: 0.61 },
-        poll,
-        copytruncate,
-        { op: "change rules", rules: { parse: true, routes: true, redact: true } },
-        poll,
-        poll,
-        poll,
-        { op: "poll", during: [{ op: "append to rotated", file: 1, lines: 1, width: 0.15 }] },
-      ],
+      rules: { redact: true },
+      ops: [append, poll, stop, { op: "begin line" }, rotate, { op: "end line" }, { op: "delete rotated" }],
     },
   );
 });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
@@ -118,25 +118,6 @@ suite("TailSource with container logs", () => {
     await fixture.step(running, 250);
     await fixture.step(running, 250);
     assert.deepEqual(fixture.sink.lines(), ["before", "a long line"]);
-    await fixture.stop(running);
-  });
-
-  test("ships a line that a rotation has split as two parts, in order", async () => {
-    await using fixture = await SourceFixture.open();
-    const file = fixture.path("0.log");
-    const row = (tag: string, text: string) =>
-      `${new Date(fixture.clock.wallMs()).toISOString()} stdout ${tag} ${text}\n`;
-    writeFileSync(file, `${row("F", "before")}${row("P", "a long ")}`);
-    const running = fixture.start({ path: file, container: "cri" } as Parameters<SourceFixture["start"]>[0]);
-    await fixture.step(running);
-    renameSync(file, `${file}.20300102-030405`);
-    writeFileSync(file, `${row("F", "line")}${row("F", "behind")}`);
-    await fixture.run(running, 10_000);
-    assert.deepEqual(fixture.sink.lines(), ["before", "a long ", "line", "behind"]);
-    assert.deepEqual(
-      fixture.sink.arrived.map(({ part }) => part?.part),
-      [undefined, 1, undefined, undefined],
-    );
     await fixture.stop(running);
   });
 });

@@ -1,0 +1,63 @@
+/** Finds the other half of a container's line that a rotation has split, so that a stored file is framed as it was shipped. */
+import { fstatSync } from "node:fs";
+import type { Abortable } from "../../base/async/abort.ts";
+import { CodedError } from "../../base/errors.ts";
+import { containerFormat } from "../../conf/collect/containers.ts";
+import type { FileEntry } from "../../conf/collect/entry.ts";
+import { isSameBytes } from "../files/hash.ts";
+import { bytesAt } from "../files/probe.ts";
+import { type Generation, OpenGeneration } from "../inputs/file/generations.ts";
+import { FOLLOWING_BYTES, startAfterBytes } from "../pipeline/container/rotated-lines.ts";
+import { LINE_START, type LinePosition } from "../pipeline/framing/types.ts";
+import type { PipelineInput } from "../pipeline/rules/types.ts";
+import type { Candidate, StoredFile } from "./stored-files.ts";
+
+/** The framing state at offset 0. For a file that was never shipped, this reads the previous file, and throws like `openStored`. */
+export async function startPositionOf(
+  { source, logPath }: StoredFile,
+  { container, redact }: FileEntry,
+  options: Abortable,
+): Promise<LinePosition> {
+  const format = containerFormat(container, logPath);
+  if (source === undefined || format === "none") return LINE_START;
+  const { candidate, checkpoint } = source;
+  if (checkpoint?.startPosition !== undefined) return checkpoint.startPosition;
+  const wasShippedFromStart =
+    checkpoint !== undefined && checkpoint.offset > 0 && checkpoint.account.acked >= checkpoint.offset;
+  if (redact.length === 0 || wasShippedFromStart) return LINE_START;
+  const previous = otherFiles(candidate).find(
+    ({ role, stats }) =>
+      role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),
+  );
+  if (previous === undefined) return LINE_START;
+  using file = OpenGeneration.open(previous);
+  const { fd } = await file.content(options);
+  const tail = bytesAt(fd, Math.max(0, fstatSync(fd).size - FOLLOWING_BYTES), FOLLOWING_BYTES);
+  return startAfterBytes(tail, format) ?? LINE_START;
+}
+
+/** The start of the next file, if live shipping has completed this file's last line with it. */
+export async function followingOf(
+  { source }: StoredFile,
+  options: Abortable,
+): Promise<PipelineInput["following"] | "gone"> {
+  const head = source?.checkpoint?.position?.log?.joined?.head;
+  if (source === undefined || head === undefined) return undefined;
+  for (const generation of otherFiles(source.candidate)) {
+    try {
+      using file = OpenGeneration.open(generation);
+      const bytes = await file.head(head.length, options);
+      if (isSameBytes(head, bytes)) return { bytes, head };
+    } catch (error) {
+      if (!(error instanceof CodedError) || error.code === "EMOVED") throw error;
+    }
+  }
+  return "gone";
+}
+
+/** The other files of the same log, newest first. */
+function otherFiles({ listing, logPath, path }: Candidate): readonly Generation[] {
+  return listing
+    .filter((one) => one.logPath === logPath && one.path !== path)
+    .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs));
+}

@@ -1,0 +1,150 @@
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { containerFormat } from "../../../../conf/collect/containers.ts";
+import { hashOf, holdsBefore } from "../../../files/hash.ts";
+import { findHole } from "../../../files/holes.ts";
+import { bytesAt } from "../../../files/probe.ts";
+import { msOf } from "../../../files/times.ts";
+import {
+  FOLLOWING_BYTES,
+  startAfter,
+  startAfterBytes,
+  startsWithinLine,
+} from "../../../pipeline/container/rotated-lines.ts";
+import { LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
+import type { PipelineInput } from "../../../pipeline/rules/types.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { DirectoryView } from "../rotation/directory-view.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { Streams } from "../task/streams.ts";
+import { readPreceding, type Shipment } from "./read-chunk.ts";
+
+/**
+ * Carries a container's unfinished line from a rotated file to the next. The next file skips joined rows only once their
+ * record is acknowledged, so a crash loses neither half. Checkpoints hold offsets and a hash for this, and no text.
+ */
+export class RotatedLines {
+  readonly #streams: Streams;
+  /** By the next file's checkpoint. That of a deleted file may leave the store before the next file starts. */
+  readonly #previous = new WeakMap<Checkpoint, Checkpoint>();
+
+  constructor(streams: Streams) {
+    this.#streams = streams;
+  }
+
+  /** The first bytes of the next file, if that file is open and still waits for this one. */
+  following(shipment: Shipment): PipelineInput["following"] {
+    const next = this.#waitingAfter(shipment);
+    const file = next && this.#streams.files.get(next);
+    // The search may find another file between the two.
+    if (file === undefined || file.stream.pendingSearch?.waitsUntilMs !== undefined) return undefined;
+    const bytes = unlessSystemError(() => bytesAt(file.fd, 0, Math.min(file.size, FOLLOWING_BYTES)));
+    if (bytes === undefined || findHole(bytes, 0) !== undefined) return undefined;
+    return { bytes, head: hashOf(bytes) };
+  }
+
+  /** Call this before a file's last delivery. It gives the next file a start that is safe whether or not the delivery succeeds. */
+  ending(shipment: Shipment, end: LinePosition): void {
+    const startPosition = startAfter(end, { skipsJoined: false });
+    const next = this.#waitingAfter(shipment)?.checkpoint;
+    if (startPosition === undefined || next === undefined) return;
+    this.#previous.set(next, shipment.checkpoint);
+    this.#streams.dispatch(next, { kind: "lineContinued", startPosition });
+  }
+
+  /** Whether redaction needs {@link searchBefore}, because the file is the first that the agent reads of its log. */
+  needsSearch(shipment: Shipment): boolean {
+    const { checkpoint, cursor } = shipment;
+    if (cursor.readTo > 0 || checkpoint.startPosition !== undefined || !this.#isContainerLog(shipment))
+      return false;
+    const { redact } = this.#streams.context.settings.rulesOf(checkpoint);
+    return redact.length > 0 && this.#checkpointBefore(shipment) === undefined;
+  }
+
+  /** Takes the file's start from the end of the newest rotated file. The kubelet leaves that one uncompressed. */
+  async searchBefore({ file, checkpoint, abort }: Shipment): Promise<void> {
+    const { context } = this.#streams;
+    const view = new DirectoryView(context, abort);
+    const matches = await view.namedAfter({ path: checkpoint.path, checkpoints: [], active: undefined }, []);
+    const [newest] = matches
+      .flatMap((match) => (match.name.isAppended && view.stat(match)) || [])
+      .filter(
+        ({ stats }) =>
+          stats.ino !== checkpoint.ino &&
+          Math.floor(msOf(stats.mtimeNs)) <= (file.archiveMtimeMs ?? file.mtimeMs),
+      )
+      .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs));
+    const tail =
+      newest &&
+      context.peek(newest, ({ fd }) =>
+        bytesAt(fd, Math.max(0, Number(newest.stats.size) - FOLLOWING_BYTES), FOLLOWING_BYTES),
+      );
+    const startPosition = tail && startAfterBytes(tail, "auto");
+    if (startPosition !== undefined)
+      this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
+  }
+
+  /** Sets the position of a cursor at offset 0. Returns false if the file must wait. Throws what `read` throws. */
+  begin(shipment: Shipment): boolean {
+    const { file, checkpoint, cursor } = shipment;
+    if (!this.#isContainerLog(shipment)) return true;
+    const previous = this.#checkpointBefore(shipment);
+    if (previous !== undefined) {
+      const { offset, position } = this.#streams.of(previous)?.cursor ?? previous;
+      const head = position?.log?.joined?.head;
+      if (head !== undefined && previous.offset < offset) return false;
+      const skipsJoined = head !== undefined && holdsBefore(file.fd, head, head.length);
+      const startPosition = startAfter(position, { skipsJoined });
+      const isAtEnd = head !== undefined || offset >= previous.seen;
+      if (startPosition !== undefined && isAtEnd)
+        this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
+    }
+    cursor.position = checkpoint.startPosition ?? LINE_START;
+    return true;
+  }
+
+  /** Up to `count` bytes before the next chunk. They reach into the previous file if a line began there. */
+  preceding(shipment: Shipment, count: number): Buffer | "lost" {
+    const own = readPreceding(shipment, count);
+    if (own === "lost" || own.length === count || !startsWithinLine(shipment.checkpoint.startPosition))
+      return own;
+    const previous = this.#checkpointBefore(shipment);
+    const stream = previous && this.#streams.of(previous);
+    const file = stream && this.#streams.files.get(stream);
+    if (file === undefined || file.isBuffered) return "lost";
+    const { offset, tail } = file.cursor;
+    if (offset < count && startsWithinLine(file.checkpoint.startPosition)) return "lost";
+    const length = Math.min(offset, count);
+    const bytes = unlessSystemError(() =>
+      holdsBefore(file.fd, tail, offset) ? bytesAt(file.fd, offset - length, length) : undefined,
+    );
+    return bytes?.length === length ? Buffer.concat([bytes, own]) : "lost";
+  }
+
+  #waitingAfter(shipment: Shipment): Stream | undefined {
+    const { stream } = shipment;
+    if (stream.state !== "reading" || !this.#isContainerLog(shipment)) return undefined;
+    const { streams } = stream.path;
+    const next = streams[streams.indexOf(stream) + 1];
+    return next?.sentTo === 0 && next.shipment === undefined ? next : undefined;
+  }
+
+  /** After a restart, a file that is fully shipped has a checkpoint but may have no stream. */
+  #checkpointBefore({ stream, checkpoint }: Shipment): Checkpoint | undefined {
+    const { startedAtMs = Number.POSITIVE_INFINITY } = checkpoint;
+    const { deps, entry } = this.#streams.context;
+    return [
+      this.#previous.get(checkpoint),
+      ...stream.path.streams.map((one) => one.checkpoint),
+      ...[...deps.checkpoints.ofEntry(entry.path)].filter(({ path }) => path === stream.logPath),
+    ]
+      .filter((one) => (one?.startedAtMs ?? startedAtMs) < startedAtMs)
+      .sort((a, b) => (b?.startedAtMs ?? 0) - (a?.startedAtMs ?? 0))[0];
+  }
+
+  #isContainerLog({ checkpoint }: Shipment): boolean {
+    return (
+      containerFormat(this.#streams.context.settings.rulesOf(checkpoint).container, checkpoint.path) !==
+      "none"
+    );
+  }
+}

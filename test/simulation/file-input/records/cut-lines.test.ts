@@ -1,0 +1,98 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { cutLinesScenarioOf } from "../plan.ts";
+import type { Operation, Scenario } from "../scenario.ts";
+import {
+  ackAll,
+  append,
+  assertHolds,
+  copytruncate,
+  poll,
+  rotate,
+  shipped,
+  start,
+  stop,
+} from "../scenario-test.ts";
+import { report, shrink } from "../shrink.ts";
+import { simulate } from "../simulation.ts";
+
+const SEEDS = 15;
+const begin = { op: "begin line" } as const;
+const end = { op: "end line" } as const;
+const down = { op: "brokers down" } as const;
+const polls: Operation[] = Array(5).fill(poll);
+const cut = [begin, rotate, end];
+
+/** The records of the cut lines. The oracle has checked that they have no secret. */
+async function stderrOf(scenario: Scenario): Promise<readonly string[]> {
+  const outcome = await simulate(scenario);
+  if (outcome.violation !== undefined) assert.fail(report(await shrink(outcome)));
+  return outcome.values.filter((value) => !/ line \d+ |frame \d/.test(value));
+}
+
+const JOINED: Record<string, readonly Operation[]> = {
+  "between lines of the other stream": [begin, append, poll, rotate, append, end, append],
+  "after a restart between its halves": [begin, poll, stop, rotate, end],
+  "after a crash with its record in flight": [...cut, ...polls, { op: "crash" }],
+  "after a stop before the next file has started": [...cut, ...polls, ackAll, stop, start],
+  "from an archive": [stop, ...cut, { op: "compress" }],
+  "from the disk buffer": [down, ...cut, poll, poll, { op: "delete rotated" }, ...polls, stop],
+};
+
+for (const delivery of ["at-least-once", "exactly-once"] as const)
+  suite(`a container's line that a rotation cuts, ${delivery}`, () => {
+    const settings = { delivery, format: "json", isContainer: true, rules: { redact: true } } as const;
+    for (const [name, ops] of Object.entries(JOINED))
+      test(`is joined ${name}`, async () => {
+        const values = await stderrOf({ ...settings, ops: [...shipped, ...ops] });
+        assert.equal(delivery === "exactly-once" ? values.length : new Set(values).size, 1, `${values}`);
+        assert.match(values[0] ?? "", /head 0;.*tail 0;/);
+      });
+
+    test("is masked if its shipped first half is deleted while no agent runs", async () => {
+      const ops = [
+        ...shipped,
+        begin,
+        ...polls,
+        ...polls,
+        ackAll,
+        stop,
+        rotate,
+        end,
+        { op: "delete rotated" } as const,
+      ];
+      assert.equal((await stderrOf({ ...settings, ops })).at(-1), "***");
+    });
+
+    test(`arrives without its secret in ${SEEDS} histories`, async () => {
+      let joined = 0;
+      for (let seed = 1; seed <= SEEDS; seed += 1) {
+        const values = await stderrOf(cutLinesScenarioOf(seed, delivery));
+        const count = (pattern: RegExp) => values.filter((value) => pattern.test(value)).length;
+        const heads = [0, 1, 2].map((line) => count(new RegExp(`head ${line};`)));
+        // A second half is masked whole if the first is no longer open.
+        const tails = count(/tail \d;|^\*\*\*$|"(?:message|line)":"\*\*\*"/);
+        const detail = `seed ${seed}\n${values.join("\n")}`;
+        if (delivery === "exactly-once") assert.deepEqual([heads, tails], [[1, 1, 1], 3], detail);
+        else assert.ok(!heads.includes(0) && tails >= 3, detail);
+        joined += count(/head (\d);.*tail \1;/);
+      }
+      assert.ok(joined >= SEEDS, `only ${joined} lines were joined`);
+    });
+  });
+
+test("the late rest of a rotated file's last row is masked", () =>
+  assertHolds({
+    format: "json",
+    isContainer: true,
+    ops: [
+      { op: "append", part: 0.61 },
+      poll,
+      copytruncate,
+      { op: "change rules", rules: { parse: true, routes: true, redact: true } },
+      poll,
+      poll,
+      poll,
+      { op: "poll", during: [{ op: "append to rotated", file: 1, lines: 1, width: 0.15 }] },
+    ],
+  }));
