@@ -98,7 +98,7 @@ export const fieldRules = {
   parse: parseField
     .optional()
     .describe(
-      "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped whole, unless `omitUnparsed` is set. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
+      "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped as text: see `omitUnparsed`. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
     ),
   includeWhen: conditionsField.describe(
     'Conditions on fields, such as `[{"level": ["warn", "error"]}]`. If set, only records that match at least one of them are shipped.',
@@ -283,22 +283,40 @@ export function fieldWarnings(entry: Checked): readonly string[] {
   return [...tested, ...reshaped, ...unparsedWarnings(entry, parse)];
 }
 
-/** Field rules don't apply to the text of a line that fails to parse. */
+/** The parsed fields that an entry removes, by their names in the record. */
+export interface RemovedFields {
+  readonly dropped: readonly string[];
+  /** If defined, all other fields are removed. */
+  readonly kept: readonly string[] | undefined;
+}
+
+/** Undefined if the entry ships every parsed field. */
+export function removedFields(entry: Checked, parse: Parse): RemovedFields | undefined {
+  const { keepFields, dropFields = [], renameFields = {} } = entry;
+  const dropped = dropFields.filter((name) => mayBeParsed(name, entry, parse));
+  const kept = keepFields && [...keepFields, ...Object.keys(renameFields)];
+  const prefix = parse.target === undefined ? "" : `${parse.target}.`;
+  const isKept = (field: string) => kept?.some((name) => `${prefix}${field}.`.startsWith(`${name}.`)) ?? true;
+  // The empty name stands for the fields that depend on the line.
+  if (!(parsedNames(parse) ?? [""]).every(isKept)) return { dropped, kept };
+  return dropped.length === 0 ? undefined : { dropped, kept: undefined };
+}
+
 function unparsedWarnings(entry: Checked, parse: Parse): readonly string[] {
   const { keepFields, dropFields = [] } = entry;
-  const dropped = dropFields.find((name) => mayBeParsed(name, entry, parse));
+  const removed = removedFields(entry, parse);
+  if (removed === undefined) return [];
+  const [dropped] = removed.dropped;
   const hasLine = keepFields === undefined && !dropFields.some((name) => LINE_NAMES.includes(name));
-  if (parse.keepLine && parse.omitUnparsed && dropped !== undefined && hasLine)
+  if (parse.keepLine && parse.omitUnparsed && hasLine)
     return [
       `field "dropFields" removes "${dropped}", but "parse.keepLine" ships the line that has it: use "redact" instead`,
     ];
   if (parse.omitUnparsed !== undefined) return [];
-  const keepsAll =
-    keepFields === undefined || (parse.target !== undefined && keepFields.includes(parse.target));
-  if (keepsAll && dropped === undefined) return [];
-  const rule = keepsAll ? `"dropFields" removes "${dropped}"` : '"keepFields" removes fields';
+  const rule =
+    removed.kept === undefined ? `"dropFields" removes "${dropped}"` : '"keepFields" removes fields';
   return [
-    `field ${rule}, but a line that fails to parse is shipped whole: set "parse.omitUnparsed" to true to omit its text, or to false to keep it`,
+    `field ${rule}, so a line that fails to parse is masked, or shipped whole by agents before 0.5.0: set "parse.omitUnparsed" to true to omit its text, or to false to keep it`,
   ];
 }
 

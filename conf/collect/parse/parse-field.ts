@@ -140,8 +140,7 @@ const parseFields = formatFields.extend({
     .meta({ description: "Ship the line as well as its fields.", default: false }),
   omitUnparsed: z.boolean().optional().meta({
     description:
-      "Ship a line that fails to parse without its text, so that it can't expose a field that the entry removes. The record keeps `parseError`, its path and its offset. It is on by default if a `redact` rule's `fields` names a column or a pattern's field.",
-    default: false,
+      "Ship a line that fails to parse without its text, so that it can't expose a field that the entry removes. The record keeps `parseError`, its path and its offset. It is on by default if a `redact` rule's `fields` names a column or a pattern's field. Otherwise the default is to mask the text that could hold a field which `dropFields` or `keepFields` removes. `false` ships that text too.",
   }),
 });
 

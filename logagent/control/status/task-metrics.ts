@@ -98,7 +98,7 @@ export const TASK_METRICS: readonly TaskMetric[] = [
   },
   {
     name: "logagent_parse_failures_total",
-    help: "Records that failed to parse. They are shipped whole, or without their text if parse.omitUnparsed is set.",
+    help: "Records that failed to parse. They are shipped as text, or without their text if parse.omitUnparsed is set.",
     kind: "counter",
     of: (task) => task.parseFailures,
   },

@@ -105,7 +105,10 @@ export class WindowCounter {
         const scheduler = new RuleScheduler(context.deps);
         const compile = (some: FileEntry) =>
           new LinePipeline({ ...some, encoding }, scheduler.budget, context.deps.hashKey);
-        const parse = rules.parse && { ...rules.parse, omitUnparsed: omitsUnparsed(rules) };
+        const parse = rules.parse && {
+          ...rules.parse,
+          omitUnparsed: omitsUnparsed(rules) || rules.parse.omitUnparsed,
+        };
         let unmasked: LinePipeline | undefined;
         return {
           scheduler,

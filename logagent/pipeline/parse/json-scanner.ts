@@ -35,6 +35,10 @@ const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 const LOWER_CASE_BIT = 0x20;
 const LITERALS = ["true", "false", "null"].map((word) => Buffer.from(word));
+/** Python's `json.dumps` writes these by default. */
+const NON_FINITE = ["NaN", "Infinity", "-Infinity"].map((word) => Buffer.from(word));
+const NULL = Buffer.from("null");
+const REPLACEMENT_CHARACTER = Buffer.from("\ufffd");
 const FAILED = -1;
 const NO_CHILDREN: readonly JsonNode[] = [];
 
@@ -49,16 +53,28 @@ export interface JsonNode {
 
 export interface JsonTree {
   readonly root: JsonNode;
-  /** False if it breaks common consumers: it is too deep, or has an unpaired surrogate or an infinite number. */
+  /** False if it breaks common consumers even after the repairs: it is too deep, or a number overflows a double. */
   readonly isPortable: boolean;
+  /** One for each `NaN`, `Infinity` and unpaired surrogate, ascending. */
+  readonly repairs: readonly Repair[];
 }
 
-/** Parses a line that is a portable JSON object. */
+interface Repair {
+  readonly start: number;
+  readonly end: number;
+  readonly replacement: Buffer;
+}
+
+/** Parses a line that is a portable JSON object. If it needs repairs, the fields are ranges of a repaired copy. */
 export function jsonParser(naming: Omit<FieldNaming, "pathOf">): Parser {
   const shapes = new ShapeTree({ ...naming, pathOf: (key) => [unescapeJson(key)] });
   return (line, fields) => {
     fields.begin(line, shapes);
-    return scanner.fill(line, fields);
+    const error = scanner.fill(line, fields);
+    const copy = error === undefined ? undefined : repaired(line);
+    if (copy === undefined) return error;
+    fields.begin(copy, shapes);
+    return scanner.fill(copy, fields);
   };
 }
 
@@ -95,6 +111,20 @@ export function isNumberText(text: Buffer): boolean {
   return numberEnd(text, 0, text.length) === text.length;
 }
 
+function repaired(line: Text): Text | undefined {
+  const { repairs = [] } = jsonTree(line) ?? {};
+  if (repairs.length === 0) return undefined;
+  const pieces: Buffer[] = [];
+  let at = line.start;
+  for (const { start, end, replacement } of repairs) {
+    pieces.push(line.bytes.subarray(at, start), replacement);
+    at = end;
+  }
+  const copy = new Text();
+  copy.moveTo(Buffer.concat([...pieces, line.bytes.subarray(at, line.end)]));
+  return copy;
+}
+
 function anyNumberEnd(bytes: Buffer, start: number, end: number): number {
   const first = start < end && bytes[start] === MINUS ? start + 1 : start;
   let at = first < end && bytes[first] === DIGIT_0 ? first + 1 : digitsEnd(bytes, first, end);
@@ -127,6 +157,7 @@ class JsonScanner {
   #error = "";
   #isVerbatim = true;
   #isPortable = true;
+  #repairs: Repair[] = [];
   /** While a tree is made: the children of the current node. */
   #nodes: JsonNode[] | undefined;
 
@@ -143,8 +174,9 @@ class JsonScanner {
 
   tree(text: Text): JsonTree | undefined {
     const roots: JsonNode[] = [];
+    this.#repairs = [];
     const isValid = this.#finish(this.#child(this.#begin(text, roots), 0));
-    return isValid ? { root: roots[0]!, isPortable: this.#isPortable } : undefined;
+    return isValid ? { root: roots[0]!, isPortable: this.#isPortable, repairs: this.#repairs } : undefined;
   }
 
   #begin({ bytes, view, start, end }: Text, nodes: JsonNode[] | undefined): number {
@@ -196,8 +228,20 @@ class JsonScanner {
         return this.#fail(`the JSON has more than ${JSON_DEPTH_MAX} levels`);
       return first === OPENING_BRACE ? this.#object(at, depth, fields) : this.#array(at, depth);
     }
-    const end = isNumberStart(first) ? this.#number(at) : this.#literal(at);
-    return end === FAILED ? this.#unexpected(at) : end;
+    const end = isNumberStart(first) ? this.#number(at) : this.#literal(at, LITERALS);
+    return end === FAILED ? this.#nonFinite(at) : end;
+  }
+
+  #nonFinite(start: number): number {
+    const end = this.#literal(start, NON_FINITE);
+    return end === FAILED ? this.#unexpected(start) : this.#repair({ start, end, replacement: NULL });
+  }
+
+  /** Only a tree may hold a value that needs a repair. */
+  #repair(repair: Repair): number {
+    if (this.#nodes === undefined) return this.#unexpected(repair.start);
+    this.#repairs.push(repair);
+    return repair.end;
   }
 
   #number(start: number): number {
@@ -294,13 +338,14 @@ class JsonScanner {
   #escape(at: number): number {
     const escaped = JSON_ESCAPES.read(this.#bytes, at, this.#end);
     if (escaped === NO_ESCAPE) return this.#unexpected(at);
-    if (isUnpairedSurrogate(escaped) && !this.#allowUnportable())
-      return this.#fail("the JSON has an unpaired surrogate");
-    return at + escapeLength(escaped);
+    const end = at + escapeLength(escaped);
+    return isUnpairedSurrogate(escaped)
+      ? this.#repair({ start: at, end, replacement: REPLACEMENT_CHARACTER })
+      : end;
   }
 
-  #literal(at: number): number {
-    for (const word of LITERALS) {
+  #literal(at: number, words: readonly Buffer[]): number {
+    for (const word of words) {
       let same = 0;
       while (same < word.length && word[same] === this.#byte(at + same)) same += 1;
       if (same === word.length) return at + same;

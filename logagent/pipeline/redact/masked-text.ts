@@ -44,7 +44,10 @@ export class MaskedText {
     if (literal === undefined) return Buffer.concat(pieces);
     if (kind === "any" && level === 0 && !writing.hasOverrun) return literal;
     const result = jsonTree({ bytes: literal, start: 0, end: literal.length });
-    const isValid = result?.root.kind === root.kind && (result.isPortable || !tree.isPortable);
+    const isValid =
+      result?.root.kind === root.kind &&
+      (result.isPortable || !tree.isPortable) &&
+      result.repairs.length <= tree.repairs.length;
     return isValid ? literal : Buffer.concat(pieces);
   }
 

@@ -3,6 +3,7 @@ import type { PatternSet } from "../../../base/patterns/pattern-set.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { Text } from "../encode/byte-writer.ts";
+import type { PartMark } from "../framing/types.ts";
 import { convertMasked } from "../parse/convert.ts";
 import { type Fields, observer, type Parser, type Rewriter, STRING } from "../parse/fields.ts";
 import { Span } from "../parse/span.ts";
@@ -10,7 +11,8 @@ import { compileDetectors, compileHints, type Detector, needsOpening } from "./d
 import { droppedValues } from "./dropped-values.ts";
 import { Forms } from "./forms.ts";
 import { MaskedText, type Restructuring } from "./masked-text.ts";
-import { Masks } from "./masks.ts";
+import { type Mask, Masks } from "./masks.ts";
+import type { RemovedValues } from "./removed-values.ts";
 import { type CompiledRules, compileRules, Search } from "./search.ts";
 
 /** A secret of up to this many bytes is found even if the agent cuts the record in the middle of it. */
@@ -20,6 +22,7 @@ export const SECRET_BYTES_MAX = 16 * 1024;
 export interface Redactable extends Text {
   fields: Fields | undefined;
   parseError: string | undefined;
+  readonly part: Omit<PartMark, "record"> | undefined;
 }
 
 /** The text around a record that is only a part of what was logged. */
@@ -44,6 +47,7 @@ export interface RedactorOptions {
   readonly splitter: Parser | undefined;
   /** The result of `droppedFields`. */
   readonly isDropped: ((name: string) => boolean) | undefined;
+  readonly removedValues: RemovedValues | undefined;
 }
 
 /**
@@ -85,11 +89,7 @@ export class Redactor {
   /** Moves the record to its masked text, and masks its fields. Returns false if it must wait for the text after it. */
   redact(record: Redactable, surroundings?: Surroundings): boolean {
     if (surroundings === undefined) {
-      const mayMatch =
-        record.fields?.isPartial ||
-        this.#mayHaveOtherText(record) ||
-        this.#hintsOrEscape.test(record, this.#options.meter);
-      if (mayMatch) this.#redact(record, new Search(this.#rules));
+      if (this.#mayChange(record)) this.#redact(record, new Search(this.#rules));
       return true;
     }
     const { before, after, rest } = surroundings;
@@ -111,6 +111,7 @@ export class Redactor {
     message: Span,
     { headerBytes, isOpen }: { readonly headerBytes: number; readonly isOpen: boolean },
   ): { readonly message: Buffer; readonly header: Buffer | undefined } | undefined {
+    if (this.#entry.redact.length === 0 && !this.#mayChange(record)) return undefined;
     const search = new Search(this.#rules);
     const before = message.slice(message.start, record.start);
     const kept = message.slice(message.start, record.end);
@@ -127,6 +128,7 @@ export class Redactor {
 
   /** Redacts a value that is not in the record's text. `name` is its field's name. */
   redactValue(value: string, name: string, { isCounted = true } = {}): string {
+    if (this.#entry.redact.length === 0) return value;
     const span = new Span(Buffer.from(value));
     const search = new Search(this.#rules);
     search.inText(span, name);
@@ -140,6 +142,24 @@ export class Redactor {
     const counts = Array.from(this.#counts, (count) => count ?? 0);
     this.#counts = [];
     return counts;
+  }
+
+  #mayChange(record: Redactable): boolean {
+    const { removedValues, meter } = this.#options;
+    if (record.fields?.isPartial) return true;
+    if (record.fields === undefined && removedValues !== undefined) return true;
+    if (this.#entry.redact.length === 0) return false;
+    return this.#mayHaveOtherText(record) || this.#hintsOrEscape.test(record, meter);
+  }
+
+  /** The ranges of a line that is shipped as text, which would expose a field that the entry removes. */
+  #removedRanges(record: Redactable, line: Span): readonly Mask[] {
+    const { splitter, isDropped, removedValues, meter } = this.#options;
+    const { fields, part } = record;
+    if (fields === undefined) return removedValues?.(line, part, this.#rules.forms) ?? [];
+    return fields.isPartial && splitter && isDropped
+      ? droppedValues(record, fields, { isDropped, splitter, meter })
+      : [];
   }
 
   /** Whether a field can have text that no form of the line has. */
@@ -167,11 +187,7 @@ export class Redactor {
     }
     if (whole !== undefined) search.around(whole);
     const found = search.finish(counted ?? line, this.#counts);
-    const { splitter, isDropped, meter } = this.#options;
-    const dropped =
-      parsed?.fields.isPartial && splitter && isDropped
-        ? droppedValues(record, parsed.fields, { isDropped, splitter, meter })
-        : [];
+    const dropped = this.#removedRanges(record, line);
     if (found.length + dropped.length === 0) return undefined;
     const ofFields = new MaskedText(new Masks(found), this.#restructuring);
     const ofLine =

@@ -8,10 +8,10 @@ export class JsonLine {
   readonly root: JsonNode;
   readonly #isPortable: boolean;
 
-  private constructor(bytes: Buffer, { root, isPortable }: JsonTree) {
+  private constructor(bytes: Buffer, { root, isPortable, repairs }: JsonTree) {
     this.bytes = bytes;
     this.root = root;
-    this.#isPortable = isPortable;
+    this.#isPortable = isPortable && repairs.length === 0;
   }
 
   /** Returns undefined unless the text is a JSON object. */

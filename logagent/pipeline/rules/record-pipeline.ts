@@ -10,6 +10,7 @@ import { Fields, type Parser } from "../parse/fields.ts";
 import { compileSplitter } from "../parse/parser.ts";
 import { droppedFields } from "../redact/dropped-values.ts";
 import { Redactor } from "../redact/redactor.ts";
+import { compileRemovedValues } from "../redact/removed-values.ts";
 import { omitsUnparsed } from "../redact/unparsed-text.ts";
 import { compileCondition, isFragment, type Predicate } from "./conditions.ts";
 import { isMetadataName } from "./container-metadata.ts";
@@ -102,8 +103,12 @@ export class RecordPipeline {
         droppedNames(entry),
       );
     const isDropped = droppedFields(entry);
-    const options = { meter: budget, hashKey, splitter: this.#parser, isDropped };
-    this.redactor = redact.length > 0 || isDropped !== undefined ? new Redactor(entry, options) : undefined;
+    const removedValues = compileRemovedValues(entry);
+    const options = { meter: budget, hashKey, splitter: this.#parser, isDropped, removedValues };
+    this.redactor =
+      redact.length > 0 || (isDropped ?? removedValues) !== undefined
+        ? new Redactor(entry, options)
+        : undefined;
 
     this.isJson = this.#encoder !== undefined;
     this.hasRoutes = routes.length > 0;

@@ -60,7 +60,7 @@ test("decode replaces an escape for half of a surrogate pair", () => {
 test("decode keeps the line's fields if the result exceeds the limits", () => {
   const nested = (depth: number) => `${'{"a":'.repeat(depth)}1${"}".repeat(depth)}`;
   const deep = [20, 1000, 2000, 2500, 3000, 4000, 6000, 20_000].map(nested);
-  for (const m of ['{"a":1e999}', String.raw`{"a":"\ud800"}`, ...deep])
+  for (const m of ['{"a":1e999}', ...deep])
     assert.deepEqual(decoded({ field: "m" }, JSON.stringify({ n: 1, m })), { n: 1, m });
 });
 

@@ -103,7 +103,7 @@ suite("the json parser", () => {
     ['{"a":"b', "the JSON is incomplete"],
     ['{"a":1} x', "invalid JSON at byte 9"],
     ['{"a":1e999}', "invalid JSON at byte 6"],
-    ['{"a":"\\ud800"}', "the JSON has an unpaired surrogate"],
+    ['{"a":NaNa}', "invalid JSON at byte 6"],
     [`{"a":${"[".repeat(50_000)}`, "the JSON has more than 18 levels"],
     [`{${'"a":1,'.repeat(1000)}"b":2}`, "the line has more than 1000 fields"],
   ] as const) {
