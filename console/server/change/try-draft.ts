@@ -79,7 +79,7 @@ function explainLines(written: Entry, lines: string, nowMs: number): TryResult["
   return Array.from({ length: Math.min(spans.count, RECORDS_MAX) }, (_, index) => {
     const record = recordIn(spans, index, { entry, origin });
     if (!isFileEntry(entry)) record.message = { time: undefined, attributes: {} };
-    return explainer.explain(record);
+    return explainer.explain(record, spans);
   });
 }
 

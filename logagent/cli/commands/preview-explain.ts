@@ -45,7 +45,7 @@ export class ExplainedPreview {
     };
     const record = recordIn(spans, index, { entry, origin });
     if (!isFileEntry(entry)) unwrapMessage(record);
-    const results = this.#explainer.explain(record);
+    const results = this.#explainer.explain(record, spans);
     const matches = this.#explainer.takeRedactions();
     // A task doesn't redact the records that it drops.
     const drop = results.find(({ outcome }) => outcome === "dropped");

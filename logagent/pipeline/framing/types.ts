@@ -46,8 +46,11 @@ export interface PartMark {
 export interface LinePosition extends TextPosition {
   /** The per-stream state of a container log. */
   readonly log?: LogPosition;
-  /** A bit for each stream whose unfinished record `exclude` has matched. */
+  /** Each has a bit for each stream whose unfinished record has this verdict of the `TextFilter`. */
   readonly excluded?: number;
+  readonly unmatched?: number;
+  readonly kept?: number;
+  readonly included?: number;
 }
 
 export const LINE_START: LinePosition = { part: 1, within: "line" };

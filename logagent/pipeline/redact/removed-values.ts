@@ -70,7 +70,7 @@ function labelledValues(form: Span, isRemoved: KeyTest): Mask[] {
   const masks: Mask[] = [];
   for (let label = labels.exec(text); label !== null; label = labels.exec(text)) {
     const [, quoted, inApostrophes, bare] = label;
-    const key = Buffer.from(quoted ?? inApostrophes ?? bare!, "latin1").toString();
+    const key = Buffer.from(quoted ?? inApostrophes ?? label[3]!, "latin1").toString();
     if (!isRemoved(key, bare === undefined)) continue;
     const [start, valueEnd] = valueAfter(form, form.start + label.index, form.start + labels.lastIndex);
     let end = valueEnd - form.start;

@@ -9,11 +9,11 @@ import { type LogRules, readLog } from "../container/read-log.ts";
 import { endInFile, withRestOfLines } from "../container/rotated-lines.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
-import { ExcludedParts } from "./excluded-parts.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-timeouts.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RecordRules, renumberParts } from "./record-rules.ts";
 import { inContainerLog } from "./surroundings.ts";
+import type { RunFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
 /** A longer row is read in pieces. Runtimes write such rows only for output with hardly any newlines. */
@@ -67,7 +67,13 @@ export class ContainerPipeline {
       format,
       bomBytes,
       rules,
-    }: { readonly format: RowFormat; readonly bomBytes: number; readonly rules: RecordRules | undefined },
+      filtering,
+    }: {
+      readonly format: RowFormat;
+      readonly bomBytes: number;
+      readonly rules: RecordRules | undefined;
+      readonly filtering: RunFilter | undefined;
+    },
   ): PipelineOutput {
     const { base, from, origin } = input;
     const own = { ...input, format, position: input.position?.log ?? {} };
@@ -76,14 +82,13 @@ export class ContainerPipeline {
     const { rows, records } = log;
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
-    const excluded = new ExcludedParts(input.position);
     const result = rules?.apply(found, {
       truncated: new Set(records.truncated.keys()),
       parts: records.parts,
       origin,
       bomBytes: 0,
       skips: input.skips,
-      excluded,
+      filtering,
       surroundings: () => inContainerLog(input, log, { format, rules: this.#log }),
       isEnd: (record) => records.floorToRow(record) === record,
     });
@@ -102,8 +107,7 @@ export class ContainerPipeline {
     };
     return {
       spans,
-      position:
-        Object.keys(position).length === 0 ? LINE_START : excluded.savedIn({ ...LINE_START, log: position }),
+      position: Object.keys(position).length === 0 ? LINE_START : { ...LINE_START, log: position },
       cuts: marks.filter(({ record, isLast }) => !isLast && !records.unfinished.has(record)).length,
       truncatedLines: truncated.length,
       truncatedBytes: truncated.reduce((sum, [, left]) => sum + left, records.skippedBytes),
@@ -115,6 +119,7 @@ export class ContainerPipeline {
       parseFailures: result?.parseFailures ?? 0,
       redactions: result?.redactions,
       foreignLines: rows.foreign,
+      unfinished: records.unfinished,
     };
   }
 }

@@ -7,17 +7,18 @@ import { EXPRESSION_LIMITS } from "../../../conf/collect/parse/expressions.ts";
 import { expressionsOf, type Parse } from "../../../conf/collect/parse/parse-field.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
-import type { LineSpans } from "../framing/types.ts";
+import { FINAL_FLUSH, type LineSpans } from "../framing/types.ts";
 import { type Fields, JSON_STRING, STRING } from "../parse/fields.ts";
 import { NO_MATCH } from "../parse/patterns.ts";
 import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { isFragment } from "./conditions.ts";
 import { withoutMetadataFilters } from "./container-metadata.ts";
-import { ExcludedParts } from "./excluded-parts.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
+import { LookAhead } from "./look-ahead.ts";
 import { keyOfAll } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
 import { redactAttributes } from "./redact-attributes.ts";
+import { TextFilter } from "./text-filter.ts";
 import { UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
 /** The search for a partial match is slow, so it sees only the start of a line. */
@@ -76,7 +77,7 @@ export class Explainer {
   readonly #budget: WorkBudget;
   /** By stream: the end of the earlier parts of the current line or group. */
   readonly #earlierParts: (Buffer | undefined)[] = [];
-  readonly #excluded = new ExcludedParts();
+  readonly #filter: TextFilter;
 
   constructor(entry: Entry, budget: WorkBudget = UNLIMITED, hashKey?: Uint8Array) {
     this.#entry = entry;
@@ -86,10 +87,11 @@ export class Explainer {
       budget,
       hashKey,
     );
+    this.#filter = new TextFilter(this.#pipeline);
   }
 
-  /** The results of the stages that the entry uses, up to the one that drops the record. */
-  explain(record: LogRecord): readonly StageResult[] {
+  /** The results of the stages that the entry uses, up to the one that drops the record. `spans` are those that the record is from. */
+  explain(record: LogRecord, spans?: LineSpans): readonly StageResult[] {
     const { include, exclude, redact, parse, includeWhen, excludeWhen, routes } = this.#entry;
     const pipeline = this.#pipeline;
     const input = record.toString();
@@ -99,10 +101,10 @@ export class Explainer {
       { stage: "filter", outcome: "dropped", text: DROP_REASONS[rule] } as const,
     ];
 
-    const byText = pipeline.textFilterOf(record);
-    if (record.part && this.#excluded.isDropped(record.part, record.stream, byText === "exclude"))
-      return dropped("exclude");
-    if (byText !== undefined) return dropped(byText);
+    const { offset, stream, part } = record;
+    const lookAhead = new LookAhead((spans === undefined ? [] : [{ spans }]).values(), FINAL_FLUSH);
+    const byText = this.#filter.decide(record, { offset, stream, part, mayWait: false }, lookAhead);
+    if (byText === "exclude" || byText === "include") return dropped(byText);
     if (include.length + exclude.length > 0) results.push(ok("filter", "kept by its text"));
     const byField = pipeline.select(record) ? undefined : pipeline.fieldFilterOf(record);
     const isSampledOut = byField === undefined && pipeline.sampler?.(record) === false;

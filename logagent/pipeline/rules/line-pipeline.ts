@@ -14,18 +14,27 @@ import {
 } from "../framing/types.ts";
 import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
-import { ExcludedParts } from "./excluded-parts.ts";
 import { TRUNCATION_MARK } from "./log-record.ts";
+import { framedRuns, LOOK_AHEAD_BYTES, LookAhead } from "./look-ahead.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
 import { RecordRules, renumberParts } from "./record-rules.ts";
 import { inFile, PRECEDING_BYTES } from "./surroundings.ts";
+import { type RunFilter, TextFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
 /** A run is one call of `run()`. Framing can't be interrupted, so its lines are limited unless it only finds newlines. */
 const LINES_PER_RUN = 4096;
 const LINES_PER_RUN_MIN = 256;
+
+/** The stages after framing. */
+interface RunRules {
+  readonly rules: RecordRules | undefined;
+  readonly filtering: RunFilter | undefined;
+}
+
+const FRAMING_ONLY: RunRules = { rules: undefined, filtering: undefined };
 
 /** A pipeline run that can be sent to a worker thread. */
 export interface LineJob {
@@ -53,6 +62,8 @@ export class LinePipeline {
   /** For a run with `skips`, which an entry without record rules can have too. */
   readonly #skippingRules: RecordRules;
   readonly #recordKeys: RecordKeys;
+  readonly #pipeline: RecordPipeline;
+  readonly #filtersText: boolean;
   readonly #containers: ContainerPipeline | undefined;
 
   /** `hashKey` is for the `redact` rules with `hash`. Throws PatternError. */
@@ -68,6 +79,8 @@ export class LinePipeline {
       entry.longLines !== "cut";
     const rules = hasRules ? new RecordRules(entry, pipeline, budget) : undefined;
     this.#recordKeys = pipeline.keys;
+    this.#pipeline = pipeline;
+    this.#filtersText = entry.include.length + entry.exclude.length > 0;
     this.#rules = rules;
     this.#skippingRules = rules ?? new RecordRules(entry, pipeline, UNLIMITED);
     this.#framing = framingRules(entry, pipeline, budget);
@@ -84,7 +97,9 @@ export class LinePipeline {
     const rawBytes = (groupBytesMax + lineBytesMax) * coding.bytesPerUtf8Max;
     const lookAhead = entry.redact.length > 0 ? SECRET_BYTES_MAX : 0;
     const ownBytesMin = coding.byteOrderMark.length + rawBytes + 2 * NEWLINE_BYTES_MAX + lookAhead;
-    this.chunkBytesMin = Math.max(ownBytesMin, this.#containers?.chunkBytesMin ?? 0);
+    this.chunkBytesMin =
+      Math.max(ownBytesMin, this.#containers?.chunkBytesMin ?? 0) +
+      (this.#filtersText ? LOOK_AHEAD_BYTES : 0);
   }
 
   /** The size of a code unit. Lines start at file offsets that are multiples of it. */
@@ -95,24 +110,36 @@ export class LinePipeline {
   /** How many bytes before a chunk that starts at this position are needed as `input.preceding`. */
   precedingBytes(position: LinePosition): number {
     const mayBeCut = !isLineStart(position) || this.#framing.multiline !== undefined;
-    return mayBeCut && this.#entry.redact.length > 0 ? PRECEDING_BYTES : 0;
+    return mayBeCut && (this.#entry.redact.length > 0 || this.#filtersText) ? PRECEDING_BYTES : 0;
   }
 
   run(input: PipelineInput): PipelineOutput {
-    const bomBytes = this.#bomBytes(input);
     const rules = input.skips === undefined ? this.#rules : this.#skippingRules;
+    if (!this.#filtersText) return this.#run(input, { rules, filtering: undefined });
+    const runs = framedRuns(input, Math.max(input.starts.length, this.capacityMin), (rest) =>
+      this.#run(rest, FRAMING_ONLY),
+    );
+    const flush = this.#awaitsLastLine(input) ? NO_FLUSH : input.flush;
+    const lookAhead = new LookAhead(runs, flush, this.#framing.decode);
+    const filter = new TextFilter(this.#pipeline, input.position);
+    const output = this.#run(input, { rules, filtering: { filter, lookAhead } });
+    return { ...output, position: filter.savedIn(output.position) };
+  }
+
+  #run(input: PipelineInput, rules: RunRules): PipelineOutput {
+    const bomBytes = this.#bomBytes(input);
     const format = this.#containers?.formatOf(input.origin.path) ?? "none";
     if (this.#containers !== undefined && format !== "none") {
       return this.#containers.run(bomBytes > 0 ? { ...input, from: bomBytes } : input, {
         format,
         bomBytes,
-        rules,
+        ...rules,
       });
     }
     const { position } = input;
     const isBeforeNewline =
       position?.part === BEFORE_NEWLINE.part && position.within === BEFORE_NEWLINE.within;
-    if (isBeforeNewline) return this.#finishLine(input);
+    if (isBeforeNewline) return this.#finishLine(input, rules);
     return this.#runPlain(
       this.#awaitsLastLine(input) ? { ...input, flush: NO_FLUSH } : input,
       rules,
@@ -139,7 +166,7 @@ export class LinePipeline {
     };
   }
 
-  #runPlain(input: PipelineInput, rules: RecordRules | undefined, bomBytes: number): PipelineOutput {
+  #runPlain(input: PipelineInput, { rules, filtering }: RunRules, bomBytes: number): PipelineOutput {
     const framed = recordsOf(input, this.#framing, this.#find(input, bomBytes));
     const mayContinue = input.flush.mayContinue && framed.to === input.end && this.#endsUnfinished(input);
     const found = mayContinue && framed.count > 0 ? presumedWhole(framed) : framed;
@@ -147,11 +174,11 @@ export class LinePipeline {
     if (bomBytes > 0 && found.to === bomBytes && !input.flush.final) return emptyOutput(input);
     return rules === undefined
       ? this.#passThrough(input, found, bomBytes)
-      : this.#applyRules(input, rules, found, bomBytes);
+      : this.#applyRules(input, { rules, filtering }, found, bomBytes);
   }
 
   /** The newline of a record that is shipped already makes no record. If text comes first, that text is the second part. */
-  #finishLine(input: PipelineInput): PipelineOutput {
+  #finishLine(input: PipelineInput, rules: RunRules): PipelineOutput {
     const { bytes, base, from, end, position } = input;
     const { coding } = this.#framing;
     const newline = from < end && coding.isReturn(bytes, from) ? from + coding.unitBytes : from;
@@ -162,7 +189,7 @@ export class LinePipeline {
         spans: { ...empty.spans, to: base + newline + coding.unitBytes },
         position: LINE_START,
       };
-    const output = this.run({ ...input, position: { ...position, part: 2, within: "line" } });
+    const output = this.#run({ ...input, position: { ...position, part: 2, within: "line" } }, rules);
     return output.spans.to > output.spans.from ? output : empty;
   }
 
@@ -213,21 +240,25 @@ export class LinePipeline {
     return { spans, position, cuts, truncatedLines: 0, truncatedBytes: 0, droppedRecords: 0 };
   }
 
-  #applyRules(input: PipelineInput, rules: RecordRules, found: FoundLines, bomBytes: number): PipelineOutput {
+  #applyRules(
+    input: PipelineInput,
+    { rules, filtering }: RunRules & { readonly rules: RecordRules },
+    found: FoundLines,
+    bomBytes: number,
+  ): PipelineOutput {
     const { bytes, base, from, starts, ends, origin, skips } = input;
     const cutOff = skippedIn(input, found);
     const truncated = new Set(found.truncated);
     if (bomBytes > 0) starts[0] = 0;
     const records = { bytes, base, count: found.count, starts, ends };
     const surroundings = () => inFile(input, found, this.#framing);
-    const excluded = new ExcludedParts(input.position);
     const result = rules.apply(records, {
       truncated,
       parts: found.parts,
       origin,
       bomBytes,
       skips,
-      excluded,
+      filtering,
       surroundings,
     });
     const taken = result.taken === found.count ? found : upTo(found, result.taken, starts[result.taken]!);
@@ -242,7 +273,7 @@ export class LinePipeline {
         to: base + taken.to,
         ...(parts.length > 0 ? { parts } : {}),
       },
-      position: excluded.savedIn(taken.position),
+      position: taken.position,
       cuts: taken.cuts,
       truncatedLines: taken.truncated.length,
       truncatedBytes: cutOff
@@ -331,7 +362,7 @@ function upTo(found: FoundLines, count: number, to: number): FoundLines {
   return {
     count,
     to,
-    position: mark === undefined ? LINE_START : { part: mark.part, within: mark.of },
+    position: mark === undefined || mark.part === 1 ? LINE_START : { part: mark.part, within: mark.of },
     parts,
     // A part that was flushed by a timeout is always the last record, so it can't be among these.
     cuts: parts.filter(({ isLast }) => !isLast).length,

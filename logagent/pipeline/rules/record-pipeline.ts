@@ -120,8 +120,12 @@ export class RecordPipeline {
 
   /** Decodes the text. Returns the option that drops it, if any. */
   prepare(text: Text): "exclude" | "include" | undefined {
-    if (this.#decoder !== undefined) text.moveTo(this.decoded(text.toBuffer()));
+    this.decode(text);
     return this.textFilterOf(text);
+  }
+
+  decode(text: Text): void {
+    if (this.#decoder !== undefined) text.moveTo(this.decoded(text.toBuffer()));
   }
 
   /** Sets the record's fields. Returns false if it is dropped. */

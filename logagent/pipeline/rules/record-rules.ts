@@ -2,12 +2,12 @@ import { hasOffset } from "../../../base/byte-ranges.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
-import type { Surroundings } from "../redact/redactor.ts";
-import type { ExcludedParts } from "./excluded-parts.ts";
+import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
 import type { RecordPipeline } from "./record-pipeline.ts";
-import type { SurroundingsOf } from "./surroundings.ts";
+import type { TextAround } from "./surroundings.ts";
+import type { RunFilter } from "./text-filter.ts";
 import type { PipelineInput } from "./types.ts";
 import { recordCost, type WorkBudget } from "./work-budget.ts";
 
@@ -34,7 +34,7 @@ export interface RuleResult {
   readonly values: Pick<LineSpans, "bytes" | "count" | "positions" | "stamps" | "keys" | "routes">;
   /** The number of input records processed: all, or as many as fit into this run. */
   readonly taken: number;
-  /** The output index of each processed record, or DROPPED. Undefined if the entry drops nothing. */
+  /** The output index of each processed record, or DROPPED if it is dropped or no longer a part. Undefined if the entry drops nothing. */
   readonly outputIndexes: Int32Array | undefined;
   /** The bytes of the dropped records, each with one for its newline. */
   readonly droppedBytes: number;
@@ -52,9 +52,10 @@ interface ApplyOptions {
   /** The length of a BOM at the start of the first record. It is not part of the value. */
   readonly bomBytes: number;
   readonly skips: PipelineInput["skips"];
-  readonly excluded: ExcludedParts;
-  /** Called once, and only if the entry has `redact` rules. */
-  readonly surroundings: () => SurroundingsOf;
+  /** Undefined if the entry has neither `include` nor `exclude`. */
+  readonly filtering: RunFilter | undefined;
+  /** Called once, and only if the entry has `redact` rules or `filtering`. */
+  readonly surroundings: () => TextAround;
   /** Whether a run may end before record `index`. By default it may end before any record. */
   readonly isEnd?: (index: number) => boolean;
 }
@@ -64,6 +65,8 @@ export class RecordRules {
   readonly #pipeline: RecordPipeline;
   readonly #copies: boolean;
   readonly #redacts: boolean;
+  readonly #joins: boolean;
+  readonly #lineBytesMax: number;
   readonly #budget: WorkBudget;
   readonly #cost: ReturnType<typeof recordCost>;
   /** How many records fit into one run's output, estimated from the previous run. */
@@ -73,19 +76,24 @@ export class RecordRules {
     this.#pipeline = pipeline;
     this.#copies = pipeline.changes || entry.longLines === "truncate";
     this.#redacts = entry.redact.length > 0;
+    this.#joins = entry.multiline !== undefined;
+    this.#lineBytesMax = entry.maxLineBytes;
     this.#budget = budget;
     this.#cost = recordCost(entry);
   }
 
   apply(records: FramedRecords, options: ApplyOptions): RuleResult {
-    const { truncated, parts, origin, bomBytes, skips, excluded, surroundings, isEnd } = options;
+    const { truncated, parts, origin, bomBytes, skips, filtering, surroundings, isEnd } = options;
     const { bytes, base, count, starts, ends, stamps } = records;
     const pipeline = this.#pipeline;
     const budget = this.#budget;
     const marks = new Map(parts.map((mark) => [mark.record, mark]));
+    const mayRejoin = filtering !== undefined && parts.length > 0;
     // The buffer lives as long as the contents of `starts`: until the next run with the same arrays.
     const out =
-      this.#copies || bomBytes > 0 ? new ByteWriter(capacityFor(records), starts.buffer) : undefined;
+      this.#copies || mayRejoin || bomBytes > 0
+        ? new ByteWriter(capacityFor(records), starts.buffer)
+        : undefined;
     const positions = records.positions ?? (out && starts.slice(0, count));
     const outputIndexes =
       pipeline.drops || skips !== undefined ? new Int32Array(count).fill(DROPPED) : undefined;
@@ -100,7 +108,7 @@ export class RecordRules {
     let skippedRecords = 0;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
-    const surroundingsOf = this.#redacts ? surroundings() : undefined;
+    const around = this.#redacts || filtering !== undefined ? surroundings() : undefined;
     budget.framed();
     for (; taken < count; taken++) {
       const position = (positions ?? starts)[taken]!;
@@ -113,24 +121,41 @@ export class RecordRules {
       if (isOver && taken > 0 && (isEnd?.(taken) ?? true)) break;
       const start = taken === 0 ? starts[0]! + bomBytes : starts[taken]!;
       const end = ends[taken]!;
-      if (isSkipped) skippedRecords += 1;
-      else budget.spend(this.#cost(end - start));
+      if (!isSkipped) budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
       const part = marks.size === 0 ? undefined : marks.get(taken);
-      // A skipped part decides about the later ones too.
-      const filter = isSkipped && part === undefined ? undefined : pipeline.prepare(record);
-      const isExcludedPart =
-        part !== undefined &&
-        pipeline.drops &&
-        excluded.isDropped(part, stamps?.streams[taken] ?? 0, filter === "exclude");
-      if (isSkipped || isExcludedPart || filter !== undefined) {
+      const isTruncated = truncated.size > 0 && truncated.has(taken);
+      record.offset = base + position;
+      record.part = part?.isPresumedWhole ? undefined : part;
+      record.isTruncated = isTruncated;
+      const mayBeCut = filtering !== undefined && (part !== undefined || this.#joins);
+      const before = mayBeCut
+        ? around?.earlierTextOf({ index: taken, start, end, part, isTruncated })
+        : undefined;
+      let passes = false;
+      let isRejoined = false;
+      if (mayBeCut && (part ?? before) !== undefined) {
+        // A skipped part decides about the later ones too.
+        pipeline.decode(record);
+        const earlier = before && pipeline.decoded(before);
+        const piece = {
+          offset: record.offset,
+          stream: stamps?.streams[taken] ?? 0,
+          part,
+          earlier,
+          mayWait: isEnd?.(taken) ?? true,
+        };
+        const decision = filtering.filter.decide(record, piece, filtering.lookAhead);
+        if (decision === "wait") break;
+        passes = decision === "keep" || decision === "keep late";
+        isRejoined = decision === "keep late" && before !== undefined && this.#rejoin(record, before);
+      } else if (!isSkipped) passes = pipeline.prepare(record) === undefined;
+      if (isSkipped) skippedRecords += 1;
+      if (isSkipped || !passes) {
         droppedBytes += end - start + 1;
         continue;
       }
 
-      record.offset = base + position;
-      record.part = part?.isPresumedWhole ? undefined : part;
-      record.isTruncated = truncated.size > 0 && truncated.has(taken);
       if (stamps !== undefined) moveStamp(stamps, taken, kept, record);
       const isSelected = pipeline.select(record);
       if (!isSelected || pipeline.sampler?.(record) === false) {
@@ -139,9 +164,13 @@ export class RecordRules {
         continue;
       }
       if (pipeline.redactor !== undefined) {
-        const { isTruncated } = record;
-        const cut = surroundingsOf?.({ index: taken, start, end, part, isTruncated });
-        if (!pipeline.redactor.redact(record, cut && this.#decoded(cut))) break;
+        const cut = this.#redacts
+          ? around?.surroundingsOf({ index: taken, start, end, part, isTruncated })
+          : undefined;
+        // A rejoined record has taken in the end of the text before it.
+        const outside =
+          cut && before && isRejoined ? { ...cut, before: cut.before?.subarray(0, -before.length) } : cut;
+        if (!pipeline.redactor.redact(record, outside && this.#decoded(outside))) break;
       }
       // Decoding and redaction can make a record much longer than its line.
       if (record.end - record.start > end - start) budget.spend(this.#cost(record.end - record.start));
@@ -154,7 +183,7 @@ export class RecordRules {
       ends[kept] = out === undefined ? end : out.length;
       if (positions !== undefined) positions[kept] = position;
       if (routes !== undefined) routes[kept] = record.route;
-      if (outputIndexes !== undefined) outputIndexes[taken] = kept;
+      if (outputIndexes !== undefined && !(isRejoined && part?.isLast)) outputIndexes[taken] = kept;
       keys?.push(record.key);
       kept += 1;
     }
@@ -170,6 +199,16 @@ export class RecordRules {
     const redactions = pipeline.redactor?.takeCounts();
     const dropped = { droppedBytes, sampledRecords, skippedRecords };
     return { values, taken, outputIndexes, ...dropped, parseFailures, redactions };
+  }
+
+  /** Puts the dropped start of a line in front of its rest. Returns false if that start is not all there, or doesn't fit. */
+  #rejoin(record: LogRecord, lineStart: Buffer): boolean {
+    if (lineStart.length === 0 || lineStart.length >= SECRET_BYTES_MAX) return false;
+    const line = Buffer.concat([this.#pipeline.decoded(lineStart), record.toBuffer()]);
+    if (line.length > this.#lineBytesMax || record.isTruncated) return false;
+    record.moveTo(line);
+    if (record.part?.isLast) record.part = undefined;
+    return true;
   }
 
   #decoded({ before, after, rest }: Surroundings): Surroundings {

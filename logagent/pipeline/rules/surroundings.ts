@@ -1,4 +1,4 @@
-// Finds the text around a record that is only a part of a line or multiline group, so that redaction can see a secret
+// Finds the text around a record that is only a part of a line or multiline group, so that redaction and filters can match
 // across the cut. The text comes from the file, so a checkpoint needs no state for it, and never holds a secret.
 import { getOrCompute } from "../../../base/memoize.ts";
 import { rangeOf } from "../../../base/patterns/linear-pattern.ts";
@@ -8,8 +8,8 @@ import { unwrapRows } from "../container/stream-text.ts";
 import type { FoundLines } from "../framing/find-lines.ts";
 import { CLOSED, COMPLETE } from "../framing/joiner.ts";
 import type { LineCoding } from "../framing/line-coding.ts";
-import type { FramingRules } from "../framing/line-framing.ts";
-import type { PartMark } from "../framing/types.ts";
+import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";
+import { FINAL_FLUSH, type PartMark } from "../framing/types.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import type { PipelineInput } from "./types.ts";
 
@@ -28,8 +28,12 @@ interface FramedRecord {
   readonly isTruncated: boolean;
 }
 
-/** Returns undefined for a record that is whole. */
-export type SurroundingsOf = (record: FramedRecord) => Surroundings | undefined;
+/** Both return undefined for a record that is whole. */
+export interface TextAround {
+  surroundingsOf(record: FramedRecord): Surroundings | undefined;
+  /** Up to SECRET_BYTES_MAX bytes of the record's line or group that precede the record. */
+  earlierTextOf(record: FramedRecord): Buffer | undefined;
+}
 
 /** The text of a file, or of one stream of a container log, as far as a run has it. */
 interface Source {
@@ -52,7 +56,7 @@ interface Source {
 }
 
 /** Must be called before `input.starts` is overwritten. */
-export function inFile(input: PipelineInput, found: FoundLines, framing: FramingRules): SurroundingsOf {
+export function inFile(input: PipelineInput, found: FoundLines, framing: FramingRules): TextAround {
   const { bytes, end, flush, starts } = input;
   const source: Source = {
     bytes,
@@ -67,14 +71,17 @@ export function inFile(input: PipelineInput, found: FoundLines, framing: Framing
       return flush.partialLine || (isGroup && flush.group) ? "unknown" : "awaited";
     },
   };
-  return (record) => surroundingsIn(source, record, framing);
+  return {
+    surroundingsOf: (record) => surroundingsIn(source, record, framing),
+    earlierTextOf: (record) => earlierTextIn(source, record, framing),
+  };
 }
 
 export function inContainerLog(
   input: PipelineInput,
   { rows, records, streams }: ReadLog,
   { format, rules }: { readonly format: RowFormat; readonly rules: LogRules },
-): SurroundingsOf {
+): TextAround {
   const beforeRun = new Map<number, Buffer>();
   const sources = streams.map((found): Source => {
     const { bytes, stream, from, to, breaks, position, rows: ownRows } = found.text;
@@ -103,13 +110,55 @@ export function inContainerLog(
       rest: () => "unknown",
     };
   });
-  return (record) => {
-    const source = sources[records.stamps.streams[record.index]!];
-    if (source === undefined) return undefined;
-    // Whether the late rest of a line has been written yet must not change the record.
-    const isLate = records.unfinished.has(record.index);
-    return surroundingsIn(isLate ? { ...source, end: record.end } : source, record, rules.framing);
+  const sourceOf = ({ index }: FramedRecord) => sources[records.stamps.streams[index]!];
+  return {
+    earlierTextOf(record) {
+      const source = sourceOf(record);
+      return source && earlierTextIn(source, record, rules.framing);
+    },
+    surroundingsOf(record) {
+      const source = sourceOf(record);
+      if (source === undefined) return undefined;
+      // Whether the late rest of a line has been written yet must not change the record.
+      const isLate = records.unfinished.has(record.index);
+      return surroundingsIn(isLate ? { ...source, end: record.end } : source, record, rules.framing);
+    },
   };
+}
+
+function earlierTextIn(
+  source: Source,
+  { start, end, part }: FramedRecord,
+  framing: FramingRules,
+): Buffer | undefined {
+  const { coding, multiline, decode } = framing;
+  if (part !== undefined && part.part > 1)
+    return part.of === "line" ? lastLine(source.before(start), coding) : undefined;
+  if (multiline === undefined || !source.mayContinue.has(start)) return undefined;
+  const preceding = source.before(start);
+  if (lastLine(preceding, coding).length > 0) return undefined;
+  const record = source.bytes.subarray(
+    start,
+    Math.min(source.end, end + coding.unitBytes, start + SECRET_BYTES_MAX),
+  );
+  // A stack trace's grammar may need more than the previous line. An unindented line after an unindented one rarely does.
+  const isIndented = (text: Buffer) => /^\s/.test(decode(text.subarray(0, coding.unitBytes)).toString());
+  const previous = lastLine(preceding.subarray(0, -coding.unitBytes), coding);
+  if (!isIndented(record) && !isIndented(previous) && !continuesGroup(preceding, record, framing))
+    return undefined;
+
+  // Frames both texts as if no timeout or limit had come between them.
+  const bytes = Buffer.concat([preceding, record]);
+  const unlimited = {
+    ...framing,
+    lineBytesMax: bytes.length * coding.utf8BytesMax,
+    multiline: { ...multiline, linesMax: bytes.length, bytesMax: Number.POSITIVE_INFINITY },
+  };
+  const starts = new Uint32Array(bytes.length + 1);
+  const input = { bytes, from: 0, end: bytes.length, flush: FINAL_FLUSH, starts, ends: starts.slice() };
+  const { count } = recordsOf(input, unlimited, linesIn(input, unlimited));
+  const groupStart = starts.subarray(0, count).findLast((one) => one <= preceding.length) ?? 0;
+  return groupStart < preceding.length ? preceding.subarray(groupStart) : undefined;
 }
 
 function surroundingsIn(

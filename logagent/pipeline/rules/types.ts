@@ -52,4 +52,6 @@ export interface PipelineOutput {
   readonly redactions?: readonly number[] | undefined;
   /** Lines of a container log that are not in a runtime's format. Some may have been counted by an earlier run too. */
   readonly foreignLines?: number;
+  /** The parts of a container log that a timeout has ended, by their index before any record is dropped. */
+  readonly unfinished?: ReadonlySet<number>;
 }

@@ -19,7 +19,7 @@ suite("exclude", () => {
   test("drops the rest of a split line after a restart", () => {
     const entry = smallEntry({ exclude }, { maxLineBytes: 24 });
     const bytes = Buffer.from(`PRIVATE ${"x".repeat(1000)} hidden\nnext\n`);
-    const first = ship(entry, bytes.subarray(0, 60));
+    const first = ship(entry, bytes.subarray(0, 60), { flush: { ...NO_FLUSH, partialLine: true } });
     assert.ok(first.to > 0);
     const rest = ship(entry, bytes, { from: first.to, position: JSON.parse(JSON.stringify(first.position)) });
     assert.deepEqual([values(first), values(rest)], [[], ["next"]]);
