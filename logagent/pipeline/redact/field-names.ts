@@ -11,6 +11,7 @@ const BEFORE_STRING = `${WHITESPACE},:={[(`;
 const AFTER_STRING = `${WHITESPACE},;&}])`;
 /** The schemes of an Authorization header, which a space separates from the credentials. */
 const SCHEME = /^(?:bearer|basic|token|negotiate|ntlm) /i;
+const GO_STRINGS = "[]string";
 /** This much of a value decides how it ends. */
 const HEAD_BYTES = 64;
 /** Limits on the search for a tag, bracket or quote that may not exist. */
@@ -95,6 +96,8 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
     if (endsString(span, close) || (quote === QUOTE && opening.length === 1)) return [from, close];
     return upTo(WHITESPACE, close + 1);
   }
+  // Go's `%#v` of a header
+  if (head.startsWith(GO_STRINGS)) return [start, orEnd(bracketsEnd(bytes, start + GO_STRINGS.length, end))];
   const hasBracket = /^[[{]/.test(head);
   // JSON
   if (/["']\s*:\s*$/.test(label))
@@ -109,7 +112,12 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
       lineEnd > start && label.startsWith("'") && bytes[lineEnd - 1] === APOSTROPHE ? lineEnd - 1 : lineEnd,
     ];
   }
-  // A connection string
+  // A connection string. ODBC puts a value with a semicolon in braces, and writes a closing brace twice.
+  if (label.startsWith(";") && head.startsWith("{")) {
+    const nearby = bytes.toString("latin1", start, Math.min(end, start + NEARBY_BYTES));
+    const [braced = ""] = /^(?:[^}\n]|\}\})*/.exec(nearby) ?? [];
+    return upTo("\n;", start + braced.length);
+  }
   if (label.startsWith(";") && /^[^=;\n]*(?:;|$)/.test(head)) return upTo("\n;");
   // An unquoted value may start with a bracket by chance, so it goes on after the closing one.
   const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + NEARBY_BYTES)) : -1;

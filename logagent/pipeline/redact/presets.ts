@@ -33,9 +33,11 @@ const CARD = new RegExp(
     String.raw`4(?:\d{12}|\d{15}|\d{18})`, // Visa
     String.raw`(?:5[0-8]|2[2-7])\d{14}`, // Mastercard, Maestro, Mir
     String.raw`3[47]\d{13}`, // American Express
-    String.raw`3[0689](?:\d{12}|\d{14})`, // Diners Club
-    String.raw`35\d{14}`, // JCB
-    String.raw`6\d{15}|62\d{17}`, // Discover, UnionPay, RuPay
+    String.raw`3[0689](?:\d{12}|\d{14})|36\d{12,17}`, // Diners Club
+    String.raw`220[0-4]\d{12,15}`, // Mir
+    String.raw`(?:5018|5020|5038|5893|6304|6759|676[1-3])\d{9,15}`, // Maestro
+    String.raw`35\d{14,17}`, // JCB
+    String.raw`(?:6\d|8[12])\d{14}|(?:6011|6[25]\d\d|64[4-9]\d|81[0-7]\d)\d{13,15}`, // Discover, UnionPay, RuPay
   ].join("|")})$`,
 );
 const LETTERS = String.raw`\p{Latin}\p{Greek}\p{Cyrillic}`;
@@ -50,22 +52,28 @@ const HEXTET = "[0-9a-fA-F]{1,4}";
 const HEXTETS = `${HEXTET}(?::${HEXTET}){0,6}`;
 /** Real tokens have more kinds of characters than RFC 6750 allows. */
 const TOKEN_CHARACTER = String.raw`[^\s"'\\,;&<>()[\]{}]`;
-/** Between a name and its value in JSON, YAML, INI or a URL. */
-const ASSIGNMENT = String.raw`["']?[ \t]{0,8}(?:=>|[:=])[ \t]{0,8}\[?["']?`;
+/** Between a name and its value in JSON, YAML, INI, XML or a URL, or as Python, Go and Node print maps, pairs and bytes. */
+const ASSIGNMENT = String.raw`(?:["']?[ \t]{0,8}(?:=>|[:=>])[ \t]{0,8}(?:\[\]string\{|\[ ?)?(?:b?["'])?|["'], ?b?["'])`;
+const KEY_VALUE = String.raw`(?P<secret>[\w+/=%]{20,})`;
+const SECRET_PARAMETER =
+  "(?i:password|passwd|pwd|(?:access_|refresh_|id_)?token|api[_-]?key|(?:client_)?secret)";
+const PARAMETER_HINT = "(?i:password|passwd|pwd|token|api[_-]?key|secret)=";
+/** Unlike a web address, a URL with one of these schemes has no @ in its path. */
+const DATABASE_SCHEME = String.raw`(?:sql|postgres|pg|db|oracle|sqlserver|rediss?|amqps?|clickhouse|snowflake|redshift|nats)(?:\+\w{1,20})?`;
 
 export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>> = {
   "card-number": [
-    { hint: CARD_HINT, pattern: String.raw`[2-6]\d{12,18}`, isSecret: isCard },
+    { hint: CARD_HINT, pattern: String.raw`[2-68]\d{12,18}`, isSecret: isCard },
     // 4-4-4-4 and 4-6-5, and then 4-4-4-4-3 on its own, because a number may follow a card.
     ...[" ", "-"].map((gap) => ({
       hint: CARD_HINT,
-      pattern: String.raw`[2-6]\d{3}${gap}(?:\d{4}${gap}\d{4}${gap}\d{4}|\d{6}${gap}\d{4,5})`,
+      pattern: String.raw`[2-68]\d{3}${gap}(?:\d{4}${gap}\d{4}${gap}\d{4}|\d{6}${gap}\d{4,5})`,
       isSecret: isCard,
       mayOverlap: true,
     })),
     {
       hint: CARD_HINT,
-      pattern: String.raw`[46]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`,
+      pattern: String.raw`[2-68]\d{3}(?:[ -]\d{4}){3}[ -]\d{3}`,
       isSecret: isCard,
       mayOverlap: true,
     },
@@ -97,6 +105,13 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
       hint: "(?i:authorization)",
       pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>${TOKEN_CHARACTER}+)`,
     },
+    {
+      hint: "(?i:x-api-key)",
+      // Node prints a header's name twice.
+      pattern: `(?i:x-api-key${ASSIGNMENT}){1,2}(?P<secret>${TOKEN_CHARACTER}{6,})`,
+      // A list of header names.
+      isSecret: ({ text }) => !/^[A-Za-z][a-z]{0,13}(?:-[A-Za-z][a-z]{1,13})*$/.test(text),
+    },
   ],
   // A signed token has three parts, and an encrypted one five. Base64 of `{"` starts with `eyJ`.
   jwt: [{ hint: "eyJ", pattern: String.raw`eyJ[\w-]{6,}=*\.[\w-]*=*\.[\w-]*=*(?:\.[\w-]+\.[\w-]+)?` }],
@@ -113,7 +128,25 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     },
     {
       hint: "(?i:(?:access|secret|account)[_.-]?key|(?:session|security)[_.-]?token|-signature|[?&]sig)",
-      pattern: String.raw`(?i:secret[_.-]?access[_.-]?key|aws[_.-]?secret[_.-]?key|session[_.-]?token|x-amz-security-token|x-(?:amz|goog)-signature|accountkey|sharedaccesskey|[?&]sig)${ASSIGNMENT}(?P<secret>[\w+/=%]{20,})`,
+      pattern: String.raw`(?i:secret[_.-]?access[_.-]?key|secret[_.-]?key|session[_.-]?token|x-amz-security-token|x-(?:amz|goog)-signature|account_?key|sharedaccesskey|[?&]sig)${ASSIGNMENT}${KEY_VALUE}`,
+    },
+    // Presigned URLs and forms, the Authorization header of Signature Version 4, and botocore's credentials.
+    {
+      hint: "ignature[=']|', token='",
+      pattern: String.raw`(?:(?:[?&;]|, ?)Signature=|'signature': '|', token=')(?P<secret>[\w+/=%~-]{20,})`,
+    },
+    // The policy of a presigned form includes the session token, in base64.
+    { hint: "eyJleHBp", pattern: `(?i:policy)${ASSIGNMENT}(?P<secret>eyJleHBp[A-Za-z0-9+/=%]{20,})` },
+    // GitHub
+    {
+      hint: "gh[pousr]_|github_pat_",
+      pattern: String.raw`(?:gh[pousr]_[A-Za-z0-9]{36}|github_pat_\w{36})\w*`,
+    },
+    // Slack
+    { hint: "xox[a-z]-|xapp-", pattern: String.raw`(?:xoxe\.)?(?:xox[abceoprs]|xapp)-\d[A-Za-z0-9-]{16,}` },
+    {
+      hint: String.raw`hooks\.slack`,
+      pattern: String.raw`hooks\.slack\.com/(?:services|workflows|triggers)/(?P<secret>[\w/]{20,})`,
     },
   ],
   "private-key": [
@@ -135,15 +168,29 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
       // A password may have an @ or a slash, and so may the path after it.
       pattern: String.raw`://[^\s/:"[]*:(?P<secret>[^\s/"]+|[^\s@":/][^\s@":]*)@`,
       // A port, and a path or query with an @ in it.
-      isSecret: ({ text }) => !/^\d{1,5}[/?#;]/.test(text),
+      isSecret: ({ text }) => !/^\d{2,5}[/?#;]/.test(text),
     },
+    {
+      hint: String.raw`://\S*@`,
+      pattern: String.raw`${DATABASE_SCHEME}://[^\s/:"[]*:(?P<secret>\d{1,5}[/?#;][^\s@":]*)@`,
+      // A port, and a parameter such as `user=ann@example.com`.
+      isSecret: ({ text }) => !/^\d{4,5}(?:\/[\w.-]*)?[?;][\w.-]+=/.test(text),
+    },
+    // The `auth` option of a request in Node, and Go's config for MySQL.
+    { hint: "auth: '", pattern: String.raw`auth: '[^\s:']*:(?P<secret>[^\s']+)` },
+    { hint: " Passwd:", pattern: String.raw` Passwd:(?P<secret>\S+)` },
     // Go's driver for MySQL
     { hint: String.raw`@(?:tcp|unix)\(`, pattern: String.raw`\w:(?P<secret>[^\s:"]+)@(?:tcp|unix)\(` },
     { hint: String.raw`://\S*@`, pattern: String.raw`https?://(?P<secret>[\w-]{20,})@` },
     {
-      hint: "(?i:password|passwd|pwd|token|api_?key|secret)=",
-      pattern: String.raw`[?&;](?i:password|passwd|pwd|(?:access_|refresh_|id_)?token|api_?key|(?:client_)?secret)=(?P<secret>[^\s&;"]+)`,
+      hint: PARAMETER_HINT,
+      // ODBC and JDBC put a value with a semicolon in braces, and write a closing brace twice. ADO.NET uses quotes.
+      pattern: String.raw`[?&;]${SECRET_PARAMETER}=(?P<secret>\{(?:[^}\n]|\}\})*[^\s&;"]*|'[^'\n]*[^\s&;"]*|[^\s&;"]+)`,
     },
+    // The first parameter of a form.
+    { hint: PARAMETER_HINT, pattern: String.raw`(?:^|["'])${SECRET_PARAMETER}=(?P<secret>[^\s&"']+)&` },
+    // An ODBC string in a URL of SQLAlchemy.
+    { hint: "(?i:%3Bp)", pattern: String.raw`(?i:%3B(?:pwd|password)%3D)(?P<secret>[^\s&"']+)` },
   ],
 };
 
@@ -151,7 +198,7 @@ function isCard({ before, text, after }: Candidate): boolean {
   const digits = text.replace(/\D/g, "");
   // A part of a longer identifier, the digits after a decimal point, or a negative number. `%B` starts a magnetic track.
   const isEmbedded =
-    /(?:[A-Za-z\d]|\d\.|[\s_=:]-)$/.test(before.replace(/%(?:[\dA-F]{2}|B)$/, " ")) ||
+    /(?:[A-Za-z\d]|\d\.|[\s_=:]-)$/.test(before.replace(/%(?:[\dA-Fa-f]{2}|B)$/, " ")) ||
     /^[A-Za-z\d]/.test(after);
   return !isEmbedded && CARD.test(digits) && passesLuhn(digits);
 }
@@ -168,7 +215,7 @@ function passesLuhn(digits: string): boolean {
 /** One more number may follow, because tcpdump and netstat write the port so. */
 function isIpv4({ before, text, after }: Candidate): boolean {
   const isInLongerNumber =
-    /\d\.?$/.test(before.replace(/%[\dA-F]{2}$/, " ")) || /^(?:\d|\.\d+\.\d)/.test(after);
+    /\d\.?$/.test(before.replace(/%[\dA-Fa-f]{2}$/, " ")) || /^(?:\d|\.\d+\.\d)/.test(after);
   // v1.2.3.4, Chrome/120.0.0.0
   const isVersion = /\bv$/.test(before) || (/[A-Za-z]\/$/.test(before) && text.endsWith(".0.0"));
   return !isInLongerNumber && !isVersion && text.split(".").every((octet) => Number(octet) <= 255);
