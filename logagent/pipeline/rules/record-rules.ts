@@ -128,7 +128,7 @@ export class RecordRules {
       record.offset = base + position;
       record.part = part?.isPresumedWhole ? undefined : part;
       record.isTruncated = isTruncated;
-      const mayBeCut = filtering !== undefined && (part !== undefined || this.#joins);
+      const mayBeCut = filtering !== undefined && (part !== undefined || this.#joins || taken === 0);
       const before = mayBeCut
         ? around?.earlierTextOf({ index: taken, start, end, part, isTruncated })
         : undefined;

@@ -31,7 +31,7 @@ interface FramedRecord {
 /** Both return undefined for a record that is whole. */
 export interface TextAround {
   surroundingsOf(record: FramedRecord): Surroundings | undefined;
-  /** Up to SECRET_BYTES_MAX bytes of the record's line or group that precede the record. */
+  /** Up to SECRET_BYTES_MAX bytes of the record's line or group that precede the record. Ask in order. */
   earlierTextOf(record: FramedRecord): Buffer | undefined;
 }
 
@@ -73,7 +73,7 @@ export function inFile(input: PipelineInput, found: FoundLines, framing: Framing
   };
   return {
     surroundingsOf: (record) => surroundingsIn(source, record, framing),
-    earlierTextOf: (record) => earlierTextIn(source, record, framing),
+    earlierTextOf: earlierTexts(source, framing),
   };
 }
 
@@ -83,6 +83,8 @@ export function inContainerLog(
   { format, rules }: { readonly format: RowFormat; readonly rules: LogRules },
 ): TextAround {
   const beforeRun = new Map<number, Buffer>();
+  const afterSpread =
+    rules.framing.multiline === undefined ? [] : afterSpreadGroups(records, rows.to, rules.spreadBytesMax);
   const sources = streams.map((found): Source => {
     const { bytes, stream, from, to, breaks, position, rows: ownRows } = found.text;
     const readBeforeRun = () => {
@@ -96,7 +98,9 @@ export function inContainerLog(
       bytes,
       end: to,
       // A runtime marks the rows of a line, so only a group can be continued unmarked.
-      mayContinue: new Set(rules.framing.multiline === undefined ? [] : [...mayContinue, ...breaks]),
+      mayContinue: new Set(
+        rules.framing.multiline === undefined ? [] : [...mayContinue, ...breaks, ...afterSpread],
+      ),
       interrupted,
       timeouts: new Set(input.flush.group && !input.flush.final ? [...breaks, to] : breaks),
       before(index) {
@@ -110,19 +114,43 @@ export function inContainerLog(
       rest: () => "unknown",
     };
   });
-  const sourceOf = ({ index }: FramedRecord) => sources[records.stamps.streams[index]!];
+  const earlier = sources.map((source) => earlierTexts(source, rules.framing));
   return {
-    earlierTextOf(record) {
-      const source = sourceOf(record);
-      return source && earlierTextIn(source, record, rules.framing);
-    },
+    earlierTextOf: (record) => earlier[records.stamps.streams[record.index]!]?.(record),
     surroundingsOf(record) {
-      const source = sourceOf(record);
+      const source = sources[records.stamps.streams[record.index]!];
       if (source === undefined) return undefined;
       // Whether the late rest of a line has been written yet must not change the record.
       const isLate = records.unfinished.has(record.index);
       return surroundingsIn(isLate ? { ...source, end: record.end } : source, record, rules.framing);
     },
+  };
+}
+
+/** The starts of the records whose stream may have had its previous group ended by the limit on the spread of rows. */
+function afterSpreadGroups(
+  { count, starts, positions, stamps }: ReadLog["records"],
+  end: number,
+  spreadBytesMax: number,
+): readonly number[] {
+  if (count === 0 || end - positions[0]! < spreadBytesMax) return [];
+  const byStream = Map.groupBy(starts.subarray(0, count).keys(), (record) => stamps.streams[record]);
+  return [...byStream.values()].flatMap((own) =>
+    own.flatMap((record, at) => {
+      const next = at + 1 < own.length ? positions[own[at + 1]!]! : end;
+      return at > 0 && next - positions[own[at - 1]!]! >= spreadBytesMax ? starts[record]! : [];
+    }),
+  );
+}
+
+function earlierTexts(source: Source, framing: FramingRules): TextAround["earlierTextOf"] {
+  // Without its first line, the rest of a stack trace may be framed as several records.
+  let hasContinued = false;
+  return (record) => {
+    const mayContinue = hasContinued || (record.part?.part ?? 1) > 1 || source.mayContinue.has(record.start);
+    const earlier = mayContinue ? earlierTextIn(source, record, framing) : undefined;
+    hasContinued = earlier !== undefined;
+    return earlier;
   };
 }
 
@@ -132,11 +160,15 @@ function earlierTextIn(
   framing: FramingRules,
 ): Buffer | undefined {
   const { coding, multiline, decode } = framing;
-  if (part !== undefined && part.part > 1)
-    return part.of === "line" ? lastLine(source.before(start), coding) : undefined;
-  if (multiline === undefined || !source.mayContinue.has(start)) return undefined;
-  const preceding = source.before(start);
-  if (lastLine(preceding, coding).length > 0) return undefined;
+  if (part?.of === "group" && part.part > 1) return undefined;
+  const before = source.before(start);
+  const hasBom = coding.byteOrderMark.every((byte, at) => before[at] === byte);
+  const preceding = hasBom ? before.subarray(coding.byteOrderMark.length) : before;
+  // A hole ends a line and a group.
+  if (preceding.subarray(-coding.unitBytes).every((byte) => byte === 0)) return undefined;
+  const line = lastLine(preceding, coding);
+  if (line.length > 0) return line;
+  if (multiline === undefined) return undefined;
   const record = source.bytes.subarray(
     start,
     Math.min(source.end, end + coding.unitBytes, start + SECRET_BYTES_MAX),

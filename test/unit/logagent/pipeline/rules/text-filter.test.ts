@@ -89,7 +89,7 @@ for (const [name, flush] of Object.entries({
       assert.deepEqual(shipped({ include: ["ERROR"] }, "ERROR bo", "om\nb\n"), ["ERROR bo", "om"]));
 
     test("exclude drops the rest of a line if it matches across the cut", () =>
-      assert.deepEqual(shipped({ exclude: ["^DEBUG"] }, "DE", "BUG hidden\nb\n"), ["DE", "b"]));
+      assert.deepEqual(shipped({ exclude: ["^DEBUG"] }, "\ufeffDE", "BUG hidden\nb\n"), ["DE", "b"]));
 
     test("the late lines of a group follow its first line", () => {
       const writes = [
