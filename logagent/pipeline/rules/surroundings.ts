@@ -169,9 +169,10 @@ function earlierTextIn(
   const line = lastLine(preceding, coding);
   if (line.length > 0) return line;
   if (multiline === undefined) return undefined;
+  const newlineBytes = (coding.isReturn(source.bytes, end) ? 2 : 1) * coding.unitBytes;
   const record = source.bytes.subarray(
     start,
-    Math.min(source.end, end + coding.unitBytes, start + SECRET_BYTES_MAX),
+    Math.min(source.end, end + newlineBytes, start + SECRET_BYTES_MAX),
   );
   // A stack trace's grammar may need more than the previous line. An unindented line after an unindented one rarely does.
   const isIndented = (text: Buffer) => /^\s/.test(decode(text.subarray(0, coding.unitBytes)).toString());
