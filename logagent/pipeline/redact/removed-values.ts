@@ -8,8 +8,10 @@ import { valueAfter } from "./field-names.ts";
 import type { Forms } from "./forms.ts";
 import { type Mask, PLAIN_MASK } from "./masks.ts";
 
-/** A key of JSON, of a Python dict or of logfmt, up to its value. Each attempt ends where the next can start, so a search takes linear time. */
-const LABEL = /"([^"\n]*)"\s*[:=]\s*|'([^'"\n]*)'\s*:\s*|(?<![^\0- "'=,;?&({])([^\0- "'=,;?&({]+)=/g;
+/** A key of logfmt, up to its value. Each attempt ends where the next can start, so a search takes linear time. */
+const BARE_LABEL = /(?<![^\0- "'=,;?&({])([^\0- "'=,;?&({]+)=/g;
+/** With those of JSON and of a Python dict. Each gets its own search, because the text between two values can look like a quoted key. */
+const LABELS = [BARE_LABEL, /"([^"\n]*)"\s*[:=]\s*/g, /'([^'"\n]*)'\s*:\s*/g];
 /** After a value that is not torn, and has no unescaped quote. */
 const VALUE_END = /^["']?(?:\s*(?:[}\]]|,\s*["']|,?$)|\s+[\w.-]+=|\r?\n)/;
 const VALUE_END_BYTES = 256;
@@ -40,8 +42,12 @@ export function compileRemovedValues(entry: Entry): RemovedValues | undefined {
   const isRemoved = keyTest(removed, parse);
   return (line, part, forms) => {
     // A later part may start inside any value.
+    if (part?.of === "line" && part.part > 1)
+      return line.start < line.end ? [maskAt(line, line.start, line.end)] : [];
     const showsFields = hasKeys && (part === undefined || part.part === 1);
-    const values = forms.of(line).flatMap((form) => labelledValues(form, isRemoved));
+    const values = forms
+      .of(line)
+      .flatMap((form) => LABELS.flatMap((label) => labelledValues(form, label, isRemoved)));
     return showsFields ? values : [...values, ...allButTraces(line)];
   };
 }
@@ -64,14 +70,13 @@ function keyTest({ dropped, kept }: RemovedFields, { preset, target, decode = []
   };
 }
 
-function labelledValues(form: Span, isRemoved: KeyTest): Mask[] {
+function labelledValues(form: Span, pattern: RegExp, isRemoved: KeyTest): Mask[] {
   const text = form.bytes.toString("latin1", form.start, form.end);
-  const labels = new RegExp(LABEL);
+  const labels = new RegExp(pattern);
   const masks: Mask[] = [];
   for (let label = labels.exec(text); label !== null; label = labels.exec(text)) {
-    const [, quoted, inApostrophes, bare] = label;
-    const key = Buffer.from(quoted ?? inApostrophes ?? label[3]!, "latin1").toString();
-    if (!isRemoved(key, bare === undefined)) continue;
+    const key = Buffer.from(label[1]!, "latin1").toString();
+    if (!isRemoved(key, pattern !== BARE_LABEL)) continue;
     const [start, valueEnd] = valueAfter(form, form.start + label.index, form.start + labels.lastIndex);
     let end = valueEnd - form.start;
     if (!VALUE_END.test(text.slice(end, end + VALUE_END_BYTES))) end = text.indexOf("\n", end);

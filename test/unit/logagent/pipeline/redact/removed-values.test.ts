@@ -47,6 +47,16 @@ for (const rule of [{ dropFields: ["password"] }, { keepFields: ["user"] }])
     test("masks the removed values of broken logfmt", () =>
       assertMasks({ ...rule, parse: { preset: "logfmt" } }, ['password=⟦hunter2⟧ user="an', ...TRACE]));
 
+    test("finds a key between two quoted values", () => {
+      const line = 'user="ann" password=hunter2 user=":8080';
+      assert.doesNotMatch(shippedTexts({ ...rule, parse: { preset: "logfmt" } }, line).join(), /hunter2/);
+    });
+
+    test("masks a later part that starts like a stack frame", () => {
+      const line = `${'{"password":"'.padEnd(1024, "x")} at home hunter2"}`;
+      assert.equal(recordsOf({ ...entry, maxLineBytes: 1024 }, line)[1].line, "***");
+    });
+
     test("keeps only stack traces if the format has no keys", () => {
       for (const parse of [{ columns: ["user", "password"] }, { grok: "^%{WORD:user},%{WORD:password}$" }])
         assertMasks({ ...rule, parse }, ['⟦ann,"hunter2⟧', ...TRACE.slice(0, 2)]);
