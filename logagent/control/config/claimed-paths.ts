@@ -44,16 +44,11 @@ export function entriesOf(lists: readonly Pick<ListSource, "group" | "value">[])
 }
 
 /** `lists` must be valid. An entry keeps the files that it already ships. */
-export function withoutClaimedFiles(
-  lists: readonly ListSource[],
-  { claims, running, order }: Guard,
-): ListSource[] {
+export function withoutClaimedFiles(lists: readonly ListSource[], guard: Guard): ListSource[] {
   const entries = entriesOf(lists);
-  const ranks = new Map([undefined, ...order].map((group, rank) => [group, rank]));
-  const rankOf = (group: string | undefined) => ranks.get(group) ?? ranks.size;
-  const gains = gainsSince(running, entries);
+  const gains = gainsSince(guard.running, entries);
   return lists.map((list) => {
-    const claimed = claims.filter(({ group }) => rankOf(group) <= rankOf(list.group)).map(({ path }) => path);
+    const claimed = claimedBefore(list.group, guard);
     const written = readEntries(list.value);
     const guarded = [...written];
     for (const entry of entries.filter(({ group }) => group === list.group)) {
@@ -74,6 +69,32 @@ export function withoutClaimedFiles(
     const isSame = guarded.every((entry, index) => entry === written[index]);
     return isSame ? list : { ...list, value: Buffer.from(JSON.stringify(guarded.flat())) };
   });
+}
+
+/** The running entries that `lists` replace by one which could not take over their logs. */
+export function withoutSuccessor(lists: readonly ListSource[], guard: Guard): readonly PlacedEntry[] {
+  const entries = entriesOf(lists);
+  const blocked = missingFrom(guard.running, entries).filter(({ group, path = "" }) =>
+    claimedBefore(group, guard).some((one) => one === EVERYTHING || mayOverlap(one, path)),
+  );
+  return missingFrom(entries, guard.running).filter(({ path = "" }) =>
+    blocked.some((next) => mayOverlap(next.path ?? "", path)),
+  );
+}
+
+/** The `entries` whose group and path are not among `others`. */
+export function missingFrom(
+  others: readonly (Claim | PlacedEntry)[],
+  entries: readonly PlacedEntry[],
+): readonly PlacedEntry[] {
+  const names = new Set(others.map(({ group, path }) => `${group} ${path}`));
+  return entries.filter(({ group, path }) => !names.has(`${group} ${path}`));
+}
+
+function claimedBefore(group: string | undefined, { claims, order }: Guard): readonly string[] {
+  const groups = [undefined, ...order];
+  const later = new Set(groups.includes(group) ? groups.slice(groups.indexOf(group) + 1) : []);
+  return claims.filter((claim) => !later.has(claim.group)).map(({ path }) => path);
 }
 
 /** For each entry that is already running: the patterns of the files that may be new to it. */

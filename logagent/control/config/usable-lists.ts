@@ -9,8 +9,7 @@ import {
   hostLists,
   type Source,
 } from "../../../conf/fleet/host-lists.ts";
-import type { PlacedEntry } from "../../../conf/fleet/merge-lists.ts";
-import { claimsOf, entriesOf, withoutClaimedFiles } from "./claimed-paths.ts";
+import { claimsOf, entriesOf, missingFrom, withoutClaimedFiles, withoutSuccessor } from "./claimed-paths.ts";
 import type { SavedSource } from "./last-good.ts";
 
 export interface UsableLists {
@@ -49,12 +48,20 @@ export function usableLists({ host, wanted, saved, parse }: Inputs): UsableLists
   const running = entriesOf(before.lists);
 
   const valid = advance(host, { from, to: wanted }, isValid);
-  // An entry that is moving into a rejected list stays in its former list meanwhile.
-  const claimed = new Set(claimsOf(unusedLists(wanted, valid)).map(({ path }) => path));
-  const moving = entriesOf(from.lists).filter(({ path = "" }) => claimed.has(path));
-  const chosen = keepsAll(valid, moving)
+  // An entry stays as it is while its successor is in a rejected list, or has to wait for one.
+  const guard = {
+    claims: claimsOf(unusedLists(wanted, valid)),
+    running: entriesOf(from.lists),
+    order: wanted.groups,
+  };
+  const claimed = new Set(guard.claims.map(({ path }) => path));
+  const moving = guard.running.filter(({ path = "" }) => claimed.has(path));
+  const replaced = withoutSuccessor(valid.lists, guard);
+  const stopsNothing = ({ lists }: HostLists) =>
+    missingFrom(claimsOf(lists), moving).length === 0 && missingFrom(entriesOf(lists), replaced).length === 0;
+  const chosen = stopsNothing(valid)
     ? valid
-    : advance(host, { from, to: wanted }, (lists) => keepsAll(lists, moving) && isValid(lists));
+    : advance(host, { from, to: wanted }, (lists) => stopsNothing(lists) && isValid(lists));
 
   const unused = unusedLists(wanted, chosen);
   const guarded = withoutClaimedFiles(chosen.lists, {
@@ -107,11 +114,6 @@ function listsWith(host: Host, values: Values): HostLists {
 
 function unusedLists(wanted: HostLists, chosen: HostLists): HostLists["lists"] {
   return wanted.lists.filter(({ value }) => !chosen.lists.some((list) => list.value === value));
-}
-
-function keepsAll({ lists }: HostLists, entries: readonly PlacedEntry[]): boolean {
-  const names = new Set(claimsOf(lists).map(({ group, path }) => `${group} ${path}`));
-  return entries.every(({ group, path }) => names.has(`${group} ${path}`));
 }
 
 function unlessInvalid(parse: () => MergedConfig): MergedConfig | undefined {

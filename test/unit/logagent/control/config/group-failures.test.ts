@@ -144,6 +144,22 @@ suite("while one group is invalid", () => {
       assert.deepEqual(host.topics("s"), ["shop"]);
     });
 
+  for (const [first, change] of [
+    [{ db: [entry("d", "old")] }, { db: [], all: [entry("d", "new")] }],
+    [{ all: [entry("d", "old")] }, { db: [entry("d", "new")], all: [] }],
+    [{ db: [entry("d", "old")] }, { db: [entry("d*", "new")] }],
+  ] as const)
+    test(`an entry keeps running while its successor waits: ${JSON.stringify(change)}`, async (context) => {
+      const host = await startHost(context, first);
+      await host.put({ shop: "[oops" });
+      await host.put(change);
+      assert.deepEqual(host.topics("d"), ["old"]);
+      await host.restart();
+      assert.deepEqual(host.topics("d"), ["old"]);
+      await host.put({ shop: [] });
+      assert.deepEqual(host.topics("d"), ["new"]);
+    });
+
   test("a rollout of another group is applied and rolled back", async (context) => {
     const plain = JSON.stringify([entry("s", "old")]);
     const host = await startHost(context, { shop: plain, db: [INVALID] });
