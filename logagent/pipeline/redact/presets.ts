@@ -56,7 +56,7 @@ const TOKEN_CHARACTER = String.raw`[^\s"'\\,;&<>()[\]{}]`;
 const ASSIGNMENT = String.raw`(?:["']?[ \t]{0,8}(?:=>|[:=>])[ \t]{0,8}(?:\[\]string\{|\[ ?)?(?:b?["'])?|["'], ?b?["'])`;
 const KEY_VALUE = String.raw`(?P<secret>[\w+/=%]{20,})`;
 const SECRET_PARAMETER =
-  "(?i:password|passwd|pwd|(?:access_|refresh_|id_)?token|api[_-]?key|(?:client_)?secret)";
+  "(?i:password|passwd|pwd|(?:access_|refresh_|id_|private_|auth_|api_)?token|api[_-]?key|(?:client_)?secret)";
 const PARAMETER_HINT = "(?i:password|passwd|pwd|token|api[_-]?key|secret)=";
 /** Unlike a web address, a URL with one of these schemes has no @ in its path. */
 const DATABASE_SCHEME = String.raw`(?:sql|postgres|pg|db|oracle|sqlserver|rediss?|amqps?|clickhouse|snowflake|redshift|nats)(?:\+\w{1,20})?`;
@@ -81,7 +81,7 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
   email: [
     {
       hint: String.raw`(?:@|%40)[^\s.]+\.`,
-      pattern: String.raw`(?:[oOdD]')?${MAILBOX}(?:@|%40)(?:[${LETTERS}\d-]{1,63}\.)+[${LETTERS}]{2,}`,
+      pattern: String.raw`(?:(?:${MAILBOX}\.)?[oOdD]')?${MAILBOX}(?:@|%40)(?:[${LETTERS}\d-]{1,63}\.)+[${LETTERS}]{2,}`,
       isSecret: ({ text }) => !NOT_A_DOMAIN.test(text),
     },
   ],
@@ -106,9 +106,9 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
       pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>${TOKEN_CHARACTER}+)`,
     },
     {
-      hint: "(?i:x-api-key)",
+      hint: "(?i:x[_-]api[_-]key)",
       // Node prints a header's name twice.
-      pattern: `(?i:x-api-key${ASSIGNMENT}){1,2}(?P<secret>${TOKEN_CHARACTER}{6,})`,
+      pattern: `(?i:x[_-]api[_-]key${ASSIGNMENT}){1,2}(?P<secret>${TOKEN_CHARACTER}{6,})`,
       // A list of header names.
       isSecret: ({ text }) => !/^[A-Za-z][a-z]{0,13}(?:-[A-Za-z][a-z]{1,13})*$/.test(text),
     },
@@ -187,6 +187,12 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
       // ODBC and JDBC put a value with a semicolon in braces, and write a closing brace twice. ADO.NET uses quotes.
       pattern: String.raw`[?&;]${SECRET_PARAMETER}=(?P<secret>\{(?:[^}\n]|\}\})*[^\s&;"]*|'[^'\n]*[^\s&;"]*|[^\s&;"]+)`,
     },
+    // libpq separates its parameters with spaces.
+    {
+      hint: PARAMETER_HINT,
+      pattern: String.raw`(?:host|port|user|dbname)=[^\s=]+ password=(?P<secret>'[^'\n]*'?|[^\s"]+)`,
+    },
+    { hint: "jdbc:oracle:", pattern: String.raw`jdbc:oracle:\w{3,4}:\w{1,30}/(?P<secret>[^\s@]+)@` },
     // The first parameter of a form.
     { hint: PARAMETER_HINT, pattern: String.raw`(?:^|["'])${SECRET_PARAMETER}=(?P<secret>[^\s&"']+)&` },
     // An ODBC string in a URL of SQLAlchemy.

@@ -20,6 +20,7 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
     "blk_-4111111111111111 41111111-1111-1111-8111-111111111111",
   ],
   email: [
+    "to ⟦josé.o'neil@example.com⟧",
     "from <⟦ann.b+x@mail.example.co.uk⟧>, to='⟦josé@exämple.de⟧' cc=⟦o'hara@example.com⟧.",
     "GET /?u=⟦ann%40example.com⟧&n=1 用户⟦ann@example.com⟧登录",
     "user@1000.service logo@2x.png root@web1 Object@1b6d3586 lodash@4.17.21",
@@ -31,6 +32,7 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
     "999.1.1.1 1.3.6.1.4.1.311 v1.2.3.4 Chrome/120.0.0.0 10:04:05 02:00:00:aa:bb:cc std::vector Face::add [::]:80",
   ],
   "bearer-token": [
+    "'HTTP_X_API_KEY': '⟦abc123def⟧'",
     "Authorization: Bearer ⟦abcdefgh⟧ and bearer ⟦aB3.x-y_z/w==⟧",
     'x {"authorization":["Basic ⟦YW5uOng=⟧"]}',
     "Bearer ⟦00Dxx!AQ4:x⟧, Bearer ⟦abcdefghijklmnop⟧",
@@ -67,6 +69,7 @@ const LINES: Record<RedactionPreset, readonly string[]> = {
     "postgresql://db:5432/x?user=ann@example.com sqlserver://db:1433;user=ann@db",
     "Server=x;PWD=⟦{a;b}};c d}⟧;User=y;Password=⟦'a;b'⟧;n=1",
     "jdbc:mysql://db/x?user=ann&password=⟦pw⟧&ssl=1",
+    "host=db user=app password=⟦pw⟧ dbname=x jdbc:oracle:thin:app/⟦pw⟧@db:1521/x /v4?a=1&private_token=⟦t⟧",
     "http://host:8080/a@b http://host:8080?u=a@b ssh://git@host/x",
   ],
 };
