@@ -10,8 +10,13 @@ import { type Mask, PLAIN_MASK } from "./masks.ts";
 
 /** A key of logfmt, up to its value. Each attempt ends where the next can start, so a search takes linear time. */
 const BARE_LABEL = /(?<![^\0- "'=,;?&({])([^\0- "'=,;?&({]+)=/g;
-/** With those of JSON and of a Python dict. Each gets its own search, because the text between two values can look like a quoted key. */
-const LABELS = [BARE_LABEL, /"([^"\n]*)"\s*[:=]\s*/g, /'([^'"\n]*)'\s*:\s*/g];
+/** With those of JSON, of a Python dict and of an object that Node prints. Each gets its own search, because the text between two values can look like a quoted key. */
+const LABELS = [
+  BARE_LABEL,
+  /"([^"\n]*)"\s*[:=]\s*/g,
+  /'([^'"\n]*)'\s*:\s*/g,
+  /(?<=[{,] |^ {2,16})(\w+): (?=['"`\d{[])/gm,
+];
 /** After a value that is not torn, and has no unescaped quote. */
 const VALUE_END = /^["']?(?:\s*(?:[}\]]|,\s*["']|,?$)|\s+[\w.-]+=|\r?\n)/;
 const VALUE_END_BYTES = 256;
@@ -25,6 +30,10 @@ const TRACE_LINE = new RegExp(
     String.raw`#\d+ [/{]|Stack trace:`,
   ].join("|")})`,
 );
+
+/** In these formats, a header with a time holds every field except the message. */
+const WITH_HEADER = new Set<Parse["preset"]>(["nginx-error", "apache-error", "syslog", "java", "klog"]);
+const HEADER = /\d:\d\d:\d\d|^\s*[<[]/;
 
 export type RemovedValues = (
   line: Span,
@@ -40,6 +49,10 @@ export function compileRemovedValues(entry: Entry): RemovedValues | undefined {
   if (removed === undefined) return undefined;
   const hasKeys = parse.preset === "json" || parse.preset === "logfmt";
   const isRemoved = keyTest(removed, parse);
+  const isHeaderOnly =
+    WITH_HEADER.has(parse.preset) &&
+    !["message", ...(parse.preset === "java" ? ["stack_trace"] : [])].some((key) => isRemoved(key, true));
+  const isPlain = (text: string) => TRACE_LINE.test(text) || (isHeaderOnly && !HEADER.test(text));
   return (line, part, forms) => {
     // A later part may start inside any value.
     if (part?.of === "line" && part.part > 1)
@@ -48,11 +61,12 @@ export function compileRemovedValues(entry: Entry): RemovedValues | undefined {
     const values = forms
       .of(line)
       .flatMap((form) => LABELS.flatMap((label) => labelledValues(form, label, isRemoved)));
-    return showsFields ? values : [...values, ...allButTraces(line)];
+    return showsFields ? values : [...values, ...allButPlainText(line, isPlain)];
   };
 }
 
-type KeyTest = (key: string, isQuoted: boolean) => boolean;
+/** `isInRecord` is false for a pair in a sentence, such as `listening on port=80`. */
+type KeyTest = (key: string, isInRecord: boolean) => boolean;
 
 /** A key's parents are unknown. So dropping `user.email` removes any `email`, and keeping `user.email` keeps no `email`. */
 function keyTest({ dropped, kept }: RemovedFields, { preset, target, decode = [] }: Parse): KeyTest {
@@ -63,20 +77,21 @@ function keyTest({ dropped, kept }: RemovedFields, { preset, target, decode = []
   // A key that loses a collision gets underscores and a number.
   const partsOf = (name: string) => name.split(".").map((part) => part.replace(/^_+|_\d+$/g, ""));
   const lastParts = new Set(names.map((name) => partsOf(name).at(-1)));
-  return (key, isQuoted) => {
+  return (key, isInRecord) => {
     if (partsOf(key).some((part) => lastParts.has(part))) return true;
-    const isField = isQuoted || preset === "logfmt";
+    const isField = isInRecord || preset === "logfmt";
     return isField && (dropsAll || kept?.includes(prefix + key) === false);
   };
 }
 
 function labelledValues(form: Span, pattern: RegExp, isRemoved: KeyTest): Mask[] {
   const text = form.bytes.toString("latin1", form.start, form.end);
+  const startsWithPair = /^[\w.-]+=/.test(text);
   const labels = new RegExp(pattern);
   const masks: Mask[] = [];
   for (let label = labels.exec(text); label !== null; label = labels.exec(text)) {
     const key = Buffer.from(label[1]!, "latin1").toString();
-    if (!isRemoved(key, pattern !== BARE_LABEL)) continue;
+    if (!isRemoved(key, pattern !== BARE_LABEL || startsWithPair)) continue;
     const [start, valueEnd] = valueAfter(form, form.start + label.index, form.start + labels.lastIndex);
     let end = valueEnd - form.start;
     if (!VALUE_END.test(text.slice(end, end + VALUE_END_BYTES))) end = text.indexOf("\n", end);
@@ -87,12 +102,12 @@ function labelledValues(form: Span, pattern: RegExp, isRemoved: KeyTest): Mask[]
   return masks;
 }
 
-function allButTraces(line: Span): Mask[] {
+function allButPlainText(line: Span, isPlain: (text: string) => boolean): Mask[] {
   const masks: Mask[] = [];
   let previous = "";
   for (const { 0: text, index } of line.bytes.toString("latin1", line.start, line.end).matchAll(/.+/g)) {
     const isPythonSource = previous.startsWith('  File "') && text.startsWith("    ");
-    if (!isPythonSource && !TRACE_LINE.test(text))
+    if (!isPythonSource && !isPlain(text))
       masks.push(maskAt(line, line.start + index, line.start + index + text.length));
     previous = text;
   }

@@ -27,6 +27,13 @@ test("JSON with NaN or half an emoji is parsed, also in a decoded field and with
   }
 });
 
+test("plain text stays if only a field of the format's header is removed", () => {
+  const parse = { preset: "java" };
+  const plain = "ERROR: could not connect to db: timeout";
+  assertMasks({ parse, dropFields: ["thread"] }, [plain, "⟦on ann-1 at 10:00:00⟧", "⟦[ann-1] IN⟧"]);
+  assertMasks({ parse, dropFields: ["message"] }, [`⟦${plain}⟧`]);
+});
+
 for (const rule of [{ dropFields: ["password"] }, { keepFields: ["user"] }])
   suite(`${Object.keys(rule)} on a line that fails to parse`, () => {
     const entry = { ...rule, parse: JSON_LINES };
@@ -40,6 +47,9 @@ for (const rule of [{ dropFields: ["password"] }, { keepFields: ["user"] }])
         '{"password":"⟦hun{"password":"hunter2"}⟧',
         String.raw`{"pass\u0077ord":"⟦hun\"ter2",⟧`,
         "{'user': 'ann', 'password': '⟦hunter2⟧'}",
+        "{ user: 'ann', password: '⟦hunter2⟧' }",
+        "  password: '⟦hunter2⟧',",
+        'password=⟦hunter2⟧ user="an',
         "listening on port=80",
         ...TRACE,
       ]));
