@@ -58,7 +58,7 @@ export function testValues(): void {
       --set kafka.tls.enabled=true,kafka.tls.existingSecret=c \
       --set kafka.sasl.mechanism=plain,kafka.sasl.username=ann,kafka.sasl.existingSecret=d`);
     assert.doesNotMatch(yaml, /kind: Secret/);
-    const names = [...yaml.matchAll(/(?:secretName|secretKeyRef: \{ name): "(.*?)"/g)].map(
+    const names = [...yaml.matchAll(/(?:secretName|secretKeyRef:\s+key: \S+\s+name): "?([\w-]+)/g)].map(
       ([, name]) => name,
     );
     assert.deepEqual(new Set(names), new Set(["a", "b", "c", "d"]));
