@@ -201,7 +201,8 @@ const AGENT = {
       "The store has an earlier revision of the collect config than the agent has run, as after a [restore](../guides/store/backup.md).",
     message: ({ keys, lost }: { keys: string; lost: string }) =>
       `The collect config went back to an earlier revision${lost === "" ? "" : `, and lost ${lost}`}. Keys: ${keys}`,
-    advice: "put the current config again; to accept the earlier one, put that again",
+    advice:
+      "put the current config again now, because the earlier one takes effect within 30 s; to keep that one, put it again",
   },
   "positions-vanished": {
     severity: "warning",
