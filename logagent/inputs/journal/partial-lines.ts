@@ -1,5 +1,4 @@
-import type { Message } from "../../pipeline/messages/message.ts";
-import { SECRET_BYTES_MAX } from "../../pipeline/redact/redactor.ts";
+import { BEFORE_BYTES_MAX, type Message } from "../../pipeline/messages/message.ts";
 import { fieldOf, JOURNAL_MESSAGE_BYTES_MAX, type JournalRecord } from "./export-parser.ts";
 
 /** These identify one stream of a container. The drivers give stdout and stderr different priorities. */
@@ -30,7 +29,7 @@ export class PartialLines<Mark> {
   #held: Line<Mark>[] = [];
   /** By stream: the held line that lacks its last piece. */
   readonly #open = new Map<string, Line<Mark>>();
-  /** By stream: the end of a line that was released without its last piece. Redaction needs it for the rest. */
+  /** By stream: the end of a line that was released without its last piece. The rules need it for the rest. */
   readonly #unfinished: Map<string, Buffer | "lost">;
 
   constructor(unfinished: readonly string[] = []) {
@@ -112,6 +111,6 @@ function withoutPartialFields(attributes: Message["attributes"]): Message["attri
 
 function endOf({ before, pieces, skippedBytes = 0 }: Line<unknown>): Buffer | "lost" {
   const text = Buffer.concat(Buffer.isBuffer(before) ? [before, ...pieces] : pieces);
-  const isLost = skippedBytes > 0 || (before === "lost" && text.length < SECRET_BYTES_MAX);
-  return isLost ? "lost" : Buffer.from(text.subarray(-SECRET_BYTES_MAX));
+  const isLost = skippedBytes > 0 || (before === "lost" && text.length < BEFORE_BYTES_MAX);
+  return isLost ? "lost" : Buffer.from(text.subarray(-BEFORE_BYTES_MAX));
 }

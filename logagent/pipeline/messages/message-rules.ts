@@ -4,13 +4,14 @@ import { ByteWriter, Text } from "../encode/byte-writer.ts";
 import { UTF_8_LINES } from "../framing/line-coding.ts";
 import type { PartMark } from "../framing/types.ts";
 import { Span } from "../parse/span.ts";
+import { PLAIN_MASK } from "../redact/masks.ts";
 import type { Redactor } from "../redact/redactor.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "../rules/log-record.ts";
 import { keyOfAll } from "../rules/record-key.ts";
 import { RecordPipeline } from "../rules/record-pipeline.ts";
 import { redactAttributes, survivingAttributes } from "../rules/redact-attributes.ts";
 import { recordCost, UNLIMITED, type WorkBudget } from "../rules/work-budget.ts";
-import type { Message, MessageContent, MessageParser } from "./message.ts";
+import { BEFORE_BYTES_MAX, type Message, type MessageContent, type MessageParser } from "./message.ts";
 
 /** Identifies the agent and entry that ship a message. */
 export type MessageOrigin = Omit<RecordOrigin, "fileId" | "readAt">;
@@ -122,6 +123,9 @@ export class MessageRules<Input extends Message> {
       record.isTruncated = skippedBytes > 0 || this.#entry.longLines === "truncate";
       if (this.#entry.longLines !== "truncate") record.part = { part: 1, isLast: false, of: "line" };
     }
+    // The rest of a line may start inside any field.
+    if (message.before !== undefined && this.#entry.parse !== undefined)
+      record.part = { part: 2, isLast: message.isOpen !== true, of: "line" };
     if (!pipeline.select(record)) return DROPPED;
     if (pipeline.sampler?.(record) === false) return SAMPLED_OUT;
     // A run that was abandoned may have left counts.
@@ -182,11 +186,24 @@ export class MessageRules<Input extends Message> {
   }
 
   /** Decodes and filters. Returns undefined if the message is dropped. */
-  #prepared({ bytes }: Input): Buffer | undefined {
+  #prepared({ bytes, before }: Input): Buffer | undefined {
     if (!this.isCostly) return asBuffer(bytes);
     const text = new Text();
     text.moveTo(asBuffer(this.#parser?.decoded(bytes) ?? bytes));
+    if (before !== undefined) return this.#preparedRest(text, before);
     return this.#pipeline.prepare(text) === undefined ? text.toBuffer() : undefined;
+  }
+
+  /** Filters the rest of a line together with its start. Returns a mask if the result depends on text that is gone. */
+  #preparedRest(text: Text, before: Buffer | "lost"): Buffer | undefined {
+    this.#pipeline.decode(text);
+    const rest = text.toBuffer();
+    if (before !== "lost") text.moveTo(Buffer.concat([before, rest]));
+    const option = this.#pipeline.textFilterOf(text);
+    if (option === "exclude") return undefined;
+    const hasLineStart = before !== "lost" && before.length < BEFORE_BYTES_MAX;
+    if (hasLineStart) return option === undefined ? rest : undefined;
+    return option === undefined && this.#entry.exclude.length === 0 ? rest : PLAIN_MASK;
   }
 
   #contentOf(message: Input, text: Buffer): MessageContent {

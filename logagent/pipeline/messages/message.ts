@@ -1,6 +1,9 @@
 import type { Attributes } from "../rules/schemas/attributes.ts";
 import type { Instant } from "../rules/time/instant.ts";
 
+/** A `before` of this length may lack the start of its line. Docker's pieces have 16 KiB. */
+export const BEFORE_BYTES_MAX = 64 * 1024;
+
 /** One whole message. It becomes one record, or several parts if it is longer than `maxLineBytes`. */
 export interface Message<Mark = unknown> {
   /**
@@ -14,7 +17,7 @@ export interface Message<Mark = unknown> {
   readonly bytes: Uint8Array;
   /** Trailing bytes that the input had to drop. If any, the message counts as truncated. */
   readonly skippedBytes?: number | undefined;
-  /** For redaction, if the input had to cut a message: the end of the earlier pieces, and whether another may follow. */
+  /** For filters and redaction, if the input had to cut a message: the end of the earlier pieces, and whether another may follow. */
   readonly before?: Buffer | "lost" | undefined;
   readonly isOpen?: boolean | undefined;
   /** The unit, program or address that the status names if its messages use up the rate limit. */
