@@ -93,18 +93,32 @@ export function startAfter(
     else if (within === "skipped") streams[name] = SECOND_PART;
     else if (within === "line" && part > 1) streams[name] = { part, within };
   }
-  return Object.keys(streams).length === 0 ? undefined : { ...end, log: { streams } };
+  if (Object.keys(streams).length === 0) return undefined;
+  // Only a line that was shipped in parts has left a verdict.
+  return RUNTIME_STREAMS.filter((name) => streams[name] === SECOND_PART).reduce(withUnknownVerdict, {
+    ...end,
+    log: { streams },
+  });
 }
 
 /** Like {@link startAfter}, from the last bytes of a previous file that has no position. */
 export function startAfterBytes(tail: Buffer, format: RowFormat): LinePosition | undefined {
-  const streams = Object.fromEntries(openStreams(tail, format).map((name) => [name, SECOND_PART]));
-  return startAfter({ ...LINE_START, log: { streams } }, { skipsJoined: false });
+  const open = openStreams(tail, format);
+  if (open.length === 0) return undefined;
+  const streams = Object.fromEntries(open.map((name) => [name, SECOND_PART]));
+  return open.reduce(withUnknownVerdict, { ...LINE_START, log: { streams } });
 }
 
 /** Whether a file with this start position ships a later part of the previous file's line. */
 export function startsWithinLine(start: LinePosition | undefined): boolean {
   return Object.values(start?.log?.streams ?? {}).some(({ part }) => part > 1);
+}
+
+/** Both bits together tell the `TextFilter` that `exclude` may have matched the start of the stream's line. */
+function withUnknownVerdict(position: LinePosition, stream: StreamName): LinePosition {
+  const { excluded = 0, included = 0 } = position;
+  const bit = 1 << STREAM_NAMES.indexOf(stream);
+  return { ...position, excluded: excluded | bit, included: included | bit };
 }
 
 /** The last row had no newline. If the file grows after all, the new text is the next part of that row's line. */

@@ -55,6 +55,7 @@ export class RecordPipeline {
   readonly changes: boolean;
   readonly isJson: boolean;
   readonly hasRoutes: boolean;
+  readonly hasExclude: boolean;
   readonly #budget: WorkBudget;
   readonly #decoder: InstanceType<typeof TextDecoder> | undefined;
   readonly #include: readonly LinearPattern[];
@@ -112,6 +113,7 @@ export class RecordPipeline {
 
     this.isJson = this.#encoder !== undefined;
     this.hasRoutes = routes.length > 0;
+    this.hasExclude = exclude.length > 0;
     this.inspectsText = decodes || include.length + exclude.length + redact.length > 0;
     this.inspectsFields = parse !== undefined || tested.length + ofKey.length > 0;
     this.drops = hasFilters(entry) || entry.sample !== undefined;

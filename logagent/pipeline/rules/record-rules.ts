@@ -2,6 +2,7 @@ import { hasOffset } from "../../../base/byte-ranges.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
+import { PLAIN_MASK } from "../redact/masks.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
 import { keyOfAll } from "./record-key.ts";
@@ -134,6 +135,7 @@ export class RecordRules {
         : undefined;
       let passes = false;
       let isRejoined = false;
+      let isMasked = false;
       if (mayBeCut && (part ?? before) !== undefined) {
         // A skipped part decides about the later ones too.
         pipeline.decode(record);
@@ -147,7 +149,8 @@ export class RecordRules {
         };
         const decision = filtering.filter.decide(record, piece, filtering.lookAhead);
         if (decision === "wait") break;
-        passes = decision === "keep" || decision === "keep late";
+        isMasked = decision === "mask";
+        passes = isMasked || decision === "keep" || decision === "keep late";
         isRejoined = decision === "keep late" && before !== undefined && this.#rejoin(record, before);
       } else if (!isSkipped) passes = pipeline.prepare(record) === undefined;
       if (isSkipped) skippedRecords += 1;
@@ -163,7 +166,8 @@ export class RecordRules {
         droppedBytes += end - start + 1;
         continue;
       }
-      if (pipeline.redactor !== undefined) {
+      if (isMasked) record.moveTo(PLAIN_MASK);
+      else if (pipeline.redactor !== undefined) {
         const cut = this.#redacts
           ? around?.surroundingsOf({ index: taken, start, end, part, isTruncated })
           : undefined;

@@ -7,11 +7,14 @@ import type { RecordPipeline } from "./record-pipeline.ts";
  * - `excluded`, `unmatched`: `exclude` has matched, or `include` has failed on the whole record. All later parts are dropped.
  * - `kept`: the whole record has passed, so all later parts are shipped.
  * - `included`: the text so far has passed, and `exclude` may still match a later part.
+ * - `unknown`: the line began in another file, which left no verdict. All later parts are masked. A position has this as both
+ *   `excluded` and `included`.
  *
  * A record that `include` has not matched so far has no verdict.
  */
 const VERDICTS = ["excluded", "unmatched", "kept", "included"] as const;
-type Verdict = (typeof VERDICTS)[number];
+type Verdict = (typeof VERDICTS)[number] | "unknown";
+const UNKNOWN_BITS = ["excluded", "included"] as const;
 
 interface Piece {
   readonly offset: number;
@@ -30,9 +33,11 @@ export class TextFilter {
 
   constructor(pipeline: RecordPipeline, position: LinePosition = LINE_START) {
     this.#pipeline = pipeline;
-    this.#verdicts = STREAM_NAMES.map((_, stream) =>
-      VERDICTS.find((name) => (position[name] ?? 0) & (1 << stream)),
-    );
+    this.#verdicts = STREAM_NAMES.map((_, stream) => {
+      const saved = VERDICTS.filter((name) => (position[name] ?? 0) & (1 << stream));
+      if (!UNKNOWN_BITS.every((name) => saved.includes(name))) return saved[0];
+      return pipeline.hasExclude ? "unknown" : undefined;
+    });
   }
 
   /** Call this for every part, in order. `keep late` means that `include` has dropped `earlier`, and matches only now. */
@@ -40,7 +45,7 @@ export class TextFilter {
     text: Text,
     piece: Piece,
     lookAhead: LookAhead,
-  ): "exclude" | "include" | "wait" | "keep" | "keep late" {
+  ): "exclude" | "include" | "wait" | "keep" | "keep late" | "mask" {
     const { offset, stream, part, earlier, mayWait } = piece;
     const continues =
       part !== undefined && part.part > 1 && (part.of === "line" || part.part <= GROUP_PARTS_MAX);
@@ -48,6 +53,7 @@ export class TextFilter {
     if (previous === "excluded") return "exclude";
     if (previous === "unmatched") return "include";
     if (previous === "kept") return "keep";
+    if (previous === "unknown") return this.#pipeline.textFilterOf(text) === "exclude" ? "exclude" : "mask";
     const later = part?.part === 1 && !part.isPresumedWhole ? lookAhead.after(offset) : undefined;
     if (later?.rest === "awaited" && mayWait) return "wait";
 
@@ -78,7 +84,8 @@ export class TextFilter {
       // A record that is only presumed whole may get more text.
       if (verdict === "unmatched" && at.part === 1) continue;
       const saved = verdict === "kept" && at.part === 1 ? "included" : verdict;
-      bits[saved] = (bits[saved] ?? 0) | (1 << stream);
+      for (const name of saved === "unknown" ? UNKNOWN_BITS : [saved])
+        bits[name] = (bits[name] ?? 0) | (1 << stream);
     }
     return { part, within, ...(log && { log }), ...bits };
   }

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
+import { startAfter } from "../../../../../logagent/pipeline/container/rotated-lines.ts";
 import {
   FINAL_FLUSH,
   type Flush,
+  LINE_START,
   NO_FLUSH,
   STOP_FLUSH,
 } from "../../../../../logagent/pipeline/framing/types.ts";
@@ -68,6 +70,26 @@ test("a match beyond the look-ahead applies from its part on, with any size of c
 test("a container's line that has timed out does not hold up the other stream", () => {
   const bytes = Buffer.from(`${rows("stdout P 50%")}2030-01-02T03:05:05Z stderr F next\n`);
   assert.deepEqual(values(ship(entryOf({ container: "cri", exclude: ["MARK"] }), bytes)), ["50%", "next"]);
+});
+
+test("exclude masks every part of a joined line's rest that is shipped again without its start", () => {
+  const bytes = Buffer.from(
+    rows(`stdout P ${"x".repeat(150)}`, "stderr F a", `stdout F ${"x".repeat(150)}`, "stdout F b"),
+  );
+  const joined = { head: { length: 1, hash: "0" }, ends: { stdout: 1 } };
+  const position = startAfter({ ...LINE_START, log: { joined } }, { skipsJoined: false });
+  assert.ok(position);
+  for (const isOver of [false, true]) {
+    const shipped = (filter: object): readonly string[] =>
+      values(
+        ship(smallEntry({ container: "cri", ...filter }, { maxLineBytes: 200 }), bytes, {
+          position,
+          budget: { ...UNLIMITED, isOver },
+        }),
+      );
+    assert.deepEqual(shipped({ exclude: ["MARK"] }), ["***", "a", "***", "b"]);
+    assert.equal(shipped({ include: ["x"] }).join(""), "x".repeat(300));
+  }
 });
 
 for (const [name, flush] of Object.entries({
