@@ -9,22 +9,23 @@ import { bytesAt } from "../files/probe.ts";
 import { type Generation, OpenGeneration } from "../inputs/file/generations.ts";
 import { FOLLOWING_BYTES, startAfterBytes } from "../pipeline/container/rotated-lines.ts";
 import { LINE_START, type LinePosition } from "../pipeline/framing/types.ts";
+import { protectsText } from "../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../pipeline/rules/types.ts";
 import type { Candidate, StoredFile } from "./stored-files.ts";
 
 /** The framing state at offset 0. For a file that was never shipped, this reads the previous file, and throws like `openStored`. */
 export async function startPositionOf(
   { source, logPath }: StoredFile,
-  { container, redact }: FileEntry,
+  rules: FileEntry,
   options: Abortable,
 ): Promise<LinePosition> {
-  const format = containerFormat(container, logPath);
+  const format = containerFormat(rules.container, logPath);
   if (source === undefined || format === "none") return LINE_START;
   const { candidate, checkpoint } = source;
   if (checkpoint?.startPosition !== undefined) return checkpoint.startPosition;
   const wasShippedFromStart =
     checkpoint !== undefined && checkpoint.offset > 0 && checkpoint.account.acked >= checkpoint.offset;
-  if (redact.length === 0 || wasShippedFromStart) return LINE_START;
+  if (!protectsText(rules) || wasShippedFromStart) return LINE_START;
   const previous = otherFiles(candidate).find(
     ({ role, stats }) =>
       role === "rotated" && (candidate.role === "live" || stats.mtimeNs <= candidate.stats.mtimeNs),

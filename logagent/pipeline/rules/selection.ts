@@ -1,5 +1,6 @@
 /** The rules that decide which of a file's records are shipped. */
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { removedFields } from "../../../conf/collect/field-rules.ts";
 import type { PipelineOutput } from "./types.ts";
 
 export type SelectionRules = Pick<
@@ -20,6 +21,13 @@ export function hasFilters({
   excludeWhen = [],
 }: SelectionRules): boolean {
   return include.length + exclude.length + includeWhen.length + excludeWhen.length > 0;
+}
+
+/** Whether a rule keeps text on the host, so that the rest of a line must not pass for a whole line. */
+export function protectsText(entry: Entry): boolean {
+  const { redact, exclude, parse } = entry;
+  if (redact.length + exclude.length > 0) return true;
+  return parse !== undefined && removedFields(entry, parse) !== undefined;
 }
 
 /** Undefined if the entry ships every record. */

@@ -11,6 +11,7 @@ import {
   startsWithinLine,
 } from "../../../pipeline/container/rotated-lines.ts";
 import { LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
+import { protectsText } from "../../../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { DirectoryView } from "../rotation/directory-view.ts";
@@ -51,13 +52,13 @@ export class RotatedLines {
     this.#streams.dispatch(next, { kind: "lineContinued", startPosition });
   }
 
-  /** Whether redaction needs {@link searchBefore}, because the file is the first that the agent reads of its log. */
+  /** Whether the rules need {@link searchBefore}, because the file is the first that the agent reads of its log. */
   needsSearch(shipment: Shipment): boolean {
     const { checkpoint, cursor } = shipment;
     if (cursor.readTo > 0 || checkpoint.startPosition !== undefined || !this.#isContainerLog(shipment))
       return false;
-    const { redact } = this.#streams.context.settings.rulesOf(checkpoint);
-    return redact.length > 0 && this.#checkpointBefore(shipment) === undefined;
+    const rules = this.#streams.context.settings.rulesOf(checkpoint);
+    return protectsText(rules) && this.#checkpointBefore(shipment) === undefined;
   }
 
   /** Takes the file's start from the end of the newest rotated file. The kubelet leaves that one uncompressed. */

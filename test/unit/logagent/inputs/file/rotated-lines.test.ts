@@ -121,3 +121,22 @@ for (const [format, row] of Object.entries(FORMATS)) {
     await fixture.stop(running);
   });
 }
+
+for (const rule of [
+  { exclude: ["password"] },
+  { parse: { preset: "json" }, dropFields: ["password"] },
+  { parse: { preset: "json" }, keepFields: ["level"] },
+])
+  for (const from of ["start", "end"])
+    test(`${Object.keys(rule).at(-1)} masks the rest of a line that was rotated before the first start (from ${from})`, async () => {
+      await using fixture = await SourceFixture.open();
+      writeFileSync(fixture.path("0.log.1"), FORMATS.cri('{"password":"op'));
+      writeFileSync(fixture.path("0.log"), FORMATS.cri('SECRET"}\n') + FORMATS.cri('{"level":"info"}\n'));
+      const running = start(fixture, { redact: [], ...rule, ...(from === "end" && { from }) });
+      await fixture.run(running, 5_000);
+      const lines = from === "end" ? await storedLines(running) : fixture.sink.lines();
+      assert.doesNotMatch(lines.join(), /SECRET/);
+      assert.match(lines.at(-2) ?? "", /\*\*\*/);
+      assert.match(lines.at(-1) ?? "", /info/);
+      await fixture.stop(running);
+    });
