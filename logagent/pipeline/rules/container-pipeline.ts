@@ -12,7 +12,7 @@ import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-timeouts.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { type RecordRules, renumberParts } from "./record-rules.ts";
-import { inContainerLog } from "./surroundings.ts";
+import { inContainerLog, streamTextIn } from "./surroundings.ts";
 import type { RunFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
@@ -60,6 +60,14 @@ export class ContainerPipeline {
     return containerFormat(this.#field, path);
   }
 
+  /** Unwraps a stream's text from the whole rows of `following`. */
+  followingText({ following, origin }: PipelineInput): ((stream: number) => Buffer) | undefined {
+    if (following === undefined) return undefined;
+    const format = this.formatOf(origin.path);
+    const rows = following.bytes.subarray(0, following.bytes.lastIndexOf("\n") + 1);
+    return format === "none" ? undefined : (stream) => streamTextIn(rows, stream, format, this.#log);
+  }
+
   /** `input.from` is already past a BOM of `bomBytes` bytes. */
   run(
     input: PipelineInput,
@@ -93,7 +101,14 @@ export class ContainerPipeline {
       isEnd: (record) => records.floorToRow(record) === record,
     });
     const taken = result?.taken ?? found.count;
-    const { to, position } = endInFile(records.endAfter(taken), { input: own, rows, added: extended?.added });
+    const end = endInFile(records.endAfter(taken), { input: own, rows, added: extended?.added });
+    const { to } = end;
+    // A replay needs the same bytes of the next file for its filters, even if no row was joined.
+    const head = filtering?.lookAhead.hasUsedFollowing ? input.following?.head : undefined;
+    const position =
+      head === undefined
+        ? end.position
+        : { ...end.position, joined: { ends: {}, ...end.position.joined, head } };
     const marks = records.parts.filter(({ record }) => record < taken);
     const parts = renumberParts(marks, result?.outputIndexes);
     const truncated = [...records.truncated].filter(([record]) => record < taken);

@@ -120,7 +120,10 @@ export class LinePipeline {
       this.#run(rest, FRAMING_ONLY),
     );
     const flush = this.#awaitsLastLine(input) ? NO_FLUSH : input.flush;
-    const lookAhead = new LookAhead(runs, flush, this.#framing.decode);
+    const lookAhead = new LookAhead(runs, flush, {
+      decode: this.#framing.decode,
+      followingText: this.#containers?.followingText(input),
+    });
     const filter = new TextFilter(this.#pipeline, input.position);
     const output = this.#run(input, { rules, filtering: { filter, lookAhead } });
     return { ...output, position: filter.savedIn(output.position) };

@@ -8,6 +8,7 @@ export const LOOK_AHEAD_BYTES = 1024 * 1024;
 /** A wrong `multiline` pattern makes one group of a whole file, and one match must not decide about all the rest. */
 export const GROUP_PARTS_MAX = 16;
 
+const CR = 13;
 const NEWLINE = Buffer.from("\n");
 
 export interface LaterParts {
@@ -28,7 +29,16 @@ interface Part {
   readonly isUnfinished: boolean;
 }
 
+interface LookAheadOptions {
+  readonly decode?: (raw: Buffer) => Buffer;
+  /** If the chunk ends a rotated container log: a stream's first text in the next file. */
+  readonly followingText?: ((stream: number) => Buffer) | undefined;
+}
+
 export class LookAhead {
+  /** Whether a result has included text of the next file. */
+  hasUsedFollowing = false;
+  readonly #followingText: LookAheadOptions["followingText"];
   readonly #runs: Iterator<Framed>;
   readonly #flush: Flush;
   readonly #decode: (raw: Buffer) => Buffer;
@@ -39,7 +49,12 @@ export class LookAhead {
   #to = 0;
 
   /** `runs` are framed without record rules, and only on demand. */
-  constructor(runs: Iterator<Framed>, flush: Flush, decode: (raw: Buffer) => Buffer = (raw) => raw) {
+  constructor(
+    runs: Iterator<Framed>,
+    flush: Flush,
+    { decode = (raw) => raw, followingText }: LookAheadOptions = {},
+  ) {
+    this.#followingText = followingText;
     this.#runs = runs;
     this.#flush = flush;
     this.#decode = decode;
@@ -55,20 +70,46 @@ export class LookAhead {
     if (last?.offset !== offset) return result("unknown");
     const isGroup = last.mark.of === "group";
     for (let index = this.#first + 1; !last.mark.isLast; index++) {
+      const following = isGroup ? undefined : this.#restInNextFile(last.stream, index, limit);
+      if (following !== undefined) {
+        texts.push(following.text);
+        return result(following.rest);
+      }
       if (last.isUnfinished || (isGroup && last.mark.part === GROUP_PARTS_MAX)) return result("unknown");
+      index = this.#nextIndexOf(last.stream, index, limit);
       const next = this.#partAt(index, limit);
       if (next === undefined) {
         const { final, partialLine, group } = this.#flush;
         const isFlushed = final || (isGroup ? group : partialLine);
         return result(isFlushed || this.#to >= limit ? "unknown" : "awaited");
       }
-      if (next.stream !== last.stream) continue;
       if (next.mark.part !== last.mark.part + 1) return result("unknown");
       if (isGroup) texts.push(NEWLINE);
       texts.push(next.text);
       last = next;
     }
     return result("none");
+  }
+
+  /** The rest of the stream's open line, if this file has no part of it from `index` on. */
+  #restInNextFile(stream: number, index: number, limit: number): LaterParts | undefined {
+    if (this.#followingText === undefined) return undefined;
+    const hasNextPart = this.#nextIndexOf(stream, index, limit) < this.#parts.length;
+    if (hasNextPart || this.#to >= limit) return undefined;
+    const text = this.#followingText(stream);
+    if (text.length === 0) return undefined;
+    this.hasUsedFollowing = true;
+    const newline = text.indexOf(NEWLINE);
+    if (newline === -1) return { text: this.#decode(text), rest: "unknown" };
+    const end = text[newline - 1] === CR ? newline - 1 : newline;
+    return { text: this.#decode(text.subarray(0, end)), rest: "none" };
+  }
+
+  /** Skips the parts of other streams. */
+  #nextIndexOf(stream: number, from: number, limit: number): number {
+    let index = from;
+    while ((this.#partAt(index, limit)?.stream ?? stream) !== stream) index += 1;
+    return index;
   }
 
   /** Undefined unless the chunk has that part, and it starts before the offset `limit`. */

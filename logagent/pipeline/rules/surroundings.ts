@@ -296,7 +296,7 @@ function lastLine(text: Buffer, coding: LineCoding): Buffer {
 }
 
 /** The text of one stream in a piece of a container log. The piece ends at a row's end, or inside an oversized row. */
-function streamTextIn(log: Buffer, stream: number, format: RowFormat, rules: LogRules): Buffer {
+export function streamTextIn(log: Buffer, stream: number, format: RowFormat, rules: LogRules): Buffer {
   const { framing, rowBytesMax } = rules;
   const rowEnd = log.lastIndexOf(LF) + 1;
   const search = { bytes: log, base: 0, from: 0, end: log.length, format, rowsMax: log.length, rowBytesMax };

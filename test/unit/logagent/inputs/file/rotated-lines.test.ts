@@ -101,6 +101,24 @@ for (const [format, row] of Object.entries(FORMATS)) {
     await fixture.stop(running);
   });
 
+  for (const option of ["include", "exclude"])
+    test(`${option} decides once for lines that can't be joined across a rotation (${format})`, async () => {
+      await using fixture = await SourceFixture.open();
+      const first = "x".repeat(900);
+      const second = `MARK${"y".repeat(300)}`;
+      const older = row(first) + row("MA", "stderr");
+      const newer = row("RK\n", "stderr") + row(`${second}\n`) + row("next\n");
+      const running = await shipRotation(fixture, older, newer, {
+        redact: [],
+        maxLineBytes: 1024,
+        [option]: ["MARK"],
+      });
+      const expected = option === "include" ? [first, "MA", "RK", second] : ["next"];
+      assert.deepEqual(fixture.sink.lines(), expected);
+      assert.deepEqual(await storedLines(running), expected);
+      await fixture.stop(running);
+    });
+
   test(`masks the second half in a stored file that was never shipped (${format})`, async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("0.log.1"), row("a key=op"));
