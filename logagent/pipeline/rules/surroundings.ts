@@ -146,9 +146,10 @@ function afterSpreadGroups(
 function earlierTexts(source: Source, framing: FramingRules): TextAround["earlierTextOf"] {
   // Without its first line, the rest of a stack trace may be framed as several records.
   let hasContinued = false;
+  const groups = new UncutGroups(source, framing);
   return (record) => {
     const mayContinue = hasContinued || (record.part?.part ?? 1) > 1 || source.mayContinue.has(record.start);
-    const earlier = mayContinue ? earlierTextIn(source, record, framing) : undefined;
+    const earlier = mayContinue ? earlierTextIn(source, record, framing, groups) : undefined;
     hasContinued = earlier !== undefined;
     return earlier;
   };
@@ -158,6 +159,7 @@ function earlierTextIn(
   source: Source,
   { start, end, part }: FramedRecord,
   framing: FramingRules,
+  groups: UncutGroups,
 ): Buffer | undefined {
   const { coding, multiline, decode } = framing;
   if (part?.of === "group" && part.part > 1) return undefined;
@@ -180,18 +182,47 @@ function earlierTextIn(
   if (!isIndented(record) && !isIndented(previous) && !continuesGroup(preceding, record, framing))
     return undefined;
 
-  // Frames both texts as if no timeout or limit had come between them.
-  const bytes = Buffer.concat([preceding, record]);
-  const unlimited = {
-    ...framing,
-    lineBytesMax: bytes.length * coding.utf8BytesMax,
-    multiline: { ...multiline, linesMax: bytes.length, bytesMax: Number.POSITIVE_INFINITY },
-  };
-  const starts = new Uint32Array(bytes.length + 1);
-  const input = { bytes, from: 0, end: bytes.length, flush: FINAL_FLUSH, starts, ends: starts.slice() };
-  const { count } = recordsOf(input, unlimited, linesIn(input, unlimited));
-  const groupStart = starts.subarray(0, count).findLast((one) => one <= preceding.length) ?? 0;
-  return groupStart < preceding.length ? preceding.subarray(groupStart) : undefined;
+  const length = start - groups.startOfGroupAt(start, start + record.length, preceding);
+  return length > 0 ? preceding.subarray(-length) : undefined;
+}
+
+/** Frames a source as if no timeout or limit had cut its multiline groups. */
+class UncutGroups {
+  readonly #source: Source;
+  readonly #framing: FramingRules;
+  /** The last group that a record has continued, as far as it was framed. It may start before the source. */
+  #last: { readonly start: number; readonly end: number } | undefined;
+
+  constructor(source: Source, framing: FramingRules) {
+    this.#source = source;
+    this.#framing = framing;
+  }
+
+  /** Where the group of the record at `[start, end)` starts, at the earliest with `preceding`. Ask in order. */
+  startOfGroupAt(start: number, end: number, preceding: Buffer): number {
+    const base = start - preceding.length;
+    const last = this.#last;
+    if (last !== undefined && last.start >= base && end <= last.end) return last.start;
+    // Once a group has continued, many more records may belong to it.
+    const to = last === undefined ? end : Math.min(this.#source.end, start + SECRET_BYTES_MAX);
+    const bytes = Buffer.concat([preceding, this.#source.bytes.subarray(start, to)]);
+    const { coding, multiline } = this.#framing;
+    const unlimited = {
+      ...this.#framing,
+      lineBytesMax: bytes.length * coding.utf8BytesMax,
+      multiline: multiline && { ...multiline, linesMax: bytes.length, bytesMax: Number.POSITIVE_INFINITY },
+    };
+    const starts = new Uint32Array(bytes.length + 1);
+    const input = { bytes, from: 0, end: bytes.length, flush: FINAL_FLUSH, starts, ends: starts.slice() };
+    const { count } = recordsOf(input, unlimited, linesIn(input, unlimited));
+    const index = starts.subarray(0, count).findLastIndex((one) => one <= preceding.length);
+    const group = {
+      start: base + (starts[index] ?? 0),
+      end: index + 1 < count ? base + starts[index + 1]! : to,
+    };
+    this.#last = group.start < start ? group : undefined;
+    return group.start;
+  }
 }
 
 function surroundingsIn(

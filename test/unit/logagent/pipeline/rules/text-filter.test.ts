@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { startAfter } from "../../../../../logagent/pipeline/container/rotated-lines.ts";
+import { lineCoding } from "../../../../../logagent/pipeline/framing/line-coding.ts";
 import {
   FINAL_FLUSH,
   type Flush,
@@ -90,6 +91,19 @@ test("exclude masks every part of a joined line's rest that is shipped again wit
     assert.deepEqual(shipped({ exclude: ["MARK"] }), ["***", "a", "***", "b"]);
     assert.equal(shipped({ include: ["x"] }).join(""), "x".repeat(300));
   }
+});
+
+test("a run that starts inside a trace does not frame the trace again for each line", ({ mock }) => {
+  const heading = "Traceback (most recent call last):\n";
+  const entry = entryOf({ multiline: { preset: "python" }, exclude: ["^Traceback"] });
+  const frames = 200;
+  const searches = mock.method(lineCoding(entry.encoding), "newline");
+  const bytes = Buffer.from(`${heading}${'  File "a"\n'.repeat(frames)}ValueError: a\nnext\n`);
+  assert.deepEqual(values(ship(entry, bytes, { from: heading.length, flush: FINAL_FLUSH, room: 4096 })), [
+    "next",
+  ]);
+  const count = searches.mock.callCount();
+  assert.ok(count >= frames && count < 10 * frames, `${count} searches for a newline`);
 });
 
 for (const [name, flush] of Object.entries({
