@@ -151,6 +151,11 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#index.ofEntry(entryPath);
   }
 
+  /** The checkpoints of the files that were first seen at this path. */
+  ofPath(path: string): Iterable<Checkpoint> {
+    return this.#index.ofPath(path);
+  }
+
   /** The checkpoints with this inode and btime, those on the same device first. */
   find(identity: FileIdentity): readonly Checkpoint[] {
     return this.#index.find(identity);
@@ -316,13 +321,15 @@ export class CheckpointStore implements AsyncDisposable {
   }
 }
 
-/** Indexes checkpoints by id, by inode and by entry. */
+/** Indexes checkpoints by id, by inode, by entry and by path. */
 class CheckpointIndex {
   readonly #byId = new Map<string, Checkpoint>();
   readonly #byFormerId = new Map<string, Checkpoint>();
   /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
   readonly #byInode = new Map<bigint, readonly Checkpoint[]>();
   readonly #byEntry = new Map<string, Set<Checkpoint>>();
+  /** Built on first use, because only container logs need it. */
+  #byPath: Map<string, Set<Checkpoint>> | undefined;
 
   /** In insertion order. */
   all(): Iterable<Checkpoint> {
@@ -341,6 +348,14 @@ class CheckpointIndex {
     return this.#byEntry.get(entryPath) ?? [];
   }
 
+  ofPath(path: string): Iterable<Checkpoint> {
+    if (this.#byPath === undefined) {
+      this.#byPath = new Map();
+      for (const checkpoint of this.all()) addTo(this.#byPath, checkpoint.path, checkpoint);
+    }
+    return this.#byPath.get(path) ?? [];
+  }
+
   /** The checkpoints with this inode and btime, those on the same device first. */
   find(identity: FileIdentity): readonly Checkpoint[] {
     const fits = (checkpoint: Checkpoint) =>
@@ -355,15 +370,20 @@ class CheckpointIndex {
     this.#addIds(checkpoint);
     this.#addToInode(checkpoint);
     addTo(this.#byEntry, checkpoint.entry, checkpoint);
+    if (this.#byPath) addTo(this.#byPath, checkpoint.path, checkpoint);
   }
 
   /** Returns true if the changes need a write. */
   update(checkpoint: Checkpoint, changes: CheckpointChanges): boolean {
-    const { ino = checkpoint.ino, entry = checkpoint.entry } = changes;
+    const { ino = checkpoint.ino, entry = checkpoint.entry, path = checkpoint.path } = changes;
     const hasNewInode = ino !== checkpoint.ino && this.#byId.has(checkpoint.id);
     const hasNewEntry = entry !== checkpoint.entry && this.#byId.has(checkpoint.id);
     if (hasNewInode) this.#removeFromInode(checkpoint);
     if (hasNewEntry) removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
+    if (this.#byPath && path !== checkpoint.path && this.#byId.has(checkpoint.id)) {
+      removeFrom(this.#byPath, checkpoint.path, checkpoint);
+      addTo(this.#byPath, path, checkpoint);
+    }
     const needsWrite = applyChanges(checkpoint, changes);
     if (hasNewInode) this.#addToInode(checkpoint);
     if (hasNewEntry) addTo(this.#byEntry, entry, checkpoint);
@@ -384,6 +404,7 @@ class CheckpointIndex {
     const wasThere = this.#removeIds(checkpoint);
     this.#removeFromInode(checkpoint);
     removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
+    if (this.#byPath) removeFrom(this.#byPath, checkpoint.path, checkpoint);
     return wasThere;
   }
 

@@ -136,7 +136,7 @@ export class RotatedLines {
     return [
       this.#previous.get(checkpoint),
       ...stream.path.streams.map((one) => one.checkpoint),
-      ...[...deps.checkpoints.ofEntry(entry.path)].filter(({ path }) => path === stream.logPath),
+      ...[...deps.checkpoints.ofPath(stream.logPath)].filter((one) => one.entry === entry.path),
     ]
       .filter((one) => (one?.startedAtMs ?? startedAtMs) < startedAtMs)
       .sort((a, b) => (b?.startedAtMs ?? 0) - (a?.startedAtMs ?? 0))[0];

@@ -108,6 +108,19 @@ suite("checkpoints on disk", () => {
       assert.deepEqual(again.find(checkpoints[5] as Checkpoint), [{ ...checkpoints[5], isUnsure: true }]);
     });
 
+    test("ofPath() follows checkpoints that are created, changed and removed", async () => {
+      const store = await open();
+      const first = store.create(fields("/var/log/a", 1n));
+      assert.deepEqual([...store.ofPath("/var/log/a")], [first]);
+      const second = store.create(fields("/var/log/a", 2n));
+      assert.deepEqual([...store.ofPath("/var/log/a")], [first, second]);
+      store.update(second, { path: "/var/log/b" });
+      store.remove(first);
+      assert.deepEqual([...store.ofPath("/var/log/a")], []);
+      assert.deepEqual([...store.ofPath("/var/log/b")], [second]);
+      await store.persisted();
+    });
+
     test("touch() writes at most once per interval", async () => {
       const disk = new CrashingDisk();
       const store = await open({ disk });
