@@ -64,6 +64,11 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       assert.equal((await stderrOf({ ...settings, ops })).at(-1), "***");
     });
 
+    test("is masked for exclude if its first file is lost with the joined record in flight", async () => {
+      const ops = [...shipped, ...cut, ...polls, { op: "crash" }, { op: "delete rotated" }] as const;
+      assert.equal((await stderrOf({ ...settings, rules: { filter: "exclude" }, ops })).at(-1), "***");
+    });
+
     test(`arrives without its secret in ${SEEDS} histories`, async () => {
       let joined = 0;
       for (let seed = 1; seed <= SEEDS; seed += 1) {
