@@ -73,11 +73,6 @@ export function withoutMetadataFilters<Some extends Entry>(
   };
 }
 
-/** Whether {@link withoutMetadataFilters} has changed more than the sampling. */
-export function lacksFilters(rules: Entry, entry: Entry): boolean {
-  return (["includeWhen", "excludeWhen", "routes"] as const).some((name) => rules[name] !== entry[name]);
-}
-
 /** `notPattern` alone passes a missing field, but an unknown one may have the forbidden value. */
 function requiringFields(when: Condition, isRequired: (name: string) => boolean): Condition {
   return Object.fromEntries(

@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { entrySchema, unsupportedValue } from "../../../../../conf/collect/entry.ts";
+import { entrySchema, isFileEntry, unsupportedValue } from "../../../../../conf/collect/entry.ts";
 import { INPUT_SCHEMAS } from "../../../../../conf/collect/inputs/kinds.ts";
+import { decidingMetadata } from "../../../../../logagent/inputs/file/metadata/deciding-metadata.ts";
 import { MessageRules } from "../../../../../logagent/pipeline/messages/message-rules.ts";
-import {
-  lacksFilters,
-  withoutMetadataFilters,
-} from "../../../../../logagent/pipeline/rules/container-metadata.ts";
+import { withoutMetadataFilters } from "../../../../../logagent/pipeline/rules/container-metadata.ts";
 import { entryOf, ORIGIN, type Reading, ship, values } from "./pipeline-fixture.ts";
 
 const linesOf = (count: number, line: (n: number) => string) =>
@@ -135,7 +133,8 @@ suite("sample", () => {
     const exempting = [{ when: { "kubernetes.labels.tier": "audit" }, oneIn: 1 }, { oneIn: 10 }];
     const entry = entryOf({ ...pods, sample: exempting, excludeWhen: [{ stream: "stderr" }] });
     assert.equal(withoutMetadataFilters(entry).sample, undefined);
-    assert.equal(lacksFilters(withoutMetadataFilters(entry), entry), false, "it can be replayed");
+    assert.ok(isFileEntry(entry));
+    assert.equal(decidingMetadata(entry).pod, false, "it can be replayed");
     assert.ok(withoutMetadataFilters(entryOf({ ...pods, sample: [{ oneIn: 10 }] })).sample);
   });
 
