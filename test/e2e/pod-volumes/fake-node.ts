@@ -16,6 +16,7 @@ export interface PodOptions {
   readonly subPathExpr?: string;
   /** The value of the label `app`. */
   readonly app: string;
+  readonly annotations?: Readonly<Record<string, string>>;
   /** The mount does not reach the agent, as without mount propagation. */
   readonly isHidden?: boolean;
 }
@@ -148,7 +149,7 @@ export class FakePod {
   }
 
   object(version: number): object {
-    const { kind, claim, app, mountPath = "/app/logs/", subPathExpr } = this.#options;
+    const { kind, claim, app, annotations, mountPath = "/app/logs/", subPathExpr } = this.#options;
     const source = claim
       ? { persistentVolumeClaim: { claimName: claim } }
       : kind === "secret"
@@ -166,6 +167,7 @@ export class FakePod {
         namespace: "shop",
         uid: `uid-${this.name}`,
         labels: { app },
+        annotations,
         resourceVersion: `${version}`,
         ...(this.#hasExited && { deletionTimestamp: "2026-12-01T00:00:00Z" }),
       },

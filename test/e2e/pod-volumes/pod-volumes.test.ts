@@ -26,6 +26,8 @@ const VOLUMES: Readonly<Record<string, Omit<PodOptions, "app">>> = {
   subpath: { kind: "local", claim: "two", subPathExpr: "logs/$(POD)" },
 };
 
+const EXCLUDED = { "logagent/exclude": "true" };
+
 let kafka: KafkaServer;
 
 /** An agent on its own node, with one entry for the pods with the label `app=shop`. */
@@ -349,6 +351,28 @@ inNamespace(import.meta.filename, () => {
       await host.holds(last);
       for (const pod of pods) pod.write(1, { file: `${pod.name}.log` });
       assertOwnMetadata(await host.hasLinesOf([...pods, last]));
+    });
+
+    test("a claim's backlog skips only the lines of the pod that a hint excludes", async () => {
+      // The API server lists no namespace, so the first pod's lines wait, and the others queue up behind them.
+      const kubernetes = { volumes: true, hints: true };
+      await using host = await start({
+        kubernetes: { ...kubernetes, namespaceMetadata: {}, timeoutMs: 500 },
+        excludeWhen: [{ "kubernetes.namespaceLabels.logging": "off" }],
+      });
+      const takeTurn = async (name: string, annotations = {}) => {
+        const pod = host.node.run(name, { kind: "csi", claim: "data", app: "shop", annotations });
+        pod.write(5);
+        await host.holds(pod);
+        await pod.delete();
+        return pod;
+      };
+      const first = await takeTurn("first");
+      await takeTurn("private", EXCLUDED);
+      const last = await takeTurn("last");
+      await host.put({ ...host.entry, kubernetes, excludeWhen: undefined });
+      assertOwnMetadata(await host.hasLinesOf([first, last]));
+      assert.deepEqual(host.losses(), []);
     });
 
     test("without the API server, lines that wait for metadata don't block a pod's deletion", async () => {

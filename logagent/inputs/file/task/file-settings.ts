@@ -17,6 +17,11 @@ export interface FileMetadata {
   readonly until?: number;
 }
 
+/** The entry doesn't select the container that wrote the bytes before this offset. Another container wrote the rest. */
+interface ExcludedBytes {
+  readonly excludedUntil: number;
+}
+
 /** An offset in the stream of a checkpoint. */
 export type StreamOffset = Pick<Checkpoint, "id" | "offset">;
 
@@ -29,7 +34,11 @@ export interface MetadataSource {
    * With `mayWait`, returns `waiting` for a bounded time, while the metadata may be about to arrive. `excluded`: the entry
    * doesn't select this container.
    */
-  lookUp(path: string, mayWait: boolean, at?: StreamOffset): FileMetadata | "waiting" | "excluded";
+  lookUp(
+    path: string,
+    mayWait: boolean,
+    at?: StreamOffset,
+  ): FileMetadata | ExcludedBytes | "waiting" | "excluded";
   close?(): Promise<void>;
 }
 
@@ -56,7 +65,7 @@ export class FileSettingsTable {
   /** Set if all files have the same settings. */
   readonly #common: FileSettings | undefined;
   /** An excluded file's lines are read and dropped. That keeps its checkpoint moving, so its deletion is no loss. */
-  readonly #excluded: FileSettings;
+  readonly #excluded: ReadyFileSettings;
 
   constructor(entry: FileEntry, source: MetadataSource | undefined) {
     this.#entry = entry;
@@ -83,7 +92,7 @@ export class FileSettingsTable {
   lacksMetadata(checkpoint: Checkpoint): boolean {
     if (!this.#requiresMetadata) return false;
     const found = this.#source?.lookUp(checkpoint.path, true, checkpoint);
-    return typeof found === "object" && found.isUnfiltered === true;
+    return typeof found === "object" && "rules" in found && found.isUnfiltered === true;
   }
 
   /** The current settings of any file of the entry, without waiting for metadata. The caller must check `isUnfiltered`. */
@@ -143,6 +152,7 @@ export class FileSettingsTable {
     const found = this.#source?.lookUp(path, mayWait, at) ?? { rules: this.#entry };
     if (found === "waiting") return WAITING;
     if (found === "excluded") return this.#excluded;
+    if ("excludedUntil" in found) return { ...this.#excluded, until: found.excludedUntil };
     const expanded = textsOfFile(this.#entry, path, found.metadata);
     return "texts" in expanded ? { kind: "ready", ...expanded, ...found } : { kind: "invalid", ...expanded };
   }

@@ -178,7 +178,8 @@ export class PodVolumes implements LinkedVolumes {
       lookUp: (path, mayWait, at) => {
         const earlier = at && earlierWriter(this.#mountsAt(path), at);
         const found = pods.lookUpPod(earlier ? podPathOf(earlier.mount) : this.podOf(path), mayWait);
-        return earlier && typeof found === "object" ? { ...found, until: earlier.until } : found;
+        if (earlier === undefined || found === "waiting") return found;
+        return found === "excluded" ? { excludedUntil: earlier.until } : { ...found, until: earlier.until };
       },
       close: () => pods.close(),
     };
