@@ -11,6 +11,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { after, before, suite, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { openClient, putConfig, startAgent, startLogstore } from "../../support/harness.ts";
 import { type KafkaServer, startKafka, uniqueTopic } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
@@ -372,6 +373,31 @@ inNamespace(import.meta.filename, () => {
       const last = await takeTurn("last");
       await host.put({ ...host.entry, kubernetes, excludeWhen: undefined });
       assertOwnMetadata(await host.hasLinesOf([first, last]));
+      assert.deepEqual(host.losses(), []);
+    });
+
+    test("a claim's lines wait while an unknown pod mounts it", async () => {
+      await using host = await start({ kubernetes: { volumes: true, selector: "app=shop", hints: true } });
+      const volume = { kind: "csi", claim: "shared", app: "shop" } as const;
+      const web = host.node.run("web", volume);
+      web.write(5);
+      await host.hasLinesOf([web]);
+      host.node.isDown = true;
+      const unknown = [
+        host.node.run("private-0", { ...volume, annotations: EXCLUDED }),
+        host.node.run("other-0", { ...volume, app: "other" }),
+      ];
+      // A container starts some time after its volumes are mounted.
+      await setTimeout(200);
+      for (const pod of unknown) pod.write(5, { file: `${pod.name}.log` });
+      web.write(5);
+      await host.reports(/and 2 more wait for the metadata/);
+      await eventually(() => assert.deepEqual(readdirSync(join(host.data, "pod-volumes")), []), WAIT);
+      host.node.isDown = false;
+      await host.holds(web);
+      web.write(5);
+      assertOwnMetadata(await host.hasLinesOf([web]));
+      await host.drained();
       assert.deepEqual(host.losses(), []);
     });
 

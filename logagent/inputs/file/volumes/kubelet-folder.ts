@@ -25,7 +25,7 @@ export interface Unavailable {
 }
 
 export function findVolume(
-  { uid, kind, volume, subPath }: PodMount & { readonly volume: string },
+  { uid, kind, volume, subPath }: Pick<PodMount, "uid" | "kind" | "subPath"> & { readonly volume: string },
   { kubeletDir, mounts }: { readonly kubeletDir: string; readonly mounts: MountTable },
 ): HostVolume | Unavailable {
   if (subPath === undefined)

@@ -42,6 +42,7 @@ import {
   scanOnceMore,
   scanSoon,
 } from "./release.ts";
+import { UnknownPods } from "./unknown-pods.ts";
 
 /** How often a starting pod's volume is looked for. A container needs longer to start. */
 const STARTING_MS = 100;
@@ -92,6 +93,7 @@ export class PodVolumes implements LinkedVolumes {
   readonly #deps: InputDeps & ReleaseDeps;
   readonly #readers = new Set<Reader>();
   readonly #loop: Wakeable;
+  readonly #unknownPods: UnknownPods;
   /** By folder name. A link stays here until its files are closed. */
   readonly #links = new Map<string, VolumeLink>();
   /** The links that are being released, including those that another pod's link has replaced. */
@@ -116,6 +118,7 @@ export class PodVolumes implements LinkedVolumes {
     this.#cache = cache;
     this.#deps = { ...deps, readers: this.#readers };
     this.#loop = new Wakeable(deps.clock);
+    this.#unknownPods = new UnknownPods(cache, deps);
     cache.volumes = this;
     this.changed();
   }
@@ -169,7 +172,12 @@ export class PodVolumes implements LinkedVolumes {
   openMetadata({ entry, deps }: SourceContext): MetadataSource {
     invariant(entry.kubernetes !== undefined, "an entry for volumes has `kubernetes`");
     const pods = new PodSource(entry, entry.kubernetes, { cache: this.#cache, clock: deps.clock });
-    const problemsOf = () => [...pods.problems, ...this.#problemsOf(entry).slice(0, LISTED_PROBLEMS_MAX)];
+    const requiresMetadata = pods.decidesRules && entry.missingMetadata !== "ship";
+    const problemsOf = () => [
+      ...pods.problems,
+      ...(requiresMetadata ? this.#unknownPods.problems.slice(0, LISTED_PROBLEMS_MAX) : []),
+      ...this.#problemsOf(entry).slice(0, LISTED_PROBLEMS_MAX),
+    ];
     return {
       decidesRules: pods.decidesRules,
       get problems() {
@@ -177,6 +185,8 @@ export class PodVolumes implements LinkedVolumes {
       },
       lookUp: (path, mayWait, at) => {
         const earlier = at && earlierWriter(this.#mountsAt(path), at);
+        if (requiresMetadata && earlier === undefined && this.#mayHaveUnknownWriter(path))
+          return pods.lookUpPod(undefined, mayWait);
         const found = pods.lookUpPod(earlier ? podPathOf(earlier.mount) : this.podOf(path), mayWait);
         if (earlier === undefined || found === "waiting") return found;
         return found === "excluded" ? { excludedUntil: earlier.until } : { ...found, until: earlier.until };
@@ -391,7 +401,15 @@ export class PodVolumes implements LinkedVolumes {
     // A StatefulSet's pods reuse their names.
     const named = namedIn(path.slice(`${this.#deps.owners.links}/${folder}`.length), mounts);
     const likely = named.length > 0 ? named : mounts;
-    return likely.find(({ uid }) => uid === linked) ?? likely.at(-1);
+    // A suspended folder has no link, although the pod that it was linked to still runs.
+    const isBeingRead = ({ cached }: PodMount) => cached.isRead === true && !this.#hasExited(cached);
+    return likely.find(({ uid }) => uid === linked) ?? likely.find(isBeingRead) ?? likely.at(-1);
+  }
+
+  #mayHaveUnknownWriter(path: string): boolean {
+    return this.#mountsAt(path).some(
+      ({ kind, volume }) => kind === "claim" && volume !== undefined && this.#unknownPods.mayWriteTo(volume),
+    );
   }
 
   #mountsAt(path: string): readonly PodMount[] {
