@@ -51,14 +51,30 @@ export interface LinePosition extends TextPosition {
   readonly unmatched?: number;
   readonly kept?: number;
   readonly included?: number;
+  /** By stream: a filter's match in the latest multiline group, which later lines may continue. */
+  readonly groups?: Readonly<Partial<Record<StreamName, GroupVerdict>>>;
+}
+
+export interface GroupVerdict {
+  /** Otherwise `include` has matched. */
+  readonly isExcluded: boolean;
+  /** The file offset of the last record that got this verdict without inheriting it. */
+  readonly offset: number;
+  /** The number of records since then. A split line counts once. */
+  readonly followers: number;
+  /** The `LineJoiner`'s state, which is valid only for the same `preset`. */
+  readonly state: number;
+  readonly preset?: string;
+  /** The latest record may not belong to the group, so it has not inherited the verdict. */
+  readonly isTentative?: boolean;
 }
 
 export const LINE_START: LinePosition = { part: 1, within: "line" };
 /** After a record that `isPresumedWhole`. Any other position in a group has a higher part number. */
 export const BEFORE_NEWLINE: LinePosition = { part: 1, within: "group" };
 
-export function isLineStart({ part, within, log }: LinePosition): boolean {
-  return part === 1 && within === "line" && log === undefined;
+export function isLineStart({ part, within, log, groups }: LinePosition): boolean {
+  return part === 1 && within === "line" && log === undefined && groups === undefined;
 }
 
 /** Which pending text at the end of the input is emitted now. If all are false, it waits for more bytes. */

@@ -11,9 +11,8 @@ import type { FramingRules } from "../framing/line-framing.ts";
 import { LINE_START, type LineSpans } from "../framing/types.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "./flush-timeouts.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
-import { type RecordRules, renumberParts } from "./record-rules.ts";
+import { type RecordRules, type RunFilter, renumberParts } from "./record-rules.ts";
 import { inContainerLog, streamTextIn } from "./surroundings.ts";
-import type { RunFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 
 /** A longer row is read in pieces. Runtimes write such rows only for output with hardly any newlines. */

@@ -14,13 +14,14 @@ import {
 } from "../framing/types.ts";
 import { SECRET_BYTES_MAX } from "../redact/redactor.ts";
 import { ContainerPipeline } from "./container-pipeline.ts";
+import { GroupVerdicts } from "./group-verdicts.ts";
 import { TRUNCATION_MARK } from "./log-record.ts";
 import { framedRuns, LOOK_AHEAD_BYTES, LookAhead } from "./look-ahead.ts";
 import { keyOfAll, type RecordKeys } from "./record-key.ts";
 import { RecordPipeline } from "./record-pipeline.ts";
-import { RecordRules, renumberParts } from "./record-rules.ts";
+import { RecordRules, type RunFilter, renumberParts } from "./record-rules.ts";
 import { inFile, PRECEDING_BYTES } from "./surroundings.ts";
-import { type RunFilter, TextFilter } from "./text-filter.ts";
+import { TextFilter } from "./text-filter.ts";
 import type { PipelineInput, PipelineOutput } from "./types.ts";
 import { STEPS_PER_BYTE, UNLIMITED, type WorkBudget } from "./work-budget.ts";
 
@@ -125,8 +126,11 @@ export class LinePipeline {
       followingText: this.#containers?.followingText(input),
     });
     const filter = new TextFilter(this.#pipeline, input.position);
-    const output = this.#run(input, { rules, filtering: { filter, lookAhead } });
-    return { ...output, position: filter.savedIn(output.position) };
+    const { multiline } = this.#framing;
+    const groups = multiline && new GroupVerdicts(this.#entry, multiline.joiner, input.position);
+    const output = this.#run(input, { rules, filtering: { filter, lookAhead, groups } });
+    const position = filter.savedIn(output.position);
+    return { ...output, position: groups?.savedIn(position) ?? position };
   }
 
   #run(input: PipelineInput, rules: RunRules): PipelineOutput {

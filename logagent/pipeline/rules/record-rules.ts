@@ -4,11 +4,13 @@ import { ByteWriter } from "../encode/byte-writer.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
 import { PLAIN_MASK } from "../redact/masks.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
+import type { GroupVerdicts } from "./group-verdicts.ts";
 import { LogRecord, type RecordOrigin, TRUNCATION_MARK } from "./log-record.ts";
+import type { LookAhead } from "./look-ahead.ts";
 import { keyOfAll } from "./record-key.ts";
 import type { RecordPipeline } from "./record-pipeline.ts";
 import type { TextAround } from "./surroundings.ts";
-import type { RunFilter } from "./text-filter.ts";
+import type { TextFilter } from "./text-filter.ts";
 import type { PipelineInput } from "./types.ts";
 import { recordCost, type WorkBudget } from "./work-budget.ts";
 
@@ -44,6 +46,14 @@ export interface RuleResult {
   readonly skippedRecords: number;
   readonly parseFailures: number;
   readonly redactions: readonly number[] | undefined;
+}
+
+/** What the filters of one run need besides its records. */
+export interface RunFilter {
+  readonly filter: TextFilter;
+  readonly lookAhead: LookAhead;
+  /** Undefined without `multiline`. */
+  readonly groups: GroupVerdicts | undefined;
 }
 
 interface ApplyOptions {
@@ -136,7 +146,8 @@ export class RecordRules {
       let passes = false;
       let isRejoined = false;
       let isMasked = false;
-      if (mayBeCut && (part ?? before) !== undefined) {
+      const isPiece = (part ?? before) !== undefined;
+      if (mayBeCut && (isPiece || this.#joins)) {
         // A skipped part decides about the later ones too.
         pipeline.decode(record);
         const earlier = before && pipeline.decoded(before);
@@ -145,10 +156,14 @@ export class RecordRules {
           stream: stamps?.streams[taken] ?? 0,
           part,
           earlier,
+          isTruncated,
           mayWait: isEnd?.(taken) ?? true,
         };
-        const decision = filtering.filter.decide(record, piece, filtering.lookAhead);
-        if (decision === "wait") break;
+        const own = isPiece
+          ? filtering.filter.decide(record, piece, filtering.lookAhead)
+          : (pipeline.textFilterOf(record) ?? "keep");
+        if (own === "wait") break;
+        const decision = filtering.groups?.decide(own, record, piece) ?? own;
         isMasked = decision === "mask";
         passes = isMasked || decision === "keep" || decision === "keep late";
         isRejoined = decision === "keep late" && before !== undefined && this.#rejoin(record, before);
@@ -174,7 +189,10 @@ export class RecordRules {
         // A rejoined record has taken in the end of the text before it.
         const outside =
           cut && before && isRejoined ? { ...cut, before: cut.before?.subarray(0, -before.length) } : cut;
-        if (!pipeline.redactor.redact(record, outside && this.#decoded(outside))) break;
+        if (!pipeline.redactor.redact(record, outside && this.#decoded(outside))) {
+          filtering?.groups?.undo(stamps?.streams[taken] ?? 0);
+          break;
+        }
       }
       // Decoding and redaction can make a record much longer than its line.
       if (record.end - record.start > end - start) budget.spend(this.#cost(record.end - record.start));

@@ -16,7 +16,10 @@ const VERDICTS = ["excluded", "unmatched", "kept", "included"] as const;
 type Verdict = (typeof VERDICTS)[number] | "unknown";
 const UNKNOWN_BITS = ["excluded", "included"] as const;
 
-interface Piece {
+/** `exclude` and `include` name the option that drops the record. */
+export type Decision = "exclude" | "include" | "keep" | "keep late" | "mask";
+
+export interface Piece {
   readonly offset: number;
   readonly stream: number;
   readonly part: Omit<PartMark, "record"> | undefined;
@@ -41,11 +44,7 @@ export class TextFilter {
   }
 
   /** Call this for every part, in order. `keep late` means that `include` has dropped `earlier`, and matches only now. */
-  decide(
-    text: Text,
-    piece: Piece,
-    lookAhead: LookAhead,
-  ): "exclude" | "include" | "wait" | "keep" | "keep late" | "mask" {
+  decide(text: Text, piece: Piece, lookAhead: LookAhead): Decision | "wait" {
     const { offset, stream, part, earlier, mayWait } = piece;
     const continues =
       part !== undefined && part.part > 1 && (part.of === "line" || part.part <= GROUP_PARTS_MAX);
@@ -95,10 +94,4 @@ export class TextFilter {
     joined.moveTo(Buffer.concat(texts.filter((text) => text !== undefined)));
     return this.#pipeline.textFilterOf(joined);
   }
-}
-
-/** What the filters of one run need besides its records. */
-export interface RunFilter {
-  readonly filter: TextFilter;
-  readonly lookAhead: LookAhead;
 }

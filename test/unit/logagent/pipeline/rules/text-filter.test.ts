@@ -10,7 +10,7 @@ import {
   NO_FLUSH,
   STOP_FLUSH,
 } from "../../../../../logagent/pipeline/framing/types.ts";
-import { LOOK_AHEAD_BYTES } from "../../../../../logagent/pipeline/rules/look-ahead.ts";
+import { GROUP_PARTS_MAX, LOOK_AHEAD_BYTES } from "../../../../../logagent/pipeline/rules/look-ahead.ts";
 import { UNLIMITED } from "../../../../../logagent/pipeline/rules/work-budget.ts";
 import { entryOf, type ShippedRecord, ship, smallEntry, values } from "./pipeline-fixture.ts";
 
@@ -53,6 +53,67 @@ suite("filters decide once, wherever a read or a time slice ends, for", () => {
         }
       }
     });
+});
+
+suite("the lines after a long line follow their group, wherever a read or a time slice ends, with", () => {
+  const long = "x".repeat(50_000);
+  const start = { start: "^T " };
+  const cases = {
+    start: [start, ["T MARK", ` ${long}`, " tail"]],
+    "a long first line": [start, [`T MARK${long}`, " tail"]],
+    "two long lines": [{ continuation: "^ " }, ["T MARK", ` ${long}`, ` ${long}`, " tail"]],
+    end: [{ end: "tail$" }, ["T MARK", ` ${long}`, " tail"]],
+    "an end at the start of a long line": [{ end: "^ tail" }, ["T MARK", ` tail${long}`]],
+    "an end at the end of a long line": [{ end: "END$" }, ["T MARK", ` tail${long}END`]],
+    java: [{ preset: "java" }, ["a.BException: MARK", `\tat a.B.b(${long})`, "\tat a.B.tail(B.java:1)"]],
+  } as const;
+  // The other stream's row puts the previous line out of reach of `input.preceding`.
+  const asRows = (line: string) =>
+    rows(
+      ...line
+        .match(/.{1,8000}/g)!
+        .map((text, at, all) => `stdout ${at + 1 < all.length ? "P" : "F"} ${text}`),
+      `stderr F ${long}${long}`,
+    );
+  for (const [name, [multiline, group]] of Object.entries(cases))
+    for (const container of ["none", "cri"])
+      test(`${name}, in ${container === "cri" ? "a container log" : "a plain file"}`, () => {
+        const lines = [...group, "T next"].map((line) => (container === "cri" ? asRows(line) : `${line}\n`));
+        const bytes = Buffer.from(lines.join(""));
+        for (const [option, expected] of Object.entries({ exclude: ["next"], include: ["MARK", "tail"] }))
+          for (const longLines of name === "end" ? ["cut"] : ["cut", "truncate"]) {
+            const entry = entryOf({
+              multiline,
+              container,
+              longLines,
+              maxLineBytes: 20_000,
+              [option]: ["MARK"],
+            });
+            const reading = { flush: FINAL_FLUSH, room: 600 };
+            const whole = ship(entry, bytes, reading);
+            assert.deepEqual(
+              values(whole)
+                .join()
+                .match(/MARK|tail|next/g),
+              expected,
+              `${option}, ${longLines}`,
+            );
+            const budget = { ...UNLIMITED, isOver: true };
+            const sliced = ship(entry, bytes, { ...reading, budget, sizes: [9, 30_000, bytes.length - 9] });
+            assert.deepEqual(sliced.records, whole.records);
+          }
+      });
+});
+
+test("a truncated line ends its group's verdict, because its rest may match multiline.end", () => {
+  const fields = {
+    multiline: { end: "END$" },
+    longLines: "truncate",
+    maxLineBytes: 20_000,
+    exclude: ["MARK"],
+  };
+  const bytes = Buffer.from(`MARK\n${"x".repeat(50_000)}\na END\n`);
+  assert.deepEqual(values(ship(entryOf(fields), bytes)), ["a END"]);
 });
 
 test("a match beyond the look-ahead applies from its part on, with any size of chunk", () => {
@@ -141,6 +202,17 @@ for (const [name, flush] of Object.entries({
       assert.deepEqual(shipped(fields, rows("stdout F DEBUG a"), rows("stdout F  b", "stdout F INFO c")), [
         "INFO c",
       ]);
+    });
+
+    test("a long group's verdict reaches a limited number of late lines", () => {
+      const late = Array.from({ length: GROUP_PARTS_MAX + 2 }, (_, index) => ` ${index}`);
+      const lines = [`T MARK${"x".repeat(20_000)}`, ...late];
+      for (const container of ["none", "cri"]) {
+        const writes = lines.map((line) => (container === "cri" ? rows(`stdout F ${line}`) : `${line}\n`));
+        const fields = { container, multiline: { start: "^T " } };
+        assert.deepEqual(shipped({ ...fields, exclude: ["MARK"] }, ...writes), lines.slice(-2));
+        assert.deepEqual(shipped({ ...fields, include: ["MARK"] }, ...writes), lines.slice(0, -2));
+      }
     });
 
     test("the first part of a long line no longer waits", () => {
