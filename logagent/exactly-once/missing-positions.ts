@@ -17,6 +17,7 @@ import {
   hasLeftItsPath,
   isOtherStream,
   mayBeCopyOf,
+  mayBeMatchedCopyOf,
   mayBeSameStream,
   renamedFileFinder,
 } from "./stream-facts.ts";
@@ -188,6 +189,8 @@ interface ProvisionalFacts {
   /** No position of its path was written to later. An older stream may have been shipped, and its position deleted. */
   readonly isNewest: boolean;
   readonly hasLeftItsPath: () => boolean;
+  /** The glob matches a file that may be the `copytruncate` copy of another path's position. */
+  readonly mayBeCopy: () => boolean;
   /** A search has found the file under a rotated name, and it is still there for the search from the positions. */
   readonly isFoundAgain: () => boolean;
   readonly topicHasPositions: boolean;
@@ -206,7 +209,7 @@ function decideProvisional(facts: ProvisionalFacts): MergeDecision {
   if (!topicHasPositions) return "confirmed";
   if (isFollowed || isFoundAgain() || !hasLeftItsPath()) return "forgotten";
   // Only this checkpoint knows the file's size, and that it was at the path.
-  return isOtherStream && isNewest ? "confirmed" : "possibly lost";
+  return isOtherStream && isNewest && !facts.mayBeCopy() ? "confirmed" : "possibly lost";
 }
 
 /** What the facts about all provisional checkpoints are derived from. */
@@ -232,6 +235,10 @@ function compareWithPositions(checkpoint: Checkpoint, evidence: Evidence): Decid
     ),
     isNewest: positions.every((position) => !isWrittenLater(position, checkpoint)),
     hasLeftItsPath: () => hasLeftItsPath(checkpoint),
+    mayBeCopy: () =>
+      positionsByPath
+        .values()
+        .some((ofPath) => ofPath.some((position) => mayBeMatchedCopyOf(position, checkpoint))),
     isFoundAgain: () => !wasAtPath(checkpoint) && isRenamed(checkpoint),
     topicHasPositions: positionsByPath.size > 0,
   });

@@ -4,6 +4,7 @@ import { fstatSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { unlessSystemError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
+import { isNamedAfter } from "../../base/patterns/rotated-names.ts";
 import { contentOf } from "../files/hash.ts";
 import { peekKnown } from "../files/open.ts";
 import { isAtItsPath, statOf } from "../files/stat.ts";
@@ -95,6 +96,14 @@ export function mayBeCopyOf(positions: readonly SharedCheckpoint[], checkpoint: 
   if (wasAtPath(checkpoint)) return false;
   if (positions.some(({ seenAtMs }) => seenAtMs > msOf(checkpoint.birthtimeNs))) return false;
   return positions.some((position) => sizeAfterTruncation(position) !== undefined);
+}
+
+/** Whether the checkpoint's file is named after the position's, and may have the stream that a truncation has removed from there. */
+export function mayBeMatchedCopyOf(position: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  if (dirname(checkpoint.path) !== dirname(position.path)) return false;
+  if (checkpoint.path === position.path || !isNamedAfter(checkpoint.path, { log: position.path }))
+    return false;
+  return !hasOtherBytes(position, checkpoint) && sizeAfterTruncation(position) !== undefined;
 }
 
 /** Whether the position's stream is in the checkpoint's file, and nothing shows that the file was truncated in between. */

@@ -24,6 +24,10 @@ suite("an agent that races logrotate", () => {
     assert.equal((await runRace(43729)).violation, undefined);
   });
 
+  test("does not take a copy that the glob matched during an outage for another stream", async () => {
+    assert.equal((await runRace(138)).violation, undefined);
+  });
+
   test("is caught if it forgets which content a copy has", async (t) => {
     changeEvents(t.mock, (event) => (event.kind === "copyFound" ? { kind: "ended" } : event));
     for (let seed = 1; seed <= RACES; seed += 1)
