@@ -7,6 +7,8 @@ import type { Decision, Piece } from "./text-filter.ts";
 
 const LF = 10;
 const CR = 13;
+/** Without its first line, the rest of a stack trace may be framed as many short records. */
+const NEAR_BYTES = 16 * 1024;
 
 type GroupPiece = Omit<Piece, "mayWait"> & { readonly isTruncated: boolean };
 
@@ -111,7 +113,7 @@ function isRestOfLine({ part }: GroupPiece): boolean {
 
 /** The counts limit the harm of a wrong `multiline` pattern. The distance keeps the match within a replay's lead. */
 function isInReach(verdict: GroupVerdict, { offset, part }: GroupPiece): boolean {
-  if (verdict.followers >= GROUP_PARTS_MAX) return false;
+  if (verdict.followers >= GROUP_PARTS_MAX && offset >= verdict.offset + NEAR_BYTES) return false;
   if (part !== undefined && part.part > GROUP_PARTS_MAX) return false;
   return offset >= verdict.offset && offset < verdict.offset + LOOK_AHEAD_BYTES;
 }

@@ -110,8 +110,9 @@ export class LinePipeline {
 
   /** How many bytes before a chunk that starts at this position are needed as `input.preceding`. */
   precedingBytes(position: LinePosition): number {
-    const mayBeCut = !isLineStart(position) || this.#framing.multiline !== undefined;
-    return mayBeCut && (this.#entry.redact.length > 0 || this.#filtersText) ? PRECEDING_BYTES : 0;
+    const redacts = this.#entry.redact.length > 0;
+    if (isLineStart(position)) return redacts && this.#framing.multiline !== undefined ? PRECEDING_BYTES : 0;
+    return redacts || this.#filtersText ? PRECEDING_BYTES : 0;
   }
 
   run(input: PipelineInput): PipelineOutput {

@@ -8,8 +8,8 @@ import { unwrapRows } from "../container/stream-text.ts";
 import type { FoundLines } from "../framing/find-lines.ts";
 import { CLOSED, COMPLETE } from "../framing/joiner.ts";
 import type { LineCoding } from "../framing/line-coding.ts";
-import { type FramingRules, linesIn, recordsOf } from "../framing/line-framing.ts";
-import { FINAL_FLUSH, type PartMark } from "../framing/types.ts";
+import type { FramingRules } from "../framing/line-framing.ts";
+import type { PartMark } from "../framing/types.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import type { PipelineInput } from "./types.ts";
 
@@ -31,7 +31,7 @@ interface FramedRecord {
 /** Both return undefined for a record that is whole. */
 export interface TextAround {
   surroundingsOf(record: FramedRecord): Surroundings | undefined;
-  /** Up to SECRET_BYTES_MAX bytes of the record's line or group that precede the record. Ask in order. */
+  /** Up to SECRET_BYTES_MAX bytes of the record's line that precede the record. */
   earlierTextOf(record: FramedRecord): Buffer | undefined;
 }
 
@@ -73,7 +73,7 @@ export function inFile(input: PipelineInput, found: FoundLines, framing: Framing
   };
   return {
     surroundingsOf: (record) => surroundingsIn(source, record, framing),
-    earlierTextOf: earlierTexts(source, framing),
+    earlierTextOf: (record) => earlierTextIn(source, record, framing.coding),
   };
 }
 
@@ -114,9 +114,11 @@ export function inContainerLog(
       rest: () => "unknown",
     };
   });
-  const earlier = sources.map((source) => earlierTexts(source, rules.framing));
   return {
-    earlierTextOf: (record) => earlier[records.stamps.streams[record.index]!]?.(record),
+    earlierTextOf(record) {
+      const source = sources[records.stamps.streams[record.index]!];
+      return source && earlierTextIn(source, record, rules.framing.coding);
+    },
     surroundingsOf(record) {
       const source = sources[records.stamps.streams[record.index]!];
       if (source === undefined) return undefined;
@@ -143,86 +145,19 @@ function afterSpreadGroups(
   );
 }
 
-function earlierTexts(source: Source, framing: FramingRules): TextAround["earlierTextOf"] {
-  // Without its first line, the rest of a stack trace may be framed as several records.
-  let hasContinued = false;
-  const groups = new UncutGroups(source, framing);
-  return (record) => {
-    const mayContinue = hasContinued || (record.part?.part ?? 1) > 1 || source.mayContinue.has(record.start);
-    const earlier = mayContinue ? earlierTextIn(source, record, framing, groups) : undefined;
-    hasContinued = earlier !== undefined;
-    return earlier;
-  };
-}
-
 function earlierTextIn(
   source: Source,
-  { start, end, part }: FramedRecord,
-  framing: FramingRules,
-  groups: UncutGroups,
+  { start, part }: FramedRecord,
+  coding: LineCoding,
 ): Buffer | undefined {
-  const { coding, multiline, decode } = framing;
-  if (part?.of === "group" && part.part > 1) return undefined;
+  const mayContinue =
+    part !== undefined && part.part > 1 ? part.of === "line" : source.mayContinue.has(start);
+  if (!mayContinue) return undefined;
   const before = source.before(start);
   const hasBom = coding.byteOrderMark.every((byte, at) => before[at] === byte);
-  const preceding = hasBom ? before.subarray(coding.byteOrderMark.length) : before;
-  // A hole ends a line and a group.
-  if (preceding.subarray(-coding.unitBytes).every((byte) => byte === 0)) return undefined;
-  const line = lastLine(preceding, coding);
-  if (line.length > 0) return line;
-  if (multiline === undefined) return undefined;
-  const newlineBytes = (coding.isReturn(source.bytes, end) ? 2 : 1) * coding.unitBytes;
-  const record = source.bytes.subarray(
-    start,
-    Math.min(source.end, end + newlineBytes, start + SECRET_BYTES_MAX),
-  );
-  // A stack trace's grammar may need more than the previous line. An unindented line after an unindented one rarely does.
-  const isIndented = (text: Buffer) => /^\s/.test(decode(text.subarray(0, coding.unitBytes)).toString());
-  const previous = lastLine(preceding.subarray(0, -coding.unitBytes), coding);
-  if (!isIndented(record) && !isIndented(previous) && !continuesGroup(preceding, record, framing))
-    return undefined;
-
-  const length = start - groups.startOfGroupAt(start, start + record.length, preceding);
-  return length > 0 ? preceding.subarray(-length) : undefined;
-}
-
-/** Frames a source as if no timeout or limit had cut its multiline groups. */
-class UncutGroups {
-  readonly #source: Source;
-  readonly #framing: FramingRules;
-  /** The last group that a record has continued, as far as it was framed. It may start before the source. */
-  #last: { readonly start: number; readonly end: number } | undefined;
-
-  constructor(source: Source, framing: FramingRules) {
-    this.#source = source;
-    this.#framing = framing;
-  }
-
-  /** Where the group of the record at `[start, end)` starts, at the earliest with `preceding`. Ask in order. */
-  startOfGroupAt(start: number, end: number, preceding: Buffer): number {
-    const base = start - preceding.length;
-    const last = this.#last;
-    if (last !== undefined && last.start >= base && end <= last.end) return last.start;
-    // Once a group has continued, many more records may belong to it.
-    const to = last === undefined ? end : Math.min(this.#source.end, start + SECRET_BYTES_MAX);
-    const bytes = Buffer.concat([preceding, this.#source.bytes.subarray(start, to)]);
-    const { coding, multiline } = this.#framing;
-    const unlimited = {
-      ...this.#framing,
-      lineBytesMax: bytes.length * coding.utf8BytesMax,
-      multiline: multiline && { ...multiline, linesMax: bytes.length, bytesMax: Number.POSITIVE_INFINITY },
-    };
-    const starts = new Uint32Array(bytes.length + 1);
-    const input = { bytes, from: 0, end: bytes.length, flush: FINAL_FLUSH, starts, ends: starts.slice() };
-    const { count } = recordsOf(input, unlimited, linesIn(input, unlimited));
-    const index = starts.subarray(0, count).findLastIndex((one) => one <= preceding.length);
-    const group = {
-      start: base + (starts[index] ?? 0),
-      end: index + 1 < count ? base + starts[index + 1]! : to,
-    };
-    this.#last = group.start < start ? group : undefined;
-    return group.start;
-  }
+  const line = lastLine(hasBom ? before.subarray(coding.byteOrderMark.length) : before, coding);
+  // A hole ends a line.
+  return line.subarray(-coding.unitBytes).some((byte) => byte !== 0) ? line : undefined;
 }
 
 function surroundingsIn(

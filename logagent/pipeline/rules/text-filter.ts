@@ -23,7 +23,7 @@ export interface Piece {
   readonly offset: number;
   readonly stream: number;
   readonly part: Omit<PartMark, "record"> | undefined;
-  /** The text of the same line or group that earlier records had, in UTF-8. */
+  /** The text of the same line that earlier records had, in UTF-8. */
   readonly earlier?: Buffer | undefined;
   readonly mayWait: boolean;
 }

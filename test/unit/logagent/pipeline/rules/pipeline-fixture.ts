@@ -74,7 +74,7 @@ export function ship(entry: Entry, file: Buffer, reading: Reading = {}): Shipped
   const { sizes = [], flush = NO_FLUSH } = reading;
   const capacity = Math.max(reading.capacity ?? file.length, pipeline.chunkBytesMin);
   // The bytes after `end` simulate leftovers from other files.
-  const bytes = Buffer.alloc(capacity, "\n");
+  const bytes = Buffer.alloc(Math.min(capacity, file.length + 1024), "\n");
   const room = reading.room ?? file.length + 1;
   const total = { records: [] as ShippedRecord[], cuts: 0, dropped: 0, truncatedLines: 0, truncatedBytes: 0 };
   let base = reading.from ?? 0;

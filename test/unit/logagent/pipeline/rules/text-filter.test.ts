@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { startAfter } from "../../../../../logagent/pipeline/container/rotated-lines.ts";
-import { lineCoding } from "../../../../../logagent/pipeline/framing/line-coding.ts";
 import {
   FINAL_FLUSH,
   type Flush,
@@ -154,17 +153,25 @@ test("exclude masks every part of a joined line's rest that is shipped again wit
   }
 });
 
-test("a run that starts inside a trace does not frame the trace again for each line", ({ mock }) => {
-  const heading = "Traceback (most recent call last):\n";
+test("the many late frames of an excluded trace are dropped", () => {
   const entry = entryOf({ multiline: { preset: "python" }, exclude: ["^Traceback"] });
-  const frames = 200;
-  const searches = mock.method(lineCoding(entry.encoding), "newline");
-  const bytes = Buffer.from(`${heading}${'  File "a"\n'.repeat(frames)}ValueError: a\nnext\n`);
-  assert.deepEqual(values(ship(entry, bytes, { from: heading.length, flush: FINAL_FLUSH, room: 4096 })), [
-    "next",
-  ]);
-  const count = searches.mock.callCount();
-  assert.ok(count >= frames && count < 10 * frames, `${count} searches for a newline`);
+  const writes = [
+    "Traceback (most recent call last):\n",
+    `${'  File "a"\n'.repeat(200)}ValueError: a\nnext\n`,
+  ];
+  assert.deepEqual(
+    shipWrites(entry, writes, STOP_FLUSH).map(({ value }) => value),
+    ["next"],
+  );
+});
+
+test("time slices don't change which lines of an oversized Python trace follow a match", () => {
+  const limits = { maxLineBytes: 24, maxBytes: 10, maxLines: 2 };
+  const entry = smallEntry({ multiline: { preset: "python" }, include: ["Traceback"] }, limits);
+  const bytes = Buffer.from("Traceback (most recent call last):\n\r\nend");
+  const shipped = (isOver: boolean) =>
+    ship(entry, bytes, { flush: FINAL_FLUSH, budget: { ...UNLIMITED, isOver } });
+  assert.deepEqual(shipped(true), shipped(false));
 });
 
 for (const [name, flush] of Object.entries({
