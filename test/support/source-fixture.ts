@@ -147,6 +147,7 @@ export class SourceFixture implements AsyncDisposable {
     const { bufferBytesMax: bytesMax = 0 } = this.#options;
     const buffer = { folder: join(this.folder, "disk-buffer"), bytesMax, folders: this.scans.folders };
     this.registry = new FileRegistry({ ...this, openFilesMax, deletedBytesMax, buffer });
+    this.registry.buffer.copies.load();
     startPruning({ ...this, folders: this.scans.folders });
   }
 
