@@ -244,7 +244,7 @@ export class FleetMember {
     const { conditions } = this;
     for (const condition of conditions)
       if (!this.#logged.includes(condition.message))
-        this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "problem with the agent ID");
+        this.#deps.log.warn({ flag: condition.code, detail: condition.message }, "agent has a problem");
     this.#logged = conditions.map(({ message }) => message);
   }
 }
