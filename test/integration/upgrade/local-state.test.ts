@@ -11,6 +11,7 @@ import { extractFixture, HOST, lines, type Release, releasesFrom, relocate } fro
 import { CALL, connect, ROOT } from "./store-state.ts";
 
 const PATIENT = { timeoutMs: 60_000 } as const;
+const RELEASE_REVISION_MAX = 20;
 const ERROR_LINE = /"level":[56]0/;
 
 for (const release of releasesFrom("ed8ead8b")) {
@@ -111,7 +112,9 @@ async function upgradedHost(release: Release, name: "disk-buffer" | "withheld") 
   kafka.createTopic("app");
   using client = openClient(store.endpoint);
   const entries = [{ path: file("logs/app.log"), topic: "app" }];
-  await client.put(`/logagent/${HOST.address}/collect_config`, JSON.stringify(entries), CALL);
+  // An earlier revision than the release has run would mean that the store was restored.
+  for (let puts = 0; puts < RELEASE_REVISION_MAX; puts += 1)
+    await client.put(`/logagent/${HOST.address}/collect_config`, JSON.stringify(entries), CALL);
   const config = {
     store: { endpoints: [store.endpoint] },
     sink: { brokers: kafka.brokers },
