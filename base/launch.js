@@ -1,7 +1,6 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { fileURLToPath } from "node:url";
-import { holdSignals } from "./hold-signals.js";
 
 /** As `engines` in package.json. Other releases take a truncated zstd file for a complete one, which would lose lines. */
 const NODE_VERSIONS = "24.20 or a later 24, or 26.6 or later";
@@ -17,7 +16,6 @@ const SYSTEM_NAMES = { darwin: "macOS", win32: "Windows" };
  * @returns {Promise<void>} the exit code is set when the command's main is done
  */
 export async function launch({ command, folder, linuxOnly = [] }) {
-  holdSignals(command, process.argv.slice(2));
   const source = new URL(`../${folder}/main.ts`, import.meta.url);
   const built = new URL(`../dist/${folder}/main.cjs`, import.meta.url);
   const isClone = existsSync(fileURLToPath(source));
