@@ -145,17 +145,17 @@ for (const { name, start } of STORES) {
       await change(root, { [stagedKey(WEB)]: null });
     });
 
-    test("an invalid group list or group name is reported, and all tasks keep running", async () => {
-      await beginWith({ [WEB]: server.list({ a: "t" }) }, { a: "t" });
+    test("an invalid group list blocks only that group, an invalid group name blocks all, and both are reported", async () => {
+      await beginWith({ [WEB]: server.list({ a: "t" }), [ALL]: server.list({ b: "t" }) }, { a: "t", b: "t" });
       for (const [keys, reason] of [
-        [{ [WEB]: "[]", [ALL]: '[{"path": "/x"}]' }, /group all, entry 1/],
-        [{ [ALL]: null, [MEMBER]: "e/u" }, /the group names/],
+        [{ [WEB]: server.list({ a: "new" }), [ALL]: '[{"path": "/x"}]' }, /group all, entry 1/],
+        [{ [WEB]: "[]", [ALL]: null, [MEMBER]: "e/u" }, /the group names/],
       ] as const) {
         await change(root, keys);
         const refusal = async () =>
           (await statusAt(root, "/logagent/one/status")).config.failed?.reason ?? "";
         await eventually(async () => assert.match(await refusal(), reason), LONG_TIMEOUT);
-        await server.runs({ a: "t" });
+        await server.runs({ a: "new", b: "t" });
       }
       await change(root, { [MEMBER]: null });
       await server.runs({});
