@@ -100,13 +100,14 @@ export function configWriter(
   },
 ): () => Promise<void> {
   let seenRevision = Number.POSITIVE_INFINITY;
+  let warnings: ReturnType<typeof checkConfig> | undefined;
   return async () => {
+    warnings ??= checkConfig(value);
     const { kv } = await client.get(key, { signal });
     if (kv !== undefined && kv.modRevision >= seenRevision) {
       seenRevision = kv.modRevision;
       return;
     }
-    const warnings = checkConfig(value);
     const isCurrent = kv?.value.equals(value) === true;
     seenRevision = isCurrent ? kv.modRevision : (await client.put(key, value, { signal })).header.revision;
     log.info(
