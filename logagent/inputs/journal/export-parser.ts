@@ -18,6 +18,8 @@ export interface JournalRecord {
   /** The raw MESSAGE. Multiple values are joined by newlines. Empty if the field is missing. */
   readonly message: Buffer;
   readonly skippedBytes: number;
+  /** Set if there is no MESSAGE field, not even an empty one. */
+  readonly lacksMessage?: true;
   /** The other fields, decoded as UTF-8. */
   readonly fields: ReadonlyMap<string, readonly string[]>;
 }
@@ -112,7 +114,12 @@ export class ExportParser {
     if (this.#fields.size === 0) return;
     const [first = EMPTY] = this.#message;
     const message = this.#message.length > 1 ? Buffer.concat(this.#message) : first;
-    this.#done.push({ message, skippedBytes: this.#messageBytes - message.length, fields: this.#fields });
+    this.#done.push({
+      message,
+      skippedBytes: this.#messageBytes - message.length,
+      fields: this.#fields,
+      ...(this.#message.length === 0 && { lacksMessage: true }),
+    });
     this.#fields = new Map();
     this.#message = [];
     this.#fieldsBytes = 0;

@@ -30,6 +30,8 @@ const STALL = { baseMs: 10_000, maxMs: 320_000 };
 const GAP_TRIES_MAX = 2;
 /** After that, gaps are accepted without retries for this long. One deleted file can leave thousands of gaps. */
 const GAPS_ACCEPTED_MS = 1_000;
+/** The pause before an entry without a message is read again. It also limits the restarts if such entries are common. */
+const REREAD_PAUSE_MS = 1_000;
 /** The abort reason for a restart that is not a failure. */
 const RESTART = new Error("restarting journalctl at another position");
 const RAW_FIELDS = ["MESSAGE", ...FILTER_FIELDS, ...PARTIAL_FIELDS];
@@ -55,6 +57,8 @@ interface Run {
   readonly seek: Seek;
   /** Runs without `--follow`, to distinguish a hung journalctl from one that can't read the files. */
   readonly isOnce: boolean;
+  /** The previous run ended at an entry without a message, so the entries in `files` are taken as they come. */
+  readonly isReread: boolean;
   readonly deduplicator: FlushDeduplicator;
   /** The seqnum IDs whose files are known to be inside `allow`. */
   readonly seqnumId: Set<string>;
@@ -85,6 +89,7 @@ export class JournalReader {
   #acceptGapsUntilMs = 0;
   /** The previous journalctl produced no output at all. */
   #wasSilent = false;
+  #mustReread = false;
   /** The tail keys of the files that the previous journalctl didn't read to the end. */
   #unreached: readonly string[] = [];
   /** How long the held messages wait for the rest of a container's line. */
@@ -96,7 +101,7 @@ export class JournalReader {
 
   /** Runs one journalctl. Resolves if it should be restarted immediately. Rejects if it fails or the shipper stops. */
   async follow(scan: JournalScan): Promise<void> {
-    const { shipper } = this.#deps;
+    const { shipper, clock } = this.#deps;
     const run = this.#newRun(scan);
     const { directory, seek, isOnce } = run;
     const fields = shipper.usesAttributes ? undefined : RAW_FIELDS;
@@ -104,6 +109,7 @@ export class JournalReader {
     const parser = new ExportParser();
     this.#run = run;
     try {
+      if (run.isReread) await clock.sleep(REREAD_PAUSE_MS, shipper);
       for await (const chunk of followJournal({ directory, cursor: seek.text, fields, isOnce }, { signal })) {
         run.chunks += 1;
         run.isBusy = true;
@@ -204,7 +210,9 @@ export class JournalReader {
     const followed = filesToFollow(position, files);
     const seek = this.#seeker.next(position, { files, followed });
     const isOnce = this.#wasSilent;
+    const isReread = this.#mustReread;
     this.#wasSilent = false;
+    this.#mustReread = false;
     invariant(followed[0] !== undefined, "a journal that is followed has a file");
     return {
       abort: new AbortController(),
@@ -214,6 +222,7 @@ export class JournalReader {
       directory: followed[0].directory,
       seek,
       isOnce,
+      isReread,
       deduplicator: new FlushDeduplicator(seek.needsCopy ? position.last : undefined),
       seqnumId: new Set(files.map(({ seqnumId }) => seqnumId)),
       hasOutput: false,
@@ -255,6 +264,8 @@ export class JournalReader {
         run.seqnumId.add(cursor.seqnumId);
       }
       if (wasRead(run.position, cursor)) continue;
+      this.#mustReread = entry.record.lacksMessage === true && mayBeHalfWritten(cursor, run);
+      if (this.#mustReread) return false;
       const missing = isCopy ? 0 : missingBefore(processor.progress.position, cursor);
       if (missing > 0) {
         files ??= await scan();
@@ -294,4 +305,15 @@ export class JournalReader {
     this.#stalls = 0;
     onProgress();
   }
+}
+
+/**
+ * journald makes an entry visible before it has linked the entry's fields, and journalctl silently skips a field that is
+ * half linked (systemd issue 40263). That can't affect an entry that already had a successor when the run began.
+ */
+function mayBeHalfWritten({ seqnumId, seqnum }: Cursor, { files, isReread, hasNewOutput }: Run): boolean {
+  // A damaged header may never show the entry.
+  if (isReread && !hasNewOutput) return false;
+  const laterSeqnum = isReread ? seqnum : seqnum + 1;
+  return !files.some((file) => file.seqnumId === seqnumId && file.tail.seqnum >= laterSeqnum);
 }

@@ -3,7 +3,7 @@ import { existsSync, readFileSync, rmSync, truncateSync, writeFileSync } from "n
 import path from "node:path";
 import { test } from "node:test";
 import { numbered, REAL_JOURNALCTL, setJournalctl, type TestJournal } from "../../../support/journal.ts";
-import { journalFixture } from "./journal-fixture.ts";
+import { journalFixture, soon } from "./journal-fixture.ts";
 
 function vacuum(journal: TestJournal): void {
   journal.shown("--vacuum-size=1");
@@ -205,4 +205,24 @@ test("entries that one journalctl skips are fetched by the next", async (t) => {
   const { ships, losses } = start();
   await ships(["a", "passed over", "c"]);
   assert.deepEqual([losses(), existsSync(`${dataDir}/once`)], [[], true]);
+});
+
+test("an entry that journalctl shows without its message, because it is being written, is read again", async (t) => {
+  const { journal, start, dataDir, clock } = journalFixture(t);
+  journal.write(["a"]);
+  const pipe = `'${dataDir}/pipe'`;
+  const hide = `grep --line-buffered -v '^MESSAGE=b$' <${pipe} & exec >${pipe}`;
+  setJournalctl(`if [ "$1" = --follow ] && mkfifo ${pipe}; then ${hide}; fi; exec ${REAL_JOURNALCTL} "$@"`);
+  const { sink, ships, losses } = start();
+  const shipsAfterPause = (lines: readonly string[]) =>
+    soon(() => {
+      clock.advance(100);
+      assert.deepEqual(sink.lines(), lines);
+    });
+  await ships(["a"]);
+  journal.write(["b", "c"]);
+  await shipsAfterPause(["a", "b", "c"]);
+  journal.write([{ NO_MESSAGE: "at all" }, "d"]);
+  await shipsAfterPause(["a", "b", "c", "", "d"]);
+  assert.deepEqual(losses(), []);
 });
