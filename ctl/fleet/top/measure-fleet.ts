@@ -3,18 +3,21 @@
 import { VOLUME_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import {
+  encodeTopQuery,
+  readTopResponse,
   TOP_RESPONSE_BYTES_MAX,
   TOP_ROWS_MAX,
   TOP_WINDOW_MS,
   type TopQuery,
+  type TopResponse,
 } from "../../../conf/fleet/top-query.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
 import { namedHosts } from "../../format/text.ts";
 import { timeNow } from "../context.ts";
+import { type AskContext, askHosts, type Outcome } from "../queries/ask-hosts.ts";
 import { readTargets, type Target, type TargetFlags, type Targets } from "../queries/targets.ts";
-import { type AskContext, askHosts, type Outcome, type Outcomes } from "./ask-hosts.ts";
 import { type HostVolume, isPerHost, sumHosts, type TopReport } from "./top-report.ts";
 
 /** The hosts share this for the rows of one measurement. */
@@ -77,11 +80,13 @@ export async function measureFleet(
   const windowMs = request.windowMs ?? TOP_WINDOW_MS[online.length > LARGE_FLEET_HOSTS ? "min" : "default"];
   const rowsMax = isPerHost(by) ? limit : TOP_ROWS_MAX;
   const bytesMax = Math.min(TOP_RESPONSE_BYTES_MAX, Math.floor(RESPONSES_BYTES_MAX / online.length));
-  const { byHost, writtenBytes }: Outcomes =
-    online.length === 0
-      ? { byHost: new Map(), writtenBytes: 0 }
-      : await askHosts(context, online, { by, sort, windowMs, rowsMax, bytesMax });
-  const having = (outcome: Outcome) => online.filter((host) => byHost.get(host) === outcome);
+  const { byHost, writtenBytes } = await askHosts<Exclude<TopResponse, { waitMs: number }>>(context, online, {
+    value: encodeTopQuery({ by, sort, windowMs, rowsMax, bytesMax }),
+    earliestMs: windowMs,
+    windowMs,
+    read: readTopResponse,
+  });
+  const having = (outcome: Outcome<never>) => online.filter((host) => byHost.get(host) === outcome);
   const [denied, notAsked] = [having("denied"), having("not asked")];
   if (denied.length > 0 && denied.length + notAsked.length === online.length)
     throw new CommandFailed(

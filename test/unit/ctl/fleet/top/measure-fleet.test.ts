@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { VOLUME_FEATURE } from "../../../../../conf/diagnostics/agent-status.ts";
-import { DENIALS_MAX } from "../../../../../ctl/fleet/top/ask-hosts.ts";
+import { DENIALS_MAX } from "../../../../../ctl/fleet/queries/ask-hosts.ts";
 import {
   LOAD_PER_SECOND_MAX,
   measureFleet,

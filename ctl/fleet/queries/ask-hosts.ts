@@ -2,12 +2,6 @@
 
 import PQueue from "p-queue";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
-import {
-  encodeTopQuery,
-  readTopResponse,
-  type TopQuery,
-  type TopResponse,
-} from "../../../conf/fleet/top-query.ts";
 import { ClientError, isDenied } from "../../../store/client/client-error.ts";
 import type { Operation } from "../../../store/client/types.ts";
 import { retryWhileUnavailable } from "../../retry.ts";
@@ -33,21 +27,32 @@ export type AskContext = Pick<FleetContext, "prefix" | "clock" | "signal"> & {
 };
 
 /** A host's final response, or why there is none. `not asked` follows too many denials. */
-export type Outcome = Exclude<TopResponse, { waitMs: number }> | "silent" | "denied" | "not asked";
+export type Outcome<Response> = Response | { readonly error: string } | "silent" | "denied" | "not asked";
 
-export interface Outcomes {
-  readonly byHost: ReadonlyMap<string, Outcome>;
+export interface FleetQuery<Response> {
+  readonly value: string;
+  /** No host responds earlier. */
+  readonly earliestMs: number;
+  /** A healthy host responds within this time, unless it announces another `waitMs`. */
+  readonly windowMs: number;
+  /** Undefined if the value is invalid. */
+  read(value: Uint8Array): Response | { readonly waitMs: number } | undefined;
+}
+
+export interface Outcomes<Response> {
+  readonly byHost: ReadonlyMap<string, Outcome<Response>>;
   /** The keys and values that were added to the store's history. */
   readonly writtenBytes: number;
 }
 
 /** Throws ClientError, or the signal's reason. */
-export async function askHosts(
+export async function askHosts<Response extends object>(
   context: AskContext,
   hosts: readonly string[],
-  query: TopQuery,
-): Promise<Outcomes> {
+  query: FleetQuery<Response>,
+): Promise<Outcomes<Response>> {
   const { client, signal } = context;
+  if (hosts.length === 0) return { byHost: new Map(), writtenBytes: 0 };
   const ttlSeconds = Math.ceil((query.windowMs + OVERTIME_MS_MAX) / 1000) + LEASE_SPARE_SECONDS;
   const { id: lease } = await client.leaseGrant(ttlSeconds, { signal });
   try {
@@ -63,11 +68,11 @@ export async function askHosts(
   }
 }
 
-class Round implements Outcomes {
-  readonly byHost = new Map<string, Outcome>();
+class Round<Response extends object> implements Outcomes<Response> {
+  readonly byHost = new Map<string, Outcome<Response>>();
   writtenBytes = 0;
   readonly #context: AskContext;
-  readonly #query: TopQuery;
+  readonly #query: FleetQuery<Response>;
   readonly #lease: bigint;
   /** The hosts whose response is awaited, by key. `version` is that of the last value read. */
   readonly #open = new Map<string, { readonly host: string; version: number }>();
@@ -76,7 +81,7 @@ class Round implements Outcomes {
   /** The wait for further responses counts from this time. */
   #quietSinceMs = 0;
 
-  constructor(context: AskContext, query: TopQuery, lease: bigint) {
+  constructor(context: AskContext, query: FleetQuery<Response>, lease: bigint) {
     this.#context = context;
     this.#query = query;
     this.#lease = lease;
@@ -84,8 +89,10 @@ class Round implements Outcomes {
 
   async send(hosts: readonly string[]): Promise<void> {
     const { prefix, clock } = this.#context;
-    const [value, lease] = [encodeTopQuery(this.#query), this.#lease];
-    const hostOf = new Map(hosts.map((host) => [hostKeys(prefix, host).queries + lease.toString(16), host]));
+    const { value } = this.#query;
+    const hostOf = new Map(
+      hosts.map((host) => [hostKeys(prefix, host).queries + this.#lease.toString(16), host]),
+    );
     const put = async (keys: readonly string[]): Promise<void> => {
       const outcome = this.#denials >= DENIALS_MAX ? "not asked" : await this.#put(keys, value);
       if (outcome === "denied" && keys.length > 1) {
@@ -98,7 +105,7 @@ class Round implements Outcomes {
         if (outcome === "silent") this.#open.set(key, { host, version: 1 });
       }
     };
-    this.#firstDueAtMs = clock.monotonicMs() + this.#query.windowMs;
+    this.#firstDueAtMs = clock.monotonicMs() + this.#query.earliestMs;
     await inBatchesOfKeys([...hostOf.keys()], put);
     this.#quietSinceMs = clock.monotonicMs() + this.#query.windowMs;
   }
@@ -142,7 +149,7 @@ class Round implements Outcomes {
       if (open === undefined || kv.version <= open.version) continue;
       open.version = kv.version;
       this.writtenBytes += kv.key.length + kv.value.length;
-      const response = readTopResponse(kv.value) ?? { error: "its response is invalid" };
+      const response = this.#query.read(kv.value) ?? { error: "its response is invalid" };
       const restMs = "waitMs" in response ? Math.max(0, response.waitMs - this.#query.windowMs) : 0;
       this.#quietSinceMs = Math.max(this.#quietSinceMs, clock.monotonicMs() + restMs);
       if ("waitMs" in response) continue;
