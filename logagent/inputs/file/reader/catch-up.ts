@@ -1,9 +1,9 @@
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
-import { isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { type Backlog, mayHideLines, type StopGoal } from "../../stop-goal.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { metadataWaitProblems } from "../task/missing-metadata.ts";
+import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
 import type { Shipping } from "./ship.ts";
 
 /** At a final stop, an unfinished record is complete once its file has not grown for this long. */
@@ -52,9 +52,6 @@ export class CatchUp {
   /** Call this after a search and a poll of all files. Does nothing if another scan may find more streams. */
   fixTargets(): void {
     const { streams, context } = this.#shipping;
-    const awaitsScan = ({ pendingSearch, checkpoint, state, isLeaving, isOpen }: Stream) =>
-      (isOpen && (isLeaving || pendingSearch?.waitsUntilMs !== undefined)) ||
-      (state === "queued" && checkpoint === undefined);
     if (streams.all.some(awaitsScan)) return;
     this.#fixedAtMs = context.deps.clock.monotonicMs();
     this.#targets = new Map(streams.all.map((stream) => [stream, this.#targetOf(stream)]));
@@ -81,7 +78,7 @@ export class CatchUp {
     let isPending = false;
     for (const [stream, target] of targets) {
       if (target === Number.POSITIVE_INFINITY) targets.set(stream, this.#targetOf(stream));
-      const left = this.#bytesLeft(stream, target);
+      const left = bytesLeft(stream, this.#shipping.streams, target);
       if (left === 0 && !this.#hasUnknownSize(stream, target)) {
         targets.delete(stream);
         continue;
@@ -99,7 +96,8 @@ export class CatchUp {
   remainder(): Backlog {
     const backlog = { ...this.check(), isPending: false };
     if (this.goal.kind === "once") return backlog;
-    const bytes = this.#shipping.streams.all.reduce((sum, stream) => sum + this.#bytesLeft(stream), 0);
+    const { streams } = this.#shipping;
+    const bytes = streams.all.reduce((sum, stream) => sum + bytesLeft(stream, streams), 0);
     return bytes > 0 ? { ...backlog, bytes } : backlog;
   }
 
@@ -123,7 +121,7 @@ export class CatchUp {
   }
 
   #targetOf(stream: Stream): number {
-    return this.#awaitsSize(stream) ? Number.POSITIVE_INFINITY : this.#sizeOf(stream);
+    return this.#awaitsSize(stream) ? Number.POSITIVE_INFINITY : knownSize(stream, this.#shipping.streams);
   }
 
   /** An archive has no size until it is open. The zeros of a preallocated file may hide text, unless a writer is still filling them. */
@@ -133,23 +131,10 @@ export class CatchUp {
     return this.goal.kind !== "restart" && file.mayHideText && file.grownAtMs <= this.#fixedAtMs;
   }
 
-  #sizeOf(stream: Stream): number {
-    return this.#shipping.streams.files.get(stream)?.size ?? stream.checkpoint?.seen ?? 0;
-  }
-
-  #bytesLeft(stream: Stream, target = Number.POSITIVE_INFINITY): number {
-    const { checkpoint, cursor } = stream;
-    if (checkpoint === undefined || !this.#shipping.streams.has(stream)) return 0;
-    // The copy of a truncated file may be shorter than what is in flight.
-    const end = Math.max(this.#sizeOf(stream), cursor?.acks.sentTo ?? 0);
-    return Math.max(0, Math.min(target, end) - (cursor?.acks.ackedTo ?? checkpoint.offset));
-  }
-
   #hasUnknownSize(stream: Stream, target: number): boolean {
-    const { checkpoint, state, isActive } = stream;
-    if (checkpoint === undefined || !this.#shipping.streams.has(stream)) return false;
+    if (stream.checkpoint === undefined || !this.#shipping.streams.has(stream)) return false;
     if (this.#awaitsSize(stream)) return target === Number.POSITIVE_INFINITY;
-    return state === "pending" && !isActive && !isDone(checkpoint);
+    return isUnlocated(stream);
   }
 
   #mayAdvance(stream: Stream, { hasErrors }: { readonly hasErrors: boolean }): boolean {

@@ -1,0 +1,28 @@
+// How much of a stream is left to ship. A stop and the watermark both measure it.
+import { isDone } from "../../../state/checkpoints/checkpoint.ts";
+import type { Stream } from "../stream/stream.ts";
+import type { Streams } from "./streams.ts";
+
+/** Whether another scan may find more streams at its path. */
+export function awaitsScan({ pendingSearch, checkpoint, state, isLeaving, isOpen }: Stream): boolean {
+  if (isOpen) return isLeaving || pendingSearch?.waitsUntilMs !== undefined;
+  return state === "queued" && checkpoint === undefined;
+}
+
+export function knownSize(stream: Stream, { files }: Streams): number {
+  return files.get(stream)?.size ?? stream.checkpoint?.seen ?? 0;
+}
+
+/** The known bytes before `target` that are neither acknowledged nor reported as lost. */
+export function bytesLeft(stream: Stream, streams: Streams, target = Number.POSITIVE_INFINITY): number {
+  const { checkpoint, cursor } = stream;
+  if (checkpoint === undefined || !streams.has(stream)) return 0;
+  // The copy of a truncated file may be shorter than what is in flight.
+  const end = Math.max(knownSize(stream, streams), cursor?.acks.sentTo ?? 0);
+  return Math.max(0, Math.min(target, end) - (cursor?.acks.ackedTo ?? checkpoint.offset));
+}
+
+/** Whether it has left its path, and the scans have neither found its end nor written it off. */
+export function isUnlocated({ checkpoint, state, isActive }: Stream): boolean {
+  return checkpoint !== undefined && state === "pending" && !isActive && !isDone(checkpoint);
+}
