@@ -24,6 +24,7 @@ const VERB_GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise
     rollout: async () => (await import("./commands/rollout.ts")).addRollout,
     replay: async () => (await import("./commands/replay.ts")).addReplay,
     verify: async () => (await import("./commands/verify.ts")).addVerify,
+    watermark: async () => (await import("./commands/watermark.ts")).addWatermark,
     export: async () => (await import("./commands/export.ts")).addExport,
     fleet: async () => (await import("./commands/fleet.ts")).addFleet,
     kubernetes: async () => (await import("./commands/kubernetes.ts")).addKubernetes,

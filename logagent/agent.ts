@@ -14,6 +14,7 @@ import { configOfSink, sinkNames } from "../conf/agent/sinks.ts";
 import { qualifiedTopic } from "../conf/collect/sink-names.ts";
 import type { Variables } from "../conf/collect/variables.ts";
 import { problem } from "../conf/diagnostics/problems.ts";
+import { readWatermarkQuery } from "../conf/fleet/watermark.ts";
 import { clientIdOf } from "../kafka/options.ts";
 import { listRules, variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
@@ -33,6 +34,8 @@ import { SilenceDetector } from "./control/status/silence-detector.ts";
 import { SlowSink } from "./control/status/slow-sink.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
+import { WatermarkWriter } from "./control/watermark/watermark-writer.ts";
+import type { Watermarks } from "./control/watermark/watermarks.ts";
 import type { EstimateDeps } from "./history/estimate/respond.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
 import { loadHashKey } from "./runtime/hash-key.ts";
@@ -90,6 +93,8 @@ export async function runAgent(
   const throttling = new Throttling(clock);
   let throttled = config.sink;
   const taps = new Taps();
+  let watermarks: Watermarks | undefined;
+  const isAlone = (): boolean => member.session?.isAlone === true;
   const sinks: SinkRuntimes = resources.use(
     await SinkRuntimes.open(config, {
       observerOf: (sink) => ({
@@ -103,7 +108,8 @@ export async function runAgent(
         onGone: (error) => sinkGone.abort(error),
         onOpenFile: (topic) => own.addTopics([topic]),
       }),
-      isAlone: () => member.session?.isAlone === true,
+      isAlone,
+      onMissing: (sink, lines) => watermarks?.noteMissing(sink, lines),
       stopGoal: () => shutdown.goal,
       variables,
       taps,
@@ -114,12 +120,28 @@ export async function runAgent(
   );
   resources.use(onReload?.(({ deletedFiles }) => sinks.setDeletedFiles(deletedFiles)));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { sinks, log }));
+  const instance = { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid };
+  const watermarkWriter: WatermarkWriter = await WatermarkWriter.open({
+    sinks: sinks.all,
+    config: () => view.config(),
+    instance: instance.id,
+    linesAcked: () => sinks.linesAcked,
+    isAlone,
+    store,
+    dataDir: config.dataDir,
+    disk,
+    clock,
+    random,
+    log,
+  });
+  watermarks = watermarkWriter.watermarks;
   const member: FleetMember = await FleetMember.open({
     config,
     store,
     machine: linuxMachine,
     ...sinks.controls,
     buildStatus: () => buildStatus(view),
+    onHostKeys: (host, keys) => watermarkWriter.observe(host, keys),
     queryHandlerFor: (ip) =>
       lazyQueryHandler(config, {
         ip,
@@ -128,6 +150,7 @@ export async function runAgent(
         taps,
         store,
         hashKey,
+        watermarkWriter,
         configState: () => view.config(),
         log,
       }),
@@ -161,7 +184,7 @@ export async function runAgent(
     }),
   ];
   const sinkErrors = (): number => metrics.sinkErrors;
-  const view = viewOf(config, { member, sinks, memory, conditions, sinkErrors });
+  const view = viewOf(config, { member, sinks, memory, conditions, sinkErrors, instance, watermarks });
   const metrics: AgentMetrics = createMetrics(view, throttling);
   const http =
     config.http === "off"
@@ -183,11 +206,13 @@ export async function runAgent(
     if (once === undefined) await rejectWhenAborted({ signal: stop }).catch(() => undefined);
     else await shutdown.catchUpOnce(stop, once.onProgress);
     systemd?.stopping();
+    watermarkWriter.watermarks.hurry();
     if (signals.stop.aborted) await shutdown.catchUpForStop(AbortSignal.any([signals.force, signal]));
   }
   const loops = [
     member.run(signal),
     login?.run(store, signal),
+    watermarkWriter.run(signal),
     folder.guard(signal),
     http?.retry(signal),
     sharesProcess ||
@@ -200,8 +225,10 @@ export async function runAgent(
     sinkGone.signal.throwIfAborted();
   } finally {
     ended.abort(new Error("the agent is stopping"));
+    watermarks.freeze();
     outcome = await shutdown.drain(AbortSignal.any([signals.force, sinkGone.signal]));
     await Promise.allSettled(loops);
+    await watermarkWriter.close({ isFinished: outcome.isFinished, signal: signals.force });
     await member.close(signals.force);
   }
   log.info({ ip: view.ip }, "agent stopped");
@@ -214,9 +241,9 @@ function viewOf(
     readonly member: FleetMember;
     readonly sinks: SinkRuntimes;
     readonly memory: MemoryLimit | undefined;
-  } & Pick<AgentView, "conditions" | "sinkErrors">,
+  } & Pick<AgentView, "conditions" | "sinkErrors" | "instance" | "watermarks">,
 ): AgentView {
-  const { member, sinks, memory, conditions, sinkErrors } = parts;
+  const { member, sinks, memory, ...rest } = parts;
   const ip = () => member.session?.ip ?? (config.ip === "auto" ? "" : config.ip);
   return {
     version: packageVersion(),
@@ -226,16 +253,14 @@ function viewOf(
     get address() {
       return member.otherAddress;
     },
-    instance: { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid },
     startedAtMs: clock.wallMs(),
     nowMs: () => clock.wallMs(),
     config: () => member.session?.config.state ?? NO_CONFIG,
     listRules: () => listRules(config, { ip: ip() }),
     ...sinks.view,
-    sinkErrors,
+    ...rest,
     memory: () => memory?.state,
     hasIdentityConflict: () => member.session?.hasConflict === true,
-    conditions,
   };
 }
 
@@ -253,14 +278,24 @@ function lazyQueryHandler(
     ip,
     sinks,
     configState,
+    watermarkWriter,
     store,
     hashKey,
     ...rest
-  }: { readonly sinks: SinkRuntimes; readonly configState: AgentView["config"] } & Pick<QueryDeps, "taps"> &
+  }: {
+    readonly sinks: SinkRuntimes;
+    readonly configState: AgentView["config"];
+    readonly watermarkWriter: WatermarkWriter;
+  } & Pick<QueryDeps, "taps"> &
     Pick<EstimateDeps, "ip" | "own" | "store" | "hashKey" | "log">,
 ): QueryHandler {
   const parts = { ...rest, supervisor: sinks, sink: sinks, checkpoints: sinks };
   return async (query, signal) => {
+    const watermark = readWatermarkQuery(query);
+    if (watermark !== undefined) {
+      const { respondToWatermarkQuery } = await import("./control/watermark/respond.ts");
+      return respondToWatermarkQuery(watermark, watermarkWriter, clock);
+    }
     const { readTopQuery } = await import("../conf/fleet/top-query.ts");
     const top = readTopQuery(query);
     if (top !== undefined) {
@@ -272,7 +307,13 @@ function lazyQueryHandler(
     if (history !== undefined) {
       const { respondToHistoryQuery } = await import("./history/respond.ts");
       const isConfigRejected = () => configState().failed !== undefined;
-      return respondToHistoryQuery(history, { sinks: sinks.all, isConfigRejected, clock, log: rest.log });
+      return respondToHistoryQuery(history, {
+        sinks: sinks.all,
+        watermarks: watermarkWriter.watermarks,
+        isConfigRejected,
+        clock,
+        log: rest.log,
+      });
     }
     const { readEstimateQuery } = await import("../conf/fleet/estimate-query.ts");
     const draftId = readEstimateQuery(query);

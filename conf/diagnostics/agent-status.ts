@@ -141,6 +141,8 @@ export const agentStatusSchema = z.object({
   startedAt: z.string(),
   /** When the stats were collected, by the agent's clock (ISO 8601, UTC). */
   asOf: z.string().optional(),
+  /** The earliest watermark of its topics (ISO 8601, UTC). Absent while it has none, and for older agents. */
+  completeThrough: z.string().optional(),
   /** The groups in the agent's config file. Absent if the agent's version or key layout does not support groups. */
   groups: z.array(z.string()).optional(),
   config: z.object({
@@ -206,6 +208,8 @@ export const HISTORY_FEATURE = "history";
 export const HISTORY_TOPICS_FEATURE = "history-topics";
 /** The agent reports its volume, estimates that of a draft, and can sample, skip and replay withheld lines. */
 export const VOLUME_FEATURE = "volume";
+/** The agent responds to the queries of `logctl watermark`. */
+export const WATERMARK_FEATURE = "watermark";
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
 export type ConfigFailure = z.output<typeof configFailureSchema>;

@@ -36,6 +36,11 @@ export function replayRequestsPrefix({ list }: HostKeys): string {
   return `${list}.replays/`;
 }
 
+/** The stored watermarks, which outlive the agent's lease. Enrolled agents may write this key, and so may users who query them. */
+export function watermarkKey({ queries }: Pick<HostKeys, "queries">): string {
+  return `${queries}watermark`;
+}
+
 /** The draft of an estimate. Like a replay request, only a user who may change the host's collect config can write it. */
 export function draftKey({ list }: HostKeys, id: string): string {
   return `${list}.drafts/${id}`;

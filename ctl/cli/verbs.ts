@@ -3,7 +3,7 @@ import { UsageError } from "../errors.ts";
 import { findOption } from "./flags.ts";
 
 /** These verbs lose a tie, so that etcdctl's abbreviations keep working: `p` is `put`, `r` is `role`, and `v` is `version`. */
-const LOW_PRIORITY_VERBS = ["plan", "rollout", "console", "replay", "verify", "top"];
+const LOW_PRIORITY_VERBS = ["plan", "rollout", "console", "replay", "verify", "top", "watermark"];
 
 /** Resolves an exact name or an unambiguous prefix, such as `compact` for `compaction`. */
 export function fullName(word: string, names: readonly string[]): string | undefined {

@@ -17,7 +17,7 @@ import { reportText } from "../fleet/verify/report-text.ts";
 import { type Verification, verify } from "../fleet/verify/verify.ts";
 
 const TIMEOUT_DEFAULT_MS = 60_000;
-/** An agent with journal or syslog entries takes 6 s to respond. */
+/** An agent takes up to 6 s to respond. */
 const DRAINED_RESPONSE_MS = 10_000;
 const EXIT_CODES: Readonly<Record<Verdict | DrainState["result"], number>> = {
   complete: 0,

@@ -7,6 +7,8 @@ export interface RunOutcome {
   readonly counts: TaskCounts;
   /** Empty if every line that was on disk has arrived, or was left out by a filter or by sampling. */
   readonly failures: readonly string[];
+  /** The run ended with a final stop or `--once`, and has left no line behind. Some may be lost. */
+  readonly isFinished: boolean;
   /** The file entries that have found nothing. */
   readonly withoutFiles: readonly string[];
 }
@@ -25,7 +27,18 @@ export function outcomeOf(end: EndOfRun): RunOutcome {
   const idle = end.tasks.filter(
     ({ path, files, bytesRead }) => path.startsWith("/") && files + bytesRead === 0,
   );
-  return { counts: end.counts, failures: whyIncomplete(end), withoutFiles: idle.map(({ path }) => path) };
+  return {
+    counts: end.counts,
+    isFinished: isFinished(end),
+    failures: whyIncomplete(end),
+    withoutFiles: idle.map(({ path }) => path),
+  };
+}
+
+function isFinished({ goal, config, backlogs }: EndOfRun): boolean {
+  if (goal === undefined || goal.kind === "restart") return false;
+  if (config.failed !== undefined || awaitsConfig(config, goal)) return false;
+  return backlogs.every(({ bytes, errors }) => bytes === 0 && errors.length === 0);
 }
 
 function whyIncomplete({ goal, config, tasks, backlogs, counts, checkpointFailure }: EndOfRun): string[] {

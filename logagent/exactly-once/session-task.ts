@@ -1,6 +1,7 @@
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
+import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../inputs/barrier.ts";
 import { initialStatus } from "../inputs/lazy-task.ts";
 import { newTotals, type TailTotals } from "../inputs/shared/totals.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../inputs/stop-goal.ts";
@@ -76,6 +77,11 @@ export class SessionTask implements InputTask {
     if (this.#running?.session.ended.aborted !== true) return backlog;
     // Without a session, the checkpoints may be stale. Only the positions can show that nothing is left.
     return { ...backlog, bytes: backlog.bytes || undefined, isPending: true };
+  }
+
+  watermark(newest: Barrier): TaskWatermark {
+    if (this.#running === undefined || this.#running.session.ended.aborted) return NO_WATERMARK;
+    return this.#running.task.watermark?.(newest) ?? NO_WATERMARK;
   }
 
   /** Call this after the session's positions are in the checkpoints. Does nothing if a tail task is running. */

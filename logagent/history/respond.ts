@@ -1,7 +1,6 @@
 /** Responds to the queries of `logctl verify` and `logctl replay --dry-run`. */
 import { stat } from "node:fs/promises";
 import type { Abortable } from "../../base/async/abort.ts";
-import type { Clock } from "../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import { encodeOffsets } from "../../base/offset-list.ts";
@@ -21,7 +20,7 @@ import { pinFile, pinnedId } from "../../kafka/cluster/cluster-pin.ts";
 import type { LongRunningResponse } from "../control/queries/responder.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { dataPath } from "../state/data-files.ts";
-import { countWithheld, whyNotDrained } from "./backlog.ts";
+import { countWithheld, type DrainDeps, whyNotDrained } from "./backlog.ts";
 import { deliveredFiles, segmentsIn, withGapsCounted } from "./delivered.ts";
 import { missingTopicsOf } from "./missing-topics.ts";
 import { recordKeys } from "./read-records.ts";
@@ -34,10 +33,8 @@ const START = { waitMs: 10_000, pollMs: 100 } as const;
 /** The share of a response that segments fill before their gaps are counted, which makes them longer. */
 const GROWTH_SHARE = 0.8;
 
-export interface HistoryDeps {
-  readonly sinks: readonly SinkRuntime[];
+export interface HistoryDeps extends DrainDeps {
   readonly isConfigRejected: () => boolean;
-  readonly clock: Clock;
   readonly log: Logger;
 }
 
@@ -66,7 +63,7 @@ export function respondToHistoryQuery(query: HistoryQuery, deps: HistoryDeps): L
 
 async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Promise<ResultOf<HistoryKind>> {
   if (query.kind === "backlog") {
-    const reasons = (await Promise.all(deps.sinks.map((runtime) => whyNotDrained(runtime, deps)))).flat();
+    const reasons = await whyNotDrained(deps);
     if (deps.isConfigRejected())
       reasons.unshift("the agent has rejected its config, so it may not collect every log");
     let withheldLines = 0;

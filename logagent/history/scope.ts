@@ -35,6 +35,6 @@ export function leftOut(
 }
 
 /** The paths of the journal and syslog entries, which have no files to read again. */
-export function messageEntries({ supervisor }: SinkRuntime): readonly string[] {
+function messageEntries({ supervisor }: SinkRuntime): readonly string[] {
   return supervisor.tasks.flatMap(({ entry }) => (isFileEntry(entry) ? [] : entry.path));
 }

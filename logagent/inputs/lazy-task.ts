@@ -3,6 +3,7 @@ import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { problem } from "../../conf/diagnostics/problems.ts";
+import { NO_WATERMARK } from "./barrier.ts";
 import { RedactionCounts } from "./shared/redaction-counts.ts";
 import { newTotals } from "./shared/totals.ts";
 import { startingBacklog } from "./stop-goal.ts";
@@ -46,6 +47,7 @@ export function startLazyTask<Kind extends Entry, Deps extends Pick<TailDeps, "l
     files: () => task?.files?.() ?? [],
     rotatedFiles: () => task?.rotatedFiles?.() ?? [],
     catchUp: () => task?.catchUp() ?? startingBacklog(status.problems),
+    watermark: (newest) => task?.watermark?.(newest) ?? NO_WATERMARK,
     stop(options) {
       status = { ...status, state: "stopped" };
       stopping.abort("stopped");

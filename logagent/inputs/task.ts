@@ -3,6 +3,7 @@ import type { Entry } from "../../conf/collect/entry.ts";
 import type { StatusTask } from "../../conf/diagnostics/agent-status.ts";
 import type { Problem } from "../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../conf/fleet/tasks-query.ts";
+import type { Barrier, TaskWatermark } from "./barrier.ts";
 import type { TailDeps } from "./file/task/context.ts";
 import type { Backlog, EntryBacklog } from "./stop-goal.ts";
 
@@ -24,6 +25,7 @@ export type MessageDeps = Pick<
   | "workers"
   | "hashKey"
   | "stopGoal"
+  | "onMissing"
   | "clock"
   | "logger"
 >;
@@ -54,6 +56,8 @@ export interface InputTask {
    * the task has left behind.
    */
   catchUp(): Backlog;
+  /** Works toward the agent's newest barrier, and returns which it has passed. If this is absent, its topics never become complete. */
+  watermark?(newest: Barrier): TaskWatermark;
   /**
    * Stops reading immediately. With `drain`, waits for outstanding acks until the signal is aborted. Either way, the
    * acknowledged progress is checkpointed. Idempotent.
@@ -61,9 +65,14 @@ export interface InputTask {
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void>;
 }
 
+/** A task, or detached work, as the watermarks see it. */
+export type Shipper = Pick<InputTask, "entry" | "status" | "watermark">;
+
 /** Work that outlives its entry, such as draining a syslog buffer that holds the only copy of its messages. */
 export interface DetachedWork {
   readonly statuses: readonly TaskStatus[];
+  /** Undefined while there may be work whose entry is unknown. */
+  readonly shippers: readonly Shipper[] | undefined;
   /** Counters of work that is no longer in `statuses`. */
   readonly endedCounts: TaskCounts;
   /** Called with the full list before any task starts or stops. */

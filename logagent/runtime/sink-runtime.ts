@@ -9,6 +9,7 @@ import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-nam
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import { MountTable } from "../files/mounts.ts";
 import { compileAllowList } from "../files/open.ts";
+import { type MissingLines, missingLinesOf } from "../inputs/barrier.ts";
 import {
   FileRegistry,
   followPaths,
@@ -60,7 +61,11 @@ export interface SinkRuntime extends AsyncDisposable {
   limitInFlight(bytes: number): void;
   setDeletedFiles(options: AgentConfig["deletedFiles"]): void;
   /** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
-  bufferedWithoutTask(): readonly { readonly path: string; readonly bytes: number }[];
+  bufferedWithoutTask(): readonly {
+    readonly path: string;
+    readonly topic: string | undefined;
+    readonly bytes: number;
+  }[];
 }
 
 export interface SinkRuntimeDeps
@@ -68,6 +73,7 @@ export interface SinkRuntimeDeps
     Pick<TailDeps, "hashKey" | "stopGoal">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
+  readonly onMissing?: (sink: string, lines: MissingLines) => void;
   readonly taps: Taps;
   readonly own: WrittenFiles;
   readonly log: Logger;
@@ -80,7 +86,15 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const common = { clock, random, logger: log };
   const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
   const folder = dataPath(config.dataDir, "checkpoints");
-  const checkpoints = resources.use(await CheckpointStore.open({ ...common, folder, disk }));
+  const onMissing = (lines: MissingLines) => deps.onMissing?.(name, lines);
+  const checkpoints = resources.use(
+    await CheckpointStore.open({
+      ...common,
+      folder,
+      disk,
+      onLoss: (loss) => onMissing(missingLinesOf(loss)),
+    }),
+  );
   // Only requests through the store read the log.
   const deliveries = isStandalone(config) ? undefined : await DeliveryLog.beside(checkpoints, common);
   const scanned = new Map<string, SourceContext>();
@@ -99,7 +113,16 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, stopGoal, log };
   const registry = openRegistry(config, parts);
   registry.buffer.copies.load();
-  const supervisor = openSupervisor(config, { ...parts, registry, sink, flush, deliveries, meter, scanned });
+  const supervisor = openSupervisor(config, {
+    ...parts,
+    registry,
+    sink,
+    flush,
+    deliveries,
+    meter,
+    scanned,
+    onMissing,
+  });
   const opened = resources.move();
   return {
     name,
@@ -129,10 +152,10 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     bufferedWithoutTask() {
       const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
       const byInode = [...registry.buffer.copies.all].flatMap(([id, { size, stats }]) => {
-        const { path = id, entry = "", offset = 0 } = checkpoints.everNamed(id) ?? {};
+        const { path = id, entry = "", topic, offset = 0 } = checkpoints.everNamed(id) ?? {};
         return running.has(entry) || size <= offset
           ? []
-          : [[stats.ino, { path, bytes: size - offset }] as const];
+          : [[stats.ino, { path, topic, bytes: size - offset }] as const];
       });
       // A copy can have several names.
       return [...new Map(byInode).values()];
@@ -156,7 +179,7 @@ export function openSupervisor(
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
     readonly log: Logger;
-  } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal">,
+  } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal" | "onMissing">,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, ...rest } = parts;
   const { checkpoints, scans } = parts;

@@ -2,6 +2,7 @@ import type { Clock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Logger } from "../../base/log/logger.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
+import { initialStatus } from "../inputs/lazy-task.ts";
 import { type EntryBacklog, UNKNOWN_BACKLOG } from "../inputs/stop-goal.ts";
 import {
   addCounts,
@@ -9,6 +10,7 @@ import {
   type InputTask,
   NO_COUNTS,
   type Sender,
+  type Shipper,
   type TaskCounts,
   type TaskStatus,
 } from "../inputs/task.ts";
@@ -62,6 +64,19 @@ export class Supervisor {
   /** Running and stopping tasks, in start order. */
   get tasks(): readonly InputTask[] {
     return [...this.#slots.values()].flatMap((slot) => (slot.task === undefined ? [] : [slot.task]));
+  }
+
+  /** The tasks, the detached work, and the entries that wait for their previous task to stop. */
+  get shippers(): readonly Shipper[] {
+    const waiting = [...this.#slots.values()].flatMap(({ desired: entry, stopping }) =>
+      entry === undefined || stopping === undefined ? [] : { entry, status: initialStatus(entry) },
+    );
+    return [...this.tasks, ...waiting, ...this.#detached.flatMap((work) => work.shippers ?? [])];
+  }
+
+  /** Whether `shippers` may be incomplete. */
+  get hasUnlistedWork(): boolean {
+    return this.#detached.some((work) => work.shippers === undefined);
   }
 
   /** Includes detached work. */

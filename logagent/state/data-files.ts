@@ -14,6 +14,7 @@ export const DATA_FILES = {
   kafkaCluster: "kafka-cluster.json",
   kafkaRacks: RACKS_FILE,
   cloudVariables: CLOUD_VARIABLES_FILE,
+  watermarks: "watermarks.json",
   pods: "pods.json",
   podVolumes: POD_VOLUMES_FOLDER,
   checkpoints: "checkpoints",

@@ -4,6 +4,7 @@ import { withoutFraction } from "../../../base/text/format.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 import { UsageError } from "../../errors.ts";
 
+const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 const CLOCK = /^(\d{1,2}):(\d\d)(?::(\d\d))?$/;
 const DATE = /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(\.\d+)?)?)? ?(Z|UTC|[+-]\d\d:?\d\d)?$/i;
@@ -12,13 +13,13 @@ const EXPECTED =
 
 export interface TimeRange {
   readonly sinceMs: number;
-  /** Exclusive, and not in the future. */
+  /** Exclusive. */
   readonly untilMs: number;
 }
 
 /**
  * Times without a zone are local. A time of day is the last one for `since`, and the next one after that for `until`.
- * Throws UsageError.
+ * The range ends no later than now. Throws UsageError.
  */
 export function timeRangeOf(
   { since, until = "now" }: { readonly since: string; readonly until?: string | undefined },
@@ -32,6 +33,25 @@ export function timeRangeOf(
   if (untilMs <= sinceMs)
     throw new UsageError(`--until ${timeText(untilMs)} is not after --since ${timeText(sinceMs)}`);
   return { sinceMs, untilMs: Math.min(untilMs, nowMs) };
+}
+
+/**
+ * A range that may end in the future, and by default lasts an hour. A time of day is the nearest one for `until`, so that a job
+ * that starts early doesn't get yesterday's answer. Throws UsageError.
+ */
+export function rangeEndingAt(
+  { since, until = "now" }: { readonly since?: string; readonly until?: string },
+  nowMs: number,
+): TimeRange {
+  const untilMs = timeOfDay(until, { nearMs: nowMs + DAY_MS / 2, direction: -1 }) ?? instantOf(until, nowMs);
+  if (untilMs === undefined || untilMs <= 0)
+    throw new UsageError(`invalid --until ${JSON.stringify(until)}: ${EXPECTED}`);
+  if (since === undefined) return { sinceMs: untilMs - HOUR_MS, untilMs };
+  const sinceMs = timeOfDay(since, { nearMs: untilMs, direction: -1 }) ?? instantOf(since, nowMs);
+  if (sinceMs === undefined) throw new UsageError(`invalid --since ${JSON.stringify(since)}: ${EXPECTED}`);
+  if (untilMs <= sinceMs)
+    throw new UsageError(`--until ${timeText(untilMs)} is not after --since ${timeText(sinceMs)}`);
+  return { sinceMs, untilMs };
 }
 
 /** In UTC, to the second. */

@@ -40,6 +40,8 @@ export interface MemberDeps extends SinkControls {
   readonly queryHandlerFor?: (ip: string) => QueryHandler;
   /** Creates what runs an identity's replays, until the signal is aborted. If absent, they are ignored. */
   readonly replaysFor?: (keys: HostKeys, signal: AbortSignal) => Promise<ReplayRunner>;
+  /** Gets the host's keys after each read that includes its queries. */
+  readonly onHostKeys?: (host: HostKeys, keys: ReadonlyMap<string, KeyValue>) => void;
   readonly disk: Disk;
   readonly clock: Clock;
   readonly random: Random;

@@ -158,7 +158,9 @@ export class Session {
         if (this.config.keyState !== reportedState) onChange();
         reportedState = this.config.keyState;
       },
-      onRead: ({ keys }) => {
+      onRead: ({ keys, covers }) => {
+        const host = hostOf(this.ip, this.#deps).keys;
+        if (covers(host.queries)) this.#deps.onHostKeys?.(host, keys);
         this.#responder?.update(keys);
         this.#updateReplays(keys);
       },

@@ -4,6 +4,7 @@ import type { Condition } from "../../../conf/diagnostics/problems.ts";
 import type { TaskStatus } from "../../inputs/task.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
 import type { SinksView } from "../../runtime/sink-runtimes.ts";
+import type { Watermarks } from "../watermark/watermarks.ts";
 import type { ConfigState } from "./config-state.ts";
 
 /** A live view of the agent for its status, metrics and probes. */
@@ -18,6 +19,7 @@ export interface AgentView extends SinksView {
   readonly startedAtMs: number;
   /** Wall clock. */
   nowMs(): number;
+  readonly watermarks?: Pick<Watermarks, "summary" | "measure">;
   config(): ConfigState;
   /** What collect configs are validated against. */
   listRules(): ListRules;

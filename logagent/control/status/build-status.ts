@@ -17,6 +17,7 @@ import {
   type StatusLoss,
   type StatusTask,
   VOLUME_FEATURE,
+  WATERMARK_FEATURE,
 } from "../../../conf/diagnostics/agent-status.ts";
 import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnostics/problems.ts";
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
@@ -41,6 +42,7 @@ export function buildStatus(view: AgentView): AgentStatus {
   const { applied, failed, groups } = view.config();
   const tasks = view.tasks();
   const losses = newestLosses(view, tasks);
+  const throughMs = view.watermarks?.summary.topics[0]?.throughMs ?? 0;
   return {
     version: view.version,
     ip: view.ip,
@@ -48,6 +50,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     instance: view.instance,
     startedAt: new Date(view.startedAtMs).toISOString(),
     asOf: new Date(view.nowMs()).toISOString(),
+    ...(throughMs > 0 && { completeThrough: new Date(throughMs).toISOString() }),
     ...(groups && { groups: [...groups] }),
     config: {
       applied: applied?.revision ?? 0,
@@ -72,6 +75,7 @@ export function buildStatus(view: AgentView): AgentStatus {
       REDACTION_FEATURE,
       POD_VOLUMES_FEATURE,
       VOLUME_FEATURE,
+      WATERMARK_FEATURE,
     ],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],

@@ -3,6 +3,7 @@ import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { addCounts, type TaskCounts, type TaskStatus } from "../../inputs/task.ts";
+import { byTopic } from "../watermark/summary.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";
@@ -97,6 +98,16 @@ const HEALTH: readonly Metric[] = [
       [...new Set(flagsOf(view, tasks).map((flag) => flag.replace(/:.*/, "")))].map((flag) => ({
         labels: { flag },
         value: 1,
+      })),
+  },
+  {
+    name: "logagent_complete_through_timestamp_seconds",
+    help: "The watermark of each topic, as a Unix time: every record that was on disk then is shipped or accounted for. 0 until the topic has caught up once. A * in the label stands for variables.",
+    labelNames: ["topic"],
+    of: ({ view }) =>
+      byTopic(view.watermarks?.measure() ?? []).map(({ topic, throughMs }) => ({
+        labels: { topic },
+        value: throughMs / 1000,
       })),
   },
   { name: "logagent_tasks", help: "Tasks that are running or stopping.", of: ({ tasks }) => tasks.length },

@@ -62,7 +62,7 @@ interface Written {
   readonly lease: bigint;
   readonly config: string;
   readonly flags: string;
-  /** The whole status except its timestamp. */
+  /** The whole status except the times, which advance on an idle host too. */
   readonly stats: string;
   readonly notable: string;
   readonly byteRate: number;
@@ -168,7 +168,7 @@ export class StatusWriter {
 
     const lease = await this.#deps.lease.held({ signal });
     const status = build();
-    const { asOf: _, ...stats } = status;
+    const { asOf: _asOf, completeThrough: _through, ...stats } = status;
     const atMs = clock.monotonicMs();
     // The rates are included in every write, but don't count as a change.
     const rates = {

@@ -3,6 +3,7 @@ import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import { readsVolumes } from "../../../conf/collect/pod-volumes.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
+import type { Barrier, TaskWatermark } from "../barrier.ts";
 import type { Input, InputDeps } from "../input.ts";
 import { startLazyTask } from "../lazy-task.ts";
 import type { Backlog } from "../stop-goal.ts";
@@ -112,6 +113,12 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     const backlog = this.#source.catchUp();
     if (backlog.isPending) this.#scheduler.requestTick(this);
     return backlog;
+  }
+
+  watermark(newest: Barrier): TaskWatermark {
+    const watermark = this.#source.watermark(newest);
+    if (newest.isUrgent && watermark.scanned !== newest) this.#scheduler.requestTick(this);
+    return watermark;
   }
 
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {

@@ -1,12 +1,14 @@
 import { dirname } from "node:path";
 import { type Abortable, untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
+import { TimeSlice } from "../../../base/async/slice.ts";
 import { errorCode } from "../../../base/errors.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { folderMtimeNs } from "../../files/directory-cache.ts";
 import { msOf } from "../../files/times.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
 import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
@@ -19,6 +21,7 @@ import { nextPollMs } from "./registry/poll-schedule.ts";
 import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
+import { FileWatermark } from "./task/file-watermark.ts";
 import { Streams } from "./task/streams.ts";
 import type { WriteEvents } from "./task/watch-list.ts";
 
@@ -35,7 +38,11 @@ export class TailSource {
   readonly streams: Streams;
   readonly #scanner: Scanner;
   readonly #tailer: Tailer;
+  readonly #watermark: FileWatermark;
 
+  #newestBarrier: Barrier | undefined;
+  /** The newest barrier when the last search for one began. */
+  #searchedBarrier: Barrier | undefined;
   #withoutFilesSinceMs: number | undefined;
   #pollDuringScan: Promise<void> | undefined;
   /** Set when the files are closed. */
@@ -54,6 +61,7 @@ export class TailSource {
     };
     this.streams = new Streams(context, silence, writes);
     this.shipping = new Shipping(this.streams);
+    this.#watermark = new FileWatermark(this.streams);
     this.#scanner = new Scanner(this.streams);
     this.#tailer = new Tailer(this.shipping, this.#stopping.signal);
   }
@@ -134,8 +142,10 @@ export class TailSource {
     const { catchUp } = this.#tailer;
     const isScanDue = deps.clock.monotonicMs() >= timing.nextMs;
     if (isScanDue && catchUp?.hasTargets === false) return await this.#findTargets(catchUp);
+    const isSearchDue = isScanDue && deps.clock.monotonicMs() >= timing.nextSearchMs;
     try {
-      if (isScanDue) await this.#scan();
+      if (isSearchDue && this.#newestBarrier !== this.#watermark.scanned) await this.#findEnds();
+      else if (isScanDue) await this.#scan();
       else if (this.#scanner.mayOpenMore) await this.#scanner.openMore(this.#stopping);
     } finally {
       // Open files are still read if the scan fails.
@@ -177,6 +187,17 @@ export class TailSource {
     if (!this.#tailer.catchUp.hasTargets) timing.hurry();
     flush.hurry();
     return this.#tailer.catchUp.check();
+  }
+
+  /** See `InputTask`. The caller polls. */
+  watermark(newest: Barrier): TaskWatermark {
+    const { timing, flush, deps } = this.#context;
+    if (this.#stopping.signal.aborted) return NO_WATERMARK;
+    if (newest.isUrgent && newest !== this.#searchedBarrier) timing.searchEarly(deps.clock.monotonicMs());
+    this.#newestBarrier = newest;
+    const lags = this.#watermark.lags();
+    if (newest.isUrgent && lags.length > 0) flush.hurry();
+    return { scanned: this.#watermark.scanned, lags, topics: this.shipping.topicTurns.names };
   }
 
   /**
@@ -249,11 +270,18 @@ export class TailSource {
     return true;
   }
 
-  /** The first poll lets the search see a truncation, and the second gives the sizes. */
-  async #findTargets(catchUp: CatchUp): Promise<void> {
+  /** Call this when a search is due. The poll lets that search see a truncation. */
+  async #findEnds(): Promise<void> {
+    const barrier = this.#newestBarrier;
+    this.#searchedBarrier = barrier;
     await this.#pollChanged();
-    this.#context.timing.nextSearchMs = 0;
     await this.#scan();
+    if (barrier !== undefined && !this.#scanner.mayHaveMissedFiles) this.#watermark.noteEnds(barrier);
+  }
+
+  async #findTargets(catchUp: CatchUp): Promise<void> {
+    this.#context.timing.nextSearchMs = 0;
+    await this.#findEnds();
     await this.#pollChanged();
     const needsScan =
       catchUp.goal.kind === "restart" ? this.#scanner.isStale : this.#scanner.mayHaveMissedFiles;
@@ -261,7 +289,11 @@ export class TailSource {
   }
 
   async #pollChanged(): Promise<void> {
-    pollNow([...this.files].filter((file) => file.hasUnread || !file.showsChanges || file.hasChanged()));
+    const slice = new TimeSlice(this.#context.deps.clock);
+    for (const file of this.files) {
+      if (file.hasUnread || !file.showsChanges || file.hasChanged()) pollNow([file]);
+      if (slice.isOver) await slice.yieldTurn();
+    }
     await this.#tailer.pollDue();
   }
 

@@ -7,6 +7,7 @@ import { systemRandom } from "../../../base/random.ts";
 import type { JournalEntry } from "../../../conf/collect/inputs/journal.ts";
 import { STATUS_LOSSES_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
+import { type Barrier, PendingEnds, type TaskWatermark } from "../barrier.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { Backlog, StopGoal } from "../stop-goal.ts";
 import type { InputStats, InputTask, MessageDeps, TaskDeps, TaskStatus } from "../task.ts";
@@ -16,7 +17,7 @@ import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from ".
 import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "./losses.ts";
-import { backlogOf, initialPosition } from "./position.ts";
+import { backlogOf, initialPosition, unreadFiles } from "./position.ts";
 
 /** The stats count all journal entries, including those that the filters exclude. */
 export interface JournalStats {
@@ -61,6 +62,9 @@ class RunningJournalTask implements JournalTask {
   #ackedPosition: JournalProgress["position"];
   /** The journal's files, as of a scan that began after the goal was set. */
   #target: { readonly goal: StopGoal | undefined; files?: readonly JournalFile[] } | undefined;
+  readonly #ends = new PendingEnds<readonly JournalFile[]>();
+  #scanned: Barrier | undefined;
+  #notingEnd: Promise<void> | undefined;
   #isStarting = true;
   #failures = 0;
   #entriesLost = 0;
@@ -113,6 +117,15 @@ class RunningJournalTask implements JournalTask {
     return this.#shipper.catchUp(position && files && backlogOf(position, files).bytes);
   }
 
+  watermark(newest: Barrier): TaskWatermark {
+    const position = this.#ackedPosition;
+    if (newest !== this.#scanned && position !== undefined && this.#stopped === undefined)
+      this.#notingEnd ??= this.#noteEnd(newest);
+    const lag = position && this.#ends.lag((files) => unreadFiles(position, files).length === 0);
+    if (lag !== undefined && newest.isUrgent) this.#deps.flush?.hurry();
+    return { scanned: this.#scanned, lags: lag === undefined ? [] : [lag] };
+  }
+
   stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.#stopped ??= this.#stop(options);
     return this.#stopped;
@@ -121,6 +134,15 @@ class RunningJournalTask implements JournalTask {
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     await Promise.all([this.#shipper.stop(options), this.#loops]);
     await this.#checkpointer.write();
+  }
+
+  /** Does nothing if a part of the journal is unreadable. The reader and the watchdog report that. */
+  async #noteEnd(barrier: Barrier): Promise<void> {
+    const scan = await this.#scan().catch(() => undefined);
+    this.#notingEnd = undefined;
+    if (scan === undefined || scan.unreadable !== undefined) return;
+    this.#ends.add(this.#scanned, scan.files);
+    this.#scanned = barrier;
   }
 
   /** Undefined until the scan for the current goal has ended. The next call repeats a scan that failed. */
@@ -266,6 +288,8 @@ class RunningJournalTask implements JournalTask {
 
   #lost(loss: JournalLoss, isNew: boolean): void {
     this.#entriesLost += loss.entries ?? 0;
+    const { path, topic } = this.entry;
+    this.#deps.onMissing?.({ entry: path, topic, reason: `${lossText(loss)}: ${path}` });
     if (!isNew) return;
     // The size of lost entries is unknown.
     this.#shipper.totals.lossesUnknown += 1;

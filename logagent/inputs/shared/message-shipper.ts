@@ -93,7 +93,13 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
     this.#rules = new MessageRules(entry, origin, { parser, budget: this.#scheduler.budget, hashKey });
     this.#rateLimit = rateLimit === undefined ? undefined : new RateLimit(rateLimit);
     this.#redactions = new RedactionCounts(entry.redact);
-    this.#refused = new RefusedLines({ entry, clock, logger: this.logger, problems: this.problems });
+    this.#refused = new RefusedLines({
+      entry,
+      clock,
+      onMissing: deps.onMissing,
+      logger: this.logger,
+      problems: this.problems,
+    });
     this.#ledger = new MessageLedger({
       sender: { ip, partitionBy, path, entry: path },
       totals: this.totals,

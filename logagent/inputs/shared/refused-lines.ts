@@ -5,6 +5,7 @@ import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Rejection } from "../../outputs/output.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
+import type { MissingLines } from "../barrier.ts";
 import type { Problems } from "./problems.ts";
 
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */
@@ -32,6 +33,7 @@ interface RefusedLinesParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly problems: Problems;
+  readonly onMissing: ((lines: MissingLines) => void) | undefined;
 }
 
 /** Reports the lines of an entry that the destination refuses permanently. The dead letters contain each line. */
@@ -52,12 +54,14 @@ export class RefusedLines {
 
   /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */
   add({ id, path }: Pick<Checkpoint, "id" | "path">, { from, to, lines, error }: RefusedRange): void {
-    const { clock, entry, logger, problems } = this.#parts;
+    const { clock, entry, logger, problems, onMissing } = this.#parts;
     const nowMs = clock.monotonicMs();
+    const topic = error.topic ?? topicOfFile(entry, path);
+    onMissing?.({ entry: entry.path, topic, reason: `lines were rejected (${error.code}): ${path}` });
     this.#lines += lines;
     if (nowMs - this.#toldAtMs < REFUSED_TELL_MS) return;
     const reason = error.message;
-    const params = { topic: error.topic ?? topicOfFile(entry, path), error: error.code, reason };
+    const params = { topic, error: error.code, reason };
     problems.set("rejected", problem(REJECTION_CODES[error.code] ?? "lines-rejected", params));
     logger.error({ file: id, path, from, to, lines: this.#lines, reason }, "lines were rejected permanently");
     this.#lines = 0;

@@ -2,9 +2,10 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
-import { problem } from "../../../conf/diagnostics/problems.ts";
+import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Message } from "../../pipeline/messages/message.ts";
 import { type SyslogMessage, SyslogParser } from "../../pipeline/messages/syslog/syslog-parser.ts";
+import { type Barrier, NO_WATERMARK, PendingEnds, type TaskWatermark } from "../barrier.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { Backlog, StopGoal } from "../stop-goal.ts";
 import type { Sender, TaskStatus } from "../task.ts";
@@ -18,10 +19,21 @@ const RETRY_MS = 1_000;
 /** Messages wait for the flush interval only while this share of their buffer is free. */
 const FREE_SHARE_MIN = 3 / 4;
 const NO_ATTRIBUTES = {};
+/** With these problems, messages wait in a socket or at their senders. */
+const NOT_RECEIVING: readonly Problem["code"][] = [
+  "syslog-buffer-full",
+  "syslog-buffer-write-failed",
+  "syslog-listen-failed",
+  "syslog-tls-invalid",
+  "syslog-tls-missing",
+];
 
 /** Ships a port's buffer with one entry's rules, starting at the first unacknowledged message. */
 export class BufferShipper {
+  readonly entry: SyslogEntry;
   readonly #deps: SyslogDeps;
+  readonly #ends = new PendingEnds<number>();
+  #scanned: Barrier | undefined;
   readonly #open = new OpenMessages();
   readonly #shipper: MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>;
   #port: SyslogPort | undefined;
@@ -33,6 +45,7 @@ export class BufferShipper {
 
   /** Throws PatternError. */
   constructor(entry: SyslogEntry, deps: SyslogDeps & Sender) {
+    this.entry = entry;
     this.#deps = deps;
     this.#shipper = new MessageShipper<BufferProgress, SyslogMessage<BufferProgress>>(entry, deps, {
       source: "a syslog port",
@@ -65,6 +78,20 @@ export class BufferShipper {
   /** See `InputTask`. */
   catchUp(): Backlog {
     return this.#shipper.catchUp(this.#bytesToTarget(), this.#port?.problems.all);
+  }
+
+  /** See `InputTask`. */
+  watermark(newest: Barrier): TaskWatermark {
+    const acked = this.#port?.buffer?.state.acked;
+    if (acked === undefined) return NO_WATERMARK;
+    const areSendersWaiting = this.#port?.problems.list().some(({ code }) => NOT_RECEIVING.includes(code));
+    if (newest !== this.#scanned && !areSendersWaiting) {
+      this.#ends.add(this.#scanned, acked + this.#bytesBehind);
+      this.#scanned = newest;
+    }
+    const lag = this.#ends.lag((end) => acked >= end || this.#bytesBehind === 0);
+    if (lag !== undefined && newest.isUrgent) this.#deps.flush?.hurry();
+    return { scanned: this.#scanned, lags: lag === undefined ? [] : [lag] };
   }
 
   /** Call after the listener has closed. Resolves with true once all is acknowledged, or false if the wait ends before that. */

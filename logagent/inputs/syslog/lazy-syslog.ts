@@ -12,6 +12,7 @@ import {
   type DetachedWork,
   NO_COUNTS,
   type Sender,
+  type Shipper,
   type StartTask,
   type TaskCounts,
   type TaskStatus,
@@ -43,6 +44,10 @@ export class LazySyslog implements DetachedWork {
 
   get statuses(): readonly TaskStatus[] {
     return this.#sources?.drainStatuses ?? [];
+  }
+
+  get shippers(): readonly Shipper[] | undefined {
+    return this.#loading === undefined ? [] : this.#sources?.drainers;
   }
 
   get endedCounts(): TaskCounts {

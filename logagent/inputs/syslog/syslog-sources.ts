@@ -9,6 +9,7 @@ import {
   type InputTask,
   NO_COUNTS,
   type Sender,
+  type Shipper,
   type TaskCounts,
   type TaskStatus,
 } from "../task.ts";
@@ -48,6 +49,13 @@ export class SyslogSources {
   /** The statuses of buffers that no longer have an entry. */
   get drainStatuses(): readonly TaskStatus[] {
     return [...this.#slots.values()].flatMap((slot) => slot.drainStatus ?? []);
+  }
+
+  /** What ships those buffers. Undefined while one of them is unreadable, or they are not listed yet. */
+  get drainers(): readonly Shipper[] | undefined {
+    const slots = [...this.#slots.values()];
+    if (this.#unlisted !== undefined || slots.some((slot) => slot.isOrphaned)) return undefined;
+    return slots.flatMap((slot) => slot.drainer ?? []);
   }
 
   /** Counters of buffers that are no longer in `drainStatuses`, plus the final losses of closed ports. */
@@ -153,6 +161,14 @@ class AddressSlot {
     return this.#queued === 0 && this.#port === undefined && this.#orphanStatus === undefined;
   }
 
+  get isOrphaned(): boolean {
+    return this.#orphanStatus !== undefined;
+  }
+
+  get drainer(): Shipper | undefined {
+    return this.#drainer;
+  }
+
   /** The status of a buffer that no longer has an entry. */
   get drainStatus(): TaskStatus | undefined {
     if (this.#hasTask) return undefined;
@@ -188,6 +204,7 @@ class AddressSlot {
         return shipper.status;
       },
       catchUp: () => shipper.catchUp(),
+      watermark: (newest) => shipper.watermark(newest),
       stop: (options) => (stopped ??= this.#enqueue(() => this.#stopTask(shipper, options))),
     };
   }

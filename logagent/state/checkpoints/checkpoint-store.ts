@@ -32,6 +32,8 @@ export interface CheckpointStoreOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  /** Gets each new loss record, before it is durable. */
+  readonly onLoss?: (loss: LossRecord) => void;
 }
 
 /**
@@ -207,7 +209,7 @@ export class CheckpointStore implements AsyncDisposable {
       this.#pending.add(checkpoint, this.#writer.version + 1);
     this.#cache.lines.delete(checkpoint);
     if (this.#index.update(checkpoint, changes) || losses.length > 0) this.touch(checkpoint);
-    return losses.map((loss) => this.#losses.append(checkpoint, loss, this.#options.clock.wallMs()));
+    return losses.map((loss) => this.#appendLoss(checkpoint, loss));
   }
 
   /** The last few losses, newest first. */
@@ -223,7 +225,13 @@ export class CheckpointStore implements AsyncDisposable {
   recordLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
     countLoss(checkpoint, loss);
     this.touch(checkpoint);
-    return this.#losses.append(checkpoint, loss, this.#options.clock.wallMs());
+    return this.#appendLoss(checkpoint, loss);
+  }
+
+  #appendLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
+    const lossRecord = this.#losses.append(checkpoint, loss, this.#options.clock.wallMs());
+    this.#options.onLoss?.(lossRecord);
+    return lossRecord;
   }
 
   /** Removes the checkpoint of a file that is gone, or whose content was replaced. */

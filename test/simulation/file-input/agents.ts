@@ -2,6 +2,7 @@ import { pino } from "pino";
 import { errorCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
+import type { Barrier, TaskWatermark } from "../../../logagent/inputs/barrier.ts";
 import type { Backlog } from "../../../logagent/inputs/stop-goal.ts";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { ManualClock } from "../../support/fakes/manual-clock.ts";
@@ -86,6 +87,11 @@ export abstract class Agents {
   /** Undefined if no task runs. */
   catchUp(): Backlog | undefined {
     return this.current?.source?.catchUp();
+  }
+
+  /** Undefined if no task runs. */
+  watermark(newest: Barrier): TaskWatermark | undefined {
+    return this.current?.source?.watermark(newest);
   }
 
   async stop(): Promise<void> {

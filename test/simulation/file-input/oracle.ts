@@ -198,6 +198,21 @@ export class Oracle {
     return undefined;
   }
 
+  /** `ends` has the end of each content's complete lines at the time of the watermark. A loss counts once the agent has noticed it. */
+  checkWatermark(ends: ReadonlyMap<Content, number>): void {
+    const batches = [...this.#acked, ...this.#preexisting];
+    for (const [content, end] of ends) {
+      const settled = covered(content, batches);
+      settled.add(end, Number.POSITIVE_INFINITY);
+      const debt = this.#findDebt(content, settled, this.losses);
+      this.#check(
+        "the watermark passes only lines that are accounted for",
+        debt === undefined,
+        () => `${debt?.message}`,
+      );
+    }
+  }
+
   /** Whether it repeats lines whose file it has replaced, so that it can't be told from a copy, and a possible loss was reported. */
   #isReportedRepeat({ inode, number, repeats }: Content): boolean {
     const isRepeated = (one: Content) => one.copyOf === undefined && (one.repeats ?? one) === repeats;
@@ -208,7 +223,7 @@ export class Oracle {
     );
   }
 
-  #findDebt(content: Content, settled: ByteSet): Violation | undefined {
+  #findDebt(content: Content, settled: ByteSet, reported = this.#reported): Violation | undefined {
     const { unreachableAt, seenSinceCrash, keptTo = 0, hadReadError } = this.#history.of(content);
     const debt = (invariant: string, to: number) => {
       const isExcused = (offset: number) => this.#excuses("loss", content, offset);
@@ -220,7 +235,7 @@ export class Oracle {
       ? undefined
       : debt("a deleted file that is open at a stop, or buffered, is shipped", keptTo);
     if (kept !== undefined) return kept;
-    const losses = this.#reported.filter(
+    const losses = reported.filter(
       (loss) => loss.at >= this.#firstAtRisk(content) && content.inode.pastPaths.has(loss.path),
     );
     for (const loss of losses)

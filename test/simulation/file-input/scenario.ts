@@ -34,6 +34,8 @@ export interface Settings {
   readonly flushIntervalMs: number;
   /** After the last operation the agent runs until it is idle, or only until it says that it has caught up for this kind of stop. */
   readonly ending: "idle" | "restart" | "final" | "once";
+  /** Before each poll the task gets a barrier of this kind, and after each operation its watermark is checked. */
+  readonly barriers?: "periodic" | "urgent";
   /** For file ids, torn writes and commits in doubt. */
   readonly randomSeed: number;
 }

@@ -4,6 +4,7 @@ import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 import { type Agents, AtLeastOnceAgents } from "./agents.ts";
+import { Barriers } from "./barriers.ts";
 import { DEFAULT_LOG, FileOperations } from "./file-operations.ts";
 import { History } from "./history.ts";
 import { ExactlyOnceAgents } from "./once/agents.ts";
@@ -65,6 +66,7 @@ class Simulation {
   readonly #history: History;
   readonly #oracle: Oracle;
   readonly #agents: Agents;
+  readonly #barriers: Barriers | undefined;
 
   constructor(scenario: Scenario, folder: string, takesSnapshots: boolean) {
     const settings = { ...DEFAULTS, ...scenario };
@@ -91,6 +93,7 @@ class Simulation {
     };
     this.#agents =
       settings.delivery === "exactly-once" ? new ExactlyOnceAgents(options) : new AtLeastOnceAgents(options);
+    this.#barriers = settings.barriers && new Barriers({ ...options, agents: this.#agents });
   }
 
   async run(): Promise<Outcome> {
@@ -142,6 +145,7 @@ class Simulation {
     this.#agents.records.rested();
     this.#oracle.journaled(await this.#agents.writtenLosses());
     this.#oracle.checkLosses();
+    this.#barriers?.check();
     if (op.op === "stop" || op.op === "crash") await this.#agents.audit();
     this.#throwViolation();
   }
@@ -221,6 +225,7 @@ class Simulation {
     };
     const endInterruption = history.interrupt(afterCalls, change);
     this.#clock.advance(ms);
+    this.#barriers?.start();
     await agents.current?.poll();
     const wasInterrupted = endInterruption();
     if (history.isEntryNew && history.settings.from === "end") oracle.skipExisting();
@@ -289,7 +294,9 @@ class Simulation {
       await this.#drain();
       await this.#step({ op: "heal reads" });
     }
+    const repairedAtMs = this.#clock.monotonicMs();
     await this.#drain();
+    this.#barriers?.checkPassed(repairedAtMs);
     for (const op of ["replay withheld", "verify", "stop"] as const) await this.#step({ op });
     if (agents instanceof ExactlyOnceAgents)
       this.#oracle.checkMirrored(await agents.writtenOffsets(), agents.positions);

@@ -77,6 +77,12 @@ export class ScanSchedule {
     this.hurry();
   }
 
+  /** Brings the periodic search forward. Unlike after `searchSoon()`, a wide task may replace it with a sweep. */
+  searchEarly(nowMs: number): void {
+    this.nextSearchMs = Math.min(this.nextSearchMs, nowMs);
+    this.hurry();
+  }
+
   /** Starts the next scan as early as the pause allows. */
   hurry(): void {
     this.nextMs = Math.min(this.nextMs, this.#endedAtMs + Math.max(SCAN_MIN_MS, this.#pauseMs));

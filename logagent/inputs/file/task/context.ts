@@ -23,6 +23,7 @@ import type { RuleWorkers } from "../../../pipeline/scheduling/rule-workers.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { DeliveryLog } from "../../../state/deliveries/delivery-log.ts";
+import type { MissingLines } from "../../barrier.ts";
 import type { ChunkPool } from "../../shared/chunk-pool.ts";
 import { Problems } from "../../shared/problems.ts";
 import { RefusedLines } from "../../shared/refused-lines.ts";
@@ -67,6 +68,8 @@ export interface TailDeps {
   readonly hashKey?: Uint8Array | undefined;
   /** Returns undefined until the agent is about to exit. */
   readonly stopGoal?: (() => StopGoal | undefined) | undefined;
+  /** Gets the rejections and losses that are not in the loss journal. */
+  readonly onMissing?: ((lines: MissingLines) => void) | undefined;
   /** Limits the number of concurrent scans. */
   readonly scans: ScanQueue;
   /** The compiled `allow` option. */
@@ -127,7 +130,13 @@ export class SourceContext {
     this.logger = deps.logger.child({ entry: entry.path, topic: entry.topic });
     this.problems = new Problems(this.logger);
     const { logger, problems } = this;
-    this.refusedLines = new RefusedLines({ entry, clock: deps.clock, logger, problems });
+    this.refusedLines = new RefusedLines({
+      entry,
+      clock: deps.clock,
+      onMissing: deps.onMissing,
+      logger,
+      problems,
+    });
     this.metadata = deps.openMetadata?.(this);
     this.settings = new FileSettingsTable(entry, this.metadata);
   }

@@ -1,4 +1,5 @@
 import { ALONE_MS } from "../../../../logagent/exactly-once/sessions.ts";
+import type { Barrier, TaskWatermark } from "../../../../logagent/inputs/barrier.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { ProcessClock } from "../../shared/world-clock.ts";
@@ -105,6 +106,10 @@ export class ExactlyOnceAgents extends Agents {
 
   override catchUp(): ReturnType<Agents["catchUp"]> {
     return this.#once?.task?.catchUp();
+  }
+
+  override watermark(newest: Barrier): TaskWatermark | undefined {
+    return this.#once?.task?.watermark?.(newest);
   }
 
   override async close(): Promise<void> {

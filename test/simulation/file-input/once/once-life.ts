@@ -91,6 +91,7 @@ export class OnceLife {
       entry,
       status: initialStatus(entry),
       catchUp: () => source.catchUp(),
+      watermark: (newest) => source.watermark(newest),
       stop: () => (stopped ??= stop()),
     };
   }

@@ -1,4 +1,5 @@
 // The wiring of the real `logctl replay --withheld` and `logctl verify` to a simulated agent. The store between them is left out.
+import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../../../base/errors.ts";
@@ -48,6 +49,10 @@ export async function verifyAgainst(life: AgentLife, records: readonly KafkaReco
     const { run } = respondToHistoryQuery(query, {
       sinks: [runtime],
       isConfigRejected: () => false,
+      watermarks: {
+        hurry: () => assert.fail("not simulated"),
+        unscannedSince: () => assert.fail("not simulated"),
+      },
       clock,
       log,
     });

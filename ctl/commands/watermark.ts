@@ -1,0 +1,85 @@
+import { type Command, InvalidArgumentError } from "commander";
+import { addFlagRules } from "../../base/flag-rules.ts";
+import { printable } from "../../base/text/printable.ts";
+import { splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
+import { expectedOfTopic } from "../../conf/collect/topic.ts";
+import { addPrefixOption, durationOption } from "../cli/flags.ts";
+import type { Session } from "../cli/session.ts";
+import { UsageError } from "../errors.ts";
+import { namesOption, type TargetFlags } from "../fleet/queries/targets.ts";
+import { rangeEndingAt } from "../fleet/queries/time-range.ts";
+import { fleetVerb, type Run } from "../fleet/verb.ts";
+import { awaitWatermark } from "../fleet/watermark/await-watermark.ts";
+import { dismissHosts } from "../fleet/watermark/dismiss.ts";
+import { fleetResult, type Result } from "../fleet/watermark/evaluate.ts";
+import { readKnownHosts } from "../fleet/watermark/known-hosts.ts";
+import { watermarkJson, watermarkText } from "../fleet/watermark/report.ts";
+
+/** 1 and 2 mean that the command has failed, as everywhere. */
+const EXIT_CODES: Readonly<Record<Result, number>> = { complete: 0, unknown: 3, late: 4, lost: 5 };
+
+interface Flags extends Pick<TargetFlags, "prefix" | "group" | "host" | "since" | "until"> {
+  readonly topic?: string;
+  readonly wait?: number;
+  readonly dismiss: boolean;
+}
+
+/** `watermark [options]` */
+export function addWatermark(program: Command, session: Session): void {
+  const command = addPrefixOption(program.command("watermark"))
+    .description("Check that every host has shipped what was written before a time, without reading Kafka")
+    .option("--topic <name>", "only this topic, or SINK/TOPIC for a further sink (default: all)", topicOption)
+    .option("--group <names>", "select the hosts of these groups (default: all hosts)", namesOption)
+    .option("--host <agent-ids>", "select these hosts, besides those of --group", namesOption)
+    .option(
+      "--until <time>",
+      "the time to pass: a local time such as 10:00, RFC 3339, or an age such as 5m (default: now)",
+    )
+    .option(
+      "--since <time>",
+      "ignore the losses of lines from before this time (default: an hour before --until)",
+    )
+    .option(
+      "--wait <duration>",
+      "how long to wait for hosts that are late or unknown (default: 0s)",
+      durationOption,
+    )
+    .option("--dismiss", "stop waiting for the selected hosts that are offline", false)
+    .addHelpText("after", "\nExit codes: 0 complete, 3 unknown, 4 late, 5 lost; 1 or 2 if the command failed")
+    .action(() => {
+      const flags = command.opts<Flags>();
+      return fleetVerb(session, flags, flags.dismiss ? dismiss : check);
+    });
+  addFlagRules(command, { flags: ["--topic", "--since", "--until", "--wait"], without: "--dismiss" });
+}
+
+async function check({ session, context }: Run, flags: Flags): Promise<void> {
+  const { topic, wait: waitMs = 0 } = flags;
+  const range = { topic, ...rangeEndingAt(flags, context.clock.wallMs()) };
+  const hosts = await awaitWatermark(context, {
+    range,
+    waitMs,
+    readHosts: () => readKnownHosts(context, flags),
+  });
+  session.exitCode = EXIT_CODES[fleetResult(hosts)];
+  session.io.out(
+    session.formatName === "json"
+      ? `${JSON.stringify(watermarkJson(hosts, range))}\n`
+      : watermarkText(hosts, range),
+  );
+}
+
+async function dismiss({ session, context }: Run, flags: Flags): Promise<void> {
+  if (flags.group === undefined && flags.host === undefined)
+    throw new UsageError("select hosts with --group or --host, or use --group all");
+  const dismissed = await dismissHosts(context, await readKnownHosts(context, flags), flags.host ?? []);
+  const text =
+    dismissed.length === 0 ? "No offline host to dismiss" : printable(`Dismissed ${dismissed.join(", ")}`);
+  session.io.out(`${session.formatName === "json" ? JSON.stringify({ dismissed }) : text}\n`);
+}
+
+function topicOption(text: string, earlier: string | undefined): string {
+  const expected = earlier === undefined ? expectedOfTopic(splitQualifiedTopic(text).topic) : "one topic";
+  if (expected !== undefined) throw new InvalidArgumentError(`expected ${expected}`);
+  return text;
+}

@@ -1,0 +1,213 @@
+import { missingLinesOf } from "../../inputs/barrier.ts";
+import { z } from "zod";
+import { doubledMs } from "../../../base/async/backoff.ts";
+import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
+import { Wakeable } from "../../../base/async/wakeable.ts";
+import { errorMessage } from "../../../base/errors.ts";
+import type { Disk } from "../../../base/fs/disk.ts";
+import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import type { Logger } from "../../../base/log/logger.ts";
+import type { Random } from "../../../base/random.ts";
+import { type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { ANY_TOPIC, hostWatermarksSchema, readStoredWatermarks, type StoredWatermarks } from "../../../conf/fleet/watermark.ts";
+import type { StoreClient } from "../../../store/client/client.ts";
+import type { KeyValue } from "../../../store/client/types.ts";
+import { dataPath } from "../../state/data-files.ts";
+import type { ConfigState } from "../status/config-state.ts";
+import { Watermarks, type WatermarksDeps } from "./watermarks.ts";
+
+const MEASURE_MS = 10_000;
+/** How often the file is refreshed, and the key of a host that ships lines. An idle host leaves its key alone until it is asked. */
+const REFRESH_MS = 600_000;
+/** While lines keep getting lost, the file is written this often, and the key this often. */
+const GAP_PAUSE_MS = { file: 1_000, key: 60_000 } as const;
+const RETRY = { baseMs: 100, maxMs: MEASURE_MS } as const;
+const WRITE_TIMEOUT_MS = { running: 10_000, stopping: 2_000 } as const;
+/** The key of a finished job expires, unless it has a gap or the job has other keys, which would make it an unknown host. */
+const FINISHED_TTL_SECONDS = 86_400;
+const INSTANCES_MAX = 32;
+
+const fileSchema = hostWatermarksSchema.extend({
+  savedAtMs: z.number(),
+  /** The processes that have written the key from this data directory, newest first. */
+  instances: z.array(z.string()),
+});
+type Saved = z.output<typeof fileSchema>;
+
+export interface WatermarkWriterDeps extends Pick<WatermarksDeps, "sinks" | "clock"> {
+  readonly config: () => ConfigState;
+  readonly instance: string;
+  readonly linesAcked: () => number;
+  /** Whether this agent holds its status key, and no other agent claims it. */
+  readonly isAlone: () => boolean;
+  readonly store: Pick<StoreClient, "txn" | "leaseGrant">;
+  readonly dataDir: string;
+  readonly disk: Disk;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+/** Keeps the watermarks moving, and saves them: in a file for the next run, and in a key for `logctl` while the agent is offline. */
+export class WatermarkWriter {
+  readonly watermarks: Watermarks;
+  readonly #deps: WatermarkWriterDeps;
+  readonly #file: VersionedFile<Saved>;
+  readonly #loop: Wakeable;
+  #instances: string[];
+  /** Undefined until the agent has read its keys. */
+  #host: { readonly key: string; readonly hasSettings: boolean; readonly revision: number } | undefined;
+  /** Monotonic, like the other times below. */
+  #fileDueMs: number;
+  #keyDueMs = Number.POSITIVE_INFINITY;
+  #gapDueMs = { file: 0, key: 0 };
+  #written: { readonly value: string; readonly digest: string | undefined; readonly linesAcked: number; readonly atMs: number } | undefined;
+
+  private constructor(deps: WatermarkWriterDeps, file: VersionedFile<Saved>, saved: Saved | undefined) {
+    this.#deps = deps;
+    this.#file = file;
+    this.#loop = new Wakeable(deps.clock);
+    this.#instances = saved?.instances ?? [];
+    this.#fileDueMs = deps.clock.monotonicMs() + REFRESH_MS;
+    this.watermarks = new Watermarks({ ...deps, onGap: () => this.#gapAdded() }, saved);
+    // A crash may have come between a loss record and its gap. Only the newest records are at hand, so the gap is in all topics.
+    for (const { name, checkpoints } of deps.sinks) {
+      const [loss] = checkpoints.newestLosses;
+      if (loss !== undefined && loss.noticedAtMs > (saved?.savedAtMs ?? 0))
+        this.watermarks.noteMissing(name, { ...missingLinesOf(loss), topic: ANY_TOPIC }, loss.noticedAtMs);
+    }
+  }
+
+  /** Without its file the agent claims nothing about the past, and takes the gaps from the key. */
+  static async open(deps: WatermarkWriterDeps): Promise<WatermarkWriter> {
+    const path = dataPath(deps.dataDir, "watermarks");
+    const file = versionedFile({ disk: deps.disk, path, version: 1, parse: (value) => fileSchema.parse(value) });
+    const saved = await file.read().catch((error: unknown) => {
+      deps.log.warn({ path, reason: errorMessage(error) }, "cannot read the saved watermarks");
+      return undefined;
+    });
+    return new WatermarkWriter(deps, file, saved);
+  }
+
+  /** Takes the host's current keys. A key that was deleted, dismissed or written by another process is written again. */
+  observe(host: HostKeys, keys: ReadonlyMap<string, KeyValue>): void {
+    const key = watermarkKey(host);
+    const kv = keys.get(key);
+    const revision = kv?.modRevision ?? 0;
+    const isKnown = this.#host?.key === key && this.#host.revision === revision;
+    this.#host = { key, revision, hasSettings: keys.has(host.list) || keys.has(host.groups) };
+    if (isKnown) return;
+    const stored = kv && readStoredWatermarks(kv.value);
+    if (stored?.instance === this.#deps.instance && stored.state === "active") return;
+    if (stored !== undefined && !this.#instances.includes(stored.instance)) this.#inherit(stored);
+    this.#written = undefined;
+    this.#writeKeyBy(0);
+  }
+
+  /** A query was answered. If the agent is killed now, its watermark should not go back. */
+  reported(spreadMs: number): void {
+    const { clock, random } = this.#deps;
+    this.#writeKeyBy(clock.monotonicMs() + spreadMs * random.next());
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, isAlone } = this.#deps;
+    for (let failures = 0; !signal.aborted; ) {
+      this.watermarks.measure();
+      if (this.#isKeyOutdated) this.#keyDueMs = 0;
+      if (clock.monotonicMs() >= this.#fileDueMs) await this.#writeFile();
+      const isDue = clock.monotonicMs() >= this.#keyDueMs;
+      const hasFailed = isDue && !(isAlone() && (await this.#writeKey("active", WRITE_TIMEOUT_MS.running, signal)));
+      failures = hasFailed ? failures + 1 : 0;
+      const keyMs = hasFailed ? doubledMs(failures - 1, RETRY) : this.#keyDueMs - clock.monotonicMs();
+      const pauseMs = Math.min(untilGridMs(clock, MEASURE_MS), this.#fileDueMs - clock.monotonicMs(), keyMs);
+      await this.#loop.pause(Math.max(0, Math.ceil(pauseMs)), signal);
+    }
+  }
+
+  /** Call this after `run()` has ended and the tasks have stopped, while the agent still holds its status key. */
+  async close({ isFinished, signal }: { readonly isFinished: boolean; readonly signal: AbortSignal }): Promise<void> {
+    await this.#writeFile();
+    if (this.#host === undefined) return;
+    const state = isFinished ? "finished" : "active";
+    const isWritten = this.#deps.isAlone() && (await this.#writeKey(state, WRITE_TIMEOUT_MS.stopping, signal));
+    if (isFinished && !isWritten)
+      this.#deps.log.warn("cannot tell the store that this host has finished; logctl watermark waits for it until it is dismissed");
+  }
+
+  get #isKeyOutdated(): boolean {
+    const { config, linesAcked, clock } = this.#deps;
+    if (this.#written === undefined) return false;
+    if (this.#written.digest !== config().applied?.digest) return true;
+    return clock.monotonicMs() - this.#written.atMs >= REFRESH_MS && linesAcked() !== this.#written.linesAcked;
+  }
+
+  /** Another data directory had this agent ID. Nothing shows what became of the lines after its watermarks. */
+  #inherit({ state, topics, gaps }: StoredWatermarks): void {
+    const nowMs = this.#deps.clock.wallMs();
+    const reason = "possible loss: the host or its data directory was replaced without a final stop";
+    for (const gap of gaps) this.watermarks.addGap(gap);
+    for (const { topic, throughMs } of state === "active" ? topics : [])
+      this.watermarks.addGap({ topic, fromMs: throughMs, noticedAtMs: nowMs, toMs: nowMs, reason });
+  }
+
+  #gapAdded(): void {
+    const { file, key } = this.#gapDueMs;
+    if (file >= this.#fileDueMs) return;
+    this.#fileDueMs = file;
+    this.#writeKeyBy(key);
+  }
+
+  #writeKeyBy(dueMs: number): void {
+    if (this.#host !== undefined) this.#keyDueMs = Math.min(this.#keyDueMs, dueMs);
+    this.#loop.wake();
+  }
+
+  async #writeFile(): Promise<void> {
+    const { clock, log } = this.#deps;
+    this.#fileDueMs = clock.monotonicMs() + REFRESH_MS;
+    this.#gapDueMs.file = clock.monotonicMs() + GAP_PAUSE_MS.file;
+    try {
+      await this.#file.write({ ...this.watermarks.summary, savedAtMs: clock.wallMs(), instances: this.#instances });
+    } catch (error) {
+      // The checkpoints report a failing data disk.
+      log.debug({ reason: errorMessage(error) }, "watermarks not saved, trying again");
+      this.#fileDueMs = clock.monotonicMs() + MEASURE_MS;
+    }
+  }
+
+  /** Returns false if that failed. */
+  async #writeKey(state: StoredWatermarks["state"], timeoutMs: number, stop: AbortSignal): Promise<boolean> {
+    const { store, config, instance, linesAcked, clock, log } = this.#deps;
+    const { key, hasSettings } = this.#host!;
+    const { groups = [], applied } = config();
+    const { summary } = this.watermarks;
+    const digest = applied?.digest;
+    const value = JSON.stringify({ state, instance, groups: [...groups], digest, ...summary } satisfies StoredWatermarks);
+    this.#keyDueMs = Number.POSITIVE_INFINITY;
+    const written = { value, digest, linesAcked: linesAcked(), atMs: clock.monotonicMs() };
+    const isUnchanged = value === this.#written?.value;
+    this.#written = written;
+    if (isUnchanged) return true;
+    this.#instances = [...new Set([instance, ...this.#instances])].slice(0, INSTANCES_MAX);
+    // The next run must recognize the key as its own, and must not start from an earlier watermark.
+    await this.#writeFile();
+    const timeout = new AbortController();
+    void sleepUnlessAborted(clock, timeoutMs, timeout).then(() => timeout.abort("timed out"));
+    const options = { signal: AbortSignal.any([stop, timeout.signal]) };
+    try {
+      const expires = state === "finished" && !hasSettings && summary.gaps.length === 0;
+      const lease = expires ? (await store.leaseGrant(FINISHED_TTL_SECONDS, options)).id : 0n;
+      await store.txn({ success: [{ kind: "put", key, value, lease }] }, options);
+      this.#gapDueMs.key = clock.monotonicMs() + GAP_PAUSE_MS.key;
+      return true;
+    } catch (error) {
+      // The status reports a failing store.
+      log.debug({ key, reason: errorMessage(error) }, "watermarks not written, trying again");
+      this.#written = undefined;
+      this.#keyDueMs = 0;
+      return false;
+    } finally {
+      timeout.abort("ended");
+    }
+  }
+}

@@ -1,0 +1,179 @@
+import type { Clock } from "../../../base/async/clock.ts";
+import { clipped, counted } from "../../../base/text/format.ts";
+import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
+import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
+import { topicsOfEntry } from "../../../conf/collect/topic.ts";
+import { ANY_TOPIC, earliestOf, type Gap, type HostWatermarks, type TopicWatermark, topicPattern } from "../../../conf/fleet/watermark.ts";
+import { type Barrier, type MissingLines, NO_WATERMARK } from "../../inputs/barrier.ts";
+import { mayHideLines } from "../../inputs/stop-goal.ts";
+import type { Shipper, TaskStatus } from "../../inputs/task.ts";
+import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
+import type { Supervisor } from "../../runtime/supervisor.ts";
+import type { ConfigState } from "../status/config-state.ts";
+import { limitedTopics, withGap } from "./summary.ts";
+
+/** Each barrier costs one `fstat` for each open file. */
+const BARRIER_EVERY_MS = 30_000;
+/** The wall clock and the monotonic clock can't be read at the same instant. */
+const CLOCK_JITTER_MS = 1_000;
+const REASON_CHARACTERS_MAX = 200;
+
+interface Sink extends Pick<SinkRuntime, "name" | "bufferedWithoutTask"> {
+  readonly supervisor: Pick<Supervisor, "shippers" | "hasUnlistedWork">;
+  readonly checkpoints: Pick<SinkRuntime["checkpoints"], "newestLosses">;
+}
+
+export interface WatermarksDeps {
+  readonly sinks: readonly Sink[];
+  readonly config: () => Pick<ConfigState, "applied" | "failed">;
+  readonly onGap: () => void;
+  readonly clock: Clock;
+}
+
+/** The watermark of one entry or file. */
+export interface SourceWatermark extends TopicWatermark {
+  /** Absent if it holds for the whole host. `path` is a file, or the entry's glob. */
+  readonly source?: { readonly sink: string; readonly path: string; readonly kind: "file" | "glob" | "messages" };
+  /** What would hold it back, as a clause. This is costly with many files. */
+  cause(): string;
+}
+
+/** Hands barriers to the tasks, and combines how far they have come. See conf/fleet/watermark.ts. It does no I/O. */
+export class Watermarks {
+  readonly #deps: WatermarksDeps;
+  #barrier: Barrier;
+  /** From the last measurement, or the last run. A task that has passed no barrier yet stays at these times. */
+  #topics: TopicWatermark[];
+  #gaps: Gap[];
+  /** The last measurement, once the tasks are stopping. */
+  #frozen: readonly SourceWatermark[] | undefined;
+
+  constructor(deps: WatermarksDeps, { topics, gaps }: HostWatermarks = { topics: [], gaps: [] }) {
+    this.#deps = deps;
+    this.#topics = topics;
+    this.#gaps = gaps;
+    this.#barrier = this.#newBarrier(false);
+  }
+
+  /** As of the last measurement. */
+  get summary(): HostWatermarks {
+    return { topics: this.#topics, gaps: this.#gaps };
+  }
+
+  /** Makes the tasks note the ends of their inputs now. */
+  hurry(): Barrier {
+    this.#barrier = this.#newBarrier(true);
+    this.measure();
+    return this.#barrier;
+  }
+
+  /** The paths of the entries that may not know all lines from before a barrier. */
+  unscannedSince({ monotonicMs }: Barrier): readonly string[] {
+    const isUnscanned = (task: Shipper) =>
+      (task.watermark?.(this.#barrier).scanned?.monotonicMs ?? -1) < monotonicMs;
+    return this.#deps.sinks.flatMap(({ supervisor }) => supervisor.shippers.filter(isUnscanned).map(({ entry }) => entry.path));
+  }
+
+  /** Call this regularly. It also starts the next barrier when that is due. */
+  measure(): readonly SourceWatermark[] {
+    if (this.#frozen !== undefined) return this.#frozen;
+    const { sinks, clock } = this.#deps;
+    if (clock.monotonicMs() - this.#barrier.monotonicMs >= BARRIER_EVERY_MS) this.#barrier = this.#newBarrier(false);
+    const all = [...this.#ofHost(), ...sinks.flatMap((sink) => this.#ofSink(sink))];
+    this.#topics = limitedTopics(all);
+    return all;
+  }
+
+  /** Call this before the tasks stop. A host without tasks would look complete. */
+  freeze(): void {
+    this.#frozen = this.measure();
+  }
+
+  /** The missing lines were written after the watermark, or they would have been accounted for already. */
+  noteMissing(sink: string, { entry: path, topic, reason }: MissingLines, noticedAtMs = this.#deps.clock.wallMs()): void {
+    const shippers = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.shippers;
+    const entry = shippers?.find((one) => one.entry.path === path)?.entry;
+    const isExact = entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
+    for (const one of isExact ? [topic] : topicsOfEntry(entry)) {
+      const pattern = qualifiedPattern(sink, one);
+      this.addGap({ topic: pattern, fromMs: this.#previousMs(pattern), noticedAtMs, toMs: noticedAtMs, reason });
+    }
+  }
+
+  addGap(gap: Gap): void {
+    this.#gaps = withGap(this.#gaps, { ...gap, reason: clipped(gap.reason, REASON_CHARACTERS_MAX) });
+    this.#deps.onGap();
+  }
+
+  /** While the agent doesn't know all that it has to ship, no topic advances. */
+  #ofHost(): SourceWatermark[] {
+    const cause = this.#whyUnsure();
+    if (cause === undefined) return [];
+    const latestMs = Math.min(this.#topics.at(-1)?.throughMs ?? 0, this.#deps.clock.wallMs());
+    const ofTopics = this.#topics.map(({ topic, throughMs }) => ({ topic, throughMs: Math.min(throughMs, latestMs) }));
+    return [...ofTopics, { topic: ANY_TOPIC, throughMs: latestMs }].map((one) => ({ ...one, cause: () => cause }));
+  }
+
+  #whyUnsure(): string | undefined {
+    const { applied, failed } = this.#deps.config();
+    if (failed !== undefined) return "it has rejected its collect config, so it may not collect every log";
+    if (applied === undefined) return "it has not loaded its collect config yet";
+    const supervisors = this.#deps.sinks.map(({ supervisor }) => supervisor);
+    if (applied.entries > 0 && supervisors.every(({ shippers }) => shippers.length === 0)) return "its tasks have not started yet";
+    return supervisors.some((one) => one.hasUnlistedWork) ? "it cannot read a syslog buffer of an earlier run yet" : undefined;
+  }
+
+  #ofSink({ name: sink, supervisor, bufferedWithoutTask }: Sink): SourceWatermark[] {
+    const at = (name: string, passed: Barrier | undefined) => {
+      const topic = qualifiedPattern(sink, name);
+      return { topic, throughMs: passed === undefined ? this.#previousMs(topic) : this.#wallMsOf(passed) };
+    };
+    const all = bufferedWithoutTask().map(({ path, topic, bytes }): SourceWatermark => ({
+      ...at(topic ?? ANY_TOPIC, undefined),
+      source: { sink, path, kind: "file" },
+      cause: () => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
+    }));
+    for (const task of supervisor.shippers) {
+      const { entry } = task;
+      const { scanned, lags, topics = [] } = task.watermark?.(this.#barrier) ?? NO_WATERMARK;
+      const ofEntry = { sink, path: entry.path, kind: isFileEntry(entry) ? "glob" : "messages" } as const;
+      for (const { passed, path, topic } of lags) {
+        const source = path === undefined ? ofEntry : ({ sink, path, kind: "file" } as const);
+        const cause = () => `${source.path}: ${whyBehind(task.status) ?? "its lines are not acknowledged yet"}`;
+        for (const name of topic === undefined ? topicsOfEntry(entry) : [topic]) all.push({ ...at(name, passed), source, cause });
+      }
+      const cause = () => `${entry.path}: ${whyBehind(task.status) ?? "its task has not finished a scan since then"}`;
+      for (const name of new Set([...topicsOfEntry(entry), ...topics])) all.push({ ...at(name, scanned), source: ofEntry, cause });
+    }
+    return all;
+  }
+
+  #previousMs(topic: string): number {
+    return Math.min(earliestOf(this.#topics, topic)?.throughMs ?? 0, this.#deps.clock.wallMs());
+  }
+
+  /** If the clock was set back since the barrier, its time moves back too. A step forward looks like a suspended machine, and is ignored. */
+  #wallMsOf({ wallMs, monotonicMs }: Barrier): number {
+    const { clock } = this.#deps;
+    const ageMs = clock.monotonicMs() - monotonicMs;
+    const byAgeMs = Math.floor(clock.wallMs() - ageMs);
+    return byAgeMs < wallMs - CLOCK_JITTER_MS ? Math.max(0, byAgeMs) : wallMs;
+  }
+
+  #newBarrier(isUrgent: boolean): Barrier {
+    const { clock } = this.#deps;
+    return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), isUrgent };
+  }
+}
+
+function qualifiedPattern(sink: string, topic: string): string {
+  return qualifiedTopic({ sink, topic: topicPattern(topic) });
+}
+
+function whyBehind({ state, problems, heldBy, bytesBehind }: TaskStatus): string | undefined {
+  const blocking = state === "waiting" ? problems[0] : problems.find(mayHideLines);
+  if (blocking !== undefined) return blocking.message;
+  if (heldBy !== undefined) return `the rate limit of ${heldBy.limit} holds back ${counted(bytesBehind, "byte")}`;
+  return problems[0]?.message;
+}

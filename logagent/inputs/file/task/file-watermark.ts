@@ -1,0 +1,88 @@
+import { getOrCompute } from "../../../../base/memoize.ts";
+import { NO_TOPIC } from "../../../outputs/output.ts";
+import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { type Barrier, type Lag, PendingEnds } from "../../barrier.ts";
+import { mayHideLines } from "../../stop-goal.ts";
+import type { Stream } from "../stream/stream.ts";
+import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "./stream-backlog.ts";
+import type { Streams } from "./streams.ts";
+
+/** The end of a stream whose size is not known yet. */
+const WHOLE = Number.POSITIVE_INFINITY;
+
+/** Which barriers the streams of a task have passed. It only observes them. */
+export class FileWatermark {
+  scanned: Barrier | undefined;
+  readonly #streams: Streams;
+  /** By checkpoint, because a scan may replace the stream object. */
+  readonly #pending = new Map<Checkpoint, PendingEnds<number>>();
+
+  constructor(streams: Streams) {
+    this.#streams = streams;
+  }
+
+  /** Call this after a poll of all files and then a search, both later than the barrier. Does nothing if they may have missed lines. */
+  noteEnds(barrier: Barrier): void {
+    if (this.#hasErrors || this.#streams.all.some(awaitsScan)) return;
+    for (const stream of this.#streams.all) {
+      const end = this.#hasUnknownSize(stream)
+        ? WHOLE
+        : Math.max(knownSize(stream, this.#streams), stream.sentTo);
+      if (stream.checkpoint !== undefined && !this.#hasReached(stream, end))
+        getOrCompute(this.#pending, stream.checkpoint, () => new PendingEnds<number>()).add(
+          this.scanned,
+          end,
+        );
+    }
+    this.scanned = barrier;
+  }
+
+  lags(): readonly Lag[] {
+    const { entry, settings } = this.#streams.context;
+    const lags: Lag[] = [];
+    for (const [checkpoint, ends] of this.#pending) {
+      const stream = this.#streams.of(checkpoint);
+      const lag = stream && ends.lag((end) => this.#hasReached(stream, end));
+      if (lag === undefined) {
+        this.#pending.delete(checkpoint);
+        continue;
+      }
+      const topic = entry.routes === undefined ? settings.topicOf(checkpoint) : undefined;
+      if (topic !== NO_TOPIC) lags.push({ ...lag, path: checkpoint.path, topic });
+    }
+    return lags;
+  }
+
+  get #hasErrors(): boolean {
+    const { problems, metadata, deps } = this.#streams.context;
+    // Only the API server knows the volumes of new pods.
+    return [...problems.all, ...(metadata?.problems ?? [])].some(
+      (one) => mayHideLines(one) || (deps.volumes !== undefined && one.code === "kubernetes-unavailable"),
+    );
+  }
+
+  /** An archive has no size until it is open. The zeros of a preallocated file may hide text, unless a writer is still filling them. */
+  #hasUnknownSize(stream: Stream): boolean {
+    const file = this.#streams.files.get(stream);
+    if (file === undefined) return isUnlocated(stream) || (stream.state === "queued" && !stream.isActive);
+    return file.mayHideText && file.grownAtMs <= Math.max(file.openedAtMs, this.scanned?.monotonicMs ?? 0);
+  }
+
+  #hasReached(stream: Stream, end: number): boolean {
+    if (end === WHOLE && this.#hasUnknownSize(stream)) return false;
+    return bytesLeft(stream, this.#streams, end) === 0 || this.#hasOnlyUnfinishedLine(stream);
+  }
+
+  /** Such a line is no record yet. Text that a timeout will ship is waited for. */
+  #hasOnlyUnfinishedLine(stream: Stream): boolean {
+    const { files, context } = this.#streams;
+    if (!stream.isActive || stream.shipment !== undefined || stream.cursor?.acks.isSettled === false)
+      return false;
+    const file = files.get(stream);
+    if (file === undefined)
+      return stream.state === "closed" && stream.lastClose?.flushAtMs === Number.POSITIVE_INFINITY;
+    const timeouts = timeoutsOfFile(context.settings.rulesOf(file.checkpoint), file.checkpoint.path);
+    return !file.hasUnread && nextFlushMs(timeouts, file.flushed) === Number.POSITIVE_INFINITY;
+  }
+}
