@@ -14,6 +14,7 @@ import { EXCLUDED } from "./discovery/owners.ts";
 import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
 import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
+import { FileWatermark } from "./reader/file-watermark.ts";
 import { Shipping } from "./reader/ship.ts";
 import { Tailer } from "./reader/tailer.ts";
 import type { OpenFile } from "./registry/open-file.ts";
@@ -21,7 +22,6 @@ import { nextPollMs } from "./registry/poll-schedule.ts";
 import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
-import { FileWatermark } from "./task/file-watermark.ts";
 import { Streams } from "./task/streams.ts";
 import type { WriteEvents } from "./task/watch-list.ts";
 
@@ -270,12 +270,14 @@ export class TailSource {
     return true;
   }
 
-  /** Call this when a search is due. The poll lets that search see a truncation. */
+  /** Call this when a search is due. The first poll lets it see a truncation, and the second compares the files that it has opened. */
   async #findEnds(): Promise<void> {
     const barrier = this.#newestBarrier;
     this.#searchedBarrier = barrier;
     await this.#pollChanged();
     await this.#scan();
+    pollNow([...this.files].filter((file) => !file.showsChanges));
+    await this.#tailer.pollDue();
     if (barrier !== undefined && !this.#scanner.mayHaveMissedFiles) this.#watermark.noteEnds(barrier);
   }
 

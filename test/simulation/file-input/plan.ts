@@ -371,3 +371,7 @@ function choose<T>(rng: Rng, choices: readonly Choice<T>[]): T[] {
   }
   return [];
 }
+
+export function watermarkScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  return { ...scenarioOf(seed, delivery), barriers: seed % 4 === 0 ? "periodic" : "urgent" };
+}

@@ -40,6 +40,11 @@ export function checkPolledWrite(file: OpenFile, nowMs: number, streams: Streams
   return stat;
 }
 
+/** Whether a write has added no bytes yet, and may still be reported as a possible loss. */
+export function hasUnsettledWrite({ checkpoint }: OpenFile): boolean {
+  return unsettledSinceMs.has(checkpoint);
+}
+
 /** Call this when a file that was last seen at its path is opened again, before the checkpoint gets its mtime. */
 export function checkWriteWhileClosed(checkpoint: Checkpoint, stat: Stat, streams: Streams): void {
   if (isSameSizeWrite(checkpoint, stat, streams.context)) report(checkpoint, stat, streams);

@@ -5,8 +5,9 @@ import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { type Barrier, type Lag, PendingEnds } from "../../barrier.ts";
 import { mayHideLines } from "../../stop-goal.ts";
 import type { Stream } from "../stream/stream.ts";
-import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "./stream-backlog.ts";
-import type { Streams } from "./streams.ts";
+import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
+import type { Streams } from "../task/streams.ts";
+import { hasUnsettledWrite } from "./same-size-write.ts";
 
 /** The end of a stream whose size is not known yet. */
 const WHOLE = Number.POSITIVE_INFINITY;
@@ -66,6 +67,7 @@ export class FileWatermark {
   #hasUnknownSize(stream: Stream): boolean {
     const file = this.#streams.files.get(stream);
     if (file === undefined) return isUnlocated(stream) || (stream.state === "queued" && !stream.isActive);
+    if (hasUnsettledWrite(file)) return true;
     return file.mayHideText && file.grownAtMs <= Math.max(file.openedAtMs, this.scanned?.monotonicMs ?? 0);
   }
 

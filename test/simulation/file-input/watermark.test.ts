@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FileWatermark } from "../../../logagent/inputs/file/reader/file-watermark.ts";
+import { seedCount } from "../../support/seed-count.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
+import { watermarkScenarioOf } from "./plan.ts";
+import type { Scenario } from "./scenario.ts";
+import {
+  ackAll,
+  append,
+  assertHolds,
+  copytruncate,
+  failReads,
+  poll,
+  rotate,
+  shipped,
+  stop,
+} from "./scenario-test.ts";
+import { report, shrink } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const SEEDS = seedCount({ quick: 20, all: 100 });
+const INVARIANT = "the watermark passes only lines that are accounted for";
+/** The seeds that meet a fault of known-faults.test.ts. A line that is lost without a record can't hold the watermark. */
+const KNOWN_FAULTS = { "at-least-once": [], "exactly-once": [96] } as Record<string, readonly number[]>;
+const halfLine = { op: "append", part: 0.5 } as const;
+const SCENARIOS: Readonly<Record<string, Scenario>> = {
+  "lines that wait for the flush interval": {
+    flushIntervalMs: 1_000,
+    ops: [...shipped, append, { op: "poll", ms: 200 }],
+  },
+  "an unfinished line": { ops: [...shipped, halfLine] },
+  "unfinished lines in more files than descriptors": {
+    openFilesMax: 1,
+    ops: [halfLine, { ...halfLine, log: "b.log" }],
+  },
+  "a stack trace": {
+    format: "multiline",
+    ops: [{ op: "append", lines: 9 }, { op: "poll", ms: 200 }, ackAll],
+  },
+  "a copytruncate that no poll has seen": { ops: [...shipped, append, copytruncate, append] },
+  "an archive": { ops: [...shipped, stop, append, rotate, { op: "compress" }, append] },
+  "an unreadable file that was rewritten before a restart": {
+    ops: [append, poll, failReads, { op: "truncate", refill: 1 }, { op: "crash" }],
+  },
+  "a long outage": {
+    ops: [
+      ...shipped,
+      { op: "brokers down" },
+      ...Array.from({ length: 40 }, () => [append, poll]).flat(),
+      { op: "delete" },
+    ],
+  },
+};
+
+for (const [name, scenario] of Object.entries(SCENARIOS))
+  test(`the watermark is right with ${name}`, () => assertHolds({ ...scenario, barriers: "urgent" }));
+
+for (const delivery of ["at-least-once", "exactly-once"] as const)
+  test(`the watermark is right for ${SEEDS} seeds, ${delivery}`, async () => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const outcome = await simulate(watermarkScenarioOf(seed, delivery));
+      if (KNOWN_FAULTS[delivery]?.includes(seed)) assert.equal(invariantOf(outcome.violation), INVARIANT);
+      else if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+    }
+  });
+
+test("the oracle finds a watermark that passes unacknowledged lines", async ({ mock }) => {
+  mock.method(FileWatermark.prototype, "lags", () => []);
+  const { violation } = await simulate({ barriers: "urgent", ops: [append, poll, poll] });
+  assert.equal(invariantOf(violation), INVARIANT);
+});
+
+test("the oracle finds a watermark that stands still", async ({ mock }) => {
+  mock.method(FileWatermark.prototype, "noteEnds", () => undefined);
+  const { violation } = await simulate({ barriers: "periodic", ops: shipped });
+  assert.equal(invariantOf(violation), "the watermark advances on an idle host");
+});
