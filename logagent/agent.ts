@@ -49,6 +49,8 @@ import { Taps } from "./runtime/taps.ts";
 import { dataPath } from "./state/data-files.ts";
 import { DataFolder } from "./state/data-folder.ts";
 
+const LOST_SKIPS_POLL_MS = 10_000;
+
 export interface AgentSignals {
   /** Graceful shutdown: ship what is on disk within `shutdown.drainMs`, then write the checkpoints. */
   readonly stop: AbortSignal;
@@ -215,6 +217,7 @@ export async function runAgent(
     watermarkWriter.run(signal),
     folder.guard(signal),
     http?.retry(signal),
+    watchSkippedLines(sinks, view, signal),
     sharesProcess ||
       tuneHeap({ ...processHeap, clock, ...(memory !== undefined && { setBurstMode: undefined }) }, signal),
   ];
@@ -269,6 +272,22 @@ async function openLogin(config: AgentConfig, log: Logger) {
   if (config.store.login.url === undefined) return undefined;
   const { StoreLogin } = await import("./control/login/store-login.ts");
   return StoreLogin.open({ config, disk, clock, random, log });
+}
+
+/** Most agents never skip a line, so the search is loaded on demand. It needs the entries to find rotated files. */
+async function watchSkippedLines(sinks: SinkRuntimes, view: AgentView, signal: AbortSignal): Promise<void> {
+  try {
+    for (;;) {
+      await clock.sleep(LOST_SKIPS_POLL_MS, { signal });
+      if (view.config().applied === undefined) continue;
+      for (const runtime of sinks.all.filter(({ checkpoints }) => checkpoints.skips.unsent().size > 0)) {
+        const { pollLostSkips } = await import("./history/lost-skips.ts");
+        await pollLostSkips(runtime, { signal });
+      }
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
 }
 
 /** Most agents never receive a query, so the handler is loaded on the first one. */

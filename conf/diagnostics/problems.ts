@@ -221,6 +221,15 @@ const AGENT = {
     consoleAdvice:
       "check the host's last change in the history on the Config page, and roll it back there if it is wrong",
   },
+  "skipped-lines-lost": {
+    severity: "error",
+    summary:
+      "Lines that a rate limit skipped [can no longer be sent](../guides/volume.md#how-long-you-have), because their file is gone. This clears after 24 hours.",
+    message: ({ lines, path }: { lines: number; path: string }) =>
+      `Skipped lines lost in the last 24 hours: ${lines}, most recently of ${path}. Their file was deleted or truncated before a replay`,
+    advice:
+      "send the remaining ones with logctl replay --withheld, then raise the rateLimit or keep more rotated files",
+  },
   "kafka-throttled": {
     severity: "warning",
     summary:

@@ -85,6 +85,23 @@ tests:
           - { labels: '{alertname="LogagentDeadLetters",instance="new"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
+  - name: lost skipped lines fire, also before the first scrape, and lines that are only skipped do not
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="a"}', values: 1x30 }
+      - { series: 'logagent_lines_skipped_total{job="logagent",instance="a"}', values: 0+100x30 }
+      - { series: 'logagent_host_skipped_lines_lost_total{job="logagent",instance="a"}', values: 0x9 70x20 }
+      - { series: 'process_start_time_seconds{job="logagent",instance="new"}', values: _x10 570x20 }
+      - { series: 'logagent_host_skipped_lines_lost_total{job="logagent",instance="new"}', values: _x10 5x20 }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 9m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LogagentSkippedLinesLost",instance="a"}', value: 1 }
+          - { labels: '{alertname="LogagentSkippedLinesLost",instance="new"}', value: 1 }
+      - { expr: *firing, eval_time: 26m, exp_samples: [] }
+
   - name: a loss record of unknown size fires, and hourly copytruncate rotations do not
     interval: 1m
     input_series:

@@ -28,6 +28,23 @@ groups:
             files, byte ranges and reasons. If rotation outpaced the agent, keep more rotated files.
           runbook: docs/concepts/delivery.md#lost-with-a-loss-record
 
+      - alert: LogagentSkippedLinesLost
+        expr: |
+          group by (job, instance) (
+            increase(logagent_host_skipped_lines_lost_total[15m]) > 0
+            or (
+              logagent_host_skipped_lines_lost_total > 0
+              and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
+            )
+          )
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has lost lines that a rate limit skipped."
+          description: >-
+            Their file was deleted or truncated before a replay sent them. Run "logctl agents" with the agent ID to see
+            the log, and "logctl replay --withheld" to send what is left. Then raise the limit, or keep more rotated files.
+          runbook: docs/guides/volume.md#how-long-you-have
+
       - alert: LogagentDeletedFilesAtRisk
         expr: sum by (job, instance) (logagent_unbuffered_deleted_bytes) > 0
         for: 5m

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { Wakeable } from "../../base/async/wakeable.ts";
+import { type ByteRange, hasOffset, subtract } from "../../base/byte-ranges.ts";
 import { CodedError } from "../../base/errors.ts";
 import {
   REPLAY_HEADER,
@@ -73,6 +74,8 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
   const selector = new RecordSelector(source, { topicIndex, cursor });
   const { bytesPerSecond = Number.POSITIVE_INFINITY } = request;
   const linesMax = Math.ceil((bytesPerSecond * RUN.ms) / 1000 / RUN.lineBytes);
+  const { skips } = runtime.checkpoints;
+  const unsent = skips.unsent().get(file.stream);
   let dueMs = clock.monotonicMs();
   sending.onTopics(topics);
   try {
@@ -98,6 +101,7 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
         }
         if (bytes > 0) runtime.sink.deps.flush?.hurry();
         await acks.settled(bytes);
+        if (unsent !== undefined) skips.replayed(file.stream, replayedRanges(run, selected, unsent.ranges));
         progress.bytes += bytes;
         progress.records += selected.reduce((sum, { count }) => sum + count, 0);
         // A file without selected records must not replace the cursor of one that is still to be resumed.
@@ -107,7 +111,23 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
   } finally {
     runtime.sink.abandon({ topics, files: [acks] });
     sending.onTopics([]);
+    await skips.flush();
   }
+}
+
+/** The bytes of a run, except the skipped records that were left out. Lines that the filters drop need no other replay. */
+function replayedRanges(
+  { spans }: RecordRun,
+  selected: readonly LineSpans[],
+  skipped: readonly ByteRange[],
+): readonly ByteRange[] {
+  const { base, count, starts, positions = starts } = spans;
+  const sent = selected.map(({ from, to }): ByteRange => [from, to]);
+  const offsets = Array.from({ length: count }, (_, record) => base + positions[record]!);
+  const leftOut = offsets
+    .map((from, record): ByteRange => [from, offsets[record + 1] ?? spans.to])
+    .filter(([from]) => hasOffset(skipped, from) && !hasOffset(sent, from));
+  return subtract([[spans.from, spans.to]], leftOut);
 }
 
 function notSent({ path }: ReplaySource, why: string): CodedError {

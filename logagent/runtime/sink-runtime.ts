@@ -7,6 +7,7 @@ import { type AgentConfig, isStandalone } from "../../conf/agent/config.ts";
 import { isFileEntry } from "../../conf/collect/entry.ts";
 import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-names.ts";
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
+import type { Folders } from "../files/directory-cache.ts";
 import { MountTable } from "../files/mounts.ts";
 import { compileAllowList } from "../files/open.ts";
 import { type MissingLines, missingLinesOf } from "../inputs/barrier.ts";
@@ -53,6 +54,7 @@ export interface SinkRuntime extends AsyncDisposable {
   readonly checkpoints: CheckpointStore;
   readonly deliveries: DeliveryLog | undefined;
   readonly meter: VolumeMeter;
+  readonly folders: Folders;
   /** See `TailDeps`. */
   readonly scanned: ReadonlyMap<string, SourceContext>;
   /** Transaction errors are shown only for topics of exactly-once tasks. */
@@ -129,6 +131,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     config,
     deliveries,
     meter,
+    folders: scans.folders,
     scanned,
     sink,
     exactlyOnce,

@@ -3,7 +3,7 @@ import type { AgentConfig } from "../../conf/agent/config.ts";
 import { configOfSink, sinkNames } from "../../conf/agent/sinks.ts";
 import { DEFAULT_SINK, qualifiedTopic, splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
 
-import type { Condition } from "../../conf/diagnostics/problems.ts";
+import { type Condition, problem } from "../../conf/diagnostics/problems.ts";
 import type { NamespaceBytes } from "../inputs/shared/volume-meter.ts";
 import type { EntryBacklog } from "../inputs/stop-goal.ts";
 import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus } from "../inputs/task.ts";
@@ -40,6 +40,8 @@ export interface SinksView {
   newestLosses(): readonly LossRecord[];
   /** The bytes lost in the last day, also in earlier runs. */
   recentBytesLost(): number;
+  /** Lines that a rate limit skipped and that can no longer be sent, since the agent started. */
+  skippedLinesLost(): number;
   /** What the running tasks don't count: the counts of ended tasks, and losses of files that no task owned any more. */
   countsWithoutTask(): TaskCounts;
   /** Lines that the sink has accepted and that are not acknowledged. */
@@ -133,6 +135,7 @@ export class SinkRuntimes implements AsyncDisposable {
       newestLosses: () =>
         all.flatMap((one) => one.checkpoints.newestLosses).sort((a, b) => b.noticedAtMs - a.noticedAtMs),
       recentBytesLost: () => all.reduce((sum, one) => sum + one.checkpoints.recentBytesLost, 0),
+      skippedLinesLost: () => all.reduce((sum, one) => sum + one.checkpoints.skips.linesLost, 0),
       countsWithoutTask: () =>
         all
           .flatMap((one) => [
@@ -179,6 +182,7 @@ export class SinkRuntimes implements AsyncDisposable {
   /** One for each code, because a status has one flag for each. */
   get conditions(): readonly Condition[] {
     const all = this.#all.flatMap(({ sink, exactlyOnce }) => [...sink.conditions, ...exactlyOnce.conditions]);
+    all.push(...lostSkipsConditions(this.#all));
     return all.filter(({ code }, index) => all.findIndex((one) => one.code === code) === index);
   }
 
@@ -219,6 +223,13 @@ export class SinkRuntimes implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.#resources.disposeAsync();
   }
+}
+
+function lostSkipsConditions(all: readonly SinkRuntime[]): readonly Condition[] {
+  const lost = all.flatMap(({ checkpoints }) => checkpoints.skips.recentlyLost());
+  const [newest] = lost.sort((a, b) => b.lostAtMs - a.lostAtMs);
+  if (newest === undefined) return [];
+  return [problem("skipped-lines-lost", { lines: sums(lost, "lostLines").lostLines, path: newest.path })];
 }
 
 /** The limits are for the whole agent. A fixed share each keeps a sink that is down from using up the others'. */

@@ -57,6 +57,11 @@ const SUMS: readonly Metric[] = [
     },
   },
   {
+    name: "logagent_host_skipped_lines_lost_total",
+    help: "Records that rateLimit.maxBacklogBytes withheld, and whose file was deleted or truncated before a replay sent them.",
+    of: ({ view }) => view.skippedLinesLost(),
+  },
+  {
     name: "logagent_host_dead_letters_total",
     help: "Lines that the output rejected permanently, across all tasks.",
     of: (scrape) => countsOf(scrape).linesRejected,

@@ -325,6 +325,7 @@ export class CheckpointStore implements AsyncDisposable {
     // The folder may have been deleted while the agent was running.
     if (how.isRetry) await disk.makeFolder(folder);
     await this.#losses.flush();
+    await this.skips.flush();
     return await writeNewest(disk, folder, parts);
   }
 }

@@ -11,7 +11,7 @@ import { ExactlyOnceAgents } from "./once/agents.ts";
 import { Oracle } from "./oracle.ts";
 import { inOwnFolder } from "./own-folder.ts";
 import { Events } from "./records/events.ts";
-import { replayWithheld, verifyAgainst } from "./records/queries.ts";
+import { countLostSkips, replayWithheld, verifyAgainst } from "./records/queries.ts";
 import { posOf } from "./records/topics.ts";
 import {
   DEFAULTS,
@@ -256,6 +256,7 @@ class Simulation {
     records.rested();
     history.isQuerying = true;
     if (op.op === "replay withheld") {
+      records.lostSkips(await countLostSkips(life));
       const endInterruption = history.interrupt(op.afterCalls ?? 0, () =>
         this.#changeDuringQuery(op.during ?? []),
       );

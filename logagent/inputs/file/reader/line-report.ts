@@ -3,6 +3,7 @@ import { topicsOfEntry } from "../../../../conf/collect/topic.ts";
 import { withheldIn } from "../../../pipeline/rules/selection.ts";
 import type { PipelineOutput } from "../../../pipeline/rules/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
 import { RedactionCounts } from "../../shared/redaction-counts.ts";
 import type { SourceContext } from "../task/context.ts";
 import { volumeSourceOf } from "../task/volume-source.ts";
@@ -31,13 +32,14 @@ export class LineReport {
       parseFailures = 0,
       foreignLines = 0,
     } = output;
-    const { totals } = this.#context;
+    const { totals, deps } = this.#context;
     const { filtered, sampled, skipped } = withheldIn(output);
     for (const counts of [totals, checkpoint.account]) {
       counts.linesDropped += filtered;
       counts.linesSampled += sampled;
       counts.linesSkipped += skipped;
     }
+    if (skipped > 0) deps.checkpoints.skips.count(streamIdOf(checkpoint), [offset, output.spans.to], skipped);
     totals.bytesWithheld += droppedBytes;
     totals.parseFailures += parseFailures;
     totals.recordsEmitted += output.spans.count;

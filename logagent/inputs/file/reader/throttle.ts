@@ -146,7 +146,8 @@ export class Throttle {
     if (bytes === 0) return;
     const range = [cursor.offset, cursor.offset + bytes] as const;
     try {
-      await deps.checkpoints.skips.append(streamIdOf(checkpoint), { range, atMs: this.#clock.wallMs() });
+      const skip = { range, atMs: this.#clock.wallMs(), path: checkpoint.path };
+      await deps.checkpoints.skips.append(streamIdOf(checkpoint), skip);
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
       problems.set(ABOUT_SKIPS, problem("skip-not-stored", { reason: errorMessage(error) }));

@@ -8,6 +8,7 @@ import { NOT_STARTED, type ReplayProgress } from "../../../../conf/fleet/replay.
 import type { AskAgent } from "../../../../ctl/fleet/queries/ask-agent.ts";
 import type { HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { verify } from "../../../../ctl/fleet/verify/verify.ts";
+import { pollLostSkips } from "../../../../logagent/history/lost-skips.ts";
 import { respondToHistoryQuery } from "../../../../logagent/history/respond.ts";
 import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Delivery } from "../../../../logagent/outputs/output.ts";
@@ -39,6 +40,16 @@ export async function replayWithheld(life: AgentLife, range: TimeRange | undefin
     progress.problems.push(errorMessage(error));
   }
   return { records, problems: progress.problems, notes: progress.notes };
+}
+
+/** The number of skipped lines that the agent reports as lost. */
+export async function countLostSkips(life: AgentLife): Promise<number> {
+  const runtime = runtimeOf(life, () => undefined);
+  const { skips } = runtime.checkpoints;
+  const before = skips.linesLost;
+  await pollLostSkips(runtime, { signal });
+  await pollLostSkips(runtime, { signal });
+  return skips.linesLost - before;
 }
 
 /** Verifies the whole run against these records. */
@@ -89,6 +100,7 @@ function runtimeOf(
   const runtime = {
     ...{ name: "default", checkpoints, deliveries },
     config: { sink: { type: "kafka", clusterId: "any" } },
+    folders: deps.scans.folders,
     scanned: new Map([[entry.path, context]]),
     supervisor: { tasks: [{ entry }], statuses: [] },
     sink: {

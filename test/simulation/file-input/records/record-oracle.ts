@@ -199,6 +199,11 @@ export class RecordOracle {
     this.records.push(...records);
   }
 
+  lostSkips(lines: number): void {
+    const hasCause = lines === 0 || this.#reads.keys().some((event) => !this.#isOnDisk(event));
+    this.#check("skipped lines are lost only with their file", hasCause, () => `${lines} lines`);
+  }
+
   #checkLeftOut(
     event: LogEvent,
     { settled, problems }: { settled: Settled; problems: readonly string[] },

@@ -16,10 +16,12 @@ import { gzipSync } from "node:zlib";
 import { systemClock } from "../../../../base/async/clock.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { countWithheld } from "../../../../logagent/history/backlog.ts";
+import { pollLostSkips } from "../../../../logagent/history/lost-skips.ts";
 import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Sending } from "../../../../logagent/history/send-source.ts";
 import { selectionOf } from "../../../../logagent/pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
+import { SkipJournal } from "../../../../logagent/state/checkpoints/skip-journal.ts";
 import { streamIdOf } from "../../../../logagent/state/checkpoints/stream-ids.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
 import { MemorySink } from "../../../support/fakes/memory-sink.ts";
@@ -86,6 +88,36 @@ async function openLog(agoMs = 0) {
     ],
     countWithheld: () =>
       countWithheld({ checkpoints, deliveries } as SinkRuntime, { signal: new AbortController().signal }),
+    /** The skipped lines that are reported as lost, after more polls. */
+    async lost({ polls = 3, hasEntry = true } = {}) {
+      const { context } = running!;
+      const runtime = {
+        checkpoints,
+        scanned: new Map(hasEntry ? [[path, context]] : []),
+        folders: context.deps.scans.folders,
+        sink: { deps: { logger } },
+        supervisor: { tasks: [] },
+      } as unknown as SinkRuntime;
+      for (let poll = 0; poll < polls; poll += 1) {
+        await tick(2000);
+        await pollLostSkips(runtime, { signal: new AbortController().signal });
+      }
+      return checkpoints.skips.linesLost;
+    },
+    /** The skip journal as a new process finds it, if the checkpoints are gone. */
+    async reloadSkips() {
+      await checkpoints.persisted();
+      const { folder, disk } = checkpoints;
+      const skips = new SkipJournal({
+        folder,
+        disk,
+        clock,
+        offsetOf: () => undefined,
+        streamsInUse: () => new Set(["other"]),
+      });
+      await skips.load();
+      return skips;
+    },
     async replay(more = {}) {
       const sink = Object.assign(new MemorySink(), {
         deps: { clock: systemClock },
@@ -172,7 +204,7 @@ suite("runReplay() of withheld lines", () => {
       truncateSync(log.path);
       await log.tick(15_000);
       // A new skip journal prunes the others.
-      await checkpoints.skips.append(streamIdOf({ id: "other" }), { range: [0, 1], atMs: 0 });
+      await checkpoints.skips.append(streamIdOf({ id: "other" }), { range: [0, 1], atMs: 0, path: "other" });
       const { lines, problems } = await log.replay();
       assert.deepEqual(lines, log.withheld(8000));
       assert.match(
@@ -381,6 +413,115 @@ suite("runReplay() of withheld lines", () => {
     const { lines, notes } = await log.replay();
     assert.equal(lines.length, 8010);
     assert.match(notes, /inexact/);
+  });
+});
+
+suite("pollLostSkips()", () => {
+  async function openFlooded(rules: Partial<FileEntry> = {}) {
+    const log = await openLog();
+    log.write(10);
+    await log.collect({ rateLimit, ...rules });
+    log.write(8000);
+    await log.tick(3000);
+    assert.equal(log.fixture.checkpoints.skips.unsent().size, 1);
+    assert.equal(await log.lost({ polls: 2 }), 0);
+    await log.fixture.waitForKernelClock();
+    return log;
+  }
+
+  const rewrite = (path: string) => writeFileSync(path, `${"x".repeat(999)}\n`.repeat(900));
+  for (const [name, destroy] of Object.entries<(path: string) => void>({
+    deleted: rmSync,
+    truncated: truncateSync,
+    rewritten: rewrite,
+  }))
+    for (const suffix of ["", ".1"])
+      test(`counts the skipped lines once if a.log${suffix} is ${name}, and a replay fails`, async () => {
+        await using log = await openFlooded();
+        renameSync(log.path, log.path + suffix);
+        appendFileSync(log.path, "");
+        assert.equal(await log.lost(), 0);
+        destroy(log.path + suffix);
+        assert.equal(await log.lost({ polls: 4 }), log.withheld().length);
+        assert.match((await log.replay()).problems, /withheld lines cannot be sent/);
+      });
+
+  for (const [name, suffix, clear] of [
+    ["compression", ".1.gz", rmSync],
+    ["copytruncate", ".1", truncateSync],
+    ["copytruncate with compression", ".1.gz", truncateSync],
+  ] as const)
+    test(`counts nothing after ${name}, until the rotated file is deleted`, async () => {
+      await using log = await openFlooded();
+      const content = readFileSync(log.path);
+      writeFileSync(log.path + suffix, suffix === ".1" ? content : gzipSync(content));
+      clear(log.path);
+      assert.equal(await log.lost({ polls: 6 }), 0);
+      rmSync(log.path + suffix);
+      assert.equal(await log.lost(), log.withheld().length);
+    });
+
+  test("counts only the lines that a short copy lacks", async () => {
+    await using log = await openFlooded();
+    writeFileSync(`${log.path}.1`, readFileSync(log.path));
+    log.write(8000);
+    await log.tick(3000);
+    truncateSync(log.path);
+    const lost = await log.lost({ polls: 8 });
+    assert.deepEqual((await log.replay()).lines, log.withheld(8010));
+    assert.equal(lost, log.withheld().length - log.withheld(8010).length);
+  });
+
+  test("counts the lines of a removed entry only when their file is deleted", async () => {
+    await using log = await openFlooded();
+    renameSync(log.path, `${log.path}.1`);
+    assert.equal(await log.lost({ hasEntry: false }), 0);
+    rmSync(`${log.path}.1`);
+    assert.equal(await log.lost({ hasEntry: false }), log.withheld().length);
+  });
+
+  test("counts no sampled or filtered lines", async () => {
+    await using log = await openLog();
+    log.write(1000);
+    await log.collect({ rateLimit, sample, exclude: ["7 "] });
+    rmSync(log.path);
+    assert.equal(await log.lost(), 0);
+  });
+
+  for (const isWithheld of [true, false])
+    test(`counts nothing after a replay ${isWithheld ? "with" : "without"} --withheld, although a filter drops some`, async () => {
+      await using log = await openFlooded({ exclude: ["[0-3] "] });
+      await log.replay({ isWithheld });
+      assert.equal((await log.reloadSkips()).unsent().size, 0);
+      rmSync(log.path);
+      assert.equal(await log.lost(), 0);
+    });
+
+  test("counts the lines outside the range of a replay", async () => {
+    await using log = await openFlooded();
+    const sinceMs = log.fixture.clock.wallMs() - 1;
+    log.write(8000);
+    await log.tick(3000);
+    assert.ok((await log.replay({ sinceMs })).lines.length > 0);
+    rmSync(log.path);
+    assert.equal(await log.lost(), log.withheld(8010).length);
+  });
+
+  test("keeps unsent lines across a restart without their checkpoint, and their loss for a day", async () => {
+    await using log = await openFlooded();
+    const skips = await log.reloadSkips();
+    const [stream] = skips.unsent().keys();
+    // A new skip journal prunes the others.
+    await skips.append(streamIdOf({ id: "other" }), { range: [0, 1], atMs: 0, path: "other" });
+    assert.equal(skips.lose(stream!, 0), log.withheld().length);
+    await skips.flush();
+    const later = await log.reloadSkips();
+    assert.equal(later.lose(stream!, 0), 0);
+    assert.partialDeepStrictEqual(later.recentlyLost(), [
+      { path: log.path, lostLines: log.withheld().length },
+    ]);
+    log.fixture.clock.advance(24 * HOUR_MS);
+    assert.deepEqual(later.recentlyLost(), []);
   });
 });
 

@@ -62,6 +62,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     hasLostCheckpoints: false,
     newestLosses: () => [],
     recentBytesLost: () => 0,
+    skippedLinesLost: () => 0,
     countsWithoutTask: () => NO_COUNTS,
     inFlight: () => ({ inFlightBytes: 0, heldBytes: 0, limitBytes: 64 }),
     namespaces: () => [],

@@ -369,7 +369,7 @@ suite("rateLimit.maxBacklogBytes", () => {
     await fixture.tick(first, 500);
     await fixture.stop(first);
     const [{ id } = { id: "" }] = fixture.checkpoints.all();
-    await fixture.checkpoints.skips.append(streamIdOf({ id }), { range: [1550, 2550], atMs: 0 });
+    await fixture.checkpoints.skips.append(streamIdOf({ id }), { range: [1550, 2550], atMs: 0, path: "a" });
     appendFileSync(join(fixture.checkpoints.folder, "skipped", id), "\n[3000,40");
     await fixture.checkpoints.close();
     write(path, linesOf("a", 90, 10));
