@@ -1,4 +1,4 @@
-# Alert rules for a fleet of agents. To test them, run: promtool test rules alerts.test.yml
+# Alert rules for a fleet of agents. To test them, run: promtool test rules *.test.yml
 #
 # critical: data was lost or would be by a restart, or over 10% of the fleet is not shipping. Page someone.
 # warning:  lines are delayed, or config changes are not applied. Handle it during working hours.
@@ -257,6 +257,29 @@ groups:
           description: >-
             Run "logctl agents" to see the affected agents and the fix.
           runbook: docs/reference/problems.md#the-agent-as-a-whole-flags
+
+  # This rule reads a day of samples for each entry, so it runs less often.
+  - name: logagent-silence
+    interval: 4m
+    rules:
+      - alert: LogagentSourceSilent
+        # The entry had input in every half hour of a whole day, so a log that pauses each night does not count.
+        # Acknowledged bytes include filtered lines. An entry that waits for its sink has other alerts.
+        expr: |
+          increase(logagent_bytes_acked_total[1h]) == 0
+          and logagent_oldest_unacked_age_seconds == 0
+          and logagent_bytes_acked_total offset 30h
+          and min_over_time(
+            (logagent_bytes_acked_total != bool logagent_bytes_acked_total offset 30m)[1d:30m] offset 6h
+          ) == 1
+        for: 4m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.entry }} on {{ $labels.instance }} has had no new lines for an hour."
+          description: >-
+            It used to have lines around the clock. Check that its program runs, and still writes to the same place.
+            This alert ends after about seven hours, even if the source stays silent.
+          runbook: docs/troubleshooting/lines-do-not-arrive.md
 
   - name: logagent-info
     rules:

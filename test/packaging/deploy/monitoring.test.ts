@@ -38,6 +38,7 @@ interface Dashboard {
 const RULES = (parse(read("deploy/prometheus/alerts.yml")) as { groups: { rules: Rule[] }[] }).groups.flatMap(
   ({ rules }) => rules,
 );
+const RULE_TESTS = ["deploy/prometheus/alerts.test.yml", "deploy/prometheus/silence.test.yml"];
 const FLEET: Dashboard = JSON.parse(read("deploy/grafana/fleet.json"));
 const AGENT: Dashboard = JSON.parse(read("deploy/grafana/agent.json"));
 const VARIABLES = { job: "logagent", instance: "a", group: "web", __rate_interval: "2m" };
@@ -58,11 +59,11 @@ const QUERIES = [
 suite("deploy/prometheus", () => {
   test("promtool accepts the example config, and the rules pass their tests", async () => {
     await promtool("check", "config", path.join(root, "deploy/prometheus/prometheus.yml"));
-    await promtool("test", "rules", path.join(root, "deploy/prometheus/alerts.test.yml"));
+    await promtool("test", "rules", ...RULE_TESTS.map((file) => path.join(root, file)));
   });
 
   test("each alert has a test, a severity, a description and an existing runbook", () => {
-    const tests = read("deploy/prometheus/alerts.test.yml");
+    const tests = RULE_TESTS.map((file) => read(file)).join("\n");
     for (const { alert, labels, annotations } of RULES) {
       assert.match(tests, new RegExp(`alertname(="|: )${alert}\\b`));
       assert.match(labels.severity, /^(critical|warning|info)$/);
