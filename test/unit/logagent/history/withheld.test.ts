@@ -497,6 +497,24 @@ suite("pollLostSkips()", () => {
       assert.equal(await log.lost(), 0);
     });
 
+  test("counts nothing after a replay of a container's sampled multiline records", async () => {
+    await using log = await openLog();
+    const multiline = { start: "^first" };
+    await log.collect({
+      rateLimit,
+      container: "cri",
+      multiline,
+      sample: [{ oneIn: 2 }],
+    } as Partial<FileEntry>);
+    const prefix = `${new Date(log.fixture.clock.wallMs()).toISOString()} stdout`;
+    appendFileSync(log.path, `${prefix} P first\n${prefix} F line\n${prefix} F next\n`.repeat(10_000));
+    await log.tick(5000);
+    assert.equal(log.fixture.checkpoints.skips.unsent().size, 1);
+    await log.replay();
+    rmSync(log.path);
+    assert.equal(await log.lost(), 0);
+  });
+
   test("counts the lines outside the range of a replay", async () => {
     await using log = await openFlooded();
     const sinceMs = log.fixture.clock.wallMs() - 1;

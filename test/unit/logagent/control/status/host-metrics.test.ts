@@ -36,6 +36,7 @@ suite("hostMetricsText()", () => {
       "host_lines_acked_total 300",
       "host_bytes_lost_total 30",
       "host_unknown_loss_records_total 6",
+      "host_skipped_lines_lost_total 0",
       "host_dead_letters_total 3",
       "host_sink_errors_total 0",
       "host_bytes_behind 8",
