@@ -153,6 +153,23 @@ groups:
             topic and the reason.
           runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
 
+      - alert: LogagentTopicLate
+        # The gauge is 0 while the time is unknown, as after a start. That counts only once it has lasted 15 minutes.
+        expr: |
+          time() - (logagent_complete_through_timestamp_seconds > 0) > 900
+          or (
+            logagent_complete_through_timestamp_seconds == 0
+            and logagent_complete_through_timestamp_seconds offset 15m
+            and time() - max_over_time(logagent_complete_through_timestamp_seconds[15m]) > 900
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: "Topic {{ $labels.topic }} is more than 15 minutes late on {{ $labels.instance }}."
+          description: >-
+            Lines that were written over 15 minutes ago may not have arrived. Run "logctl agents" with the agent ID to
+            see what holds them back, and check the host's clock.
+          runbook: docs/guides/completeness.md
+
       - alert: LogagentFallingBehind
         # Compare minimums, because the backlog of a bursty log fluctuates.
         expr: |
