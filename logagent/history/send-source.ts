@@ -242,6 +242,7 @@ class ReplayAcks implements ShippedFile {
   readonly partitionBy: string | undefined;
   readonly path: string;
   readonly entry: string;
+  readonly isRepair: boolean;
   readonly #sending: Sending;
   readonly #changed: Wakeable;
   #settledBytes = 0;
@@ -252,6 +253,7 @@ class ReplayAcks implements ShippedFile {
     this.partitionBy = context.deps.partitionBy;
     this.path = logPath;
     this.entry = context.entry.path;
+    this.isRepair = sending.request.files !== undefined;
     this.#sending = sending;
     this.#changed = new Wakeable(sending.clock);
   }

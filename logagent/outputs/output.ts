@@ -64,6 +64,8 @@ export interface ShippedFile {
   readonly path: string;
   /** The path of the entry that ships the file. Written to dead letters. */
   readonly entry?: string;
+  /** A repair writes no dead letters: repeated attempts would fill their file, which blocks the topic. */
+  readonly isRepair?: boolean;
   /** The bytes [from, to), which made `lines` records, are durable at the destination. */
   acked(from: number, to: number, lines: number): void;
   /** The destination rejected these bytes permanently. They count as settled; the error goes to the status and the log. */

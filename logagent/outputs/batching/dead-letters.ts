@@ -74,7 +74,7 @@ export class DeadLetters {
       const size = await truncateTornLine(file);
       let end = size;
       for (const letter of letters) {
-        const line = Buffer.from(`${JSON.stringify(fieldsOf(letter))}\n`);
+        const line = Buffer.from(letter.file.isRepair ? "" : `${JSON.stringify(fieldsOf(letter))}\n`);
         end += line.length;
         if (end > this.#bytesMax) break;
         lines.push(line);
