@@ -1025,7 +1025,7 @@ const DELIVERY = {
     summary: "The topic rejects lines because they are too large.",
     message: rejection,
     advice:
-      "raise the topic's max.message.bytes, or lower the entry's maxLineBytes; the rejected lines are in dataDir/dead-letters",
+      "raise the topic's max.message.bytes and run logctl verify --repair, or lower the entry's maxLineBytes for future lines; the rejected lines are in dataDir/dead-letters",
     isFixedInConfig: true,
   },
   "lines-exceed-request-limit": {
@@ -1033,7 +1033,7 @@ const DELIVERY = {
     summary: "Lines are larger than the broker's request size limit.",
     message: rejection,
     advice:
-      "raise socket.request.max.bytes on the brokers, or lower the entry's maxLineBytes; the rejected lines are in dataDir/dead-letters",
+      "raise socket.request.max.bytes on the brokers and run logctl verify --repair, or lower the entry's maxLineBytes for future lines; the rejected lines are in dataDir/dead-letters",
   },
   "lines-rejected": {
     severity: "error",
@@ -1041,7 +1041,7 @@ const DELIVERY = {
       "The topic rejects lines as invalid. For example, a compacted topic rejects records without a key.",
     message: rejection,
     advice:
-      "ship to a topic that is not compacted, or exclude the lines; the rejected lines are in dataDir/dead-letters",
+      "ship to a topic that is not compacted, or exclude the lines; the rejected lines are in dataDir/dead-letters, and logctl verify --repair sends them once their topic accepts them",
   },
 } as const satisfies Record<string, ProblemDefinition>;
 

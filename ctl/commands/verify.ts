@@ -50,10 +50,10 @@ export function addVerify(program: Command, session: Session): void {
       "agent config whose sink has the brokers, TLS and SASL settings to read with",
     )
     .option("--files", "show a row and the byte ranges for each file", false)
-    .option("--repair", "send the missing records again, wait for them, and verify again", false)
+    .option("--repair", "send the missing and rejected records again, wait for them, and verify again", false)
     .option(
       "--allow-duplicates",
-      "with --repair: also send inexact ranges of exactly-once entries, or to topics that may be intact",
+      "with --repair: also send inexact ranges of exactly-once entries or rejected records, or to topics that may be intact",
       false,
     )
     .option(

@@ -11,15 +11,15 @@ export function rangesByCounts(tally: Tally): {
   readonly ranges: readonly AbsentRange[];
   readonly hasExtraRecords: boolean;
 } {
-  const { from, to, topics: all, records, rejected } = tally.segment;
+  const { from, to, topics: all, records } = tally.segment;
   const differing = tally.byTopic().filter(({ matches }) => !matches);
-  // Neither rejected records nor those that 0.3.0 logged are counted by topic.
-  const isPooled = rejected > 0 || differing.some(({ expected }) => expected === undefined);
+  // The records that 0.3.0 logged are not counted by topic.
+  const isPooled = differing.some(({ expected }) => expected === undefined);
   const parts = isPooled
     ? [
         {
           topics: differing.map(({ topic }) => topic),
-          absent: records - rejected - tally.records,
+          absent: records - tally.records,
           present: differing.reduce((sum, { found }) => sum + found, 0),
         },
       ]
@@ -30,7 +30,7 @@ export function rangesByCounts(tally: Tally): {
       }));
   const ranges = parts.flatMap(({ topics, absent, present }) => {
     // The checksum differs, so with as many records as expected, at least one is the wrong one.
-    const atLeast = absent === 0 && rejected === 0 ? 1 : absent;
+    const atLeast = absent === 0 ? 1 : absent;
     const routes = all.length > 1 && { routes: topics.map((topic) => all.indexOf(topic)) };
     return atLeast > 0
       ? { from, to, records: atLeast, isExact: present === 0, present, topics, ...routes }

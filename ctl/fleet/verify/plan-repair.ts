@@ -10,7 +10,7 @@ const RANGES_MAX = 10_000;
 export interface RepairPlan {
   /** By agent ID. */
   readonly files: ReadonlyMap<string, readonly FileRanges[]>;
-  /** The missing records that the repair sends. */
+  /** The missing and rejected records that the repair sends. */
   readonly records: number;
   /** The records that Kafka already has, and gets again. */
   readonly duplicates: number;
@@ -38,8 +38,9 @@ export function planRepair(hosts: readonly HostReport[], rules: RepairRules): Re
   for (const { agent, files } of hosts) {
     const requests: FileRanges[] = [];
     let room = RANGES_MAX;
-    for (const { file, all } of files.flatMap(partsOf)) {
-      const risk = allowsDuplicates ? undefined : riskOf(file, all);
+    for (const part of files.flatMap(partsOf)) {
+      const { file, all } = part;
+      const risk = allowsDuplicates ? undefined : riskOf(part);
       if (risk !== undefined) plan.withheld.push(`${agent}: ${file.path}: ${risk}`);
       if (risk !== undefined || (!isFirstRound && duplicatesOf(all) > 0)) continue;
       const some = all.slice(0, room);
@@ -56,19 +57,33 @@ export function planRepair(hosts: readonly HostReport[], rules: RepairRules): Re
   return plan;
 }
 
-function partsOf(file: FileReport): { readonly file: FileReport; readonly all: readonly AbsentRange[] }[] {
-  return [...Map.groupBy(file.missing, kindOf).values()].map((all) => ({ file, all }));
+/** A file's ranges of one kind. */
+interface Part {
+  readonly file: FileReport;
+  readonly all: readonly AbsentRange[];
+  readonly isRejected: boolean;
+}
+
+function partsOf(file: FileReport): Part[] {
+  const byKind = (ranges: readonly AbsentRange[]) => [...Map.groupBy(ranges, kindOf).values()];
+  return [
+    ...byKind(file.missing).map((all) => ({ file, all, isRejected: false })),
+    ...byKind(file.rejectedRanges).map((all) => ({ file, all, isRejected: true })),
+  ];
 }
 
 function duplicatesOf(ranges: readonly AbsentRange[]): number {
   return ranges.reduce((sum, { present }) => sum + present, 0);
 }
 
-/** Why these ranges of one kind need `--allow-duplicates`. */
-function riskOf({ isExactlyOnce }: FileReport, ranges: readonly AbsentRange[]): string | undefined {
+/** Why a part needs `--allow-duplicates`. */
+function riskOf({ file: { isExactlyOnce }, all: ranges, isRejected }: Part): string | undefined {
   const [topics = [], duplicates] = [ranges[0]?.topics, duplicatesOf(ranges)];
   if (duplicates === 0) return undefined;
   const cost = `sending ${counted(recordsIn(ranges), "record")} to ${topics.join(" or ")} causes ${counted(duplicates, "duplicate")}`;
+  // Kafka may reject them again, and then every repair would add the same duplicates.
+  if (isRejected)
+    return `${cost}, because the agent cannot find the rejected records: the file may be gone, or its rules may have changed`;
   if (topics.length > 1) return `${cost}, and some of these topics may be intact`;
   if (isExactlyOnce === null) return `${cost}, and the agent is too old to say if delivery is exactly-once`;
   return isExactlyOnce ? `${cost}, and delivery is exactly-once` : undefined;

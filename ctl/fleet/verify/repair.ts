@@ -1,4 +1,4 @@
-/** Sends the missing records, and verifies again. It repeats both while a round leaves records out, and makes progress. */
+/** Sends the missing and rejected records, and verifies again. It repeats both while a round leaves records out, and makes progress. */
 import { counted } from "../../../base/text/format.ts";
 import type { Selection } from "../../../conf/fleet/replay.ts";
 import type { ScreenIo } from "../../cli/screen.ts";
@@ -80,7 +80,7 @@ export async function repair(context: FleetContext, options: RepairOptions): Pro
     verification = await check();
     const isStopped =
       status.state === "canceled" || clock.wallMs() >= deadlineMs || rounds.length >= ROUNDS_MAX;
-    mayContinue = !isStopped && missingIn(verification) < missingIn(before);
+    mayContinue = !isStopped && repairableIn(verification) < repairableIn(before);
   }
 }
 
@@ -122,8 +122,9 @@ async function readRepairs(context: FleetContext): Promise<readonly ReplayRecord
   return (await readReplays(context)).flatMap(({ record }) => (record.kind === "repair" ? record : []));
 }
 
-function missingIn({ topics }: Verification): number {
-  return recordsIn(topics.filter(({ result }) => result === "missing"));
+function repairableIn({ hosts }: Verification): number {
+  const files = hosts.flatMap((host) => host.files);
+  return recordsIn(files.flatMap(({ missing, rejectedRanges }) => [...missing, ...rejectedRanges]));
 }
 
 function duplicatesIn({ hosts }: Verification): number {

@@ -65,8 +65,15 @@ export function reportText(
   const verdict = worstVerdict(hosts.map(hostVerdict));
   const isEmpty = verdict === "complete" && hosts.every(({ files }) => files.length === 0);
   const mayHaveLost = hosts.some(({ files }) => files.some(({ lost }) => lost.length > 0));
+  const hasRejected = hosts.some(({ files }) =>
+    files.some(({ rejectedRanges }) => rejectedRanges.length > 0),
+  );
+  const rejectedHint = isRepairing
+    ? ". A repair of rejected records needs their files, unchanged rules, and a topic that accepts them"
+    : ". Once the topic accepts the rejected records, add --repair to send them";
   const hints: Partial<Record<Verdict, string>> = {
     complete: mayHaveLost ? ". They have reported possible losses before delivery" : "",
+    lost: hasRejected ? rejectedHint : "",
     missing: isRepairing
       ? ". A repair needs their files, and rules that still ship them"
       : ". To send them again, add --repair",
@@ -123,7 +130,14 @@ interface Finding {
   readonly text: string;
 }
 
-function findingsOf({ missing, expired, unknown, lost, rejected }: FileReport): readonly Finding[] {
+function findingsOf({
+  missing,
+  expired,
+  unknown,
+  lost,
+  rejected,
+  rejectedRanges,
+}: FileReport): readonly Finding[] {
   const absent = ({ from, to, records, isExact, topics }: AbsentRange) =>
     `${isExact ? "" : "at least "}${counted(records, "record")} ${isExact ? "at" : "somewhere in"} bytes ${from}-${to}, topic ${topics.join(" or ")}`;
   const some = (kind: string, texts: readonly string[]) => texts.map((text) => ({ kind, text }));
@@ -138,6 +152,7 @@ function findingsOf({ missing, expired, unknown, lost, rejected }: FileReport): 
       "reported lost",
       rejected > 0 ? [`Kafka rejected ${counted(rejected, "record")}; see the agent's dead letters`] : [],
     ),
+    ...some("rejected", rejectedRanges.map(absent)),
     ...some(
       "unknown",
       unknown.map(({ from, to, reason }) => `bytes ${from}-${to}: ${reason}`),

@@ -12,7 +12,7 @@ interface ByteRange {
   readonly to: number;
 }
 
-/** Records that were acknowledged, and are not in Kafka. There are several `topics` if it is unknown which lacks them. */
+/** Records that were acknowledged or rejected, and are not in Kafka. There are several `topics` if it is unknown which lacks them. */
 export interface AbsentRange extends ByteRange {
   readonly records: number;
   /** If false, `topics` have other records of the range, and the agent could not tell them apart. */
@@ -50,8 +50,10 @@ export interface FileReport {
   /** Records that sampling left out, and that a rate limit skipped. They are withheld, not lost. */
   sampled: number;
   skipped: number;
-  /** Records that the sink rejected permanently. They are in the agent's dead letters. */
+  /** Records that the sink rejected permanently, unless Kafka is known to have them by now. */
   rejected: number;
+  /** Where they are. If a segment also lacks acknowledged records, its rejected ones are reported with those instead. */
+  readonly rejectedRanges: AbsentRange[];
   readonly pending: ByteRange | null;
   readonly lost: DeliveredFile["losses"];
   readonly missing: AbsentRange[];
@@ -76,6 +78,7 @@ export function newFileReport({ id, path, isExactlyOnce, pending, losses }: Deli
     ...counts,
     pending: pending ?? null,
     lost: losses,
+    rejectedRanges: [],
     missing: [],
     expired: [],
     unknown: [],

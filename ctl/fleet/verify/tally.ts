@@ -63,11 +63,11 @@ export class Tally {
 
   /** Whether the count alone proves that every record is there. */
   get matches(): boolean {
-    const { records, checksum, rejected } = this.segment;
+    const { records, checksum } = this.segment;
     // A replay of withheld records fills gaps between the others, and only an exact count tells those from duplicates.
     if (this.found === undefined && this.duplicates > 0 && withheldOf(this.segment) > 0) return false;
     const counts = this.found === undefined ? [this] : [this, this.#original];
-    return rejected === 0 && counts.some((one) => one.records === records && one.checksum === checksum);
+    return counts.some((one) => one.records === records && one.checksum === checksum);
   }
 
   /** Requires an exact count. */

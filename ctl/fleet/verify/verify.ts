@@ -26,6 +26,7 @@ import {
   joinRanges,
   likelyCause,
   newFileReport,
+  recordsIn,
   type TopicReport,
   topicReports,
 } from "./report.ts";
@@ -133,8 +134,8 @@ class Verifier {
       .sort()
       .map((agent) => ({ agent, unknown: [STRANGER], notes: [], files: [] }));
     const hosts: HostReport[] = [...asked.map(({ host }) => host), ...strangers];
-    for (const { missing, expired } of hosts.flatMap((host) => host.files))
-      [missing, expired].forEach(joinRanges);
+    for (const { missing, expired, rejectedRanges } of hosts.flatMap((host) => host.files))
+      [missing, expired, rejectedRanges].forEach(joinRanges);
     const causes = new Map<string, Cause>();
     for (const [topic, atMs] of this.#missingAtMs)
       causes.set(topic, likelyCause(await topics.startsOf(topic), atMs));
@@ -235,14 +236,21 @@ class Verifier {
     const isSettled =
       !counted.hasExtraRecords &&
       counted.ranges.every(({ isExact, topics }) => isExact && topics.length === 1);
-    const exact = isSettled || rejected > 0 ? undefined : await this.#exactRanges(check);
+    const exact = isSettled ? counted.ranges : await this.#exactRanges(check);
     const reasons = new Set(exact === undefined && counted.hasExtraRecords ? [EXTRA_RECORDS] : []);
-    for (const range of exact ?? counted.ranges) {
+    const ranges = exact ?? counted.ranges;
+    // The delivery log counts the rejected records, but does not name them.
+    const lacksOnlyRejected = recordsIn(ranges) <= rejected;
+    file.rejected += exact === undefined ? rejected : Math.min(rejected, recordsIn(exact));
+    for (const range of ranges) {
       const retentions = await Promise.all(range.topics.map((topic) => this.#retentionOf(topic)));
-      if (retentions.every(({ expiredMs }) => firstMs <= expiredMs)) file.expired.push(range);
+      // In a compacted topic, a repaired record would replace a newer one with its key.
+      const isCompacted = retentions.some((retention) => retention.isCompacted);
+      if (lacksOnlyRejected && !isCompacted) file.rejectedRanges.push(range);
+      else if (retentions.every(({ expiredMs }) => firstMs <= expiredMs)) file.expired.push(range);
       else if (retentions.some(({ mayBeExpiredMs }) => firstMs <= mayBeExpiredMs))
         reasons.add(PARTLY_EXPIRED);
-      else if (retentions.some(({ isCompacted }) => isCompacted)) reasons.add("the topic is compacted");
+      else if (isCompacted) reasons.add("the topic is compacted");
       else if (isRecounted) reasons.add(RECOUNT_DIFFERS);
       else {
         file.missing.push(range);
@@ -308,7 +316,6 @@ function addCounts({ file, tally: { records, duplicates, segment } }: Check): vo
   file.filtered += segment.filtered;
   file.sampled += segment.sampled ?? 0;
   file.skipped += segment.skipped ?? 0;
-  file.rejected += segment.rejected;
 }
 
 function talliesOf(checks: readonly Check[]): readonly Tally[] {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import path from "node:path";
 import { after, test } from "node:test";
+import kafkajs from "kafkajs";
 import { withAdmin } from "../../support/kafka/broker.ts";
 import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
@@ -128,6 +129,37 @@ test("neither a second repair nor a crash of the agent duplicates exactly-once r
     [0, ["incomplete", "done"]],
   );
   assert.deepEqual(await host.now(), host.before);
+});
+
+test("a repair sends just the rejected records, once the topic accepts them", async () => {
+  await using host = await fleet.host({ compression: "none" });
+  const topic = await fleet.topic({ configs: { "max.message.bytes": "2000" } });
+  const entry = { path: path.join(host.logs, "app.log"), topic };
+  const lines = numbered(0, 10, (n) => `line ${n}`.padEnd(n % 4 === 3 ? 3_000 : 0, "x"));
+  await host.collect(entry);
+  writeLines(entry.path, lines);
+  const lost = { code: 1, result: "lost", hosts: [{ files: [{ records: 8, rejected: 2, duplicates: 0 }] }] };
+  await eventually(async () => assert.partialDeepStrictEqual(await host.verify(), lost), PATIENT);
+  const tooEarly = await host.verify("--repair");
+  assert.partialDeepStrictEqual(tooEarly, lost);
+  assert.match(tooEarly.repair.hosts[0].problems.join(), /rejected records/);
+  const deadLetters = readFileSync(
+    path.join(host.configFile, "../data/dead-letters", `${topic}.jsonl`),
+    "utf8",
+  );
+  assert.equal(deadLetters.trimEnd().split("\n").length, 2);
+
+  const configEntries = [{ name: "max.message.bytes", value: "10000" }];
+  const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: topic, configEntries }];
+  await withAdmin(fleet.brokers, (admin) => admin.alterConfigs({ validateOnly: false, resources }));
+  // With another filter, the agent can't say which records the segment had.
+  await host.collect({ ...entry, exclude: ["line 0"] });
+  assert.partialDeepStrictEqual(await host.verify("--repair"), { ...lost, repair: null });
+
+  await host.collect(entry);
+  await eventually(async () => assert.equal((await host.verify("--repair")).code, 0), PATIENT);
+  assert.partialDeepStrictEqual(await host.verify(), { code: 0, result: "complete" });
+  assert.deepEqual(await sortedTexts(topic), lines);
 });
 
 test("retention.ms explains absent records only in the topics whose policy deletes", async () => {

@@ -11,7 +11,7 @@ import { ExactlyOnceAgents } from "./once/agents.ts";
 import { Oracle } from "./oracle.ts";
 import { inOwnFolder } from "./own-folder.ts";
 import { Events } from "./records/events.ts";
-import { countLostSkips, replayWithheld, verifyAgainst } from "./records/queries.ts";
+import { countLostSkips, repairRejected, replayWithheld, verifyAgainst } from "./records/queries.ts";
 import { posOf } from "./records/topics.ts";
 import {
   DEFAULTS,
@@ -277,6 +277,12 @@ class Simulation {
       const losses = await this.#agents.writtenLosses();
       const lostBytes = losses.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
       records.verified(host, { lostPos, lostBytes });
+      if (lostPos === undefined && host.files.some(({ rejected }) => rejected > 0)) {
+        const repair = await repairRejected(life, host);
+        this.#transcript.push(`    repaired ${repair.records.map(posOf)} ${JSON.stringify(repair.problems)}`);
+        const after = await verifyAgainst(life, [...records.records, ...repair.records]);
+        records.repaired(repair, { entry, after });
+      }
     }
     history.isQuerying = false;
   }

@@ -18,12 +18,6 @@ suite("not yet true: no secret is in Kafka", () => {
 
 suite("not yet true: verify and replay know what was delivered", () => {
   knownFault(
-    "if a segment has both rejected and replayed records",
-    "verify is sure unless the agent may not know",
-    "The delivery log counts the rejected records, but does not name them.",
-    { rules: { oneIn: 2 }, ops: [append, poll, { op: "reject" }, append] },
-  );
-  knownFault(
     "if a backup is restored whose open transaction was sent again to another topic",
     "verify misses no record that Kafka has",
     "It takes its own delivery for the one that was committed, because one session sent both, and a position does not name its delivery.",

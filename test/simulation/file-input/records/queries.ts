@@ -4,8 +4,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { CodedError, errorCode, errorMessage } from "../../../../base/errors.ts";
 import { HISTORY_RESULTS } from "../../../../conf/fleet/history-query.ts";
-import { NOT_STARTED, type ReplayProgress } from "../../../../conf/fleet/replay.ts";
+import { NOT_STARTED, type ReplayProgress, type ReplayRequest } from "../../../../conf/fleet/replay.ts";
 import type { AskAgent } from "../../../../ctl/fleet/queries/ask-agent.ts";
+import { planRepair } from "../../../../ctl/fleet/verify/plan-repair.ts";
 import type { HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { verify } from "../../../../ctl/fleet/verify/verify.ts";
 import { pollLostSkips } from "../../../../logagent/history/lost-skips.ts";
@@ -19,6 +20,7 @@ import { consumerOf, type KafkaRecord, recordsOf } from "./topics.ts";
 
 /** Longer than any run, whatever its clock does. */
 const RANGE_MS = 10 * 86_400_000;
+const TARGET = { agent: "agent", state: "online", knowsTopics: true } as const;
 const { signal } = new AbortController();
 
 export interface Replayed extends Pick<ReplayProgress, "problems" | "notes"> {
@@ -26,12 +28,27 @@ export interface Replayed extends Pick<ReplayProgress, "problems" | "notes"> {
 }
 
 /** Replays the withheld lines of a time range, or of the whole run. A problem makes `logctl` fail. */
-export async function replayWithheld(life: AgentLife, range: TimeRange | undefined): Promise<Replayed> {
+export function replayWithheld(life: AgentLife, range: TimeRange | undefined): Promise<Replayed> {
+  return replay(life, { ...range, isWithheld: true });
+}
+
+/** The part of `logctl verify --repair` that sends the rejected records of a report. */
+export function repairRejected(life: AgentLife, host: HostReport): Promise<Replayed> {
+  const files = host.files.map((file) => ({ ...file, missing: [] }));
+  const plan = planRepair([{ ...host, files }], {
+    targets: [TARGET],
+    allowsDuplicates: false,
+    isFirstRound: true,
+  });
+  return replay(life, { files: [...plan.files.values()].flat(), allowsDuplicates: false });
+}
+
+async function replay(life: AgentLife, wanted: Partial<ReplayRequest>): Promise<Replayed> {
   const records: KafkaRecord[] = [];
   const runtime = runtimeOf(life, (delivery) => records.push(...recordsOf(delivery)));
   const { clock } = runtime.sink.deps;
   const progress = structuredClone(NOT_STARTED);
-  const request = { ...selectionOf(clock), ...range, isWithheld: true, deadlineMs: Number.POSITIVE_INFINITY };
+  const request = { ...selectionOf(clock), ...wanted, deadlineMs: Number.POSITIVE_INFINITY };
   const ignored = { isResumed: false, missingTopics: async () => [], onTopics: () => undefined };
   try {
     await runReplay({ id: "replay", request, runtime, clock, progress, signal, ...ignored });
@@ -71,9 +88,8 @@ export async function verifyAgainst(life: AgentLife, records: readonly KafkaReco
     if (error !== undefined) throw new CodedError("ENORESPONSE", error);
     return HISTORY_RESULTS[query.kind].parse(result) as never;
   };
-  const target = { agent: "agent", state: "online", knowsTopics: true } as const;
   const deps = { ask, topics: consumerOf(records), nowMs: () => clock.wallMs() };
-  const { hosts } = await verify([target], selectionOf(clock), deps);
+  const { hosts } = await verify([TARGET], selectionOf(clock), deps);
   return hosts[0] as HostReport;
 }
 

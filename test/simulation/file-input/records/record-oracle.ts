@@ -1,5 +1,6 @@
 // The invariants of records: the promises of docs/guides/filter-and-redact.md, route.md, volume.md and verify.md. oracle.ts shows that
 // every byte passes through a delivery or is reported. These show what became of each event in those deliveries.
+import { isDeepStrictEqual } from "node:util";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { fileVerdict, type HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
@@ -262,7 +263,7 @@ export class RecordOracle {
       pos.split(":"),
     );
     for (const file of files) {
-      const isTrue = [...file.missing, ...file.expired].every(({ from, to }) =>
+      const isTrue = [...file.missing, ...file.expired, ...file.rejectedRanges].every(({ from, to }) =>
         absent.some(([id, offset]) => id === file.id && Number(offset) >= from && Number(offset) < to),
       );
       this.#check("verify misses no record that Kafka has", isTrue, detail);
@@ -301,6 +302,40 @@ export class RecordOracle {
       counted === withheld.length,
       () => `${withheld.length}: ${detail()}`,
     );
+  }
+
+  /** A repair of the rejected records, and the verification after it. The brokers don't keep its records. */
+  repaired({ records }: Replayed, { entry, after }: { entry: ModelEntry; after: HostReport }): void {
+    const placeOf = (record: KafkaRecord) => `${record.topic} ${posOf(record)}`;
+    const inKafka = new Set(this.records.map(placeOf));
+    this.#checkMasked(records, entry);
+    for (const place of records.map(placeOf)) {
+      this.#check("a repair of rejected records repeats no record", !inKafka.has(place), () => place);
+      inKafka.add(place);
+    }
+    for (const file of after.files) {
+      const detail = () => JSON.stringify(file);
+      const own = this.#accounted().filter(({ delivery }) => delivery.file.id === file.id);
+      if (this.#mayNotKnow(file.path)) continue;
+      const hasAll = own.every(({ delivery }) => delivery.records.every((one) => inKafka.has(placeOf(one))));
+      this.#check(
+        "verify fails while a rejected record is absent",
+        hasAll || fileVerdict(file) !== "complete",
+        detail,
+      );
+      const isReproducible = own.every(
+        ({ delivery, events }) =>
+          isDeepStrictEqual(this.#entries.get(delivery.file), entry) &&
+          events.length > 0 &&
+          events.every(({ event }) => this.#isOnDisk(event)),
+      );
+      if (isReproducible && !this.#hadReadErrors)
+        this.#check(
+          "a rejected record is repaired while its file and rules exist",
+          hasAll && file.rejected === 0,
+          detail,
+        );
+    }
   }
 
   /** Whether the agent may be unable to reproduce what it did with the log that a path or a message names. */

@@ -256,3 +256,17 @@ test("a replay fails for a deleted file whose withheld last record had waited fo
       { op: "replay withheld", range: [0.53, 0.37] },
     ],
   }));
+
+suite("a repair sends just the rejected records", () => {
+  const reject = { op: "reject" } as const;
+  const rejected = [lines, poll, ackAll, lines, poll, reject, lines, poll, ackAll] as const;
+
+  test("with routes and redaction, after a restart", () =>
+    assertHolds({ format: "json", rules: { routes: true, redact: true }, ops: [...rejected, stop, start] }));
+  test("from a rotated container log", () =>
+    assertHolds({ format: "multiline", isContainer: true, ops: [...rejected, rotate] }));
+  test("of a segment that also has replayed records", () =>
+    assertHolds({ format: "json", rules: { oneIn: 2 }, ops: rejected }));
+  test("or verify fails, if their file is gone", () =>
+    assertHolds({ format: "json", ops: [...rejected, rotate, poll, stop, { op: "delete rotated" }, start] }));
+});
