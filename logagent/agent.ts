@@ -1,6 +1,6 @@
 import { hostname, totalmem } from "node:os";
 import { rejectWhenAborted } from "../base/async/abort.ts";
-import { systemClock as clock } from "../base/async/clock.ts";
+import { systemClock as clock, untilGridMs } from "../base/async/clock.ts";
 import { errorCode } from "../base/errors.ts";
 import { nodeDisk as disk } from "../base/fs/node-disk.ts";
 import type { VersionedFile } from "../base/fs/versioned-file.ts";
@@ -278,7 +278,7 @@ async function openLogin(config: AgentConfig, log: Logger) {
 async function watchSkippedLines(sinks: SinkRuntimes, view: AgentView, signal: AbortSignal): Promise<void> {
   try {
     for (;;) {
-      await clock.sleep(LOST_SKIPS_POLL_MS, { signal });
+      await clock.sleep(untilGridMs(clock, LOST_SKIPS_POLL_MS), { signal });
       if (view.config().applied === undefined) continue;
       for (const runtime of sinks.all.filter(({ checkpoints }) => checkpoints.skips.unsent().size > 0)) {
         const { pollLostSkips } = await import("./history/lost-skips.ts");

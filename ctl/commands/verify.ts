@@ -9,6 +9,7 @@ import { addTargetOptions, readTargets, selectionOf, type TargetFlags } from "..
 import { rangeText } from "../fleet/queries/time-range.ts";
 import { rateOption } from "../fleet/replay/rate-option.ts";
 import { fleetVerb, type Run } from "../fleet/verb.ts";
+import { awaitBacklogs } from "../fleet/verify/backlogs.ts";
 import { type DrainState, waitUntilDrained } from "../fleet/verify/drained.ts";
 import type { KafkaFlags } from "../fleet/verify/open-topics.ts";
 import { repair } from "../fleet/verify/repair.ts";
@@ -68,7 +69,7 @@ export function addVerify(program: Command, session: Session): void {
     )
     .option(
       "--timeout <duration>",
-      "how long to wait for an agent's response, or with --drained for its lines (default: 1m0s)",
+      "how long to wait for an agent's response, and for the lines that are still on its disk (default: 1m0s)",
       durationOption,
     )
     .action(() => {
@@ -90,11 +91,16 @@ async function verifyRange(run: Run, flags: Flags): Promise<void> {
   const selection = selectionOf(flags, context.clock.wallMs());
   const { openTopics } = await import("../fleet/verify/open-topics.ts");
   using topics = await openTopics(flags, session);
-  const ask = agentQueries(withRetries(context), flags.timeout ?? TIMEOUT_DEFAULT_MS);
+  const timeoutMs = flags.timeout ?? TIMEOUT_DEFAULT_MS;
+  const ask = agentQueries(withRetries(context), timeoutMs);
+  const waitsUntilMs = context.clock.monotonicMs() + timeoutMs;
   const check = async () => {
     const { targets, mayBeMember } = await readTargets(context, flags);
     const deps = { ask, topics, mayBeMember, nowMs: context.clock.wallMs };
-    return { ...(await verify(targets, selection, deps)), targets };
+    const waitMs = waitsUntilMs - context.clock.monotonicMs();
+    const withBacklog = await awaitBacklogs(withRetries(context), targets, { selection, waitMs });
+    const verification = await verify(targets, selection, deps);
+    return { ...verification, hosts: verification.hosts.map(withBacklog), targets };
   };
   const show = (verification: Verification) =>
     io.out(reportText(verification, { byFile: flags.files, isRepairing: flags.repair }));

@@ -59,6 +59,7 @@ async function check({ session, context }: Run, flags: Flags): Promise<void> {
   const hosts = await awaitWatermark(context, {
     range,
     waitMs,
+    waitsFor: ["late", "unknown"],
     readHosts: () => readKnownHosts(context, flags),
   });
   session.exitCode = EXIT_CODES[fleetResult(hosts)];

@@ -4,7 +4,11 @@ import { errorMessage } from "../../../base/errors.ts";
 import { compileGlob } from "../../../base/patterns/glob.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { DEFAULT_SINK } from "../../../conf/collect/sink-names.ts";
-import { HISTORY_FEATURE, HISTORY_TOPICS_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
+import {
+  HISTORY_FEATURE,
+  HISTORY_TOPICS_FEATURE,
+  WATERMARK_FEATURE,
+} from "../../../conf/diagnostics/agent-status.ts";
 import { hostKeys } from "../../../conf/fleet/keys.ts";
 import type { Selection } from "../../../conf/fleet/replay.ts";
 import { splitList } from "../../../conf/schema/coerce.ts";
@@ -37,6 +41,7 @@ export interface Target {
   readonly state: "online" | "offline" | "too old";
   /** See {@link HISTORY_TOPICS_FEATURE}. */
   readonly knowsTopics: boolean;
+  readonly hasWatermarks?: true;
 }
 
 type Source = FleetSource & { readonly client: Pick<StoreClient, "txn"> };
@@ -137,7 +142,11 @@ function stateOf(reports: readonly AgentReport[], needed: string): Omit<Target, 
   const status = reports.find(({ state }) => state === "alive")?.status;
   const has = (feature: string) => status?.features?.includes(feature) === true;
   const state = status === undefined ? "offline" : has(needed) ? "online" : "too old";
-  return { state, knowsTopics: has(HISTORY_TOPICS_FEATURE) };
+  return {
+    state,
+    knowsTopics: has(HISTORY_TOPICS_FEATURE),
+    ...(has(WATERMARK_FEATURE) && { hasWatermarks: true }),
+  };
 }
 
 /** A machine that runs under another ID has a second row for its address. */

@@ -10,10 +10,18 @@ import type { KnownHost } from "./known-hosts.ts";
  * Stops waiting for the offline hosts among these, and forgets their gaps. Returns their names. An agent that returns writes its key
  * again. Throws CommandFailed if a `named` host is online or unknown.
  */
-export async function dismissHosts({ client, prefix, signal }: AskContext, hosts: readonly KnownHost[], named: readonly string[]): Promise<readonly string[]> {
+export async function dismissHosts(
+  { client, prefix, signal }: AskContext,
+  hosts: readonly KnownHost[],
+  named: readonly string[],
+): Promise<readonly string[]> {
   for (const host of hosts.filter(({ agent }) => named.includes(agent))) {
-    if (host.state !== "offline") throw new CommandFailed(`cannot dismiss ${host.agent}: its agent is online, or its lease has not expired yet`);
-    if (host.revision === 0 && !host.hasSettings) throw new CommandFailed(`cannot dismiss ${host.agent}: the store has no such host`);
+    if (host.state !== "offline")
+      throw new CommandFailed(
+        `cannot dismiss ${host.agent}: its agent is online, or its lease has not expired yet`,
+      );
+    if (host.revision === 0 && !host.hasSettings)
+      throw new CommandFailed(`cannot dismiss ${host.agent}: the store has no such host`);
   }
   const dismissed: string[] = [];
   for (const host of hosts) {
@@ -23,7 +31,13 @@ export async function dismissHosts({ client, prefix, signal }: AskContext, hosts
     const keys = hostKeys(prefix, agent);
     const key = watermarkKey(keys);
     // Without the key, a host with settings would be unknown.
-    const marker: StoredWatermarks = { state: "dismissed", instance: "", groups: stored?.groups ?? [], topics: [], gaps: [] };
+    const marker: StoredWatermarks = {
+      state: "dismissed",
+      instance: "",
+      groups: stored?.groups ?? [],
+      topics: [],
+      gaps: [],
+    };
     const compare = [unchanged(key, revision), unchanged(statusKeyOf(keys.list), 0)];
     const success = [setKey(key, hasSettings ? JSON.stringify(marker) : null)];
     if ((await client.txn({ compare, success }, { signal })).succeeded) dismissed.push(agent);

@@ -1,5 +1,12 @@
 /** Decides whether a time range is complete. */
-import { CLOCK_TOLERANCE_MS, earliestOf, type Gap, gapsIn, type WatermarkQuery, type WatermarkResponse } from "../../../conf/fleet/watermark.ts";
+import {
+  CLOCK_TOLERANCE_MS,
+  earliestOf,
+  type Gap,
+  gapsIn,
+  type WatermarkQuery,
+  type WatermarkResponse,
+} from "../../../conf/fleet/watermark.ts";
 import type { Outcome } from "../queries/ask-hosts.ts";
 import { UNAVAILABLE } from "../queries/targets.ts";
 import type { KnownHost, OfflineHost } from "./known-hosts.ts";
@@ -36,23 +43,30 @@ export function fleetResult(hosts: readonly HostResult[]): Result {
   return result === "complete" && hosts.every(({ topic }) => topic === undefined) ? "unknown" : result;
 }
 
-export function isSettled({ result }: HostResult): boolean {
-  return result === "complete" || result === "lost";
-}
-
-export function hostResult(host: KnownHost, outcome: Outcome<WatermarkResponse> | undefined, range: Range & RoundTimes): HostResult {
+export function hostResult(
+  host: KnownHost,
+  outcome: Outcome<WatermarkResponse> | undefined,
+  range: Range & RoundTimes,
+): HostResult {
   const { agent } = host;
   if (host.state === "unknown") return unknown(agent, host.reason);
   if (host.state === "offline") return fromKeys(agent, host, { ...range, cause: UNAVAILABLE.offline });
-  if (typeof outcome === "object") return "error" in outcome ? unknown(agent, outcome.error) : fromResponse(agent, outcome, range);
+  if (typeof outcome === "object")
+    return "error" in outcome ? unknown(agent, outcome.error) : fromResponse(agent, outcome, range);
   if (outcome !== "silent") return unknown(agent, "this user may not write its queries");
   const cause = "its agent does not respond";
   const keys = host.ifSilent?.();
   // Any other state is that of an earlier run.
-  return keys?.stored?.state === "active" ? fromKeys(agent, keys, { ...range, cause }) : unknown(agent, cause);
+  return keys?.stored?.state === "active"
+    ? fromKeys(agent, keys, { ...range, cause })
+    : unknown(agent, cause);
 }
 
-function fromResponse(agent: string, { nowMs, earliest, cause, gaps }: WatermarkResponse, range: Range & RoundTimes): HostResult {
+function fromResponse(
+  agent: string,
+  { nowMs, earliest, cause, gaps }: WatermarkResponse,
+  range: Range & RoundTimes,
+): HostResult {
   const { askedAtMs, endedAtMs, untilMs } = range;
   const clockAheadMs = nowMs - Math.min(Math.max(nowMs, askedAtMs), endedAtMs);
   const clock = Math.abs(clockAheadMs) > CLOCK_TOLERANCE_MS && { clockAheadMs };
@@ -61,18 +75,26 @@ function fromResponse(agent: string, { nowMs, earliest, cause, gaps }: Watermark
   const throughMs = Math.max(0, earliest.throughMs - Math.max(0, clockAheadMs));
   const known = { ...settled(agent, gaps), topic: earliest.topic, throughMs, ...clock };
   if (throughMs >= untilMs) return known;
-  const byClock = untilMs > askedAtMs ? "that time has not come yet" : "its clock differs from this machine's";
+  const byClock =
+    untilMs > askedAtMs ? "that time has not come yet" : "its clock differs from this machine's";
   return { ...known, result: "late", cause: cause ?? byClock };
 }
 
-function fromKeys(agent: string, { stored, hasNewConfig }: OfflineHost, range: Range & RoundTimes & { readonly cause: string }): HostResult {
+function fromKeys(
+  agent: string,
+  { stored, hasNewConfig }: OfflineHost,
+  range: Range & RoundTimes & { readonly cause: string },
+): HostResult {
   if (stored === undefined) return unknown(agent, `${range.cause}, and has left no watermark`);
   const earliest = earliestOf(stored.topics, range.topic);
   const known = { ...settled(agent, gapsIn(stored.gaps, range)), topic: earliest?.topic };
   if (stored.state !== "active" || (earliest === undefined && !hasNewConfig)) return known;
   const throughMs = (earliest ?? earliestOf(stored.topics))?.throughMs ?? 0;
-  if (throughMs > range.endedAtMs + CLOCK_TOLERANCE_MS) return unknown(agent, `${range.cause}, and its clock was ahead`);
-  return throughMs >= range.untilMs ? { ...known, throughMs } : { ...known, throughMs, result: "late", cause: range.cause };
+  if (throughMs > range.endedAtMs + CLOCK_TOLERANCE_MS)
+    return unknown(agent, `${range.cause}, and its clock was ahead`);
+  return throughMs >= range.untilMs
+    ? { ...known, throughMs }
+    : { ...known, throughMs, result: "late", cause: range.cause };
 }
 
 function settled(agent: string, gaps: readonly Gap[]): HostResult {

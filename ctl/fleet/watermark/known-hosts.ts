@@ -13,8 +13,10 @@ import { byKey, type FleetStore, type KnownKeys, readFolder } from "../fleet-key
 import { readStatusesAhead } from "../hosts.ts";
 import { type TargetFlags, UNAVAILABLE } from "../queries/targets.ts";
 
-export type KnownHost = { readonly agent: string; readonly groups: readonly string[] } & (
-  /** `ifSilent` is what its keys say. A killed agent stays online until its lease expires. */
+export type KnownHost = {
+  readonly agent: string;
+  readonly groups: readonly string[];
+} /** `ifSilent` is what its keys say. A killed agent stays online until its lease expires. */ & (
   | { readonly state: "online"; readonly ifSilent?: () => OfflineHost }
   | { readonly state: "unknown"; readonly reason: string }
   | OfflineHost
@@ -46,9 +48,13 @@ export async function readKnownHosts(
   }
   const known = [...new Set(hosts.flatMap((host) => host.groups))];
   const unknown = groups.find((group) => group !== ALL && !known.includes(group));
-  if (unknown !== undefined) throw new CommandFailed(printable(`no agent is in group ${unknown}${groupHint(unknown, known)}`));
+  if (unknown !== undefined)
+    throw new CommandFailed(printable(`no agent is in group ${unknown}${groupHint(unknown, known)}`));
   const isSelected = (host: KnownHost) =>
-    groups.length === 0 || named.includes(host.agent) || mayBeInAnyGroup(host) || groups.some((group) => group === ALL || host.groups.includes(group));
+    groups.length === 0 ||
+    named.includes(host.agent) ||
+    mayBeInAnyGroup(host) ||
+    groups.some((group) => group === ALL || host.groups.includes(group));
   return hosts.filter(isSelected).sort((a, b) => byName(a.agent, b.agent));
 }
 
@@ -85,5 +91,13 @@ function offlineHost(agent: string, fleet: KnownKeys): KnownHost & OfflineHost {
   const stored = kv && readStoredWatermarks(kv.value);
   const { groups, digest } = hostLists({ ip: agent, keys, groups: stored?.groups ?? [] }, fleet.keys);
   const hasSettings = fleet.keys.has(keys.list) || fleet.keys.has(keys.groups);
-  return { agent, groups, state: "offline", stored, revision: kv?.modRevision ?? 0, hasSettings, hasNewConfig: digest !== stored?.digest };
+  return {
+    agent,
+    groups,
+    state: "offline",
+    stored,
+    revision: kv?.modRevision ?? 0,
+    hasSettings,
+    hasNewConfig: digest !== stored?.digest,
+  };
 }

@@ -22,7 +22,12 @@ export function watermarkJson(hosts: readonly HostResult[], { topic, sinceMs, un
       completeThrough: time(host.throughMs),
       topic: host.topic ?? null,
       cause: host.cause ?? null,
-      gaps: host.gaps.map((gap) => ({ topic: gap.topic, from: time(gap.fromMs), to: time(gap.toMs), reason: gap.reason })),
+      gaps: host.gaps.map((gap) => ({
+        topic: gap.topic,
+        from: time(gap.fromMs),
+        to: time(gap.toMs),
+        reason: gap.reason,
+      })),
       clockAheadMs: host.clockAheadMs ?? null,
     })),
   };
@@ -38,7 +43,9 @@ export function watermarkText(hosts: readonly HostResult[], range: Range): strin
       ? `No selected host ships to ${range.topic ?? "any topic"}`
       : `Watermark of ${counted(count, "host")}: ${timeOrNone(fleetThroughMs(hosts, range.untilMs))}`,
     ...listed.slice(0, HOSTS_SHOWN_MAX).flatMap(hostLines),
-    ...(listed.length > HOSTS_SHOWN_MAX ? [`and ${counted(listed.length - HOSTS_SHOWN_MAX, "more host")}: use -w json`] : []),
+    ...(listed.length > HOSTS_SHOWN_MAX
+      ? [`and ${counted(listed.length - HOSTS_SHOWN_MAX, "more host")}: use -w json`]
+      : []),
   ];
   return lines.map((line) => `${printable(line)}\n`).join("");
 }
@@ -47,9 +54,13 @@ function hostLines({ agent, result, throughMs, cause, gaps, clockAheadMs }: Host
   const lines = [`${agent}: ${result}${result === "late" ? `, watermark ${timeOrNone(throughMs)}` : ""}`];
   if (cause !== undefined) lines.push(`  ${cause}`);
   for (const { topic, fromMs, toMs, reason } of gaps)
-    lines.push(`  gap in ${topic}, ${fromMs === 0 ? "up" : `from ${timeText(fromMs)}`} to ${timeText(toMs)}: ${reason}`);
+    lines.push(
+      `  gap in ${topic}, ${fromMs === 0 ? "up" : `from ${timeText(fromMs)}`} to ${timeText(toMs)}: ${reason}`,
+    );
   if (clockAheadMs !== undefined)
-    lines.push(`  its clock is about ${formatSeconds(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's`);
+    lines.push(
+      `  its clock is about ${formatSeconds(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's`,
+    );
   return lines;
 }
 
@@ -67,7 +78,9 @@ function isCovered({ topic, result }: HostResult): boolean {
 /** Furthest behind first. */
 function notable(hosts: readonly HostResult[]): readonly HostResult[] {
   const timeOf = ({ throughMs = Number.MAX_SAFE_INTEGER }: HostResult) => throughMs;
-  return hosts.filter(({ result, clockAheadMs }) => result !== "complete" || clockAheadMs !== undefined).sort((a, b) => timeOf(a) - timeOf(b));
+  return hosts
+    .filter(({ result, clockAheadMs }) => result !== "complete" || clockAheadMs !== undefined)
+    .sort((a, b) => timeOf(a) - timeOf(b));
 }
 
 function timeOrNone(ms: number | undefined): string {

@@ -1,16 +1,27 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { clipped } from "../../../base/text/format.ts";
 import { pathMatcher } from "../../../conf/fleet/replay.ts";
-import { CLOCK_TOLERANCE_MS, earliestOf, gapsIn, WATERMARK_WAIT_MS, type WatermarkQuery, type WatermarkResponse } from "../../../conf/fleet/watermark.ts";
+import {
+  CLOCK_TOLERANCE_MS,
+  earliestOf,
+  gapsIn,
+  WATERMARK_WAIT_MS,
+  type WatermarkQuery,
+  type WatermarkResponse,
+} from "../../../conf/fleet/watermark.ts";
 import type { LongRunningResponse } from "../queries/responder.ts";
-import type { SourceWatermark } from "./watermarks.ts";
 import type { WatermarkWriter } from "./watermark-writer.ts";
+import type { SourceWatermark } from "./watermarks.ts";
 
 const POLL_MS = 100;
 const CAUSE_CHARACTERS_MAX = 600;
 
 /** Responds as soon as the watermark has passed the query's time, or else after a short wait. */
-export function respondToWatermarkQuery(query: WatermarkQuery, writer: Pick<WatermarkWriter, "watermarks" | "reported">, clock: Clock): LongRunningResponse {
+export function respondToWatermarkQuery(
+  query: WatermarkQuery,
+  writer: Pick<WatermarkWriter, "watermarks" | "reported">,
+  clock: Clock,
+): LongRunningResponse {
   const { watermarks } = writer;
   const run = async (signal: AbortSignal): Promise<string> => {
     const isSelected = sourceFilter(query.files);
@@ -31,7 +42,10 @@ export function respondToWatermarkQuery(query: WatermarkQuery, writer: Pick<Wate
       nowMs: clock.wallMs(),
       earliest: earliest && { topic: earliest.topic, throughMs: earliest.throughMs },
       cause: earliest && isBehind() ? clipped(earliest.cause(), CAUSE_CHARACTERS_MAX) : undefined,
-      gaps: query.files === undefined ? gaps : gaps.filter(({ topic }) => earliestOf(sources, topic) !== undefined),
+      gaps:
+        query.files === undefined
+          ? gaps
+          : gaps.filter(({ topic }) => earliestOf(sources, topic) !== undefined),
     } satisfies WatermarkResponse);
   };
   return { run };
@@ -41,7 +55,11 @@ export function respondToWatermarkQuery(query: WatermarkQuery, writer: Pick<Wate
 function widenedBySkew(query: WatermarkQuery, nowMs: number): WatermarkQuery {
   const aheadMs = nowMs - query.askedAtMs;
   if (Math.abs(aheadMs) <= CLOCK_TOLERANCE_MS) return query;
-  return { ...query, sinceMs: query.sinceMs + Math.min(0, aheadMs), untilMs: query.untilMs + Math.max(0, aheadMs) };
+  return {
+    ...query,
+    sinceMs: query.sinceMs + Math.min(0, aheadMs),
+    untilMs: query.untilMs + Math.max(0, aheadMs),
+  };
 }
 
 function sourceFilter(files: WatermarkQuery["files"]): (one: SourceWatermark) => boolean {

@@ -7,8 +7,11 @@ const GAPS_MAX = 32;
 /** The earliest watermark of each topic, earliest first. */
 export function byTopic(all: readonly TopicWatermark[]): TopicWatermark[] {
   const times = new Map<string, number>();
-  for (const { topic, throughMs } of all) times.set(topic, Math.min(throughMs, times.get(topic) ?? throughMs));
-  return [...times].map(([topic, throughMs]) => ({ topic, throughMs })).sort((a, b) => a.throughMs - b.throughMs);
+  for (const { topic, throughMs } of all)
+    times.set(topic, Math.min(throughMs, times.get(topic) ?? throughMs));
+  return [...times]
+    .map(([topic, throughMs]) => ({ topic, throughMs }))
+    .sort((a, b) => a.throughMs - b.throughMs);
 }
 
 /** Like {@link byTopic}, but the topics beyond the limit share one watermark. */
@@ -18,7 +21,9 @@ export function limitedTopics(all: readonly TopicWatermark[]): TopicWatermark[] 
 
 /** `gaps` has the oldest first. */
 export function withGap(gaps: readonly Gap[], gap: Gap): Gap[] {
-  const overlapping = gaps.find(({ topic, fromMs, toMs }) => topic === gap.topic && toMs >= gap.fromMs && fromMs <= gap.toMs);
+  const overlapping = gaps.find(
+    ({ topic, fromMs, toMs }) => topic === gap.topic && toMs >= gap.fromMs && fromMs <= gap.toMs,
+  );
   const all = [...gaps.filter((one) => one !== overlapping), overlapping ? merged(overlapping, gap) : gap];
   return all.length <= GAPS_MAX ? all : [merged(all[0]!, all[1]!), ...all.slice(2)];
 }
@@ -29,6 +34,6 @@ function merged(older: Gap, newer: Gap): Gap {
     fromMs: Math.min(older.fromMs, newer.fromMs),
     noticedAtMs: Math.min(older.noticedAtMs, newer.noticedAtMs),
     toMs: Math.max(older.toMs, newer.toMs),
-    reason: newer.reason,
+    reason: older.reason,
   };
 }

@@ -1,4 +1,3 @@
-import { missingLinesOf } from "../../inputs/barrier.ts";
 import { z } from "zod";
 import { doubledMs } from "../../../base/async/backoff.ts";
 import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
@@ -6,12 +5,19 @@ import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import { type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
-import { ANY_TOPIC, hostWatermarksSchema, readStoredWatermarks, type StoredWatermarks } from "../../../conf/fleet/watermark.ts";
+import {
+  ANY_TOPIC,
+  hostWatermarksSchema,
+  readStoredWatermarks,
+  type StoredWatermarks,
+} from "../../../conf/fleet/watermark.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
+import { missingLinesOf } from "../../inputs/barrier.ts";
 import { dataPath } from "../../state/data-files.ts";
 import type { ConfigState } from "../status/config-state.ts";
 import { Watermarks, type WatermarksDeps } from "./watermarks.ts";
@@ -60,7 +66,14 @@ export class WatermarkWriter {
   #fileDueMs: number;
   #keyDueMs = Number.POSITIVE_INFINITY;
   #gapDueMs = { file: 0, key: 0 };
-  #written: { readonly value: string; readonly digest: string | undefined; readonly linesAcked: number; readonly atMs: number } | undefined;
+  #written:
+    | {
+        readonly value: string;
+        readonly digest: string | undefined;
+        readonly linesAcked: number;
+        readonly atMs: number;
+      }
+    | undefined;
 
   private constructor(deps: WatermarkWriterDeps, file: VersionedFile<Saved>, saved: Saved | undefined) {
     this.#deps = deps;
@@ -80,7 +93,12 @@ export class WatermarkWriter {
   /** Without its file the agent claims nothing about the past, and takes the gaps from the key. */
   static async open(deps: WatermarkWriterDeps): Promise<WatermarkWriter> {
     const path = dataPath(deps.dataDir, "watermarks");
-    const file = versionedFile({ disk: deps.disk, path, version: 1, parse: (value) => fileSchema.parse(value) });
+    const file = versionedFile({
+      disk: deps.disk,
+      path,
+      version: 1,
+      parse: (value) => fileSchema.parse(value),
+    });
     const saved = await file.read().catch((error: unknown) => {
       deps.log.warn({ path, reason: errorMessage(error) }, "cannot read the saved watermarks");
       return undefined;
@@ -116,7 +134,8 @@ export class WatermarkWriter {
       if (this.#isKeyOutdated) this.#keyDueMs = 0;
       if (clock.monotonicMs() >= this.#fileDueMs) await this.#writeFile();
       const isDue = clock.monotonicMs() >= this.#keyDueMs;
-      const hasFailed = isDue && !(isAlone() && (await this.#writeKey("active", WRITE_TIMEOUT_MS.running, signal)));
+      const hasFailed =
+        isDue && !(isAlone() && (await this.#writeKey("active", WRITE_TIMEOUT_MS.running, signal)));
       failures = hasFailed ? failures + 1 : 0;
       const keyMs = hasFailed ? doubledMs(failures - 1, RETRY) : this.#keyDueMs - clock.monotonicMs();
       const pauseMs = Math.min(untilGridMs(clock, MEASURE_MS), this.#fileDueMs - clock.monotonicMs(), keyMs);
@@ -125,20 +144,31 @@ export class WatermarkWriter {
   }
 
   /** Call this after `run()` has ended and the tasks have stopped, while the agent still holds its status key. */
-  async close({ isFinished, signal }: { readonly isFinished: boolean; readonly signal: AbortSignal }): Promise<void> {
+  async close({
+    isFinished,
+    signal,
+  }: {
+    readonly isFinished: boolean;
+    readonly signal: AbortSignal;
+  }): Promise<void> {
     await this.#writeFile();
     if (this.#host === undefined) return;
     const state = isFinished ? "finished" : "active";
-    const isWritten = this.#deps.isAlone() && (await this.#writeKey(state, WRITE_TIMEOUT_MS.stopping, signal));
+    const isWritten =
+      this.#deps.isAlone() && (await this.#writeKey(state, WRITE_TIMEOUT_MS.stopping, signal));
     if (isFinished && !isWritten)
-      this.#deps.log.warn("cannot tell the store that this host has finished; logctl watermark waits for it until it is dismissed");
+      this.#deps.log.warn(
+        "cannot tell the store that this host has finished; logctl watermark waits for it until it is dismissed",
+      );
   }
 
   get #isKeyOutdated(): boolean {
     const { config, linesAcked, clock } = this.#deps;
     if (this.#written === undefined) return false;
     if (this.#written.digest !== config().applied?.digest) return true;
-    return clock.monotonicMs() - this.#written.atMs >= REFRESH_MS && linesAcked() !== this.#written.linesAcked;
+    return (
+      clock.monotonicMs() - this.#written.atMs >= REFRESH_MS && linesAcked() !== this.#written.linesAcked
+    );
   }
 
   /** Another data directory had this agent ID. Nothing shows what became of the lines after its watermarks. */
@@ -167,7 +197,11 @@ export class WatermarkWriter {
     this.#fileDueMs = clock.monotonicMs() + REFRESH_MS;
     this.#gapDueMs.file = clock.monotonicMs() + GAP_PAUSE_MS.file;
     try {
-      await this.#file.write({ ...this.watermarks.summary, savedAtMs: clock.wallMs(), instances: this.#instances });
+      await this.#file.write({
+        ...this.watermarks.summary,
+        savedAtMs: clock.wallMs(),
+        instances: this.#instances,
+      });
     } catch (error) {
       // The checkpoints report a failing data disk.
       log.debug({ reason: errorMessage(error) }, "watermarks not saved, trying again");
@@ -178,11 +212,18 @@ export class WatermarkWriter {
   /** Returns false if that failed. */
   async #writeKey(state: StoredWatermarks["state"], timeoutMs: number, stop: AbortSignal): Promise<boolean> {
     const { store, config, instance, linesAcked, clock, log } = this.#deps;
-    const { key, hasSettings } = this.#host!;
+    invariant(this.#host !== undefined, "the key is due only after the host's keys were read");
+    const { key, hasSettings } = this.#host;
     const { groups = [], applied } = config();
     const { summary } = this.watermarks;
     const digest = applied?.digest;
-    const value = JSON.stringify({ state, instance, groups: [...groups], digest, ...summary } satisfies StoredWatermarks);
+    const value = JSON.stringify({
+      state,
+      instance,
+      groups: [...groups],
+      digest,
+      ...summary,
+    } satisfies StoredWatermarks);
     this.#keyDueMs = Number.POSITIVE_INFINITY;
     const written = { value, digest, linesAcked: linesAcked(), atMs: clock.monotonicMs() };
     const isUnchanged = value === this.#written?.value;

@@ -4,7 +4,14 @@ import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
-import { ANY_TOPIC, earliestOf, type Gap, type HostWatermarks, type TopicWatermark, topicPattern } from "../../../conf/fleet/watermark.ts";
+import {
+  ANY_TOPIC,
+  earliestOf,
+  type Gap,
+  type HostWatermarks,
+  type TopicWatermark,
+  topicPattern,
+} from "../../../conf/fleet/watermark.ts";
 import { type Barrier, type MissingLines, NO_WATERMARK } from "../../inputs/barrier.ts";
 import { mayHideLines } from "../../inputs/stop-goal.ts";
 import type { Shipper, TaskStatus } from "../../inputs/task.ts";
@@ -34,7 +41,11 @@ export interface WatermarksDeps {
 /** The watermark of one entry or file. */
 export interface SourceWatermark extends TopicWatermark {
   /** Absent if it holds for the whole host. `path` is a file, or the entry's glob. */
-  readonly source?: { readonly sink: string; readonly path: string; readonly kind: "file" | "glob" | "messages" };
+  readonly source?: {
+    readonly sink: string;
+    readonly path: string;
+    readonly kind: "file" | "glob" | "messages";
+  };
   /** What would hold it back, as a clause. This is costly with many files. */
   cause(): string;
 }
@@ -72,14 +83,17 @@ export class Watermarks {
   unscannedSince({ monotonicMs }: Barrier): readonly string[] {
     const isUnscanned = (task: Shipper) =>
       (task.watermark?.(this.#barrier).scanned?.monotonicMs ?? -1) < monotonicMs;
-    return this.#deps.sinks.flatMap(({ supervisor }) => supervisor.shippers.filter(isUnscanned).map(({ entry }) => entry.path));
+    return this.#deps.sinks.flatMap(({ supervisor }) =>
+      supervisor.shippers.filter(isUnscanned).map(({ entry }) => entry.path),
+    );
   }
 
   /** Call this regularly. It also starts the next barrier when that is due. */
   measure(): readonly SourceWatermark[] {
     if (this.#frozen !== undefined) return this.#frozen;
     const { sinks, clock } = this.#deps;
-    if (clock.monotonicMs() - this.#barrier.monotonicMs >= BARRIER_EVERY_MS) this.#barrier = this.#newBarrier(false);
+    if (clock.monotonicMs() - this.#barrier.monotonicMs >= BARRIER_EVERY_MS)
+      this.#barrier = this.#newBarrier(false);
     const all = [...this.#ofHost(), ...sinks.flatMap((sink) => this.#ofSink(sink))];
     this.#topics = limitedTopics(all);
     return all;
@@ -91,13 +105,24 @@ export class Watermarks {
   }
 
   /** The missing lines were written after the watermark, or they would have been accounted for already. */
-  noteMissing(sink: string, { entry: path, topic, reason }: MissingLines, noticedAtMs = this.#deps.clock.wallMs()): void {
+  noteMissing(
+    sink: string,
+    { entry: path, topic, reason }: MissingLines,
+    noticedAtMs = this.#deps.clock.wallMs(),
+  ): void {
     const shippers = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.shippers;
     const entry = shippers?.find((one) => one.entry.path === path)?.entry;
-    const isExact = entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
+    const isExact =
+      entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
     for (const one of isExact ? [topic] : topicsOfEntry(entry)) {
       const pattern = qualifiedPattern(sink, one);
-      this.addGap({ topic: pattern, fromMs: this.#previousMs(pattern), noticedAtMs, toMs: noticedAtMs, reason });
+      this.addGap({
+        topic: pattern,
+        fromMs: this.#previousMs(pattern),
+        noticedAtMs,
+        toMs: noticedAtMs,
+        reason,
+      });
     }
   }
 
@@ -111,8 +136,14 @@ export class Watermarks {
     const cause = this.#whyUnsure();
     if (cause === undefined) return [];
     const latestMs = Math.min(this.#topics.at(-1)?.throughMs ?? 0, this.#deps.clock.wallMs());
-    const ofTopics = this.#topics.map(({ topic, throughMs }) => ({ topic, throughMs: Math.min(throughMs, latestMs) }));
-    return [...ofTopics, { topic: ANY_TOPIC, throughMs: latestMs }].map((one) => ({ ...one, cause: () => cause }));
+    const ofTopics = this.#topics.map(({ topic, throughMs }) => ({
+      topic,
+      throughMs: Math.min(throughMs, latestMs),
+    }));
+    return [...ofTopics, { topic: ANY_TOPIC, throughMs: latestMs }].map((one) => ({
+      ...one,
+      cause: () => cause,
+    }));
   }
 
   #whyUnsure(): string | undefined {
@@ -120,8 +151,11 @@ export class Watermarks {
     if (failed !== undefined) return "it has rejected its collect config, so it may not collect every log";
     if (applied === undefined) return "it has not loaded its collect config yet";
     const supervisors = this.#deps.sinks.map(({ supervisor }) => supervisor);
-    if (applied.entries > 0 && supervisors.every(({ shippers }) => shippers.length === 0)) return "its tasks have not started yet";
-    return supervisors.some((one) => one.hasUnlistedWork) ? "it cannot read a syslog buffer of an earlier run yet" : undefined;
+    if (applied.entries > 0 && supervisors.every(({ shippers }) => shippers.length === 0))
+      return "its tasks have not started yet";
+    return supervisors.some((one) => one.hasUnlistedWork)
+      ? "it cannot read a syslog buffer of an earlier run yet"
+      : undefined;
   }
 
   #ofSink({ name: sink, supervisor, bufferedWithoutTask }: Sink): SourceWatermark[] {
@@ -129,22 +163,28 @@ export class Watermarks {
       const topic = qualifiedPattern(sink, name);
       return { topic, throughMs: passed === undefined ? this.#previousMs(topic) : this.#wallMsOf(passed) };
     };
-    const all = bufferedWithoutTask().map(({ path, topic, bytes }): SourceWatermark => ({
-      ...at(topic ?? ANY_TOPIC, undefined),
-      source: { sink, path, kind: "file" },
-      cause: () => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
-    }));
+    const all = bufferedWithoutTask().map(
+      ({ path, topic, bytes }): SourceWatermark => ({
+        ...at(topic ?? ANY_TOPIC, undefined),
+        source: { sink, path, kind: "file" },
+        cause: () => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
+      }),
+    );
     for (const task of supervisor.shippers) {
       const { entry } = task;
       const { scanned, lags, topics = [] } = task.watermark?.(this.#barrier) ?? NO_WATERMARK;
       const ofEntry = { sink, path: entry.path, kind: isFileEntry(entry) ? "glob" : "messages" } as const;
       for (const { passed, path, topic } of lags) {
         const source = path === undefined ? ofEntry : ({ sink, path, kind: "file" } as const);
-        const cause = () => `${source.path}: ${whyBehind(task.status) ?? "its lines are not acknowledged yet"}`;
-        for (const name of topic === undefined ? topicsOfEntry(entry) : [topic]) all.push({ ...at(name, passed), source, cause });
+        const cause = () =>
+          `${source.path}: ${whyBehind(task.status) ?? "its lines are not acknowledged yet"}`;
+        for (const name of topic === undefined ? topicsOfEntry(entry) : [topic])
+          all.push({ ...at(name, passed), source, cause });
       }
-      const cause = () => `${entry.path}: ${whyBehind(task.status) ?? "its task has not finished a scan since then"}`;
-      for (const name of new Set([...topicsOfEntry(entry), ...topics])) all.push({ ...at(name, scanned), source: ofEntry, cause });
+      const cause = () =>
+        `${entry.path}: ${whyBehind(task.status) ?? "its task has not finished a scan since then"}`;
+      for (const name of new Set([...topicsOfEntry(entry), ...topics]))
+        all.push({ ...at(name, scanned), source: ofEntry, cause });
     }
     return all;
   }
@@ -174,6 +214,7 @@ function qualifiedPattern(sink: string, topic: string): string {
 function whyBehind({ state, problems, heldBy, bytesBehind }: TaskStatus): string | undefined {
   const blocking = state === "waiting" ? problems[0] : problems.find(mayHideLines);
   if (blocking !== undefined) return blocking.message;
-  if (heldBy !== undefined) return `the rate limit of ${heldBy.limit} holds back ${counted(bytesBehind, "byte")}`;
+  if (heldBy !== undefined)
+    return `the rate limit of ${heldBy.limit} holds back ${counted(bytesBehind, "byte")}`;
   return problems[0]?.message;
 }
