@@ -82,7 +82,8 @@ export class StatusWriter {
   readonly #holder: KeyHolder;
   /** Number of reconnects to the store. */
   #connections = 0;
-  #previous: bigint | undefined;
+  /** Leases to revoke: that of the previous run, and any that a restored store has brought back. */
+  readonly #previous = new Set<bigint>();
   /** The lease saved on disk for the next run. */
   #savedLease: bigint | undefined;
   readonly #loop: Wakeable;
@@ -147,7 +148,8 @@ export class StatusWriter {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    this.#previous = await this.#deps.previousLease.read(this.#deps.key);
+    const previous = await this.#deps.previousLease.read(this.#deps.key);
+    if (previous !== undefined) this.#previous.add(previous);
     while (!signal.aborted) {
       let waitMs = Math.ceil(this.#deferredUntilMs - this.#deps.clock.monotonicMs());
       try {
@@ -241,7 +243,11 @@ export class StatusWriter {
     const { client, key, previousLease, build } = this.#deps;
     if (lease !== this.#savedLease) await previousLease.write(lease, key);
     this.#savedLease = lease;
-    const wasOurs = (other: bigint) => previousLease.wasOurs(other);
+    const wasOurs = (other: bigint) => {
+      if (!previousLease.wasOurs(other)) return false;
+      this.#previous.add(other);
+      return true;
+    };
     const isHeld = this.#written?.lease === lease && !this.isKeyTaken;
     const result = await claimStatusKey(client, { key, value, lease, isHeld, wasOurs, signal });
     await this.#holder.note(result, { wasHeld: isHeld, signal });
@@ -263,9 +269,10 @@ export class StatusWriter {
     readonly lease: bigint;
     readonly signal: AbortSignal;
   }): Promise<void> {
-    if (this.#previous === undefined || this.#previous === lease) return;
-    await this.#deps.client.leaseRevoke(this.#previous, { signal }).catch(ignoreRefusal);
-    this.#previous = undefined;
+    for (const previous of this.#previous) {
+      if (previous !== lease) await this.#deps.client.leaseRevoke(previous, { signal }).catch(ignoreRefusal);
+      this.#previous.delete(previous);
+    }
   }
 
   #writeFailed(error: unknown): void {

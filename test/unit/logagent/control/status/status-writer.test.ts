@@ -32,6 +32,7 @@ const SAME_IDENTITY = "error another agent has the same agent ID; set a differen
 class OneKeyStore {
   kv: KeyValue | undefined;
   readonly below = new Map<string, { readonly value: string; readonly lease: bigint }>();
+  readonly revoked: bigint[] = [];
   puts = 0;
   transactions = 0;
   failure: Error | undefined;
@@ -66,7 +67,8 @@ class OneKeyStore {
     return { header, succeeded, responses: [{ kind: "range", header, kvs, more: false, count: kvs.length }] };
   }
 
-  async leaseRevoke(): Promise<never> {
+  async leaseRevoke(id: bigint): Promise<never> {
+    this.revoked.push(id);
     throw new ClientError("LeaseNotFound", "no such lease", { detail: "", retryable: false });
   }
 
@@ -417,7 +419,7 @@ suite("StatusWriter", () => {
       { kv: { lease: 0x9n }, previous: 0x9n },
     ));
 
-  test("takes over a key that a restore brought back under one of its old leases", () =>
+  test("takes over a key that a restore brought back under one of its old leases, and revokes that lease", () =>
     withWriter(async ({ store, clock, writer, lease, messages }) => {
       for (const id of [0xbn, 0xcn]) {
         lease.id = id;
@@ -426,6 +428,7 @@ suite("StatusWriter", () => {
         await clock.advance(0);
         assert.equal(store.kv?.lease, id);
       }
+      assert.deepEqual(store.revoked, [0xan, 0xan]);
       assert.deepEqual(messages(), []);
     }));
 
