@@ -108,7 +108,7 @@ export class SinkRuntimes implements AsyncDisposable {
         settled: async () => void (await Promise.all(supervisors.map((one) => one.settled()))),
       },
       checkpoints: {
-        renewIds: () => forEach(stores, (one) => one.renewIds()),
+        renewIds: (isExempt) => forEach(stores, (one) => one.renewIds(isExempt)),
         persisted: async () => void (await Promise.all(stores.map((one) => one.persisted()))),
         get failure() {
           return stores.find(({ failure }) => failure !== undefined)?.failure;

@@ -5,9 +5,12 @@ import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { saveCloudVariables } from "../../../conf/agent/cloud-variables.ts";
 import { isStandalone } from "../../../conf/agent/config.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
+import { lastStateKey } from "../../../conf/fleet/keys.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
-import { newFileId } from "../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, newFileId } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type LastGood, lastGoodFile } from "../config/last-good.ts";
 import { STORE_GRACE_MS } from "../config/remote-config.ts";
@@ -22,9 +25,10 @@ import {
   mergeFingerprints,
 } from "./machine.ts";
 import type { MemberDeps } from "./member-deps.ts";
+import { RestoreDetector } from "./restore-detector.ts";
 import { Session } from "./session.ts";
 import { StandaloneSession } from "./standalone-session.ts";
-import { StoredIdentity } from "./stored-identity.ts";
+import { StoredIdentity, type Timeline } from "./stored-identity.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
 const MACHINE_POLL_MS = 5_000;
@@ -68,9 +72,13 @@ export class FleetMember {
     return this.#firstIp.promise;
   }
 
-  /** Undefined until the agent has an identity. */
+  /** Undefined until the agent has an identity, and while tasks wait for new IDs: a config without its tasks would look caught up. */
   get session(): Session | StandaloneSession | undefined {
-    return this.#session;
+    return this.#entriesAwaitingIds === undefined ? this.#session : undefined;
+  }
+
+  get #entriesAwaitingIds(): readonly Entry[] | undefined {
+    return this.#session instanceof Session ? this.#session.entriesAwaitingIds : undefined;
   }
 
   connectionChanged(state: ConnectionState): void {
@@ -105,7 +113,7 @@ export class FleetMember {
   }
 
   async close(force: AbortSignal): Promise<void> {
-    await Promise.all([this.#candidates.follow([]), this.#session?.close(force)]);
+    await Promise.all([this.#candidates.follow([]), this.#session?.close(force, { hasDrained: true })]);
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
@@ -116,6 +124,7 @@ export class FleetMember {
       signal.throwIfAborted();
       this.#firstIp.resolve(ip);
       if (ip !== undefined) await this.#checkOwner(ip, signal);
+      await this.#checkRestored(signal);
       // The next session applies the config with the new variables. Unchanged entries keep running.
       if (this.#deps.nodeLabels?.takeOutdated()) await this.#endSession(signal);
       if (ip !== this.#session?.ip) await this.#switchTo(ip, signal);
@@ -150,16 +159,38 @@ export class FleetMember {
     this.#stored.content = { ...this.#stored.content, owner };
   }
 
+  async #checkRestored(signal: AbortSignal): Promise<void> {
+    const entries = this.#entriesAwaitingIds;
+    if (entries === undefined) return;
+    const atLeastOnce = new Set(entries.flatMap((entry) => (isExactlyOnce(entry) ? [] : entry.path)));
+    // The positions topic did not go back in time. The merge finds a file's position by its ID, and a scan then notices other content.
+    const followsPositions = ({ mirrored, entry }: Checkpoint) =>
+      mirrored !== undefined && !atLeastOnce.has(entry);
+    await this.#renewIds(signal, followsPositions);
+    this.#deps.log.warn("file IDs renewed, because the data directory was restored from an earlier copy");
+  }
+
   /** A clone keeps its offsets, but needs new IDs, or two hosts would send different lines with one `pos`. Ends the session. */
-  async #renewIds(signal: AbortSignal): Promise<void> {
+  async #renewIds(signal: AbortSignal, isExempt?: (checkpoint: Checkpoint) => boolean): Promise<void> {
     const { supervisor, checkpoints, random } = this.#deps;
     supervisor.renewIds();
     await this.#endSession(signal);
     supervisor.stopAll();
     await untilAborted(supervisor.settled(), { signal });
-    checkpoints.renewIds();
+    checkpoints.renewIds(isExempt);
     this.#areIdsDurable = false;
     this.#stored.content = { ...this.#stored.content, idSalt: newFileId(random) };
+    this.#beginTimeline();
+  }
+
+  #beginTimeline(): Timeline {
+    const timeline = {
+      id: newFileId(this.#deps.random),
+      epoch: 0,
+      parent: this.#stored.content.timeline?.id,
+    };
+    this.#stored.content = { ...this.#stored.content, timeline };
+    return timeline;
   }
 
   async #choose(addresses: AddressCache, signal: AbortSignal): Promise<string | undefined> {
@@ -206,6 +237,7 @@ export class FleetMember {
     }
     if (candidate?.kind === "valid") await this.#saveAsLastGood(candidate.config);
     const sender = config.ip === "auto" ? this.#stored.adopt(ip) : { ip, partitionBy: ip };
+    const timeline = this.#stored.content.timeline ?? this.#beginTimeline();
     await this.#save();
     const salted = { ...sender, idSalt: this.#stored.content.idSalt };
     this.#session = isStandalone(config)
@@ -213,8 +245,22 @@ export class FleetMember {
       : new Session(salted, this.#deps, {
           onChange: () => this.#loop.wake(),
           onResync: () => this.#candidates.resync(),
+          restores: this.#newRestoreDetector(ip, timeline),
         });
     this.#session.run().catch(this.#crashed.reject);
+  }
+
+  #newRestoreDetector(ip: string, timeline: Timeline): RestoreDetector {
+    return new RestoreDetector({
+      ...this.#deps,
+      key: lastStateKey(this.#deps.config.store.statusKey.replace("%s", ip)),
+      timeline,
+      save: (next) => {
+        this.#stored.content = { ...this.#stored.content, timeline: next };
+        return this.#save();
+      },
+      onRestored: () => this.#loop.wake(),
+    });
   }
 
   /** The store may become unavailable, or the value invalid, before the new session has read it. */
@@ -232,12 +278,12 @@ export class FleetMember {
     this.#session = undefined;
   }
 
-  /** Saves the fingerprint and the owner only once the new ids are durable, so a crash before that renews them again. */
-  async #save(): Promise<void> {
+  /** Saves the identity only once the new ids are durable, so a crash before that renews them again. False if it is not saved. */
+  async #save(): Promise<boolean> {
     const { checkpoints } = this.#deps;
     if (!this.#areIdsDurable) await checkpoints.persisted();
     this.#areIdsDurable ||= checkpoints.failure === undefined;
-    if (this.#areIdsDurable) await this.#stored.save();
+    return this.#areIdsDurable && (await this.#stored.save());
   }
 
   #logConditions(): void {

@@ -1,10 +1,11 @@
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
-import { replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
+import { lastStateKey, replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
 import { untilAlignedMs } from "../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
-import type { ConnectionState, KeyValue } from "../../../store/client/types.ts";
+import type { ConnectionState, KeyValue, WatchEvent } from "../../../store/client/types.ts";
 import type { Sender } from "../../inputs/task.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { KeyFollower } from "../config/key-follower.ts";
@@ -14,22 +15,25 @@ import type { KeyState } from "../status/config-state.ts";
 import { PreviousLease } from "../status/previous-lease.ts";
 import { StatusWriter } from "../status/status-writer.ts";
 import { configDeps, hostOf, type MemberDeps, type ReplayRunner } from "./member-deps.ts";
+import type { RestoreDetector } from "./restore-detector.ts";
 
 /** The default TTL. `store.leaseSeconds` or the store may override it. */
 const LEASE_SECONDS = 30;
 
-/** Timeout for revoking the lease. If that fails, the lease expires on its own. */
+/** Timeout for the last epoch, and for revoking the lease. A lease that is not revoked expires on its own. */
 const REVOKE_MS = 2_000;
 /** Maximum interval between reads. Behind a proxy, a restored backup that contains our lease is otherwise invisible. */
 const RESYNC_MS = 300_000;
 /** Without a proxy only every nth resync is done, because new streams are a third of a fleet's load on the store. */
 const DIRECT_RESYNC_EVERY = 12;
 
-interface SessionEvents {
-  /** The {@link KeyState} of the host's own keys has changed. */
+interface SessionHooks {
+  /** The {@link KeyState} of the host's own keys has changed, or {@link Session.entriesAwaitingIds}. */
   readonly onChange: () => void;
   /** The store may have been replaced, although no stream broke. */
   readonly onResync: () => void;
+  /** Absent for a simulated agent without checkpoints. */
+  readonly restores?: RestoreDetector;
 }
 
 /** Runs the agent under one identity: follows its config and holds its status key. A new identity gets a new session. */
@@ -38,7 +42,7 @@ export class Session {
   readonly config: RemoteConfig;
   readonly status: StatusWriter;
   readonly #deps: MemberDeps;
-  readonly #events: SessionEvents;
+  readonly #hooks: SessionHooks;
   readonly #lease: LeaseKeeper;
   readonly #rivals: KeyFollower;
   readonly #responder: QueryResponder | undefined;
@@ -46,29 +50,34 @@ export class Session {
   /** Loaded with the first replay. */
   #replays: Promise<ReplayRunner> | undefined;
   #running: Promise<unknown> | undefined;
+  #entries: readonly Entry[] | undefined;
   #hasRivals = false;
   #isConnected = true;
 
-  constructor(sender: Sender, deps: MemberDeps, events: SessionEvents) {
+  constructor(sender: Sender, deps: MemberDeps, hooks: SessionHooks) {
     const { store, config, disk, clock, random, log } = deps;
     const statusKey = config.store.statusKey.replace("%s", sender.ip);
     this.ip = sender.ip;
     this.#deps = deps;
-    this.#events = events;
+    this.#hooks = hooks;
     this.#responder = this.#newResponder();
-    this.config = this.#newConfig(sender, events);
+    this.config = this.#newConfig(sender, hooks);
     this.#lease = this.#newLease();
     this.status = new StatusWriter({
       client: store,
       lease: this.#lease,
       previousLease: new PreviousLease({ disk, path: dataPath(config.dataDir, "lease"), log }),
       key: statusKey,
-      build: deps.buildStatus,
+      build: () => {
+        const status = deps.buildStatus();
+        hooks.restores?.observe(status, this.#closing.signal);
+        return status;
+      },
       clock,
       random,
       log,
     });
-    this.#rivals = this.#newRivals(`${statusKey}/`);
+    this.#rivals = this.#newRivals(statusKey);
   }
 
   get conditions(): readonly Condition[] {
@@ -87,6 +96,11 @@ export class Session {
         }),
       );
     return conditions;
+  }
+
+  /** The config's entries, if the data directory was restored. The session then starts no task, and has to be replaced. */
+  get entriesAwaitingIds(): readonly Entry[] | undefined {
+    return this.#hooks.restores?.isRestored ? this.#entries : undefined;
   }
 
   get hasConflict(): boolean {
@@ -112,16 +126,27 @@ export class Session {
 
   connectionChanged(state: ConnectionState): void {
     this.#isConnected = state.kind === "connected";
+    this.#hooks.restores?.invalidate();
     this.config.connectionChanged(state);
     if (state.kind === "connected") this.status.reconnected();
   }
 
-  /** Revokes the lease, which deletes the session's keys. Tasks keep running. Aborting `hurry` stops the wait. */
-  async close(force: AbortSignal): Promise<void> {
+  /**
+   * Revokes the lease, which deletes the status. Tasks keep running. Aborting `force` stops the wait. Only an agent that
+   * `hasDrained` publishes a last epoch: a clone that closes its session would advance the original's timeline.
+   */
+  async close(force: AbortSignal, { hasDrained = false } = {}): Promise<void> {
+    const { restores } = this.#hooks;
     this.#closing.abort(new Error("the session is closing"));
     const limit = new AbortController();
     const timer = sleepUnlessAborted(this.#deps.clock, REVOKE_MS, limit).then(() => limit.abort());
-    await this.#lease.close({ signal: AbortSignal.any([limit.signal, force]) });
+    const signal = AbortSignal.any([limit.signal, force]);
+    await Promise.all([
+      hasDrained && this.#isConnected
+        ? restores?.flush(this.#deps.buildStatus(), signal)
+        : restores?.settled(),
+      this.#lease.close({ signal }),
+    ]);
     limit.abort();
     await Promise.allSettled([
       timer,
@@ -143,15 +168,29 @@ export class Session {
   #resync(): void {
     this.config.resync();
     this.#rivals.resync();
-    this.#events.onResync();
+    this.#hooks.onResync();
   }
 
-  #newConfig(sender: Sender, { onChange }: SessionEvents): RemoteConfig {
+  #newConfig(sender: Sender, { onChange, restores }: SessionHooks): RemoteConfig {
     const { store, random } = this.#deps;
     let reportedState: KeyState | undefined;
+    const { apply, ...deps } = configDeps(sender, this.#deps);
     return new RemoteConfig({
-      source: store,
-      ...configDeps(sender, this.#deps),
+      ...deps,
+      source: {
+        get: (key, options) => store.get(key, options),
+        watch: (options) => store.watch(options),
+        // The config is read in a transaction. So only the last good config can start a task before the check.
+        txn: async (transaction, options) => {
+          await restores?.check(options.signal);
+          return await store.txn(transaction, options);
+        },
+      },
+      apply: (entries, revision) => {
+        this.#entries = entries;
+        if (restores?.isRestored) onChange();
+        else apply(entries, revision);
+      },
       onStatusRequest: (everyMs) => this.status.setRequestedInterval(everyMs),
       onChange: (deferMs) => {
         this.status.changed(deferMs);
@@ -202,6 +241,7 @@ export class Session {
       isFleetLease: true,
       onState: ({ kind }) => {
         this.status.changed();
+        this.#hooks.restores?.invalidate();
         // Read the keys from the store that granted the lease, so that losing the lease reveals a replaced store.
         if (kind === "held") this.#resync();
       },
@@ -211,8 +251,9 @@ export class Session {
     });
   }
 
-  /** An agent that finds the status key taken writes its status under this prefix. */
-  #newRivals(key: string): KeyFollower {
+  /** An agent that finds the status key taken writes its status below that key. */
+  #newRivals(statusKey: string): KeyFollower {
+    const key = `${statusKey}/`;
     const { store, clock, random, log } = this.#deps;
     const read = async (signal: AbortSignal) => {
       const { header, kvs } = await store.range(key, { prefix: true, limit: 2, signal });
@@ -221,6 +262,19 @@ export class Session {
     };
     const onFailure = (error: unknown) =>
       log.debug({ key, reason: errorMessage(error) }, "key not read, trying again");
-    return new KeyFollower({ store, ranges: () => [{ key, prefix: true }], read, onFailure, clock, random });
+    const matters = ({ kv }: WatchEvent) => {
+      const isRival = kv.key.toString() !== lastStateKey(statusKey);
+      if (!isRival) this.#hooks.restores?.compare(kv);
+      return isRival;
+    };
+    return new KeyFollower({
+      store,
+      ranges: () => [{ key, prefix: true }],
+      read,
+      matters,
+      onFailure,
+      clock,
+      random,
+    });
   }
 }

@@ -9,6 +9,16 @@ import { dataPath } from "../../state/data-files.ts";
 import { idOwnerSchema } from "./id-owner.ts";
 import { isSharedAddress } from "./machine.ts";
 
+const timelineSchema = z.object({
+  id: z.string(),
+  epoch: z.int(),
+  /** The ID of the timeline before this one. */
+  parent: z.string().optional(),
+});
+
+/** The history of a data directory since its file IDs were last renewed. See restore-detector.ts. */
+export type Timeline = Readonly<z.output<typeof timelineSchema>>;
+
 const contentSchema = z.object({
   /** The last result of `ip: auto`. */
   ip: z.string().min(1).optional(),
@@ -28,6 +38,8 @@ const contentSchema = z.object({
   owner: idOwnerSchema.optional(),
   /** See {@link Sender.idSalt}. */
   idSalt: z.string().optional(),
+  /** Agents before 0.5.0 drop this field. A later upgrade then begins a new timeline, and keeps the file IDs. */
+  timeline: timelineSchema.optional(),
 });
 
 type Content = Readonly<z.output<typeof contentSchema>>;
@@ -44,6 +56,7 @@ export class StoredIdentity {
   readonly #file: VersionedFile<Content>;
   #savedText: string | undefined;
   #failure: string | undefined;
+  #saving = Promise.resolve(true);
 
   private constructor(file: VersionedFile<Content>, content: Content) {
     this.#file = file;
@@ -68,19 +81,26 @@ export class StoredIdentity {
     return { ip, partitionBy: partitionBy ?? ip };
   }
 
-  /** Writes the content if it has changed or the file is missing. A failure shows in `conditions`. */
-  async save(): Promise<void> {
-    const text = JSON.stringify(this.content);
+  /** Writes the content if it has changed or the file is missing. After a failure, which shows in `conditions`, resolves to false. */
+  save(): Promise<boolean> {
+    const { content } = this;
+    this.#saving = this.#saving.then(() => this.#write(content));
+    return this.#saving;
+  }
+
+  async #write(content: Content): Promise<boolean> {
+    const text = JSON.stringify(content);
     try {
       // The data folder may have been emptied.
       const isSaved =
         text === this.#savedText && (await this.#file.read().catch(() => undefined)) !== undefined;
-      if (!isSaved) await this.#file.write(this.content);
+      if (!isSaved) await this.#file.write(content);
       this.#savedText = text;
       this.#failure = undefined;
     } catch (error) {
       this.#failure = `Cannot write ${this.#file.path}: ${errorMessage(error)}`;
     }
+    return this.#failure === undefined;
   }
 }
 

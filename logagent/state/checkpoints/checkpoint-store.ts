@@ -243,9 +243,10 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch(checkpoint);
   }
 
-  /** Gives every checkpoint a new file ID, and keeps its offset and its stream ID. No task may be running. */
-  renewIds(): void {
+  /** Gives every checkpoint that is not exempt a new file ID, and keeps its offset and its stream ID. No task may be running. */
+  renewIds(isExempt?: (checkpoint: Checkpoint) => boolean): void {
     this.#index.rekey((checkpoint) => {
+      if (isExempt?.(checkpoint)) return;
       // Loss records name the old id, so its account counts as removed.
       const account = newAccount(checkpoint.seen, checkpoint.offset);
       addRemoved(this.#removed, { ...checkpoint.account, seen: checkpoint.account.seen - account.seen });

@@ -16,10 +16,13 @@ export class Fleet implements Environment {
   readonly agents = new Set<SimAgent>();
   /** The event log, for failure reports. */
   readonly scenario: string[] = [];
+  /** The machine of each renewal of file IDs. */
+  readonly renewals: Server[] = [];
   store = new History();
   backup = new History();
   /** The machine that shipped each `pos`. */
   readonly #owners = new Map<string, Server>();
+  readonly #texts = new Map<string, string>();
   readonly #partitions = new Map<Server, string>();
   #failure: unknown;
 
@@ -73,10 +76,13 @@ export class Fleet implements Environment {
     }
   }
 
-  shipped({ pos, server, sender }: Parameters<Environment["shipped"]>[0]): void {
+  shipped({ pos, text, server, sender }: Parameters<Environment["shipped"]>[0]): void {
     const owner = this.#owners.get(pos) ?? server;
     checkInvariant("a pos has one owner", owner === server, () => `${pos}: ${owner.name} and ${server.name}`);
     this.#owners.set(pos, server);
+    const first = this.#texts.get(pos) ?? text;
+    checkInvariant("a pos has one line", first === text, () => `${pos}: ${first} and ${text}`);
+    this.#texts.set(pos, text);
     if (sender.partitionBy === "127.0.0.1" || server.hadTwoAgents || server.hasMoved) return;
     const before = this.#partitions.get(server) ?? sender.partitionBy;
     checkInvariant(
@@ -85,6 +91,10 @@ export class Fleet implements Environment {
       () => `${server.name}: ${before}, then ${sender.partitionBy}`,
     );
     this.#partitions.set(server, before);
+  }
+
+  renewed(server: Server): void {
+    this.renewals.push(server);
   }
 
   failed(error: unknown): void {

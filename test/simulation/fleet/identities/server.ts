@@ -7,16 +7,20 @@ export const DATA_DIR = "/data";
 /** A simulated machine with one log file, whose lines are one byte each. */
 export class Server implements Machine {
   readonly name: string;
-  readonly disk = new MemoryDisk();
+  disk = new MemoryDisk();
   /** The agent's `ip` option. */
   ip = "auto";
   address: string | undefined;
   /** The machine reaches the store through a proxy on its loopback interface. */
   hasProxy = false;
   isCutOff = false;
+  /** No message is delayed, so a start never falls back to the last good config while the store is reachable. */
+  hasFastLink = false;
   wallOffsetMs = 0;
   hardware: MachineFingerprint;
   lines = 0;
+  /** The number of lines that each restore from a snapshot left in the log. */
+  readonly #restoredTo: number[] = [];
   /** Two agents have shared the data folder and overwritten each other's files. */
   hadTwoAgents = false;
   /** Its hardware has changed, so it counts as a new machine. */
@@ -46,6 +50,22 @@ export class Server implements Machine {
         await writeFileAtomically(clone.disk, path, Buffer.from(this.disk.bytes(path)));
     }
     return clone;
+  }
+
+  snapshot(): Promise<Server> {
+    return this.clone(this.name, "machineId");
+  }
+
+  /** Takes the disk and the log back to a snapshot. No agent may be running. */
+  async restore(snapshot: Server): Promise<void> {
+    this.disk = (await snapshot.snapshot()).disk;
+    this.lines = snapshot.lines;
+    this.#restoredTo.push(snapshot.lines);
+  }
+
+  /** A line that is written after a restore differs from the line that had its offset before. */
+  textOf(offset: number): string {
+    return `line ${offset}, version ${this.#restoredTo.filter((lines) => lines <= offset).length}`;
   }
 
   fingerprint(): MachineFingerprint {

@@ -25,7 +25,13 @@ export interface Environment {
   readonly clock: Clock;
   readonly random: Random;
   readonly store: History;
-  shipped(line: { readonly pos: string; readonly server: Server; readonly sender: Sender }): void;
+  shipped(line: {
+    readonly pos: string;
+    readonly text: string;
+    readonly server: Server;
+    readonly sender: Sender;
+  }): void;
+  renewed(server: Server): void;
   failed(error: unknown): void;
 }
 
@@ -46,7 +52,7 @@ export class SimAgent {
 
   static async start(server: Server, fleet: Environment): Promise<SimAgent> {
     const { random } = fleet;
-    const process = { isDead: false };
+    const process = { isDead: false, linesAcked: 0 };
     // A dead process never wakes up.
     const unlessDead = () => (process.isDead ? new Promise<void>(() => undefined) : undefined);
     const clock: Clock = {
@@ -65,13 +71,14 @@ export class SimAgent {
     const tasks = new Set<Task>();
     const supervisor = newSupervisor(tasks, { clock, random });
     const renewIds = checkpoints.renewIds.bind(checkpoints);
-    checkpoints.renewIds = () => {
+    checkpoints.renewIds = (isExempt) => {
       checkInvariant("no task runs while ids are renewed", tasks.size === 0, () => server.name);
-      renewIds();
+      fleet.renewed(server);
+      renewIds(isExempt);
     };
     const link = new StoreLink({
       name: server.name,
-      delayMs: () => (random.next() < SLOW_SHARE ? 1_000 : 0),
+      delayMs: () => (random.next() < SLOW_SHARE && !server.hasFastLink ? 1_000 : 0),
       reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
       hidesChange: () => server.hasProxy,
       onConnected: () => member.connectionChanged({ kind: "connected", endpoint: "store" }),
@@ -97,6 +104,7 @@ export class SimAgent {
             ip: member.session?.ip ?? "",
             address: member.otherAddress,
             instance,
+            tasks: () => [taskStatus({ linesAcked: process.linesAcked })],
             nowMs: clock.wallMs,
             config: () => member.session?.config.state ?? NO_CONFIG,
             hasIdentityConflict: () => member.session?.hasConflict === true,
@@ -116,8 +124,12 @@ export class SimAgent {
     return [...this.#parts.tasks];
   }
 
+  get checkpoints(): CheckpointStore {
+    return this.#parts.checkpoints;
+  }
+
   ship(): void {
-    const { checkpoints, fleet, server } = this.#parts;
+    const { checkpoints, fleet, server, process } = this.#parts;
     checkInvariant("a line has one task", this.tasks.length <= 1, () => server.name);
     const [task] = this.tasks;
     if (task === undefined) return;
@@ -137,7 +149,13 @@ export class SimAgent {
         seenAtMs: fleet.clock.wallMs(),
       });
     while (record.offset < server.lines) {
-      fleet.shipped({ pos: `${record.id}:${record.offset}`, server, sender: task.sender });
+      fleet.shipped({
+        pos: `${record.id}:${record.offset}`,
+        text: server.textOf(record.offset),
+        server,
+        sender: task.sender,
+      });
+      process.linesAcked += 1;
       const offset = record.offset + 1;
       checkpoints.update(record, { ...record, offset, seen: offset });
     }
@@ -171,7 +189,7 @@ interface Parts {
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;
   readonly tasks: ReadonlySet<Task>;
-  readonly process: { isDead: boolean };
+  readonly process: { isDead: boolean; linesAcked: number };
 }
 
 function newSupervisor(
