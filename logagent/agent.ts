@@ -232,7 +232,7 @@ export async function runAgent(
     outcome = await shutdown.drain(AbortSignal.any([signals.force, sinkGone.signal]));
     await Promise.allSettled(loops);
     await watermarkWriter.close({ isFinished: outcome.isFinished, signal: signals.force });
-    await member.close(signals.force);
+    await member.close(signals.force, watermarkWriter.expiry);
   }
   log.info({ ip: view.ip }, "agent stopped");
   return outcome;

@@ -51,11 +51,11 @@ export function replayProgressKey({ queries }: HostKeys, id: string): string {
 }
 
 /**
- * What the store keeps of an agent after its lease has ended. Enrolled agents may write below their status key. The second segment
+ * The epochs of a host's data directory, which outlive its lease. Enrolled agents may write below their status key. The second segment
  * keeps every version of `logctl` from taking this key for a duplicate agent's, and the first sorts it after their hexadecimal IDs.
  */
-export function lastStateKey(statusKey: string): string {
-  return `${statusKey}/last/state`;
+export function epochsKey(statusKey: string): string {
+  return `${statusKey}/last/epochs`;
 }
 
 /** The fleet prefix in an agent's `store.key`. Undefined if the key has no `/%s/`, which rules out groups. */

@@ -1,17 +1,21 @@
-import { hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { epochsKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
 import type { StoredWatermarks } from "../../../conf/fleet/watermark.ts";
+import { ignoreRefusal } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
 import { setKey, unchanged } from "../batches.ts";
 import { statusKeyOf } from "../key-names.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
 import type { KnownHost } from "./known-hosts.ts";
 
+/** A dismissed host may still be restored from a snapshot. */
+const EPOCHS_TTL_SECONDS = 30 * 86_400;
+
 /**
  * Stops waiting for the offline hosts among these, and forgets their gaps. Returns their names. An agent that returns writes its key
  * again. Throws CommandFailed if a `named` host is online or unknown.
  */
 export async function dismissHosts(
-  { client, prefix, signal }: AskContext,
+  context: AskContext,
   hosts: readonly KnownHost[],
   named: readonly string[],
 ): Promise<readonly string[]> {
@@ -23,6 +27,7 @@ export async function dismissHosts(
     if (host.revision === 0 && !host.hasSettings)
       throw new CommandFailed(`cannot dismiss ${host.agent}: the store has no such host`);
   }
+  const { client, prefix, signal } = context;
   const dismissed: string[] = [];
   for (const host of hosts) {
     if (host.state !== "offline") continue;
@@ -42,5 +47,20 @@ export async function dismissHosts(
     const success = [setKey(key, hasSettings ? JSON.stringify(marker) : null)];
     if ((await client.txn({ compare, success }, { signal })).succeeded) dismissed.push(agent);
   }
+  if (dismissed.length > 0) await expireEpochs(context, dismissed);
   return dismissed;
+}
+
+/** The store refuses the put if the key is missing, or if the user may only query the host. */
+async function expireEpochs(
+  { client, prefix, signal }: AskContext,
+  agents: readonly string[],
+): Promise<void> {
+  const { id: lease } = await client.leaseGrant(EPOCHS_TTL_SECONDS, { signal });
+  for (const agent of agents) {
+    const key = epochsKey(statusKeyOf(hostKeys(prefix, agent).list));
+    await client
+      .txn({ success: [{ kind: "put", key, value: "", ignoreValue: true, lease }] }, { signal })
+      .catch(ignoreRefusal);
+  }
 }

@@ -8,7 +8,7 @@ import { isStandalone } from "../../../conf/agent/config.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
-import { lastStateKey } from "../../../conf/fleet/keys.ts";
+import { epochsKey } from "../../../conf/fleet/keys.ts";
 import type { ConnectionState } from "../../../store/client/types.ts";
 import { type Checkpoint, newFileId } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
@@ -112,8 +112,12 @@ export class FleetMember {
     }
   }
 
-  async close(force: AbortSignal): Promise<void> {
-    await Promise.all([this.#candidates.follow([]), this.#session?.close(force, { hasDrained: true })]);
+  /** `expiry` is the lease for the keys that a finished job leaves behind. */
+  async close(force: AbortSignal, expiry = 0n): Promise<void> {
+    await Promise.all([
+      this.#candidates.follow([]),
+      this.#session?.close(force, { hasDrained: true, expiry }),
+    ]);
   }
 
   async #reconcile(signal: AbortSignal): Promise<void> {
@@ -253,7 +257,7 @@ export class FleetMember {
   #newRestoreDetector(ip: string, timeline: Timeline): RestoreDetector {
     return new RestoreDetector({
       ...this.#deps,
-      key: lastStateKey(this.#deps.config.store.statusKey.replace("%s", ip)),
+      key: epochsKey(this.#deps.config.store.statusKey.replace("%s", ip)),
       timeline,
       save: (next) => {
         this.#stored.content = { ...this.#stored.content, timeline: next };

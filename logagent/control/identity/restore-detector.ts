@@ -45,6 +45,7 @@ export class RestoreDetector {
   #dueAtMs = 0;
   #advancing: Promise<void> | undefined;
   #isFailing = false;
+  #lease = 0n;
 
   constructor(deps: RestoreDetectorDeps) {
     this.#deps = deps;
@@ -83,10 +84,11 @@ export class RestoreDetector {
     });
   }
 
-  /** Advances the epoch now, if the agent has made progress. */
-  async flush(status: AgentStatus, signal: AbortSignal): Promise<void> {
+  /** Advances the epoch now, if the agent has made progress. With a `lease`, the key expires. */
+  async flush(status: AgentStatus, signal: AbortSignal, lease = 0n): Promise<void> {
     await this.settled();
-    if (progressOf(status) !== this.#covered) await this.#advance(status, signal);
+    this.#lease = lease;
+    if (lease !== 0n || progressOf(status) !== this.#covered) await this.#advance(status, signal);
   }
 
   async settled(): Promise<void> {
@@ -117,7 +119,7 @@ export class RestoreDetector {
       const { succeeded } = await store.txn(
         {
           compare: [{ key, target: "mod", result: "=", operand: published.modRevision }],
-          success: [{ kind: "put", key, value: encodeWith(published, next) }],
+          success: [{ kind: "put", key, value: encodeWith(published, next), lease: this.#lease }],
         },
         { signal },
       );

@@ -2,7 +2,7 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
-import { lastStateKey, replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
+import { epochsKey, replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
 import { untilAlignedMs } from "../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
 import type { ConnectionState, KeyValue, WatchEvent } from "../../../store/client/types.ts";
@@ -135,7 +135,7 @@ export class Session {
    * Revokes the lease, which deletes the status. Tasks keep running. Aborting `force` stops the wait. Only an agent that
    * `hasDrained` publishes a last epoch: a clone that closes its session would advance the original's timeline.
    */
-  async close(force: AbortSignal, { hasDrained = false } = {}): Promise<void> {
+  async close(force: AbortSignal, { hasDrained = false, expiry = 0n } = {}): Promise<void> {
     const { restores } = this.#hooks;
     this.#closing.abort(new Error("the session is closing"));
     const limit = new AbortController();
@@ -143,7 +143,7 @@ export class Session {
     const signal = AbortSignal.any([limit.signal, force]);
     await Promise.all([
       hasDrained && this.#isConnected
-        ? restores?.flush(this.#deps.buildStatus(), signal)
+        ? restores?.flush(this.#deps.buildStatus(), signal, expiry)
         : restores?.settled(),
       this.#lease.close({ signal }),
     ]);
@@ -263,7 +263,7 @@ export class Session {
     const onFailure = (error: unknown) =>
       log.debug({ key, reason: errorMessage(error) }, "key not read, trying again");
     const matters = ({ kv }: WatchEvent) => {
-      const isRival = kv.key.toString() !== lastStateKey(statusKey);
+      const isRival = kv.key.toString() !== epochsKey(statusKey);
       if (!isRival) this.#hooks.restores?.compare(kv);
       return isRival;
     };

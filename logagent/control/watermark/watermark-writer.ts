@@ -56,6 +56,8 @@ export interface WatermarkWriterDeps extends Pick<WatermarksDeps, "sinks" | "clo
 /** Keeps the watermarks moving, and saves them: in a file for the next run, and in a key for `logctl` while the agent is offline. */
 export class WatermarkWriter {
   readonly watermarks: Watermarks;
+  /** The lease of the key, if `close()` has given it one. */
+  expiry = 0n;
   readonly #deps: WatermarkWriterDeps;
   readonly #file: VersionedFile<Saved>;
   readonly #loop: Wakeable;
@@ -237,8 +239,8 @@ export class WatermarkWriter {
     const options = { signal: AbortSignal.any([stop, timeout.signal]) };
     try {
       const expires = state === "finished" && !hasSettings && summary.gaps.length === 0;
-      const lease = expires ? (await store.leaseGrant(FINISHED_TTL_SECONDS, options)).id : 0n;
-      await store.txn({ success: [{ kind: "put", key, value, lease }] }, options);
+      if (expires) this.expiry = (await store.leaseGrant(FINISHED_TTL_SECONDS, options)).id;
+      await store.txn({ success: [{ kind: "put", key, value, lease: this.expiry }] }, options);
       this.#gapDueMs.key = clock.monotonicMs() + GAP_PAUSE_MS.key;
       return true;
     } catch (error) {

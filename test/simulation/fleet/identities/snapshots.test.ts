@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { lastStateKey } from "../../../../conf/fleet/keys.ts";
+import { epochsKey } from "../../../../conf/fleet/keys.ts";
 import { RestoreDetector } from "../../../../logagent/control/identity/restore-detector.ts";
 import { identityFile, StoredIdentity } from "../../../../logagent/control/identity/stored-identity.ts";
 import { ClientError } from "../../../../store/client/client-error.ts";
@@ -13,7 +13,7 @@ import { DATA_DIR, Server } from "./server.ts";
 import type { SimAgent } from "./sim-agent.ts";
 
 const SEEDS = seedCount({ quick: 10, all: 30 });
-const KEY = lastStateKey("/logagent/named/status");
+const KEY = epochsKey("/logagent/named/status");
 /** An epoch follows a line within a minute and one poll of the status. */
 const EPOCH_SECONDS = 66;
 
