@@ -50,12 +50,9 @@ export function replayProgressKey({ queries }: HostKeys, id: string): string {
   return `${queries}replay-${id}`;
 }
 
-/**
- * The epochs of a host's data directory, which outlive its lease. Enrolled agents may write below their status key. The second segment
- * keeps every version of `logctl` from taking this key for a duplicate agent's, and the first sorts it after their hexadecimal IDs.
- */
-export function epochsKey(statusKey: string): string {
-  return `${statusKey}/last/epochs`;
+/** The epochs of a host's data directory, which also outlive its lease. Below the status key, older versions would see a duplicate agent. */
+export function epochsKey({ queries }: Pick<HostKeys, "queries">): string {
+  return `${queries}epochs`;
 }
 
 /** The fleet prefix in an agent's `store.key`. Undefined if the key has no `/%s/`, which rules out groups. */

@@ -26,8 +26,7 @@ const gapSchema = z.object({
   topic: z.string(),
   /** The watermark when the first loss was noticed. */
   fromMs: time,
-  /** When the first loss was noticed, and the last. */
-  noticedAtMs: time,
+  /** When the last loss was noticed. */
   toMs: time,
   reason: z.string(),
 });
@@ -65,7 +64,7 @@ const responseSchema = z.object({
   nowMs: time,
   /** The topic that is furthest behind. Absent if the host has none that was asked for. */
   earliest: topicWatermarkSchema.optional(),
-  /** What holds it back, as a clause. */
+  /** What holds it back, as a clause. Absent if it has passed the query's time, or the present. */
   cause: z.string().optional(),
   gaps: z.array(gapSchema),
 });

@@ -6,8 +6,8 @@ import type { Watermarks } from "../control/watermark/watermarks.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { eachSegment } from "./delivered.ts";
 
-/** How long the tasks get to note where their inputs end. */
-const SCAN = { waitMs: 6_000, pollMs: 100 } as const;
+/** How long the tasks get to note where their inputs end. A task with very many files pauses for long between two scans. */
+const SCAN = { waitMs: 6_000, perFileMs: 1, pollMs: 100 } as const;
 
 export interface DrainDeps {
   readonly sinks: readonly SinkRuntime[];
@@ -22,20 +22,18 @@ export async function whyNotDrained({
   clock,
   signal,
 }: DrainDeps & Abortable): Promise<string[]> {
+  const statuses = () => sinks.flatMap(({ supervisor }) => supervisor.statuses);
+  const waitMs = statuses().reduce<number>((sum, { files }) => sum + files * SCAN.perFileMs, SCAN.waitMs);
   const barrier = watermarks.hurry();
   do await clock.sleep(SCAN.pollMs, { signal });
-  while (
-    watermarks.unscannedSince(barrier).length > 0 &&
-    clock.monotonicMs() < barrier.monotonicMs + SCAN.waitMs
-  );
+  while (watermarks.unscannedSince(barrier).length > 0 && clock.monotonicMs() < barrier.monotonicMs + waitMs);
   const unscanned = new Set(watermarks.unscannedSince(barrier));
   const reasons = sinks
     .flatMap((runtime) => runtime.bufferedWithoutTask())
     .map(
       ({ path, bytes }) => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
     );
-  const statuses = sinks.flatMap(({ supervisor }) => supervisor.statuses);
-  for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems } of statuses) {
+  for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems } of statuses()) {
     const why = problems[0] === undefined ? "" : ` (${problems[0].message})`;
     const error = problems.find(
       ({ code }) => severityRank(definitionOf(code).severity) <= severityRank("error"),

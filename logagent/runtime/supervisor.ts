@@ -74,6 +74,11 @@ export class Supervisor {
     return [...this.tasks, ...waiting, ...this.#detached.flatMap((work) => work.shippers ?? [])];
   }
 
+  /** The entry of the running or stopping task. */
+  entryAt(path: string): Entry | undefined {
+    return this.#slots.get(path)?.task?.entry;
+  }
+
   /** Whether `shippers` may be incomplete. */
   get hasUnlistedWork(): boolean {
     return this.#detached.some((work) => work.shippers === undefined);

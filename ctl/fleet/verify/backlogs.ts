@@ -50,7 +50,7 @@ function whyIncomplete({ result, cause, gaps }: HostResult, untilMs: number): re
   if (result === "late")
     return [`lines that were on its disk at ${timeText(untilMs)} have not arrived: ${cause}`];
   return gaps
-    .filter(({ noticedAtMs }) => noticedAtMs >= untilMs)
+    .filter(({ toMs }) => toMs >= untilMs)
     .map(
       ({ toMs, reason }) =>
         `a later loss may include lines of the range, so verify until ${timeText(toMs + 1000)}: ${reason}`,

@@ -51,14 +51,14 @@ export async function dismissHosts(
   return dismissed;
 }
 
-/** The store refuses the put if the key is missing, or if the user may only query the host. */
+/** The store refuses the put if the key is missing. */
 async function expireEpochs(
   { client, prefix, signal }: AskContext,
   agents: readonly string[],
 ): Promise<void> {
   const { id: lease } = await client.leaseGrant(EPOCHS_TTL_SECONDS, { signal });
   for (const agent of agents) {
-    const key = epochsKey(statusKeyOf(hostKeys(prefix, agent).list));
+    const key = epochsKey(hostKeys(prefix, agent));
     await client
       .txn({ success: [{ kind: "put", key, value: "", ignoreValue: true, lease }] }, { signal })
       .catch(ignoreRefusal);

@@ -74,7 +74,7 @@ function fromResponse(
   // A clock that is ahead would end the range early.
   const throughMs = Math.max(0, earliest.throughMs - Math.max(0, clockAheadMs));
   const known = { ...settled(agent, gaps), topic: earliest.topic, throughMs, ...clock };
-  if (throughMs >= untilMs) return known;
+  if (throughMs >= untilMs && untilMs <= askedAtMs && cause === undefined) return known;
   const byClock =
     untilMs > askedAtMs ? "that time has not come yet" : "its clock differs from this machine's";
   return { ...known, result: "late", cause: cause ?? byClock };

@@ -2,6 +2,7 @@ import type { Host } from "../../../conf/fleet/host-lists.ts";
 import {
   ALL,
   commonFolder,
+  epochsKey,
   groupListKey,
   groupsFolder,
   settingOfKey,
@@ -50,6 +51,8 @@ export interface HostFollowerDeps extends Pick<KeyFollowerDeps, "onFailure" | "c
   readonly onRead: (read: HostRead, signal: AbortSignal) => Promise<void>;
   /** Called with the status interval that a console requests, or undefined if none does. */
   readonly onStatusRequest?: ((everyMs: number | undefined) => void) | undefined;
+  /** Gets each new value of the host's epochs. They change once a minute, so they cause no read. */
+  readonly onEpochs?: ((kv: KeyValue) => void) | undefined;
 }
 
 /**
@@ -136,6 +139,10 @@ export class HostFollower {
   #matters({ type, kv }: WatchEvent): boolean {
     const { host } = this.#deps;
     const key = kv.key.toString("utf8");
+    if (key === epochsKey(host.keys)) {
+      this.#deps.onEpochs?.(kv);
+      return false;
+    }
     if (key === statsRequestKey(host.keys.prefix)) {
       // The event has the whole value, so opening a console page causes no reads.
       if (kv.modRevision > this.#revision)

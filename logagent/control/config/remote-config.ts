@@ -35,7 +35,7 @@ import { StoreAvailability } from "./store-availability.ts";
 import { usableLists } from "./usable-lists.ts";
 import { type Past, type WentBack, wentBack } from "./went-back.ts";
 
-export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusRequest"> {
+export interface RemoteConfigDeps extends Pick<HostFollowerDeps, "onStatusRequest" | "onEpochs"> {
   readonly source: Pick<StoreClient, "get" | "txn" | "watch">;
   readonly host: FollowedHost;
   /** Throws CodedError "EBADCONFIG" if any list is invalid. */
@@ -95,6 +95,7 @@ export class RemoteConfig {
       store: deps.source,
       host: deps.host,
       onRead: (read, signal) => this.#onRead(read, signal),
+      onEpochs: deps.onEpochs,
       onStatusRequest: deps.onStatusRequest,
       onFailure: (error) => this.#availability.failed(errorMessage(error)),
       clock,

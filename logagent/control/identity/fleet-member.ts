@@ -24,7 +24,7 @@ import {
   isSharedAddress,
   mergeFingerprints,
 } from "./machine.ts";
-import type { MemberDeps } from "./member-deps.ts";
+import { hostOf, type MemberDeps } from "./member-deps.ts";
 import { RestoreDetector } from "./restore-detector.ts";
 import { Session } from "./session.ts";
 import { StandaloneSession } from "./standalone-session.ts";
@@ -254,10 +254,12 @@ export class FleetMember {
     this.#session.run().catch(this.#crashed.reject);
   }
 
-  #newRestoreDetector(ip: string, timeline: Timeline): RestoreDetector {
+  #newRestoreDetector(ip: string, timeline: Timeline): RestoreDetector | undefined {
+    const { keys, hasFleet } = hostOf(ip, this.#deps);
+    if (!hasFleet) return undefined;
     return new RestoreDetector({
       ...this.#deps,
-      key: epochsKey(this.#deps.config.store.statusKey.replace("%s", ip)),
+      key: epochsKey(keys),
       timeline,
       save: (next) => {
         this.#stored.content = { ...this.#stored.content, timeline: next };

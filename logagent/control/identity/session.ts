@@ -2,10 +2,10 @@ import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
-import { epochsKey, replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
+import { replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
 import { untilAlignedMs } from "../../../store/client/align.ts";
 import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
-import type { ConnectionState, KeyValue, WatchEvent } from "../../../store/client/types.ts";
+import type { ConnectionState, KeyValue } from "../../../store/client/types.ts";
 import type { Sender } from "../../inputs/task.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { KeyFollower } from "../config/key-follower.ts";
@@ -32,8 +32,8 @@ interface SessionHooks {
   readonly onChange: () => void;
   /** The store may have been replaced, although no stream broke. */
   readonly onResync: () => void;
-  /** Absent for a simulated agent without checkpoints. */
-  readonly restores?: RestoreDetector;
+  /** Absent if the host's keys don't follow the fleet's layout. */
+  readonly restores?: RestoreDetector | undefined;
 }
 
 /** Runs the agent under one identity: follows its config and holds its status key. A new identity gets a new session. */
@@ -77,7 +77,7 @@ export class Session {
       random,
       log,
     });
-    this.#rivals = this.#newRivals(statusKey);
+    this.#rivals = this.#newRivals(`${statusKey}/`);
   }
 
   get conditions(): readonly Condition[] {
@@ -191,6 +191,7 @@ export class Session {
         if (restores?.isRestored) onChange();
         else apply(entries, revision);
       },
+      onEpochs: (kv) => restores?.compare(kv),
       onStatusRequest: (everyMs) => this.status.setRequestedInterval(everyMs),
       onChange: (deferMs) => {
         this.status.changed(deferMs);
@@ -251,9 +252,8 @@ export class Session {
     });
   }
 
-  /** An agent that finds the status key taken writes its status below that key. */
-  #newRivals(statusKey: string): KeyFollower {
-    const key = `${statusKey}/`;
+  /** An agent that finds the status key taken writes its status under this prefix. */
+  #newRivals(key: string): KeyFollower {
     const { store, clock, random, log } = this.#deps;
     const read = async (signal: AbortSignal) => {
       const { header, kvs } = await store.range(key, { prefix: true, limit: 2, signal });
@@ -262,19 +262,6 @@ export class Session {
     };
     const onFailure = (error: unknown) =>
       log.debug({ key, reason: errorMessage(error) }, "key not read, trying again");
-    const matters = ({ kv }: WatchEvent) => {
-      const isRival = kv.key.toString() !== epochsKey(statusKey);
-      if (!isRival) this.#hooks.restores?.compare(kv);
-      return isRival;
-    };
-    return new KeyFollower({
-      store,
-      ranges: () => [{ key, prefix: true }],
-      read,
-      matters,
-      onFailure,
-      clock,
-      random,
-    });
+    return new KeyFollower({ store, ranges: () => [{ key, prefix: true }], read, onFailure, clock, random });
   }
 }

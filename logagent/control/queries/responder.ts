@@ -3,7 +3,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { watermarkKey } from "../../../conf/fleet/keys.ts";
+import { epochsKey, watermarkKey } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import type { Compare, KeyValue } from "../../../store/client/types.ts";
 
@@ -60,7 +60,8 @@ export class QueryResponder {
     this.#keys = keys;
     for (const [query, { deleted }] of this.#longRunning) if (!this.#exists(query)) deleted.abort("gone");
     const { folder } = this.#deps;
-    const isQuery = (key: string) => key.startsWith(folder) && key !== watermarkKey({ queries: folder });
+    const stateKeys = [watermarkKey({ queries: folder }), epochsKey({ queries: folder })];
+    const isQuery = (key: string) => key.startsWith(folder) && !stateKeys.includes(key);
     // The response overwrites the query, so an open query has version 1.
     const open = [...keys]
       .flatMap(([key, kv]) => (isQuery(key) && kv.version === 1 ? kv : []))

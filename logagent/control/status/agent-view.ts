@@ -19,7 +19,7 @@ export interface AgentView extends SinksView {
   readonly startedAtMs: number;
   /** Wall clock. */
   nowMs(): number;
-  readonly watermarks?: Pick<Watermarks, "summary" | "measure">;
+  readonly watermarks?: Pick<Watermarks, "topics">;
   config(): ConfigState;
   /** What collect configs are validated against. */
   listRules(): ListRules;

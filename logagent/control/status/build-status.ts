@@ -22,6 +22,7 @@ import {
 import { definitionOf, type FlagCode, type Problem } from "../../../conf/diagnostics/problems.ts";
 import { reportProblems } from "../../../conf/diagnostics/reported-problems.ts";
 import type { Conflict } from "../../../conf/fleet/merge-lists.ts";
+import { earliestOf } from "../../../conf/fleet/watermark.ts";
 import type { TaskCounts, TaskStatus } from "../../inputs/task.ts";
 import type { TopicStatus } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
@@ -42,7 +43,7 @@ export function buildStatus(view: AgentView): AgentStatus {
   const { applied, failed, groups } = view.config();
   const tasks = view.tasks();
   const losses = newestLosses(view, tasks);
-  const throughMs = view.watermarks?.summary.topics[0]?.throughMs ?? 0;
+  const throughMs = earliestOf(view.watermarks?.topics ?? [])?.throughMs ?? 0;
   return {
     version: view.version,
     ip: view.ip,

@@ -3,7 +3,6 @@ import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
 import { addCounts, type TaskCounts, type TaskStatus } from "../../inputs/task.ts";
-import { byTopic } from "../watermark/summary.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";
@@ -110,7 +109,7 @@ const HEALTH: readonly Metric[] = [
     help: "The watermark of each topic, as a Unix time: every record that was on disk then is shipped or accounted for. 0 until the topic has caught up once. A * in the label stands for variables.",
     labelNames: ["topic"],
     of: ({ view }) =>
-      byTopic(view.watermarks?.measure() ?? []).map(({ topic, throughMs }) => ({
+      (view.watermarks?.topics ?? []).map(({ topic, throughMs }) => ({
         labels: { topic },
         value: throughMs / 1000,
       })),

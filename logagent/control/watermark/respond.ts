@@ -13,7 +13,8 @@ import type { LongRunningResponse } from "../queries/responder.ts";
 import type { WatermarkWriter } from "./watermark-writer.ts";
 import type { SourceWatermark } from "./watermarks.ts";
 
-const POLL_MS = 100;
+/** With many entries the pause is longer: this many times the duration of a measurement. */
+const POLL = { everyMs: 100, pauseFactor: 10 } as const;
 const CAUSE_CHARACTERS_MAX = 600;
 
 /** Responds as soon as the watermark has passed the query's time, or else after a short wait. */
@@ -25,19 +26,22 @@ export function respondToWatermarkQuery(
   const { watermarks } = writer;
   const run = async (signal: AbortSignal): Promise<string> => {
     const isSelected = sourceFilter(query.files);
-    const range = widenedBySkew(query, clock.wallMs());
-    const wantedMs = Math.min(range.untilMs, clock.wallMs());
-    const deadlineMs = clock.monotonicMs() + WATERMARK_WAIT_MS;
+    const beganAtMs = clock.monotonicMs();
+    // This includes the query's latency, so the time has passed by both clocks.
+    const aheadMs = clock.wallMs() - query.askedAtMs;
+    const wantedMs = Math.min(query.untilMs + Math.max(0, aheadMs), clock.wallMs());
     let sources = watermarks.measure().filter(isSelected);
+    const pauseMs = Math.max(POLL.everyMs, (clock.monotonicMs() - beganAtMs) * POLL.pauseFactor);
     const isBehind = () => (earliestOf(sources, query.topic)?.throughMs ?? wantedMs) < wantedMs;
-    if (isBehind()) watermarks.hurry();
-    while (isBehind() && clock.monotonicMs() < deadlineMs) {
-      await clock.sleep(POLL_MS, { signal });
+    const isRepeated = watermarks.wasHurriedSince(wantedMs);
+    if (isBehind() && !isRepeated) watermarks.hurry();
+    while (isBehind() && clock.monotonicMs() + pauseMs <= beganAtMs + WATERMARK_WAIT_MS) {
+      await clock.sleep(pauseMs, { signal });
       sources = watermarks.measure().filter(isSelected);
     }
-    writer.reported(query.spreadMs);
+    if (!isRepeated || !isBehind()) writer.reported(query.spreadMs);
     const earliest = earliestOf(sources, query.topic);
-    const gaps = gapsIn(watermarks.summary.gaps, range);
+    const gaps = gapsIn(watermarks.summary.gaps, widenedBySkew(query, aheadMs));
     return JSON.stringify({
       nowMs: clock.wallMs(),
       earliest: earliest && { topic: earliest.topic, throughMs: earliest.throughMs },
@@ -52,8 +56,7 @@ export function respondToWatermarkQuery(
 }
 
 /** If the two clocks disagree, the range covers what it means by either of them. */
-function widenedBySkew(query: WatermarkQuery, nowMs: number): WatermarkQuery {
-  const aheadMs = nowMs - query.askedAtMs;
+function widenedBySkew(query: WatermarkQuery, aheadMs: number): WatermarkQuery {
   if (Math.abs(aheadMs) <= CLOCK_TOLERANCE_MS) return query;
   return {
     ...query,

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { doubledMs } from "../../../base/async/backoff.ts";
+import { backoffMs } from "../../../base/async/backoff.ts";
 import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
@@ -16,6 +16,7 @@ import {
   type StoredWatermarks,
 } from "../../../conf/fleet/watermark.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
+import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { missingLinesOf } from "../../inputs/barrier.ts";
 import { dataPath } from "../../state/data-files.ts";
@@ -28,6 +29,7 @@ const REFRESH_MS = 600_000;
 /** While lines keep getting lost, the file is written this often, and the key this often. */
 const GAP_PAUSE_MS = { file: 1_000, key: 60_000 } as const;
 const RETRY = { baseMs: 100, maxMs: MEASURE_MS } as const;
+const DENIED_RETRY_MS = 60_000;
 const WRITE_TIMEOUT_MS = { running: 10_000, stopping: 2_000 } as const;
 /** The key of a finished job expires, unless it has a gap or the job has other keys, which would make it an unknown host. */
 const FINISHED_TTL_SECONDS = 86_400;
@@ -130,7 +132,7 @@ export class WatermarkWriter {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, isAlone } = this.#deps;
+    const { clock, random, isAlone } = this.#deps;
     for (let failures = 0; !signal.aborted; ) {
       this.watermarks.measure();
       if (this.#isKeyOutdated) this.#keyDueMs = 0;
@@ -139,7 +141,10 @@ export class WatermarkWriter {
       const hasFailed =
         isDue && !(isAlone() && (await this.#writeKey("active", WRITE_TIMEOUT_MS.running, signal)));
       failures = hasFailed ? failures + 1 : 0;
-      const keyMs = hasFailed ? doubledMs(failures - 1, RETRY) : this.#keyDueMs - clock.monotonicMs();
+      const keyMs =
+        hasFailed && this.#keyDueMs <= clock.monotonicMs()
+          ? backoffMs(failures - 1, RETRY, random)
+          : this.#keyDueMs - clock.monotonicMs();
       const pauseMs = Math.min(untilGridMs(clock, MEASURE_MS), this.#fileDueMs - clock.monotonicMs(), keyMs);
       await this.#loop.pause(Math.max(0, Math.ceil(pauseMs)), signal);
     }
@@ -179,18 +184,19 @@ export class WatermarkWriter {
     const reason = "possible loss: the host or its data directory was replaced without a final stop";
     for (const gap of gaps) this.watermarks.addGap(gap);
     for (const { topic, throughMs } of state === "active" ? topics : [])
-      this.watermarks.addGap({ topic, fromMs: throughMs, noticedAtMs: nowMs, toMs: nowMs, reason });
+      this.watermarks.addGap({ topic, fromMs: throughMs, toMs: nowMs, reason });
   }
 
   #gapAdded(): void {
     const { file, key } = this.#gapDueMs;
-    if (file >= this.#fileDueMs) return;
-    this.#fileDueMs = file;
+    if (file < this.#fileDueMs) this.#loop.wake();
+    this.#fileDueMs = Math.min(this.#fileDueMs, file);
     this.#writeKeyBy(key);
   }
 
   #writeKeyBy(dueMs: number): void {
-    if (this.#host !== undefined) this.#keyDueMs = Math.min(this.#keyDueMs, dueMs);
+    if (this.#host === undefined || dueMs >= this.#keyDueMs) return;
+    this.#keyDueMs = dueMs;
     this.#loop.wake();
   }
 
@@ -244,10 +250,13 @@ export class WatermarkWriter {
       this.#gapDueMs.key = clock.monotonicMs() + GAP_PAUSE_MS.key;
       return true;
     } catch (error) {
-      // The status reports a failing store.
-      log.debug({ key, reason: errorMessage(error) }, "watermarks not written, trying again");
+      // The status reports a store that fails otherwise.
+      log[isDenied(error) ? "warn" : "debug"](
+        { key, reason: errorMessage(error) },
+        "watermarks not written, trying again",
+      );
       this.#written = undefined;
-      this.#keyDueMs = 0;
+      this.#keyDueMs = isDenied(error) ? clock.monotonicMs() + DENIED_RETRY_MS : 0;
       return false;
     } finally {
       timeout.abort("ended");

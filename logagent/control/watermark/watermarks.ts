@@ -6,7 +6,6 @@ import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import {
   ANY_TOPIC,
-  earliestOf,
   type Gap,
   type HostWatermarks,
   type TopicWatermark,
@@ -18,7 +17,7 @@ import type { Shipper, TaskStatus } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { ConfigState } from "../status/config-state.ts";
-import { limitedTopics, withGap } from "./summary.ts";
+import { TopicTimes, withGap } from "./summary.ts";
 
 /** Each barrier costs one `fstat` for each open file. */
 const BARRIER_EVERY_MS = 30_000;
@@ -27,13 +26,13 @@ const CLOCK_JITTER_MS = 1_000;
 const REASON_CHARACTERS_MAX = 200;
 
 interface Sink extends Pick<SinkRuntime, "name" | "bufferedWithoutTask"> {
-  readonly supervisor: Pick<Supervisor, "shippers" | "hasUnlistedWork">;
+  readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
   readonly checkpoints: Pick<SinkRuntime["checkpoints"], "newestLosses">;
 }
 
 export interface WatermarksDeps {
   readonly sinks: readonly Sink[];
-  readonly config: () => Pick<ConfigState, "applied" | "failed">;
+  readonly config: () => Pick<ConfigState, "applied" | "failed" | "storeAway">;
   readonly onGap: () => void;
   readonly clock: Clock;
 }
@@ -55,28 +54,39 @@ export class Watermarks {
   readonly #deps: WatermarksDeps;
   #barrier: Barrier;
   /** From the last measurement, or the last run. A task that has passed no barrier yet stays at these times. */
-  #topics: TopicWatermark[];
+  #topics: TopicTimes;
+  #lastUrgent: Barrier | undefined;
   #gaps: Gap[];
   /** The last measurement, once the tasks are stopping. */
   #frozen: readonly SourceWatermark[] | undefined;
 
   constructor(deps: WatermarksDeps, { topics, gaps }: HostWatermarks = { topics: [], gaps: [] }) {
     this.#deps = deps;
-    this.#topics = topics;
+    this.#topics = new TopicTimes(topics);
     this.#gaps = gaps;
     this.#barrier = this.#newBarrier(false);
   }
 
   /** As of the last measurement. */
+  get topics(): readonly TopicWatermark[] {
+    return this.#topics.all;
+  }
+
+  /** Small enough to store. */
   get summary(): HostWatermarks {
-    return { topics: this.#topics, gaps: this.#gaps };
+    return { topics: this.#topics.limited, gaps: this.#gaps };
   }
 
   /** Makes the tasks note the ends of their inputs now. */
   hurry(): Barrier {
     this.#barrier = this.#newBarrier(true);
+    this.#lastUrgent = this.#barrier;
     this.measure();
     return this.#barrier;
+  }
+
+  wasHurriedSince(wallMs: number): boolean {
+    return this.#lastUrgent !== undefined && this.#wallMsOf(this.#lastUrgent) >= wallMs;
   }
 
   /** The paths of the entries that may not know all lines from before a barrier. */
@@ -95,7 +105,7 @@ export class Watermarks {
     if (clock.monotonicMs() - this.#barrier.monotonicMs >= BARRIER_EVERY_MS)
       this.#barrier = this.#newBarrier(false);
     const all = [...this.#ofHost(), ...sinks.flatMap((sink) => this.#ofSink(sink))];
-    this.#topics = limitedTopics(all);
+    this.#topics = new TopicTimes(all);
     return all;
   }
 
@@ -110,8 +120,7 @@ export class Watermarks {
     { entry: path, topic, reason }: MissingLines,
     noticedAtMs = this.#deps.clock.wallMs(),
   ): void {
-    const shippers = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.shippers;
-    const entry = shippers?.find((one) => one.entry.path === path)?.entry;
+    const entry = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.entryAt(path);
     const isExact =
       entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
     for (const one of isExact ? [topic] : topicsOfEntry(entry)) {
@@ -119,7 +128,6 @@ export class Watermarks {
       this.addGap({
         topic: pattern,
         fromMs: this.#previousMs(pattern),
-        noticedAtMs,
         toMs: noticedAtMs,
         reason,
       });
@@ -135,11 +143,11 @@ export class Watermarks {
   #ofHost(): SourceWatermark[] {
     const cause = this.#whyUnsure();
     if (cause === undefined) return [];
-    const latestMs = Math.min(this.#topics.at(-1)?.throughMs ?? 0, this.#deps.clock.wallMs());
-    const ofTopics = this.#topics.map(({ topic, throughMs }) => ({
+    const ofTopics = this.topics.map(({ topic, throughMs }) => ({
       topic,
-      throughMs: Math.min(throughMs, latestMs),
+      throughMs: Math.min(throughMs, this.#deps.clock.wallMs()),
     }));
+    const latestMs = ofTopics.reduce((latest, { throughMs }) => Math.max(latest, throughMs), 0);
     return [...ofTopics, { topic: ANY_TOPIC, throughMs: latestMs }].map((one) => ({
       ...one,
       cause: () => cause,
@@ -147,9 +155,11 @@ export class Watermarks {
   }
 
   #whyUnsure(): string | undefined {
-    const { applied, failed } = this.#deps.config();
+    const { applied, failed, storeAway } = this.#deps.config();
     if (failed !== undefined) return "it has rejected its collect config, so it may not collect every log";
     if (applied === undefined) return "it has not loaded its collect config yet";
+    if (applied.origin === "disk" && storeAway !== undefined)
+      return "it runs its last good config, and the store may have a newer one";
     const supervisors = this.#deps.sinks.map(({ supervisor }) => supervisor);
     if (applied.entries > 0 && supervisors.every(({ shippers }) => shippers.length === 0))
       return "its tasks have not started yet";
@@ -190,7 +200,7 @@ export class Watermarks {
   }
 
   #previousMs(topic: string): number {
-    return Math.min(earliestOf(this.#topics, topic)?.throughMs ?? 0, this.#deps.clock.wallMs());
+    return Math.min(this.#topics.throughMs(topic), this.#deps.clock.wallMs());
   }
 
   /** If the clock was set back since the barrier, its time moves back too. A step forward looks like a suspended machine, and is ignored. */

@@ -9,7 +9,7 @@ import type { Entry } from "../../../conf/collect/entry.ts";
 import { CollectConfigError } from "../../../conf/collect/parse-config.ts";
 import { agentStatusSchema } from "../../../conf/diagnostics/agent-status.ts";
 import { type HostLists, hostLists, type Source } from "../../../conf/fleet/host-lists.ts";
-import { ALL, epochsKey, groupListKey, switchKey } from "../../../conf/fleet/keys.ts";
+import { ALL, groupListKey, switchKey } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue, WatchedRange } from "../../../store/client/types.ts";
@@ -160,8 +160,7 @@ export async function fetchClaimants(
     client.range(`${statusKey}/`, { prefix: true, limit: CLAIMANTS_MAX, signal }),
     leases.read(statusKey),
   ]);
-  const duplicates = rivals.kvs.filter(({ key }) => key.toString() !== epochsKey(statusKey));
-  return [...holder.kvs, ...duplicates].map(({ value, lease }) => ({
+  return [...holder.kvs, ...rivals.kvs].map(({ value, lease }) => ({
     status: agentStatusSchema.safeParse(tryParseJson(value)).data,
     hasOurLease: leases.wasOurs(lease),
   }));

@@ -73,10 +73,13 @@ for (const { name, start } of STORES) {
       );
       await eventually(async () => assert.equal((await keys("/.logagent/seen/fleet/")).length, 1), WAIT);
 
-      await eventually(async () => assert.equal((await keys("/fleet/fd00::7/status/last/")).length, 1), WAIT);
+      await eventually(
+        async () => assert.equal((await keys("/fleet/fd00::7/questions/epochs")).length, 1),
+        WAIT,
+      );
 
       await using second = await startAgent("second");
-      await eventually(async () => assert.equal((await keys("/fleet/fd00::7/status/")).length, 2), WAIT);
+      await eventually(async () => assert.equal((await keys("/fleet/fd00::7/status/")).length, 1), WAIT);
       await first.waitForLine("identity-contested", WAIT);
 
       await second.stop();

@@ -1,4 +1,5 @@
 import { getOrCompute } from "../../../../base/memoize.ts";
+import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -12,12 +13,16 @@ import { hasUnsettledWrite } from "./same-size-write.ts";
 /** The end of a stream whose size is not known yet. */
 const WHOLE = Number.POSITIVE_INFINITY;
 
+/** The agent will never read these files, so it doesn't wait for them. Any pod could otherwise hold back a fleet. */
+const NOT_COLLECTED: readonly Problem["code"][] = ["symlink-refused", "volume-unsupported", "volume-missed"];
+
 /** Which barriers the streams of a task have passed. It only observes them. */
 export class FileWatermark {
   scanned: Barrier | undefined;
   readonly #streams: Streams;
   /** By checkpoint, because a scan may replace the stream object. */
   readonly #pending = new Map<Checkpoint, PendingEnds<number>>();
+  #missed: readonly string[] = [];
 
   constructor(streams: Streams) {
     this.#streams = streams;
@@ -25,6 +30,7 @@ export class FileWatermark {
 
   /** Call this after a poll of all files and then a search, both later than the barrier. Does nothing if they may have missed lines. */
   noteEnds(barrier: Barrier): void {
+    this.#reportMissedVolumes();
     if (this.#hasErrors || this.#streams.all.some(awaitsScan)) return;
     for (const stream of this.#streams.all) {
       const end = this.#hasUnknownSize(stream)
@@ -57,10 +63,21 @@ export class FileWatermark {
 
   get #hasErrors(): boolean {
     const { problems, metadata, deps } = this.#streams.context;
-    // Only the API server knows the volumes of new pods.
-    return [...problems.all, ...(metadata?.problems ?? [])].some(
-      (one) => mayHideLines(one) || (deps.volumes !== undefined && one.code === "kubernetes-unavailable"),
-    );
+    return [...problems.all, ...(metadata?.problems ?? [])].some((one) => {
+      // Only the API server knows the volumes of new pods.
+      if (one.code === "kubernetes-unavailable") return deps.volumes !== undefined;
+      return mayHideLines(one) && !NOT_COLLECTED.includes(one.code);
+    });
+  }
+
+  /** A volume that was gone before it was read has no checkpoint, and so no loss record. */
+  #reportMissedVolumes(): void {
+    const { entry, metadata, deps } = this.#streams.context;
+    const missed =
+      metadata?.problems.flatMap(({ code, message }) => (code === "volume-missed" ? message : [])) ?? [];
+    for (const reason of missed.filter((message) => !this.#missed.includes(message)))
+      deps.onMissing?.({ entry: entry.path, topic: entry.topic, reason });
+    this.#missed = missed;
   }
 
   /** An archive has no size until it is open. The zeros of a preallocated file may hide text, unless a writer is still filling them. */

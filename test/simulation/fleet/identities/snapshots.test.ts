@@ -13,7 +13,7 @@ import { DATA_DIR, Server } from "./server.ts";
 import type { SimAgent } from "./sim-agent.ts";
 
 const SEEDS = seedCount({ quick: 10, all: 30 });
-const KEY = epochsKey("/logagent/named/status");
+const KEY = epochsKey({ queries: "/logagent/named/questions/" });
 /** An epoch follows a line within a minute and one poll of the status. */
 const EPOCH_SECONDS = 66;
 

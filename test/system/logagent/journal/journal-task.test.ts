@@ -287,3 +287,19 @@ test("an unreadable journal is reported as a problem, although journalctl would 
   chmodSync(journal.active, 0o640);
   await later(() => assert.deepEqual([sink.lines(), problems()], [["a"], ""]));
 });
+
+test("the watermark passes filtered entries, and others once they are acknowledged", async (t) => {
+  const { journal, start } = journalFixture(t);
+  journal.write(["of no unit"]);
+  const { task, sink, ships } = start({ journal: { units: ["web"] } }, { autoAck: false });
+  const first = { wallMs: 1, monotonicMs: 1, isUrgent: false };
+  const second = { ...first, monotonicMs: 2 };
+  await soon(() => assert.deepEqual(task.watermark?.(first), { scanned: first, lags: [] }));
+  journal.write([{ MESSAGE: "a", _SYSTEMD_UNIT: "web.service" }]);
+  await ships(["a"]);
+  await soon(() =>
+    assert.deepEqual(task.watermark?.(second), { scanned: second, lags: [{ passed: first }] }),
+  );
+  sink.ackAll();
+  await soon(() => assert.deepEqual(task.watermark?.(second).lags, []));
+});

@@ -59,6 +59,10 @@ export class SyslogFixture implements AsyncDisposable {
     return this.#running?.supervisor.statuses ?? [];
   }
 
+  get shippers() {
+    return this.#running?.supervisor.shippers ?? [];
+  }
+
   get status(): TaskStatus {
     assert.equal(this.statuses.length, 1);
     return this.statuses[0] as TaskStatus;

@@ -355,3 +355,26 @@ test("a wrong octet count is a problem that names the sender, and later messages
     [["syslog-wrong-count", { peer: "127.0.0.1" }]],
   );
 });
+
+test("buffered messages hold the watermark, also after their entry is removed", async () => {
+  await using fixture = await SyslogFixture.open();
+  await buffered(fixture, ["one"]);
+  const barrier = { wallMs: 1, monotonicMs: 1, isUrgent: false };
+  const hasLags = (lags: readonly object[]) =>
+    eventually(
+      () =>
+        assert.deepEqual(
+          fixture.shippers.map((one) => one.watermark?.(barrier)),
+          [{ scanned: barrier, lags }],
+        ),
+      SLOW,
+    );
+  await eventually(() => assert.ok(fixture.status.bytesBehind > 0), SLOW);
+  await hasLags([{ passed: undefined }]);
+  await fixture.apply();
+  await hasLags([{ passed: undefined }]);
+  await fixture.apply(fixture.entry("tcp"));
+  fixture.sink.openTopic("t");
+  await hasLags([]);
+  assert.deepEqual(fixture.sink.lines(), ["one"]);
+});

@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
+import { test } from "node:test";
+import { AGENT_IP, openClient, startAgent, startLogstore } from "../../support/harness.ts";
+import { eventually, runBin, temporaryFolder } from "../../support/process.ts";
+
+test("a host is waited for after a stop, and again when it returns after a dismissal or --once", async () => {
+  await using store = await startLogstore();
+  await using client = openClient(store.endpoint);
+  const sink = { type: "file", path: temporaryFolder("out") };
+  await using agent = await startAgent({ endpoint: store.endpoint, sink, more: { groups: ["web"] } });
+  const path = `${agent.logs}/app.log`;
+  appendFileSync(path, "one\n");
+  await client.put("/logagent/groups/web/collect_config", JSON.stringify([{ path, topic: "app" }]), {
+    signal: AbortSignal.timeout(20_000),
+  });
+  await eventually(async () => assert.match(await agent.tasks(), /"linesAcked": ?1/));
+  async function exitsWith(code: number, ...flags: readonly string[]) {
+    const ran = await runBin("logctl", ["--endpoints", store.endpoint, "watermark", ...flags]);
+    assert.equal(ran.code, code, ran.stdout + ran.stderr);
+    return ran.stdout;
+  }
+  async function isLateAfterStop() {
+    const until = new Date().toISOString();
+    await exitsWith(0, "--wait=1m", "--until", until);
+    await agent.running().stop();
+    await exitsWith(0, "--until", until);
+    assert.match(await exitsWith(4, "--group=web", "--topic=app"), new RegExp(`^${AGENT_IP}: late`, "m"));
+  }
+
+  await exitsWith(1, "--dismiss", "--host", AGENT_IP);
+  await isLateAfterStop();
+  await exitsWith(0, "--dismiss", "--group=web");
+  await exitsWith(3);
+  assert.equal((await runBin("logagent", ["run", "--once", "--config", agent.configFile])).code, 0);
+  await exitsWith(0, "--topic=app");
+  await agent.restart();
+  await isLateAfterStop();
+});

@@ -1,0 +1,219 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { Entry } from "../../../../../conf/collect/entry.ts";
+import { hostKeys, watermarkKey } from "../../../../../conf/fleet/keys.ts";
+import { gapsIn } from "../../../../../conf/fleet/watermark.ts";
+import { type ConfigState, NO_CONFIG } from "../../../../../logagent/control/status/config-state.ts";
+import { respondToWatermarkQuery } from "../../../../../logagent/control/watermark/respond.ts";
+import { TopicTimes, withGap } from "../../../../../logagent/control/watermark/summary.ts";
+import { WatermarkWriter } from "../../../../../logagent/control/watermark/watermark-writer.ts";
+import type { Barrier, Lag } from "../../../../../logagent/inputs/barrier.ts";
+import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
+import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
+import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
+
+const HOST = hostKeys("/logagent", "web1");
+const MINUTE = 60_000;
+const NEVER = new AbortController().signal;
+const applied = { revision: 1, entries: 1, origin: "store", digest: "d" } as const;
+
+/** Lets the writes to a MemoryDisk finish before each step. */
+class DiskClock extends SettlingClock {
+  override async advance(ms: number): Promise<void> {
+    for (let leftMs = ms; leftMs > -10_000; leftMs -= 10_000) {
+      for (let turns = 0; turns < 10; turns += 1) await super.advance(0);
+      await super.advance(Math.max(0, Math.min(leftMs, 10_000)));
+    }
+  }
+}
+
+/** A host with one entry, whose task passes each barrier at once, except for `lags`. */
+function hostFixture(t: TestContext, fields: object = {}) {
+  const entry = { path: "/log/*", topic: "web", redact: [], ...fields } as unknown as Entry;
+  const clock = new DiskClock();
+  const host = {
+    clock,
+    disk: new MemoryDisk(),
+    config: { ...NO_CONFIG, applied } as ConfigState,
+    lags: [] as Lag[],
+    losses: [] as object[],
+    puts: [] as string[],
+    runs: 0,
+    start,
+  };
+  async function start() {
+    const task = {
+      entry,
+      status: initialStatus(entry),
+      watermark: (scanned: Barrier) => ({ scanned, lags: host.lags }),
+    };
+    const supervisor = { shippers: [task], entryAt: () => entry, hasUnlistedWork: false };
+    const txn = async ({ success }: { success: { value: string }[] }) => host.puts.push(success[0]!.value);
+    await host.disk.makeFolder("/data");
+    const writer = await WatermarkWriter.open({
+      sinks: [
+        {
+          name: "default",
+          supervisor,
+          bufferedWithoutTask: () => [],
+          checkpoints: { newestLosses: host.losses as never },
+        },
+      ],
+      config: () => host.config,
+      instance: `run ${++host.runs}`,
+      linesAcked: () => 0,
+      isAlone: () => true,
+      store: { txn, leaseGrant: async () => ({ id: 7n }) } as never,
+      dataDir: "/data",
+      disk: host.disk,
+      clock,
+      random: seededRandom(1),
+      log: recordedLog().log,
+    });
+    const stored = host.puts
+      .slice(-1)
+      .map((text) => [watermarkKey(HOST), { value: Buffer.from(text), modRevision: 1 } as never] as const);
+    writer.observe(HOST, new Map(stored));
+    const killed = new AbortController();
+    t.after(() => killed.abort());
+    void writer.run(killed.signal);
+    await clock.advance(MINUTE);
+    async function ask(more: object = {}) {
+      const query = { sinceMs: 0, untilMs: clock.wallMs(), askedAtMs: clock.wallMs(), spreadMs: 0, ...more };
+      const response = respondToWatermarkQuery(query, writer, clock).run(NEVER);
+      await clock.advance(3_000);
+      return JSON.parse((await response) ?? "");
+    }
+    return { writer, ask, kill: () => killed.abort() };
+  }
+  return host;
+}
+
+test("an idle host advances without writing to the store, and stores what it reports", async (t) => {
+  const host = hostFixture(t);
+  const { writer, ask } = await host.start();
+  await host.clock.advance(60 * MINUTE);
+  assert.deepEqual(writer.watermarks.topics, [{ topic: "web", throughMs: host.clock.wallMs() }]);
+  assert.equal(host.puts.length, 1);
+  const { earliest } = await ask();
+  assert.deepEqual(JSON.parse(host.puts[1]!).topics, [earliest]);
+});
+
+test("after a crash, a backlog keeps the watermark where it was", async (t) => {
+  const host = hostFixture(t);
+  const first = await host.start();
+  const { earliest } = await first.ask();
+  first.kill();
+  host.lags = [{ passed: undefined, path: "/log/a" }];
+  const response = await (await host.start()).ask();
+  assert.deepEqual([response.earliest, response.gaps], [earliest, []]);
+  assert.match(response.cause, /^\/log\/a: /);
+});
+
+for (const [name, state] of Object.entries({
+  rejected: { failed: { revision: 2, reason: "bad" } },
+  "from the disk": {
+    applied: { ...applied, origin: "disk" as const },
+    storeAway: { sinceMs: 0, reason: "down" },
+  },
+  missing: { applied: undefined },
+}))
+  test(`no topic advances while the config is ${name}`, async (t) => {
+    const host = hostFixture(t);
+    const { ask } = await host.start();
+    const beforeMs = host.clock.wallMs();
+    host.config = { ...host.config, ...state };
+    await host.clock.advance(5 * MINUTE);
+    for (const topic of ["web", "other"]) assert.equal((await ask({ topic })).earliest.throughMs, beforeMs);
+  });
+
+test("a file holds back only its own topic and path", async (t) => {
+  const host = hostFixture(t, { topic: `app-\${name}` });
+  const { ask } = await host.start();
+  host.lags = [{ passed: undefined, path: "/log/a", topic: "app-a" }];
+  await host.clock.advance(MINUTE);
+  const isLate = async (query: object) => (await ask(query)).cause !== undefined;
+  const files = (path: string) => ({ files: { sink: "default", path } });
+  assert.deepEqual(
+    [await isLate({ topic: "app-a" }), await isLate({ topic: "app-b" }), await isLate({})],
+    [true, false, true],
+  );
+  assert.deepEqual([await isLate(files("/log/a")), await isLate(files("/log/b"))], [true, false]);
+  assert.equal((await ask({ topic: "db" })).earliest, undefined);
+});
+
+test("a loss is a gap from the watermark on, in each route, in the key and in the next run", async (t) => {
+  const host = hostFixture(t, { routes: [{ topic: "errors" }] });
+  const { writer, kill } = await host.start();
+  const fromMs = host.clock.wallMs();
+  host.lags = [{ passed: undefined }];
+  await host.clock.advance(5 * MINUTE);
+  writer.watermarks.noteMissing("default", { entry: "/log/*", topic: "web", reason: "gone" });
+  const gaps = ["web", "errors"].map((topic) => ({
+    topic,
+    fromMs,
+    toMs: host.clock.wallMs(),
+    reason: "gone",
+  }));
+  await host.clock.advance(1);
+  assert.deepEqual(JSON.parse(host.puts.at(-1) ?? "").gaps, gaps);
+  kill();
+  const { ask } = await host.start();
+  assert.deepEqual((await ask()).gaps, gaps);
+  assert.deepEqual((await ask({ untilMs: fromMs })).gaps, []);
+});
+
+test("a loss record from just before a crash becomes a gap", async (t) => {
+  const host = hostFixture(t);
+  (await host.start()).kill();
+  host.losses = [
+    { entry: "/log/*", path: "/log/a", to: 9, reason: "gone", noticedAtMs: host.clock.wallMs() },
+  ];
+  assert.equal((await (await host.start()).ask({ topic: "web" })).gaps.length, 1);
+});
+
+for (const isFinished of [false, true])
+  test(`a new data directory is ${isFinished ? "no gap after a final" : "a gap after an ordinary"} stop`, async (t) => {
+    const host = hostFixture(t);
+    const { writer, kill } = await host.start();
+    kill();
+    await writer.close({ isFinished, signal: NEVER });
+    assert.equal(writer.expiry, isFinished ? 7n : 0n);
+    host.disk = new MemoryDisk();
+    assert.equal((await (await host.start()).ask()).gaps.length, isFinished ? 0 : 1);
+  });
+
+test("a clock that is set back takes a stuck watermark with it", async (t) => {
+  const host = hostFixture(t);
+  const { writer, ask } = await host.start();
+  const passed = writer.watermarks.hurry();
+  host.lags = [{ passed }];
+  const wallMs = host.clock.wallMs.bind(host.clock);
+  host.clock.wallMs = () => wallMs() - 60 * MINUTE;
+  assert.equal((await ask()).earliest.throughMs, passed.wallMs - 60 * MINUTE);
+});
+
+test("a host whose clock is slightly ahead passes only when the client's time has", async (t) => {
+  const host = hostFixture(t);
+  const { writer, ask } = await host.start();
+  const passed = writer.watermarks.hurry();
+  host.lags = [{ passed }];
+  await host.clock.advance(MINUTE);
+  assert.equal((await ask({ untilMs: passed.wallMs })).cause, undefined);
+  assert.ok((await ask({ untilMs: passed.wallMs, askedAtMs: host.clock.wallMs() - 2_000 })).cause);
+});
+
+test("the stored form of many topics and gaps claims no more than the full one", () => {
+  const topics = Array.from({ length: 200 }, (_, n) => ({ topic: `t${n}`, throughMs: 1_000 - n }));
+  const { limited } = new TopicTimes(topics);
+  const gaps = topics
+    .map(({ topic }, n) => ({ topic, fromMs: 10 * n, toMs: 10 * n + 1, reason: "" }))
+    .reduce(withGap, []);
+  assert.deepEqual([limited.length, gaps.length], [65, 32]);
+  for (const [n, { topic, throughMs }] of topics.entries()) {
+    assert.equal(new TopicTimes(limited).throughMs(topic), Math.min(throughMs, 865));
+    assert.equal(gapsIn(gaps, { topic, sinceMs: 10 * n, untilMs: 10 * n + 1 }).length, 1);
+  }
+});
