@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { addFlagRules } from "../../base/flag-rules.ts";
 import { printable } from "../../base/text/printable.ts";
-import { splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
+import { qualifiedTopic, splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
 import { expectedOfTopic } from "../../conf/collect/topic.ts";
 import { addPrefixOption, durationOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
@@ -82,5 +82,5 @@ async function dismiss({ session, context }: Run, flags: Flags): Promise<void> {
 function topicOption(text: string, earlier: string | undefined): string {
   const expected = earlier === undefined ? expectedOfTopic(splitQualifiedTopic(text).topic) : "one topic";
   if (expected !== undefined) throw new InvalidArgumentError(`expected ${expected}`);
-  return text;
+  return qualifiedTopic(splitQualifiedTopic(text));
 }

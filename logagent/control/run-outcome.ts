@@ -35,9 +35,11 @@ export function outcomeOf(end: EndOfRun): RunOutcome {
   };
 }
 
-function isFinished({ goal, config, backlogs }: EndOfRun): boolean {
+function isFinished({ goal, config, tasks, backlogs }: EndOfRun): boolean {
   if (goal === undefined || goal.kind === "restart") return false;
   if (config.failed !== undefined || awaitsConfig(config, goal)) return false;
+  // `--once` succeeds although it leaves the lines that were written meanwhile.
+  if (goal.kind === "once" && tasks.some(({ bytesBehind }) => bytesBehind > 0)) return false;
   return backlogs.every(({ bytes, errors }) => bytes === 0 && errors.length === 0);
 }
 

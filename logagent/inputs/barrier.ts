@@ -1,3 +1,4 @@
+import { describeLossReason } from "../../conf/diagnostics/loss-reasons.ts";
 import type { LossRecord } from "../state/losses/loss.ts";
 
 /**
@@ -17,6 +18,8 @@ export interface Lag {
   readonly passed: Barrier | undefined;
   /** Absent if it is the task's only input. */
   readonly path?: string;
+  /** It has no lines from before this time. Wall clock. */
+  readonly createdAtMs?: number;
   /** Absent if its lines may go to any topic of the entry. */
   readonly topic?: string | undefined;
 }
@@ -41,7 +44,11 @@ export interface MissingLines {
 }
 
 export function missingLinesOf({ entry, topic, path, to, reason }: LossRecord): MissingLines {
-  return { entry, topic, reason: `${to === "unknown" ? "possible loss" : "lost"} (${reason}): ${path}` };
+  return {
+    entry,
+    topic,
+    reason: `${to === "unknown" ? "possible loss" : "lost"} (${describeLossReason(reason)}): ${path}`,
+  };
 }
 
 /** Beyond this, neighbors are merged, and the watermark of a long backlog advances in larger steps. */

@@ -65,6 +65,7 @@ export interface SinkRuntime extends AsyncDisposable {
   /** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
   bufferedWithoutTask(): readonly {
     readonly path: string;
+    readonly entry: string;
     readonly topic: string | undefined;
     readonly bytes: number;
   }[];
@@ -158,7 +159,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
         const { path = id, entry = "", topic, offset = 0 } = checkpoints.everNamed(id) ?? {};
         return running.has(entry) || size <= offset
           ? []
-          : [[stats.ino, { path, topic, bytes: size - offset }] as const];
+          : [[stats.ino, { path, entry, topic, bytes: size - offset }] as const];
       });
       // A copy can have several names.
       return [...new Map(byInode).values()];

@@ -1,6 +1,6 @@
 import { epochsKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
 import type { StoredWatermarks } from "../../../conf/fleet/watermark.ts";
-import { ignoreRefusal } from "../../../store/client/client-error.ts";
+import { ignoreRefusal, isDenied } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
 import { setKey, unchanged } from "../batches.ts";
 import { statusKeyOf } from "../key-names.ts";
@@ -45,7 +45,14 @@ export async function dismissHosts(
     };
     const compare = [unchanged(key, revision), unchanged(statusKeyOf(keys.list), 0)];
     const success = [setKey(key, hasSettings ? JSON.stringify(marker) : null)];
-    if ((await client.txn({ compare, success }, { signal })).succeeded) dismissed.push(agent);
+    const { succeeded } = await client.txn({ compare, success }, { signal }).catch((error: unknown) => {
+      throw isDenied(error)
+        ? new CommandFailed(
+            `permission denied: dismissing ${agent} requires write permission on ${keys.queries}`,
+          )
+        : error;
+    });
+    if (succeeded) dismissed.push(agent);
   }
   if (dismissed.length > 0) await expireEpochs(context, dismissed);
   return dismissed;

@@ -53,7 +53,8 @@ export function hostResult(
   if (host.state === "offline") return fromKeys(agent, host, { ...range, cause: UNAVAILABLE.offline });
   if (typeof outcome === "object")
     return "error" in outcome ? unknown(agent, outcome.error) : fromResponse(agent, outcome, range);
-  if (outcome !== "silent") return unknown(agent, "this user may not write its queries");
+  if (outcome !== "silent")
+    return unknown(agent, `this user has no write permission for ${agent}/questions/`);
   const cause = "its agent does not respond";
   const keys = host.ifSilent?.();
   // Any other state is that of an earlier run.

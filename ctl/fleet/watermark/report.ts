@@ -36,12 +36,16 @@ export function watermarkJson(hosts: readonly HostResult[], { topic, sinceMs, un
 export function watermarkText(hosts: readonly HostResult[], range: Range): string {
   const subject = range.topic === undefined ? "all topics" : `topic ${range.topic}`;
   const count = hosts.filter(isCovered).length;
+  const finished = hosts.filter(
+    ({ topic, throughMs }) => topic !== undefined && throughMs === undefined,
+  ).length;
   const listed = notable(hosts);
   const lines = [
     `${fleetResult(hosts)}: ${subject}, ${rangeText(range)}`,
     count === 0
       ? `No selected host ships to ${range.topic ?? "any topic"}`
       : `Watermark of ${counted(count, "host")}: ${timeOrNone(fleetThroughMs(hosts, range.untilMs))}`,
+    ...(finished > 0 ? [`Not waited for, after a final stop or --once: ${counted(finished, "host")}`] : []),
     ...listed.slice(0, HOSTS_SHOWN_MAX).flatMap(hostLines),
     ...(listed.length > HOSTS_SHOWN_MAX
       ? [`and ${counted(listed.length - HOSTS_SHOWN_MAX, "more host")}: use -w json`]

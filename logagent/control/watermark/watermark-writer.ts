@@ -24,6 +24,10 @@ import type { ConfigState } from "../status/config-state.ts";
 import { Watermarks, type WatermarksDeps } from "./watermarks.ts";
 
 const MEASURE_MS = 10_000;
+/** New entries have no watermark until they are measured, so that is done more often after a config change. */
+const SETTLING = { everyMs: 1_000, forMs: 3_000 } as const;
+/** A key with a watermark that was older than this is written again when the host has caught up. */
+const BEHIND_MS = 120_000;
 /** How often the file is refreshed, and the key of a host that ships lines. An idle host leaves its key alone until it is asked. */
 const REFRESH_MS = 600_000;
 /** While lines keep getting lost, the file is written this often, and the key this often. */
@@ -36,6 +40,7 @@ const FINISHED_TTL_SECONDS = 86_400;
 const INSTANCES_MAX = 32;
 
 const fileSchema = hostWatermarksSchema.extend({
+  entries: z.array(z.tuple([z.string(), z.number()])),
   savedAtMs: z.number(),
   /** The processes that have written the key from this data directory, newest first. */
   instances: z.array(z.string()),
@@ -64,6 +69,7 @@ export class WatermarkWriter {
   readonly #file: VersionedFile<Saved>;
   readonly #loop: Wakeable;
   #instances: string[];
+  #settling: { readonly digest: string | undefined; readonly untilMs: number } | undefined;
   /** Undefined until the agent has read its keys. */
   #host: { readonly key: string; readonly hasSettings: boolean; readonly revision: number } | undefined;
   /** Monotonic, like the other times below. */
@@ -75,6 +81,7 @@ export class WatermarkWriter {
         readonly value: string;
         readonly digest: string | undefined;
         readonly linesAcked: number;
+        readonly wasBehind: boolean;
         readonly atMs: number;
       }
     | undefined;
@@ -112,6 +119,7 @@ export class WatermarkWriter {
 
   /** Takes the host's current keys. A key that was deleted, dismissed or written by another process is written again. */
   observe(host: HostKeys, keys: ReadonlyMap<string, KeyValue>): void {
+    this.#noteConfig();
     const key = watermarkKey(host);
     const kv = keys.get(key);
     const revision = kv?.modRevision ?? 0;
@@ -135,7 +143,9 @@ export class WatermarkWriter {
     const { clock, random, isAlone } = this.#deps;
     for (let failures = 0; !signal.aborted; ) {
       this.watermarks.measure();
-      if (this.#isKeyOutdated) this.#keyDueMs = 0;
+      // A config change reaches many hosts at once.
+      if (this.#isKeyOutdated)
+        this.#keyDueMs = Math.min(this.#keyDueMs, clock.monotonicMs() + MEASURE_MS * random.next());
       if (clock.monotonicMs() >= this.#fileDueMs) await this.#writeFile();
       const isDue = clock.monotonicMs() >= this.#keyDueMs;
       const hasFailed =
@@ -145,7 +155,11 @@ export class WatermarkWriter {
         hasFailed && this.#keyDueMs <= clock.monotonicMs()
           ? backoffMs(failures - 1, RETRY, random)
           : this.#keyDueMs - clock.monotonicMs();
-      const pauseMs = Math.min(untilGridMs(clock, MEASURE_MS), this.#fileDueMs - clock.monotonicMs(), keyMs);
+      const pauseMs = Math.min(
+        untilGridMs(clock, this.#isSettling ? SETTLING.everyMs : MEASURE_MS),
+        this.#fileDueMs - clock.monotonicMs(),
+        keyMs,
+      );
       await this.#loop.pause(Math.max(0, Math.ceil(pauseMs)), signal);
     }
   }
@@ -169,9 +183,27 @@ export class WatermarkWriter {
       );
   }
 
+  #noteConfig(): void {
+    const { config, clock } = this.#deps;
+    const digest = config().applied?.digest;
+    if (digest === this.#settling?.digest) return;
+    this.#settling = { digest, untilMs: clock.monotonicMs() + SETTLING.forMs };
+    this.#loop.wake();
+  }
+
+  get #isSettling(): boolean {
+    return this.#deps.clock.monotonicMs() < (this.#settling?.untilMs ?? 0);
+  }
+
+  get #isBehind(): boolean {
+    const sinceMs = this.#deps.clock.wallMs() - BEHIND_MS;
+    return this.watermarks.topics.some(({ throughMs }) => throughMs < sinceMs);
+  }
+
   get #isKeyOutdated(): boolean {
     const { config, linesAcked, clock } = this.#deps;
-    if (this.#written === undefined) return false;
+    if (this.#written === undefined || this.#isSettling) return false;
+    if (this.#written.wasBehind && !this.#isBehind) return true;
     if (this.#written.digest !== config().applied?.digest) return true;
     return (
       clock.monotonicMs() - this.#written.atMs >= REFRESH_MS && linesAcked() !== this.#written.linesAcked
@@ -206,7 +238,7 @@ export class WatermarkWriter {
     this.#gapDueMs.file = clock.monotonicMs() + GAP_PAUSE_MS.file;
     try {
       await this.#file.write({
-        ...this.watermarks.summary,
+        ...this.watermarks.saved,
         savedAtMs: clock.wallMs(),
         instances: this.#instances,
       });
@@ -233,7 +265,13 @@ export class WatermarkWriter {
       ...summary,
     } satisfies StoredWatermarks);
     this.#keyDueMs = Number.POSITIVE_INFINITY;
-    const written = { value, digest, linesAcked: linesAcked(), atMs: clock.monotonicMs() };
+    const written = {
+      value,
+      digest,
+      wasBehind: this.#isBehind,
+      linesAcked: linesAcked(),
+      atMs: clock.monotonicMs(),
+    };
     const isUnchanged = value === this.#written?.value;
     this.#written = written;
     if (isUnchanged) return true;

@@ -6,23 +6,25 @@ import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import {
   ANY_TOPIC,
+  earliestOf,
   type Gap,
   type HostWatermarks,
   type TopicWatermark,
   topicPattern,
 } from "../../../conf/fleet/watermark.ts";
-import { type Barrier, type MissingLines, NO_WATERMARK } from "../../inputs/barrier.ts";
+import { type Barrier, type Lag, type MissingLines, NO_WATERMARK } from "../../inputs/barrier.ts";
 import { mayHideLines } from "../../inputs/stop-goal.ts";
 import type { Shipper, TaskStatus } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import type { ConfigState } from "../status/config-state.ts";
-import { TopicTimes, withGap } from "./summary.ts";
+import { byTopic, limitedTopics, withGap } from "./summary.ts";
 
 /** Each barrier costs one `fstat` for each open file. */
 const BARRIER_EVERY_MS = 30_000;
 /** The wall clock and the monotonic clock can't be read at the same instant. */
 const CLOCK_JITTER_MS = 1_000;
+const REMOVED_ENTRIES_MAX = 100;
 const REASON_CHARACTERS_MAX = 200;
 
 interface Sink extends Pick<SinkRuntime, "name" | "bufferedWithoutTask"> {
@@ -36,6 +38,8 @@ export interface WatermarksDeps {
   readonly onGap: () => void;
   readonly clock: Clock;
 }
+
+type SavedWatermarks = HostWatermarks & { readonly entries: [string, number][] };
 
 /** The watermark of one entry or file. */
 export interface SourceWatermark extends TopicWatermark {
@@ -53,28 +57,42 @@ export interface SourceWatermark extends TopicWatermark {
 export class Watermarks {
   readonly #deps: WatermarksDeps;
   #barrier: Barrier;
-  /** From the last measurement, or the last run. A task that has passed no barrier yet stays at these times. */
-  #topics: TopicTimes;
+  /** From the last measurement, or the last run. */
+  #topics: readonly TopicWatermark[];
+  /**
+   * By {@link entryKey}, most recently measured last. A task that has passed no barrier yet stays at its entry's time. The time of
+   * its topic won't do, because a new config can move a backlog to another topic.
+   */
+  readonly #entries: Map<string, number>;
   #lastUrgent: Barrier | undefined;
   #gaps: Gap[];
   /** The last measurement, once the tasks are stopping. */
   #frozen: readonly SourceWatermark[] | undefined;
 
-  constructor(deps: WatermarksDeps, { topics, gaps }: HostWatermarks = { topics: [], gaps: [] }) {
+  constructor(
+    deps: WatermarksDeps,
+    { topics, entries, gaps }: SavedWatermarks = { topics: [], entries: [], gaps: [] },
+  ) {
     this.#deps = deps;
-    this.#topics = new TopicTimes(topics);
+    this.#topics = topics;
+    this.#entries = new Map(entries);
     this.#gaps = gaps;
     this.#barrier = this.#newBarrier(false);
   }
 
   /** As of the last measurement. */
   get topics(): readonly TopicWatermark[] {
-    return this.#topics.all;
+    return this.#topics;
   }
 
   /** Small enough to store. */
   get summary(): HostWatermarks {
-    return { topics: this.#topics.limited, gaps: this.#gaps };
+    return { topics: limitedTopics(this.#topics), gaps: this.#gaps };
+  }
+
+  /** For the next run. */
+  get saved(): SavedWatermarks {
+    return { ...this.summary, entries: [...this.#entries] };
   }
 
   /** Makes the tasks note the ends of their inputs now. */
@@ -104,8 +122,11 @@ export class Watermarks {
     const { sinks, clock } = this.#deps;
     if (clock.monotonicMs() - this.#barrier.monotonicMs >= BARRIER_EVERY_MS)
       this.#barrier = this.#newBarrier(false);
-    const all = [...this.#ofHost(), ...sinks.flatMap((sink) => this.#ofSink(sink))];
-    this.#topics = new TopicTimes(all);
+    const ofHost = this.#ofHost();
+    const all = [...ofHost, ...sinks.flatMap((sink) => this.#ofSink(sink))];
+    this.#topics = byTopic(all);
+    const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
+    for (const key of this.#entries.keys().take(excess)) this.#entries.delete(key);
     return all;
   }
 
@@ -123,15 +144,9 @@ export class Watermarks {
     const entry = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.entryAt(path);
     const isExact =
       entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
-    for (const one of isExact ? [topic] : topicsOfEntry(entry)) {
-      const pattern = qualifiedPattern(sink, one);
-      this.addGap({
-        topic: pattern,
-        fromMs: this.#previousMs(pattern),
-        toMs: noticedAtMs,
-        reason,
-      });
-    }
+    const fromMs = this.#previousMs(sink, path);
+    for (const one of isExact ? [topic] : topicsOfEntry(entry))
+      this.addGap({ topic: qualifiedPattern(sink, one), fromMs, toMs: noticedAtMs, reason });
   }
 
   addGap(gap: Gap): void {
@@ -169,38 +184,50 @@ export class Watermarks {
   }
 
   #ofSink({ name: sink, supervisor, bufferedWithoutTask }: Sink): SourceWatermark[] {
-    const at = (name: string, passed: Barrier | undefined) => {
-      const topic = qualifiedPattern(sink, name);
-      return { topic, throughMs: passed === undefined ? this.#previousMs(topic) : this.#wallMsOf(passed) };
-    };
-    const all = bufferedWithoutTask().map(
-      ({ path, topic, bytes }): SourceWatermark => ({
-        ...at(topic ?? ANY_TOPIC, undefined),
+    const buffered = bufferedWithoutTask().map(
+      ({ path, entry, topic = ANY_TOPIC, bytes }): SourceWatermark => ({
+        topic: qualifiedPattern(sink, topic),
+        throughMs: this.#previousMs(sink, entry),
         source: { sink, path, kind: "file" },
         cause: () => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
       }),
     );
-    for (const task of supervisor.shippers) {
-      const { entry } = task;
-      const { scanned, lags, topics = [] } = task.watermark?.(this.#barrier) ?? NO_WATERMARK;
-      const ofEntry = { sink, path: entry.path, kind: isFileEntry(entry) ? "glob" : "messages" } as const;
-      for (const { passed, path, topic } of lags) {
-        const source = path === undefined ? ofEntry : ({ sink, path, kind: "file" } as const);
-        const cause = () =>
-          `${source.path}: ${whyBehind(task.status) ?? "its lines are not acknowledged yet"}`;
-        for (const name of topic === undefined ? topicsOfEntry(entry) : [topic])
-          all.push({ ...at(name, passed), source, cause });
-      }
-      const cause = () =>
-        `${entry.path}: ${whyBehind(task.status) ?? "its task has not finished a scan since then"}`;
-      for (const name of new Set([...topicsOfEntry(entry), ...topics]))
-        all.push({ ...at(name, scanned), source: ofEntry, cause });
-    }
+    return [...buffered, ...supervisor.shippers.flatMap((task) => this.#measureTask(sink, task))];
+  }
+
+  #measureTask(sink: string, task: Shipper): SourceWatermark[] {
+    const { entry } = task;
+    const { scanned, lags, topics = [] } = task.watermark?.(this.#barrier) ?? NO_WATERMARK;
+    const previousMs = this.#previousMs(sink, entry.path);
+    const ofEntry = { sink, path: entry.path, kind: isFileEntry(entry) ? "glob" : "messages" } as const;
+    const all: SourceWatermark[] = [];
+    const add = (names: readonly string[], { passed, path, createdAtMs = 0 }: Lag, usualCause: string) => {
+      const throughMs = passed === undefined ? previousMs || createdAtMs : this.#wallMsOf(passed);
+      const source = path === undefined ? ofEntry : ({ sink, path, kind: "file" } as const);
+      const cause = () => `${source.path}: ${whyBehind(task.status) ?? usualCause}`;
+      for (const name of new Set(names))
+        all.push({ topic: qualifiedPattern(sink, name), throughMs, source, cause });
+    };
+    for (const lag of lags)
+      add(
+        lag.topic === undefined ? topicsOfEntry(entry) : [lag.topic],
+        lag,
+        "lines wait to be sent or acknowledged, or for the end of their record",
+      );
+    add(
+      [...topicsOfEntry(entry), ...topics],
+      { passed: scanned },
+      "its task has not finished a scan since then",
+    );
+    const key = entryKey(sink, entry.path);
+    this.#entries.delete(key);
+    this.#entries.set(key, earliestOf(all)?.throughMs ?? 0);
     return all;
   }
 
-  #previousMs(topic: string): number {
-    return Math.min(this.#topics.throughMs(topic), this.#deps.clock.wallMs());
+  /** 0 for a new entry. */
+  #previousMs(sink: string, entryPath: string): number {
+    return Math.min(this.#entries.get(entryKey(sink, entryPath)) ?? 0, this.#deps.clock.wallMs());
   }
 
   /** If the clock was set back since the barrier, its time moves back too. A step forward looks like a suspended machine, and is ignored. */
@@ -215,6 +242,10 @@ export class Watermarks {
     const { clock } = this.#deps;
     return { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), isUrgent };
   }
+}
+
+function entryKey(sink: string, path: string): string {
+  return `${sink} ${path}`;
 }
 
 function qualifiedPattern(sink: string, topic: string): string {

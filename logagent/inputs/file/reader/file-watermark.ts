@@ -1,5 +1,6 @@
 import { getOrCompute } from "../../../../base/memoize.ts";
-import type { Problem } from "../../../../conf/diagnostics/problems.ts";
+import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
@@ -30,7 +31,7 @@ export class FileWatermark {
 
   /** Call this after a poll of all files and then a search, both later than the barrier. Does nothing if they may have missed lines. */
   noteEnds(barrier: Barrier): void {
-    this.#reportMissedVolumes();
+    this.#reportUnrecordedLosses();
     if (this.#hasErrors || this.#streams.all.some(awaitsScan)) return;
     for (const stream of this.#streams.all) {
       const end = this.#hasUnknownSize(stream)
@@ -56,7 +57,9 @@ export class FileWatermark {
         continue;
       }
       const topic = entry.routes === undefined ? settings.topicOf(checkpoint) : undefined;
-      if (topic !== NO_TOPIC) lags.push({ ...lag, path: checkpoint.path, topic });
+      // A rotated file may be a copy, which is newer than its lines.
+      const createdAtMs = stream?.isActive ? Math.floor(msOf(checkpoint.birthtimeNs)) : 0;
+      if (topic !== NO_TOPIC) lags.push({ ...lag, createdAtMs, path: checkpoint.path, topic });
     }
     return lags;
   }
@@ -70,12 +73,15 @@ export class FileWatermark {
     });
   }
 
-  /** A volume that was gone before it was read has no checkpoint, and so no loss record. */
-  #reportMissedVolumes(): void {
+  /** A volume that was gone before it was read has no loss record, and writes to a deleted file get one only now and then. */
+  #reportUnrecordedLosses(): void {
     const { entry, metadata, deps } = this.#streams.context;
     const missed =
       metadata?.problems.flatMap(({ code, message }) => (code === "volume-missed" ? message : [])) ?? [];
-    for (const reason of missed.filter((message) => !this.#missed.includes(message)))
+    const late = deps.registry.lateWrites
+      .writtenPaths(entry.path)
+      .map((path) => problem("deleted-file-in-use", { path }).message);
+    for (const reason of [...missed.filter((message) => !this.#missed.includes(message)), ...late])
       deps.onMissing?.({ entry: entry.path, topic: entry.topic, reason });
     this.#missed = missed;
   }

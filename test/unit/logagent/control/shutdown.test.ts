@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
+import { outcomeOf } from "../../../../logagent/control/run-outcome.ts";
 import { Shutdown, STALL } from "../../../../logagent/control/shutdown.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
 import { NO_COUNTS, type TaskStatus } from "../../../../logagent/inputs/task.ts";
@@ -92,4 +93,13 @@ test("--once waits for the store while it runs the last good config, and fails w
   await shutdown.catchUpOnce(NEVER);
   assert.equal(clock.monotonicMs(), STALL.blockedMs);
   assert.match((await shutdown.drain(NEVER)).failures.join(), /no current collect config/);
+});
+
+test("--once has not finished the host if a file has grown meanwhile", () => {
+  const config = { ...NO_CONFIG, applied: { revision: 1, entries: 1, origin: "store" } } as const;
+  const end = { config, backlogs: [], counts: NO_COUNTS, checkpointFailure: undefined };
+  const isFinished = (bytesBehind: number) =>
+    outcomeOf({ ...end, goal: { kind: "once", untilMs: 0 }, tasks: [taskStatus({ bytesBehind })] })
+      .isFinished;
+  assert.deepEqual([0, 5].map(isFinished), [true, false]);
 });

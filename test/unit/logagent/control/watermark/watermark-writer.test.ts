@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { hostKeys, watermarkKey } from "../../../../../conf/fleet/keys.ts";
-import { gapsIn } from "../../../../../conf/fleet/watermark.ts";
+import { earliestOf, gapsIn } from "../../../../../conf/fleet/watermark.ts";
 import { type ConfigState, NO_CONFIG } from "../../../../../logagent/control/status/config-state.ts";
 import { respondToWatermarkQuery } from "../../../../../logagent/control/watermark/respond.ts";
-import { TopicTimes, withGap } from "../../../../../logagent/control/watermark/summary.ts";
+import { limitedTopics, withGap } from "../../../../../logagent/control/watermark/summary.ts";
 import { WatermarkWriter } from "../../../../../logagent/control/watermark/watermark-writer.ts";
 import type { Barrier, Lag } from "../../../../../logagent/inputs/barrier.ts";
 import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
@@ -86,7 +86,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
       await clock.advance(3_000);
       return JSON.parse((await response) ?? "");
     }
-    return { writer, ask, kill: () => killed.abort() };
+    return { writer, ask, task, supervisor, kill: () => killed.abort() };
   }
   return host;
 }
@@ -207,13 +207,38 @@ test("a host whose clock is slightly ahead passes only when the client's time ha
 
 test("the stored form of many topics and gaps claims no more than the full one", () => {
   const topics = Array.from({ length: 200 }, (_, n) => ({ topic: `t${n}`, throughMs: 1_000 - n }));
-  const { limited } = new TopicTimes(topics);
+  const limited = limitedTopics(topics);
   const gaps = topics
     .map(({ topic }, n) => ({ topic, fromMs: 10 * n, toMs: 10 * n + 1, reason: "" }))
     .reduce(withGap, []);
   assert.deepEqual([limited.length, gaps.length], [65, 32]);
   for (const [n, { topic, throughMs }] of topics.entries()) {
-    assert.equal(new TopicTimes(limited).throughMs(topic), Math.min(throughMs, 865));
+    assert.equal(earliestOf(limited, topic)?.throughMs, Math.min(throughMs, 865));
     assert.equal(gapsIn(gaps, { topic, sinceMs: 10 * n, untilMs: 10 * n + 1 }).length, 1);
   }
+});
+
+test("a backlog keeps its watermark when its entry moves to a topic that is complete", async (t) => {
+  const host = hostFixture(t);
+  const { writer, ask, task, supervisor } = await host.start();
+  const entry = { ...task.entry, path: "/idle", topic: "idle" };
+  supervisor.shippers.push({ ...task, entry, watermark: (scanned) => ({ scanned, lags: [] }) });
+  const passed = writer.watermarks.hurry();
+  host.lags = [{ passed }];
+  await host.clock.advance(5 * MINUTE);
+  task.entry = { ...task.entry, topic: "idle" };
+  host.lags = [{ passed: undefined }];
+  assert.equal((await ask({ topic: "idle" })).earliest.throughMs, passed.wallMs);
+});
+
+test("a new entry's backlog begins when its file was created, and the key follows when it is shipped", async (t) => {
+  const host = hostFixture(t);
+  host.lags = [{ passed: undefined, createdAtMs: 1_000 }];
+  await host.start();
+  host.lags = [];
+  await host.clock.advance(10 * MINUTE);
+  assert.deepEqual(
+    host.puts.map((text) => JSON.parse(text).topics[0].throughMs),
+    [1_000, host.clock.wallMs() - 10 * MINUTE],
+  );
 });

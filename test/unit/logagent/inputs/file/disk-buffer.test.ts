@@ -711,6 +711,21 @@ suite("a deleted file that the agent has closed", () => {
     await eventually(() => assert.deepEqual(codes(host), []));
   });
 
+  test("is a gap at each barrier, also between two loss records", async () => {
+    await using host = await Host.open();
+    const onMissing = mock.fn();
+    Object.assign(host.running.context.deps, { onMissing });
+    const fd = await closedUnderWriter(host);
+    host.write(1, fd);
+    await host.fixture.registry.lateWrites.settled();
+    for (const expected of [1, 2]) {
+      host.running.source.watermark({ wallMs: expected, monotonicMs: expected, isUrgent: true });
+      await host.wait(1);
+      assert.deepEqual([onMissing.mock.callCount(), host.losses.length], [expected, 1]);
+    }
+    closeSync(fd);
+  });
+
   test("is not reported if its program closes it without a write, even after a restart", async () => {
     await using host = await Host.open();
     closeSync(await closedUnderWriter(host));
