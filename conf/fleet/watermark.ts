@@ -95,7 +95,7 @@ export function topicPattern(topic: string): string {
 }
 
 /** Whether some topic matches both patterns. */
-export function mayBeSameTopic(a: string, b: string): boolean {
+function mayBeSameTopic(a: string, b: string): boolean {
   if (!a.includes(ANY_TOPIC)) return b.includes(ANY_TOPIC) ? mayBeSameTopic(b, a) : a === b;
   const [start = "", end = ""] = a.split(ANY_TOPIC);
   if (!b.includes(ANY_TOPIC)) return b.startsWith(start) && b.endsWith(end);

@@ -360,9 +360,18 @@ tests:
     input_series:
       - { series: 'up{job="logagent",instance="a"}', values: 1x40 }
       - { series: 'logagent_complete_through_timestamp_seconds{topic="current"}', values: _ 10+60x39 }
-      - { series: 'logagent_complete_through_timestamp_seconds{topic="stuck"}', values: _ 60+60x9 600x20 1900+60x8 }
-      - { series: 'logagent_complete_through_timestamp_seconds{topic="restarted"}', values: _ 10+60x22 0x2 1600+60x13 }
-      - { series: 'logagent_complete_through_timestamp_seconds{topic="unknown"}', values: _x11 0x20 1900+60x8 }
+      - {
+          series: 'logagent_complete_through_timestamp_seconds{topic="stuck"}',
+          values: _ 60+60x9 600x20 1900+60x8,
+        }
+      - {
+          series: 'logagent_complete_through_timestamp_seconds{topic="restarted"}',
+          values: _ 10+60x22 0x2 1600+60x13,
+        }
+      - {
+          series: 'logagent_complete_through_timestamp_seconds{topic="unknown"}',
+          values: _x11 0x20 1900+60x8,
+        }
     promql_expr_test:
       - expr: &late count by (topic) (ALERTS{alertname="LogagentTopicLate",alertstate="firing"})
         eval_time: 25m

@@ -99,7 +99,7 @@ export default {
       "plan",
       "rollout",
       "queries",
-      "replay",
+      "replay watermark",
       "verify",
     ]),
     ...layers("ctl/fleet/rollout/", ["storage", "history", "gates", "*", "cli"]),

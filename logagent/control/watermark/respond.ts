@@ -35,8 +35,9 @@ export function respondToWatermarkQuery(
     const isBehind = () => (earliestOf(sources, query.topic)?.throughMs ?? wantedMs) < wantedMs;
     const isRepeated = watermarks.wasHurriedSince(wantedMs);
     if (isBehind() && !isRepeated) watermarks.hurry();
-    while (isBehind() && clock.monotonicMs() + pauseMs <= beganAtMs + WATERMARK_WAIT_MS) {
-      await clock.sleep(pauseMs, { signal });
+    const deadlineMs = clock.monotonicMs() + WATERMARK_WAIT_MS;
+    while (isBehind() && clock.monotonicMs() < deadlineMs) {
+      await clock.sleep(Math.ceil(Math.min(pauseMs, deadlineMs - clock.monotonicMs())), { signal });
       sources = watermarks.measure().filter(isSelected);
     }
     if (!isRepeated || !isBehind()) writer.reported(query.spreadMs);

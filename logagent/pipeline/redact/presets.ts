@@ -97,13 +97,13 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
   "bearer-token": [
     {
       hint: "(?i:bearer)",
-      pattern: String.raw`(?i:bearer)(?: {1,8}|%20)(?P<secret>${TOKEN_CHARACTER}{6,})`,
+      pattern: `(?i:bearer)(?: {1,8}|%20)(?P<secret>${TOKEN_CHARACTER}{6,})`,
       // A word, as in "bearer authentication failed" or `Bearer realm="x"`.
       isSecret: ({ text }) => !/^[A-Za-z][a-z]{1,13}[.:!?=]?$/.test(text),
     },
     {
       hint: "(?i:authorization)",
-      pattern: String.raw`(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>${TOKEN_CHARACTER}+)`,
+      pattern: `(?i:authorization${ASSIGNMENT}(?:bearer|basic|token)) {1,8}(?P<secret>${TOKEN_CHARACTER}+)`,
     },
     {
       hint: "(?i:x[_-]api[_-]key)",
@@ -118,7 +118,7 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
   "cloud-key": [
     {
       hint: "AKIA|ASIA|ABIA|ACCA",
-      pattern: String.raw`(?:AKIA|ASIA|ABIA|ACCA)[A-Z0-9]{16}`,
+      pattern: `(?:AKIA|ASIA|ABIA|ACCA)[A-Z0-9]{16}`,
       isSecret: ({ before, after }) =>
         !/[A-Z0-9]$/.test(before.replace(/%..$/, "")) && !/^[A-Z0-9]/.test(after),
     },
@@ -128,7 +128,7 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     },
     {
       hint: "(?i:(?:access|secret|account)[_.-]?key|(?:session|security)[_.-]?token|-signature|[?&]sig)",
-      pattern: String.raw`(?i:secret[_.-]?access[_.-]?key|secret[_.-]?key|session[_.-]?token|x-amz-security-token|x-(?:amz|goog)-signature|account_?key|sharedaccesskey|[?&]sig)${ASSIGNMENT}${KEY_VALUE}`,
+      pattern: `(?i:secret[_.-]?access[_.-]?key|secret[_.-]?key|session[_.-]?token|x-amz-security-token|x-(?:amz|goog)-signature|account_?key|sharedaccesskey|[?&]sig)${ASSIGNMENT}${KEY_VALUE}`,
     },
     // Presigned URLs and forms, the Authorization header of Signature Version 4, and botocore's credentials.
     {
@@ -153,7 +153,7 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
     // Without an END line, the key extends to the end of the text.
     {
       hint: "PRIVATE KEY",
-      pattern: String.raw`-----BEGIN [A-Z0-9 ]{0,16}PRIVATE KEY(?: BLOCK)?-----(?:-{0,4}[^-])*(?:-----END [A-Z0-9 ]{1,40}-----)?`,
+      pattern: `-----BEGIN [A-Z0-9 ]{0,16}PRIVATE KEY(?: BLOCK)?-----(?:-{0,4}[^-])*(?:-----END [A-Z0-9 ]{1,40}-----)?`,
     },
     // Without `multiline`, each line of a key is a record. PEM wraps at 64 characters, and OpenSSH at 70.
     {

@@ -242,3 +242,19 @@ test("a new entry's backlog begins when its file was created, and the key follow
     [1_000, host.clock.wallMs() - 10 * MINUTE],
   );
 });
+
+test("a healthy host passes although its first measurement stalls", async (t) => {
+  const host = hostFixture(t);
+  const { ask, task } = await host.start();
+  await host.clock.advance(1);
+  t.mock.method(
+    task,
+    "watermark",
+    (scanned: Barrier) => {
+      host.clock.jump(500);
+      return { scanned, lags: [] };
+    },
+    { times: 1 },
+  );
+  assert.equal((await ask()).cause, undefined);
+});
