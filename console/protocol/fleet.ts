@@ -33,6 +33,8 @@ export interface HostRow {
   readonly waitMs?: number | undefined;
   /** Set if the host is behind, even when `health` shows something worse. */
   readonly lags?: true | undefined;
+  /** The earliest watermark of its topics, by the host's clock. */
+  readonly watermarkMs?: number | undefined;
   /** When the host last reported. */
   readonly asOfMs?: number | undefined;
   /** Set if the store has no keys for the host and only the console remembers it. */

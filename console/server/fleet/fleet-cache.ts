@@ -58,7 +58,7 @@ export class FleetCache {
     this.#reports.set(live, reports);
     if (known !== undefined && clock.monotonicMs() < this.#refreshAtMs) return this.#snapshot;
     const { agents, nowMs } = reports.sample(storeOutage());
-    if (!this.#seen.has(agents)) this.#hosts.update(agents);
+    if (!this.#seen.has(agents)) this.#hosts.update(agents, live.current);
     this.#seen.add(agents);
     const { rows } = this.#hosts;
     if (rows !== this.#snapshot.rows)

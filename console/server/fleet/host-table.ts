@@ -1,8 +1,12 @@
 import { isDeepStrictEqual } from "node:util";
+import { hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { earliestOf, readStoredWatermarks } from "../../../conf/fleet/watermark.ts";
 import { isActionable } from "../../../ctl/fleet/agents/findings.ts";
 import { readableFindings } from "../../../ctl/fleet/agents/readable-findings.ts";
 import type { AgentReport } from "../../../ctl/fleet/agents/report.ts";
+import type { KnownKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { machineNameOf } from "../../../ctl/fleet/hosts.ts";
+import type { KeyValue } from "../../../store/client/types.ts";
 import type { HostRow } from "../../protocol/fleet.ts";
 import { consoleWording, healthOf, lagOf, withoutOwnLag } from "../host/health.ts";
 
@@ -26,6 +30,7 @@ export class HostTable {
   /** The agent instance ID last seen for each row. */
   readonly #instances = new Map<string, string>();
   readonly #rowCache = new WeakMap<AgentReport, HostRow>();
+  readonly #watermarkCache = new WeakMap<KeyValue, number | undefined>();
 
   /** By row key. Unchanged rows keep their identity, and every update creates a new map. */
   get rows(): ReadonlyMap<string, HostRow> {
@@ -33,16 +38,22 @@ export class HostTable {
   }
 
   /** `agents` must be every agent that the store knows. */
-  update(agents: readonly AgentReport[]): void {
+  update(agents: readonly AgentReport[], fleet: KnownKeys): void {
     const rows = new Map<string, HostRow>();
     for (const agent of agents) {
-      const row = this.#rowCache.get(agent) ?? this.#rowOf(agent);
+      const row = this.#rowCache.get(agent) ?? this.#rowOf(agent, fleet);
       rows.set(row.key, row);
     }
     const missed = [...this.#rows.values()].filter(({ key }) => !rows.has(key));
     const living = new Set(missed.length === 0 ? [] : agents.map(({ status }) => status?.instance?.id));
     const gone = missed.filter((row) => this.#hasDied(row, living)).slice(0, GONE_HOSTS_MAX);
-    for (const row of gone) rows.set(row.key, row.isGone ? row : goneRow(row));
+    for (const row of gone) {
+      const watermarkMs = this.#storedWatermarkMs(row.id, fleet);
+      rows.set(
+        row.key,
+        row.isGone && row.watermarkMs === watermarkMs ? row : { ...goneRow(row), watermarkMs },
+      );
+    }
     for (const { key } of missed) if (!rows.has(key)) this.#instances.delete(key);
     this.#rows = rows;
   }
@@ -56,8 +67,9 @@ export class HostTable {
     }
   }
 
-  #rowOf(agent: AgentReport): HostRow {
-    const reported = hostRow(agent);
+  #rowOf(agent: AgentReport, fleet: KnownKeys): HostRow {
+    const stored = agent.state === "absent" && { watermarkMs: this.#storedWatermarkMs(agent.id, fleet) };
+    const reported = { ...hostRow(agent), ...stored };
     const before = this.#rows.get(reported.key);
     const fresh =
       reported.health === "down" && before ? { ...reported, ...remembered(before, reported) } : reported;
@@ -68,6 +80,18 @@ export class HostTable {
       this.#instances.set(row.key, agent.status?.instance?.id ?? "");
     else this.#instances.delete(row.key);
     return row;
+  }
+
+  /** Undefined for a host that has finished or was dismissed, because nothing waits for it. */
+  #storedWatermarkMs(id: string, { prefix, keys }: KnownKeys): number | undefined {
+    const kv = keys.get(watermarkKey(hostKeys(prefix, id)));
+    if (kv === undefined) return undefined;
+    if (!this.#watermarkCache.has(kv)) {
+      const stored = readStoredWatermarks(kv.value);
+      const earliest = stored?.state === "active" ? earliestOf(stored.topics) : undefined;
+      this.#watermarkCache.set(kv, earliest?.throughMs || undefined);
+    }
+    return this.#watermarkCache.get(kv);
   }
 
   /** False if the host was already down when its keys were deleted, or if its agent now has another identity. */
@@ -107,6 +131,7 @@ export function hostRow(agent: AgentReport): HostRow {
     bytesBehind: status?.totals.bytesBehind,
     waitMs: status && Math.round(status.totals.oldestUnackedAgeMs),
     lags: lag && true,
+    watermarkMs: Date.parse(status?.completeThrough ?? "") || undefined,
     asOfMs: Date.parse(status?.asOf ?? "") || undefined,
   };
 }

@@ -32,6 +32,7 @@ const SORT_VALUES = new Map<string, (row: HostRow) => number | undefined>([
   ["bytes", (row) => row.bytesReadPerSecond],
   ["behind", (row) => row.bytesBehind],
   ["wait", (row) => row.waitMs],
+  ["watermark", (row) => row.watermarkMs && -row.watermarkMs],
   ["age", (row) => row.asOfMs && -row.asOfMs],
 ]);
 

@@ -49,6 +49,9 @@ export function HostCells({ row, nowMs, bytesMax, isCurrent }: Props) {
       <td class={`wait number ${lagClass}`} data-unit={waitMs < WAIT_MS_SHOWN_MIN ? undefined : "unacked"}>
         {waitMs < WAIT_MS_SHOWN_MIN ? NONE : durationText(waitMs)}
       </td>
+      <td class="watermark number muted">
+        {row.watermarkMs === undefined ? NONE : `${durationText(nowMs - row.watermarkMs)} ago`}
+      </td>
       <td class="age number muted" data-unit={asOfMs === undefined ? undefined : ""}>
         {asOfMs === undefined ? NONE : `${durationText(nowMs - asOfMs)} ago`}
       </td>

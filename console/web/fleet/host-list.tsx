@@ -35,6 +35,7 @@ const COLUMNS = [
   { name: "bytes number", label: "Read/s", sort: "bytes" },
   { name: "behind number", label: "Backlog", sort: "behind" },
   { name: "wait number", label: "Oldest unacked", sort: "wait" },
+  { name: "watermark number", label: "Watermark", sort: "watermark" },
   { name: "age number", label: "Last report", sort: "age" },
 ] as const;
 

@@ -104,7 +104,7 @@ test("an operator can forget a decommissioned host", async () => {
   await listed(["10.0.0.5", "10.0.0.3", "10.0.0.4", "10.0.0.1"]);
 });
 
-test("a real agent reports its rate while the page is open, even when idle", async () => {
+test("a real agent reports its rate while the page is open, even when idle, and leaves its watermark", async () => {
   const agent = await harness.startAgent("10.9.9.9");
   const file = `${agent.logs}/app.log`;
   await page.getByText("Hosts report every 10 s").waitFor();
@@ -117,6 +117,7 @@ test("a real agent reports its rate while the page is open, even when idle", asy
   }, LONG_TIMEOUT);
   await agent[Symbol.asyncDispose]();
   await rowOf("10.9.9.9").getByText("Offline", { exact: true }).waitFor();
+  assert.match(await seenIn(rowOf("10.9.9.9").locator(".watermark")), /^\d+ \w+ ago$/);
 });
 
 test("Store shows the member, and the page reports when the store or the console is unavailable", async () => {

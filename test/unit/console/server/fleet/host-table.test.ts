@@ -3,14 +3,12 @@ import { suite, test } from "node:test";
 import type { AgentStatus, StatusTask } from "../../../../../conf/diagnostics/agent-status.ts";
 import { HostTable, hostRow } from "../../../../../console/server/fleet/host-table.ts";
 import { fleetReport } from "../../../../../ctl/fleet/agents/report.ts";
+import { byKey } from "../../../../../ctl/fleet/fleet-keys.ts";
 import { keyValue, NOW_MS, statusOf } from "../../../ctl/fleet/status-fixture.ts";
 
-const reports = (keys: Record<string, unknown>) =>
-  fleetReport(
-    "/p",
-    Object.entries(keys).map(([name, value]) => keyValue(`/p/${name}`, value, 7)),
-    NOW_MS,
-  );
+const kvsOf = (keys: Record<string, unknown>) =>
+  Object.entries(keys).map(([name, value]) => keyValue(`/p/${name}`, value, 7));
+const reports = (keys: Record<string, unknown>) => fleetReport("/p", kvsOf(keys), NOW_MS);
 
 function rowOf(totals: Partial<AgentStatus["totals"]>, task: Partial<StatusTask> = {}, linesPerSecond = 0) {
   const worst = [{ path: "/a.log", topic: "web", state: "running", bytesBehind: 5e6, problems: [], ...task }];
@@ -85,7 +83,10 @@ suite("hostRow()", () => {
 suite("HostTable", () => {
   const status = statusOf({ groups: ["web"] });
   const after = (table: HostTable, keys: Record<string, unknown>) => {
-    table.update(reports({ "groups/web/collect_config": [], ...keys }));
+    table.update(reports({ "groups/web/collect_config": [], ...keys }), {
+      prefix: "/p",
+      keys: byKey(kvsOf(keys)),
+    });
     return [...table.rows.values()].map(
       (row) => `${row.key} ${row.name} ${row.groups} ${row.health === "down"}`,
     );
@@ -120,6 +121,48 @@ suite("HostTable", () => {
     const duplicate = statusOf({ instance: { id: "b2", host: "clone", pid: 1 } });
     assert.equal(after(table, { "a/status": status, "a/status/b2": duplicate }).length, 2);
     assert.deepEqual(after(table, { "b/status": status }), ["b web-1 web false"]);
+  });
+
+  const stored = (state: string, ...times: number[]) => {
+    const topics = times.map((throughMs, index) => ({ topic: `t${index}`, throughMs }));
+    return { "a/questions/watermark": { state, instance: "a1", groups: [], topics, gaps: [] } };
+  };
+
+  test("takes the watermark from the status, or from the key of an offline host that is waited for", () => {
+    for (const settings of [{}, { "a/collect_config": [] }]) {
+      const table = new HostTable();
+      const watermarkAfter = (keys: Record<string, unknown>) => {
+        assert.equal(after(table, { ...settings, ...keys }).length, 1);
+        return table.rows.get("a")?.watermarkMs;
+      };
+      const active = stored("active", 2_000, 1_000);
+      const completeThrough = new Date(3_000).toISOString();
+      assert.equal(watermarkAfter({ ...active, "a/status": status }), undefined);
+      assert.equal(watermarkAfter({ ...active, "a/status": { ...status, completeThrough } }), 3_000);
+      for (const keys of [
+        stored("finished", 1_000),
+        stored("dismissed"),
+        stored("active", 0, 1_000),
+        { "a/questions/watermark": "{" },
+        {},
+      ]) {
+        assert.equal(watermarkAfter(active), 1_000);
+        assert.equal(watermarkAfter(keys), undefined);
+      }
+    }
+  });
+
+  test("takes stored watermarks and epochs for neither a host nor a change", () => {
+    const table = new HostTable();
+    const keys = {
+      ...stored("active", 1_000),
+      "a/questions/epochs": { timelines: [{ id: "1", epoch: 1 }] },
+    };
+    assert.deepEqual(after(table, keys), []);
+    after(table, { "a/status": status });
+    const row = table.rows.get("a");
+    assert.deepEqual(after(table, { ...keys, "a/status": status }), ["a web-1 web false"]);
+    assert.equal(table.rows.get("a"), row);
   });
 
   test("reuses the object of an unchanged row, so it is not sent to pages again", () => {

@@ -41,6 +41,15 @@ test("selectHosts() counts the hosts that pass the other filters, and treats a s
   assert.equal(ids({ state: "constructor", sort: "constructor", group: "all" }).length, 3);
 });
 
+test("selectHosts() sorts the earliest watermark first, and hosts without one last", () => {
+  const rows = [row("h1"), row("h2", { watermarkMs: 2_000 }), row("h3", { watermarkMs: 1_000 })];
+  const { hosts } = withMessage(undefined, message(rows), 0);
+  assert.deepEqual(
+    selectHosts(hosts, { ...ALL, sort: "watermark" }).rows.map(({ id }) => id),
+    ["h3", "h2", "h1"],
+  );
+});
+
 test("renderedRows() returns the rows in the viewport, plus the focused row", () => {
   const offsets = offsetsOf([3, 3, 2, 2, 2, 2], (height) => height);
   assert.deepEqual(renderedRows(offsets, { from: 6, to: 9, kept: 0 }), [0, 2, 3]);
