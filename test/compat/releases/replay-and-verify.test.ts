@@ -7,7 +7,7 @@ import { eventually, run } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
 import { Server } from "./groups-fixture.ts";
 
-test("replay and verify work from 0.3.0 on and report earlier agents as too old, all keep shipping, and the released logctl still works", async () => {
+test("replay and verify work from 0.3.0 on and report earlier agents as too old, as watermark does before 0.5.0, all keep shipping, and the released logctl still works", async () => {
   await using stack = new AsyncDisposableStack();
   const [fleet, folders] = await Promise.all([startFleet(), Promise.all(RELEASES.map(checkOut))]);
   const { brokers, store, ctl, json } = stack.use(fleet);
@@ -51,6 +51,15 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
       hosts: [...able({ state: "done", records: 2 }), ...tooOld({ state: "too old" })],
     },
   );
+  await eventually(async () => {
+    const { code, hostCount, hosts } = await json("watermark", "--topic", topic);
+    assert.deepEqual([code, hostCount], [3, ids.length]);
+    assert.deepEqual(
+      hosts.map(({ agent, result, cause }: Record<string, string>) => [agent, result, cause]),
+      ids.slice(0, -1).map((agent) => [agent, "unknown", "its agent is too old: upgrade it"]),
+    );
+  }, PATIENT);
+  await ship("between");
   // An agent that is offline gets a request, whatever its version.
   for (const server of servers.slice(0, -1)) await server.stop();
   assert.equal((await ctl("replay", ...selection, "--topic", await fleet.topic())).code, 0);
@@ -74,6 +83,7 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
 
   const keys = (await ctl("get", "/logagent/", "--prefix", "--keys-only")).stdout;
   assert.match(keys, /today\/collect_config\.replays\//);
+  assert.match(keys, /today\/questions\/watermark/);
   const released = async (folder: string, ...args: string[]) => {
     const command = [path.join(folder, "ctl/bin.js"), "--endpoints", store.endpoint, ...args];
     const { code, stdout, stderr } = await run(process.execPath, command);
@@ -101,7 +111,7 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
     );
     assert.partialDeepStrictEqual(JSON.parse(verified), { hosts: [{ agent: "today", result: "complete" }] });
     const replayed = await released(folder, "replay", ...ofToday, "--topic", await fleet.topic(), "--wait");
-    assert.partialDeepStrictEqual(JSON.parse(replayed), { state: "done", records: 4 });
+    assert.partialDeepStrictEqual(JSON.parse(replayed), { state: "done", records: 6 });
   }
   // 0.1.0 has no `export`.
   const exported = JSON.parse(await released(folders[1]!, "export", "-w", "json"));

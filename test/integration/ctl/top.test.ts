@@ -5,6 +5,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { after, suite, test } from "node:test";
 import { parse } from "yaml";
+import { earliestOf, readStoredWatermarks } from "../../../conf/fleet/watermark.ts";
 import type { TopReport } from "../../../ctl/fleet/top/top-report.ts";
 import { startLogstore } from "../../support/etcd/logstore.ts";
 import { startAgent } from "../../support/harness.ts";
@@ -166,9 +167,23 @@ suite("logctl top", { concurrency: true }, () => {
   });
 });
 
+test("an enrolled agent stores the watermark that it has reported", async () => {
+  const { code, stdout } = await run("owner", "watermark --host web1 --topic web --wait 50s -w json");
+  assert.equal(code, 0, stdout);
+  await eventually(async () => {
+    const value = await asRoot("get /logagent/web1/questions/watermark --print-value-only");
+    const { topics = [] } = readStoredWatermarks(Buffer.from(value)) ?? {};
+    assert.ok((earliestOf(topics, "web")?.throughMs ?? 0) >= Date.parse(JSON.parse(stdout).until), value);
+  }, WAIT);
+});
+
 test("logctl top leaves no query in the store", () =>
   eventually(
-    async () => assert.doesNotMatch(await asRoot("get /logagent/ --prefix --keys-only"), /questions/),
+    async () =>
+      assert.doesNotMatch(
+        await asRoot("get /logagent/ --prefix --keys-only"),
+        /questions\/(?!(watermark|epochs)$)/m,
+      ),
     WAIT,
   ));
 
