@@ -52,9 +52,13 @@ export async function startFleet() {
       return name;
     },
     /** Starts an agent that is in a group of its own name. */
-    async host(sink: object = {}) {
+    async host(sink: object = {}, config: object = {}) {
       const ip = uniqueTopic("host");
-      const agent = await startAgent({ endpoint, sink: { brokers, ...sink }, more: { ip, groups: [ip] } });
+      const agent = await startAgent({
+        endpoint,
+        sink: { brokers, ...sink },
+        more: { ip, groups: [ip], ...config },
+      });
       const collect = async (...entries: object[]) => {
         const put = await ctl("put", `/logagent/${ip}/collect_config`, JSON.stringify(entries));
         assert.equal(put.code, 0, put.text);

@@ -4,6 +4,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { encodeHeader } from "../../../logagent/state/deliveries/segment-codec.ts";
 import { uniqueTopic, withAdmin } from "../../support/kafka/broker.ts";
+import { consumeAll } from "../../support/kafka/consume.ts";
 import { eventually } from "../../support/process.ts";
 import { numbered, offsetOf, PATIENT, rotate, startFleet, textOf, writeLines } from "./fixture.ts";
 
@@ -176,7 +177,7 @@ test("a host is never complete or drained unless it has said so", async () => {
   appendFileSync(`${log}2`, "waits for its topic\n");
   assert.partialDeepStrictEqual(await drained(), { code: 1, result: "pending" });
   await eventually(async () => {
-    const { hosts } = await host.verify("--path", `${log}2`);
+    const { hosts } = await host.verify("--path", `${log}2`, "--timeout", "2s");
     assert.partialDeepStrictEqual(hosts, [{ files: [{ pending: { from: 0, to: 20 } }] }]);
   }, PATIENT);
 
@@ -362,4 +363,25 @@ test("other records with the same sum of offsets don't make up for lost ones", a
   await fleet.json("replay", "--host", host.ip, "--since", "1h", "--wait");
   await fleet.keepOnly(topic, (await fleet.records(topic, 4)).slice(2));
   assert.partialDeepStrictEqual(await host.verify(), { code: 1, result: "missing" });
+});
+
+test("does not pass while lines of the range wait on the host, and waits for them", async () => {
+  await using host = await fleet.host();
+  const entry = { path: path.join(host.logs, "app.log"), topic: await fleet.topic() };
+  await host.collect({ ...entry, rateLimit: { linesPerSecond: 1 } });
+  writeLines(entry.path, numbered(0, 1_000));
+  await fleet.records(entry.topic, 1);
+
+  // This run starts first, so it sees the backlog for as long as the next one does.
+  const waiting = host.verify("--timeout", "180s");
+  await eventually(async () => {
+    const report = await host.verify("--timeout", "3s");
+    assert.partialDeepStrictEqual(report, { code: 3, result: "unknown" });
+    assert.match(report.hosts[0].unknown.join(), /have not arrived: .*rate limit/);
+  }, PATIENT);
+  await host.collect(entry);
+  assert.partialDeepStrictEqual(await waiting, { code: 0, result: "complete" });
+  await host.kill();
+  const records = await consumeAll({ brokers: fleet.brokers, topic: entry.topic, ...PATIENT });
+  assert.deepEqual(records.map(textOf), numbered(0, 1_000));
 });
