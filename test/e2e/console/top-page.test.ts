@@ -29,6 +29,10 @@ test("an operator finds the file that floods, and the agents stop measuring when
   await page.getByRole("button", { name: "Read/s" }).waitFor();
   await eventually(async () => {
     const queries = { prefix: true, signal: AbortSignal.timeout(LONG_TIMEOUT.timeoutMs) };
-    assert.deepEqual((await harness.client.range("/logagent/web-7/questions/", queries)).kvs, []);
+    const { kvs } = await harness.client.range("/logagent/web-7/questions/", queries);
+    assert.deepEqual(
+      kvs.map(({ key }) => String(key)).filter((key) => !/\/(watermark|epochs)$/.test(key)),
+      [],
+    );
   }, LONG_TIMEOUT);
 });

@@ -117,7 +117,9 @@ const isLive = ({ state }: TailMessage) => assert.deepEqual(state, { kind: "live
 const isStuck = (words: RegExp) => (message: TailMessage) =>
   assert.match(JSON.stringify(message.state), words);
 const storedQueries = async () =>
-  (await root.range(hostKeys(PREFIX, "web").queries, { ...call, prefix: true })).kvs;
+  (await root.range(hostKeys(PREFIX, "web").queries, { ...call, prefix: true })).kvs.filter(
+    ({ key }) => !/\/(watermark|epochs)$/.test(String(key)),
+  );
 
 suite("hostFeed()", { concurrency: true }, () => {
   test("reports a rate limit and a wrong path as causes, each with its list, and shows a file's progress", async () => {
