@@ -1,6 +1,5 @@
 import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
-import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { nodeDisk as disk } from "../../base/fs/node-disk.ts";
 import { createLogger, type Logger } from "../../base/log/logger.ts";
 import { systemRandom as random } from "../../base/random.ts";
@@ -17,6 +16,7 @@ import type { InputTask } from "../../logagent/inputs/task.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
+import { clockWithRandomUptime } from "../store/simulated-agent.ts";
 
 /**
  * Like scripts/demo/fleet/simulated-agents.ts, but the agents read no files, because two cores cannot poll the files of
@@ -25,7 +25,6 @@ import { agentView, taskStatus } from "../../test/unit/logagent/control/status/t
  *   node bench/fleet/light-agents.ts FOLDER ENDPOINT FROM TO
  */
 const STARTING_MAX = 20;
-const UPTIME_MS_MAX = 3_600_000;
 const LINE_BYTES = 120;
 const NO_CHECKPOINTS = { renewIds: () => undefined, persisted: async () => undefined, failure: undefined };
 
@@ -72,12 +71,6 @@ async function start(host: Host, log: Logger): Promise<void> {
   const session: Session = new Session(sender, deps, { onChange: nothing, onResync: nothing });
   void session.run();
   await ready.promise;
-}
-
-/** Real agents have different uptimes. With a shared clock they would wake together, which favors the store. */
-function clockWithRandomUptime(): Clock {
-  const uptimeMs = random.next() * UPTIME_MS_MAX;
-  return { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + uptimeMs };
 }
 
 /** Pretends to ship one line per millisecond and to lag by one line, so that the status lists it. */

@@ -31,7 +31,7 @@ export async function startLeanAgents(
   await fewAtATime(agents, (agent) =>
     agent.join(member).then(() => agent.startBusyTraffic(status, { isDirect })),
   );
-  return { client, agents };
+  return { client, agents, status };
 }
 
 export async function runLeanAgents(cluster: Cluster, context: BenchContext) {

@@ -1,12 +1,24 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { backoffMs } from "../../base/async/backoff.ts";
-import { systemClock } from "../../base/async/clock.ts";
+import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { systemRandom } from "../../base/random.ts";
-import { ALL, commonFolder, groupListKey, hostKeys, seenKey } from "../../conf/fleet/keys.ts";
+import {
+  ALL,
+  commonFolder,
+  epochsKey,
+  groupListKey,
+  type HostKeys,
+  hostKeys,
+  seenKey,
+  watermarkKey,
+} from "../../conf/fleet/keys.ts";
 import { OVERLOAD_RETRY } from "../../logagent/control/queries/responder.ts";
 import { untilAlignedMs } from "../../store/client/align.ts";
+import { txnResult } from "../../store/client/decode-results.ts";
+import { txnRequest } from "../../store/client/encode-operations.ts";
 import { keyRange } from "../../store/client/key-range.ts";
+import type { Transaction, TxnResult } from "../../store/client/types.ts";
 import type { KeyValue } from "../../store/proto/gen/kv.ts";
 import {
   Compare_CompareTarget,
@@ -35,6 +47,7 @@ const INTERVALS = {
 } as const;
 const RETRY_MS = 250;
 const TRIES_MAX = 10;
+const UPTIME_MS_MAX = 3_600_000;
 const STATUS = Buffer.alloc(1_200, "s");
 
 type Range = ReturnType<typeof keyRange>;
@@ -46,6 +59,7 @@ type Range = ReturnType<typeof keyRange>;
  * own code.
  */
 export class SimulatedAgent implements Disposable {
+  readonly keys: HostKeys;
   readonly configKey: string;
   /** Called for each change of a watched key. */
   onEvent: (watchResponse: Buffer) => void = () => undefined;
@@ -64,7 +78,8 @@ export class SimulatedAgent implements Disposable {
 
   constructor(number: number) {
     const ip = `10.0.${number >> 8}.${number & 0xff}`;
-    const { list, groups, queries } = hostKeys(PREFIX, ip);
+    this.keys = hostKeys(PREFIX, ip);
+    const { list, groups, queries } = this.keys;
     this.configKey = list;
     this.#statusKey = `${PREFIX}/${ip}/status`;
     // The ranges of host-follower.ts, for a host that is in no other group.
@@ -105,7 +120,7 @@ export class SimulatedAgent implements Disposable {
   }
 
   /** From now on, overwrites each query with the result of `respond`, as logagent/control/queries/responder.ts does. */
-  respondToQueries(respond: (query: Uint8Array) => Promise<string>): void {
+  respondToQueries(respond: (query: Buffer) => Promise<string>): void {
     const handle = async ({ key, value: query, createRevision }: KeyValue) => {
       const value = Buffer.from(await respond(query));
       const targetUnion = { $case: "createRevision", value: createRevision } as const;
@@ -119,10 +134,17 @@ export class SimulatedAgent implements Disposable {
         await sleep(backoffMs(attempt, OVERLOAD_RETRY, systemRandom));
       }
     };
-    this.#onKey = (kv) => kv?.version === 1 && kv.key.includes("/questions/") && void handle(kv);
+    const stateKeys = [watermarkKey(this.keys), epochsKey(this.keys)];
+    const isQuery = (key: string) => key.startsWith(this.keys.queries) && !stateKeys.includes(key);
+    this.#onKey = (kv) => kv?.version === 1 && isQuery(kv.key.toString()) && void handle(kv);
     this.onEvent = (message) => {
       for (const { kv } of WatchResponse.decode(message).events) this.#onKey?.(kv);
     };
+  }
+
+  async txn(transaction: Transaction): Promise<TxnResult> {
+    const request = TxnRequest.encode(txnRequest(transaction)).finish();
+    return txnResult(TxnResponse.decode(await this.#store.call("KV/Txn", request)));
   }
 
   /** Retries, because with thousands of agents the kernel may reset a connection and the store may reject a write. */
@@ -250,4 +272,10 @@ export class SimulatedAgent implements Disposable {
       this.#store.send(this.#renewals, LeaseKeepAliveRequest.encode({ ID: this.#lease }).finish());
     });
   }
+}
+
+/** Real agents have different uptimes. With a shared clock they would wake together, which favors the store. */
+export function clockWithRandomUptime(): Clock {
+  const uptimeMs = systemRandom.next() * UPTIME_MS_MAX;
+  return { ...systemClock, monotonicMs: () => systemClock.monotonicMs() + uptimeMs };
 }
