@@ -306,7 +306,10 @@ test("it prints a table without the values of variables, and leaves no key behin
   assert.match(text, /lines filtered or sampled +0% +75%\n/);
   assert.match(text, /Based on 3\d\d kB sampled from 1 file on 1 host \(web1\)\./);
   assert.doesNotMatch(text, /hunter2|xxx/);
-  assert.doesNotMatch(await ok("root", "get /logagent/ --prefix --keys-only"), /drafts|questions/);
+  assert.doesNotMatch(
+    await ok("root", "get /logagent/ --prefix --keys-only"),
+    /drafts|questions\/(?!(watermark|epochs)$)/m,
+  );
 });
 
 /** Sends a query without `logctl plan`, and returns the final response. */

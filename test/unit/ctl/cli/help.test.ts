@@ -66,6 +66,7 @@ suite("help", () => {
       "rollout",
       "replay",
       "verify",
+      "watermark",
       "export",
       "fleet",
       "kubernetes",
