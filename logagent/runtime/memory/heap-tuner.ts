@@ -1,7 +1,10 @@
 import { type Clock, sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
-import { CompilerSchedule } from "./compiler-schedule.ts";
 
 export const HEAP_SAMPLE_MS = 1_000;
+/** An idle agent uses less than this share of a core. */
+export const IDLE_CORE_SHARE = 0.005;
+/** CPU time above the idle share that justifies starting the JIT compilers. Startup uses less. */
+const WORK_MS_MIN = 500;
 /** A burst is over when CPU usage stays below this share of a core for QUIET_SAMPLES samples in a row. */
 const QUIET_CORE_SHARE = 0.1;
 export const QUIET_SAMPLES = 5;
@@ -20,8 +23,8 @@ export interface HeapTunerDeps {
   /** Lets the heap grow freely, or keeps it small again. Undefined if the agent has a memory limit. */
   readonly setBurstMode: ((isBurst: boolean) => void) | undefined;
   readonly shrink: () => void;
-  /** Called at each sample, once the agent has had real work. */
-  readonly allowCompilers: (isAllowed: boolean) => void;
+  /** Called once, when the agent has had real work. */
+  readonly startCompilers: () => void;
 }
 
 /**
@@ -29,23 +32,24 @@ export interface HeapTunerDeps {
  * allocation pressure, so an idle agent would keep it. Also enables the JIT compilers on demand. Runs until aborted.
  */
 export async function tuneHeap(
-  { clock, cpuMs, heapBytes, setBurstMode, shrink, allowCompilers }: HeapTunerDeps,
+  { clock, cpuMs, heapBytes, setBurstMode, shrink, startCompilers }: HeapTunerDeps,
   signal: AbortSignal,
 ): Promise<void> {
   let shrunk = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   let quietSamples = 0;
   let wasBurst = false;
-  const compilers = new CompilerSchedule();
+  let workMs = 0;
   for (;;) {
     const beforeMs = cpuMs();
     const sleepMs = untilGridMs(clock, HEAP_SAMPLE_MS);
     await sleepUnlessAborted(clock, sleepMs, { signal });
     if (signal.aborted) return;
     const coreShare = (cpuMs() - beforeMs) / sleepMs;
-    const isBusy = coreShare > BUSY_CORE_SHARE;
-    const mayCompile = compilers.sample({ coreShare, elapsedMs: sleepMs, isBusy });
-    if (mayCompile !== undefined) allowCompilers(mayCompile);
-    const isBurst = isBusy && heapBytes() > LARGE_HEAP_BYTES;
+    if (workMs < WORK_MS_MIN) {
+      workMs = Math.max(0, workMs + (coreShare - IDLE_CORE_SHARE) * sleepMs);
+      if (workMs >= WORK_MS_MIN) startCompilers();
+    }
+    const isBurst = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
     if (isBurst !== wasBurst) setBurstMode?.(isBurst);
     wasBurst = isBurst;
     quietSamples = coreShare < QUIET_CORE_SHARE ? quietSamples + 1 : 0;

@@ -9,7 +9,7 @@ export const processHeap: Omit<HeapTunerDeps, "clock"> = {
   },
   heapBytes: () => getHeapStatistics().total_physical_size,
   setBurstMode: (isBurst) => setHeapMode(isBurst ? "burst" : "small"),
-  allowCompilers,
+  startCompilers: () => allowCompilers(true),
   // Only a last-resort GC compacts the heap and returns free pages to the kernel.
   shrink: () => garbageCollector()({ type: "major", execution: "sync", flavor: "last-resort" }),
 };

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { IDLE_CORE_SHARE, WARM_UP_MS } from "../../../../../logagent/runtime/memory/compiler-schedule.ts";
 import {
   HEAP_SAMPLE_MS,
+  IDLE_CORE_SHARE,
   LARGE_HEAP_BYTES,
   QUIET_SAMPLES,
   SHRINK_EVERY_MS,
@@ -41,18 +41,6 @@ test("tuneHeap() starts the compilers once, for sustained work, and not for star
   assert.equal((await after(5 * HEAP_SAMPLE_MS, { coreShare: 1 })).compilerStarts, 1);
 });
 
-test("tuneHeap() stops the compilers under a steady load, and restarts them when the CPU usage rises", async () => {
-  const { after } = start();
-  assert.equal((await after(WARM_UP_MS, { coreShare: 0.1 })).mayCompile, true);
-  assert.equal((await after(WARM_UP_MS, { coreShare: 0.1 })).mayCompile, false);
-  assert.equal((await after(WARM_UP_MS, { coreShare: 0.13 })).mayCompile, false);
-  assert.equal((await after(WARM_UP_MS, { coreShare: 0.02 })).mayCompile, false);
-  assert.equal((await after(WARM_UP_MS / 5, { coreShare: 0.06 })).mayCompile, true);
-  assert.equal((await after(2 * WARM_UP_MS, { coreShare: 0.06 })).mayCompile, false);
-  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).mayCompile, true);
-  assert.equal((await after(2 * WARM_UP_MS, { coreShare: 1 })).mayCompile, true);
-});
-
 function start() {
   const clock = new ManualClock();
   const heap = {
@@ -61,14 +49,10 @@ function start() {
     shrinks: 0,
     isBurst: false,
     compilerStarts: 0,
-    mayCompile: false,
   };
   const shrink = () => void Object.assign(heap, { bytes: 100, shrinks: heap.shrinks + 1 });
   const setBurstMode = (isBurst: boolean) => void Object.assign(heap, { isBurst });
-  const allowCompilers = (mayCompile: boolean) => {
-    if (mayCompile && !heap.mayCompile) heap.compilerStarts += 1;
-    heap.mayCompile = mayCompile;
-  };
+  const startCompilers = () => void Object.assign(heap, { compilerStarts: heap.compilerStarts + 1 });
   void tuneHeap(
     {
       clock,
@@ -76,7 +60,7 @@ function start() {
       heapBytes: () => heap.bytes,
       shrink,
       setBurstMode,
-      allowCompilers,
+      startCompilers,
     },
     new AbortController().signal,
   );
