@@ -66,10 +66,13 @@ export function snapshotOf(
     // Exactly-once delivery stamps its checkpoints without telling the store.
     const isFinished = isDone(checkpoint) && (checkpoint.mirrored ?? checkpoint.committed) === undefined;
     if (!isFinished) lines.delete(checkpoint);
-    else if (!lines.has(checkpoint) && encoded++ < LINES_PER_STEP)
-      lines.set(checkpoint, encodeCheckpoint(checkpoint));
+    let line = lines.get(checkpoint);
+    if (line === undefined && encoded++ < LINES_PER_STEP) {
+      line = encodeCheckpoint(checkpoint);
+      if (isFinished) lines.set(checkpoint, line);
+    }
     // The other nested fields are replaced, never mutated.
-    files.push(lines.get(checkpoint) ?? { ...checkpoint, account: { ...checkpoint.account } });
+    files.push(line ?? { ...checkpoint, account: { ...checkpoint.account } });
   }
   return { ...content, files, entries: new Map(content.entries), removed: { ...content.removed } };
 }
@@ -123,7 +126,7 @@ function encodeCheckpoint(checkpoint: Checkpoint): string {
     ...checkpoint.account,
     seen: checkpoint.account.seen - (checkpoint.seen - seen),
   });
-  return JSON.stringify({ ...toStored(checkpoint), seen, doubted, account });
+  return JSON.stringify(Object.assign(toStored(checkpoint), { seen, doubted, account }));
 }
 
 /** A checkpoint without the fields that are local to one data folder. */
@@ -151,8 +154,8 @@ export type StoredCheckpoint = StoredFields &
 /** Other fields pass through in both directions, so those of a later version survive a rollback. */
 export function toStored(checkpoint: SharedCheckpoint): StoredCheckpoint {
   const { writes, presence, truncatedBy, isCompressed, archiveKey, reusedAtMs, ...others } = checkpoint;
-  return {
-    ...others,
+  // A spread would copy all fields a second time.
+  return Object.assign(others as Omit<typeof others, keyof FileIdentity>, {
     dev: `${checkpoint.dev}`,
     ino: `${checkpoint.ino}`,
     birthtimeNs: `${checkpoint.birthtimeNs}`,
@@ -164,7 +167,7 @@ export function toStored(checkpoint: SharedCheckpoint): StoredCheckpoint {
     ...(isCompressed !== undefined && { isPacked: isCompressed }),
     ...(archiveKey !== undefined && { packedAs: archiveKey }),
     ...(reusedAtMs !== undefined && { cameRoundAtMs: reusedAtMs }),
-  };
+  });
 }
 
 /**
