@@ -10,7 +10,7 @@ import type { Backlog } from "../stop-goal.ts";
 import type { InputTask, Sender, TaskStatus } from "../task.ts";
 import type { Hint, HintTarget } from "./discovery/watcher.ts";
 import type { PodCache } from "./metadata/pod-cache.ts";
-import { type ScheduledTask, Scheduler } from "./scheduler.ts";
+import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "./scheduler.ts";
 import { progressOf, rotatedOf, tailStatus } from "./status.ts";
 import { TailSource } from "./tail-source.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
@@ -137,7 +137,7 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
 
   hint(hint: Hint): boolean {
     const isDue = this.#source.hint(hint);
-    if (isDue) this.#scheduler.requestTick(this);
+    if (isDue) this.#scheduler.requestTick(this, this.#source.expectsMoreAfter(hint) ? TICK_MIN_MS : 0);
     return isDue;
   }
 

@@ -61,12 +61,12 @@ export class Scheduler {
     if (this.#tasks.size === 0) this.#wakeFor(0);
   }
 
-  /** Ticks the task as soon as TICK_MIN_MS allows. */
-  requestTick(task: ScheduledTask): void {
+  /** Ticks the task after `delayMs`, as soon as TICK_MIN_MS allows. */
+  requestTick(task: ScheduledTask, delayMs = 0): void {
     const state = this.#tasks.get(task);
     if (state === undefined) return;
     if (state.isTicking) state.isTickRequested = true;
-    else this.#setDue(state, 0);
+    else this.#setDue(state, delayMs === 0 ? 0 : Math.min(state.dueMs, this.#clock.monotonicMs() + delayMs));
   }
 
   async #run(): Promise<void> {

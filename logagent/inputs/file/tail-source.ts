@@ -125,6 +125,12 @@ export class TailSource {
     }
   }
 
+  /** Whether a hint is only about a name that is no log, such as a pod's directory. Its files follow in a moment, and can share its scan. */
+  expectsMoreAfter({ kind, path }: Hint): boolean {
+    const isPollDue = this.streams.polls.firstMs <= this.#context.deps.clock.monotonicMs();
+    return kind === "name" && !isPollDue && !this.#scanner.planner.pattern.matches(path);
+  }
+
   /** Updates the folders that logs may be copied to, when the task has its turn. Polls go on meanwhile. Never rejects. */
   async refreshCopyFolders(): Promise<void> {
     const { signal } = this.#stopping;
@@ -266,7 +272,7 @@ export class TailSource {
   #hurryScanOf(folder: string): boolean {
     if (this.streams.watched.warnsOfCopies(folder) && !this.#scanner.planner.folders.includes(folder))
       return false;
-    this.#context.timing.hurry();
+    this.#context.timing.hinted();
     return true;
   }
 

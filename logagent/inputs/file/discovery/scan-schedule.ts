@@ -42,6 +42,7 @@ export class ScanSchedule {
   #endedAtMs = 0;
   #pauseMs = 0;
   #excludedMs = 0;
+  #isHinted = false;
 
   /** Excludes the time spent opening files from the pause. Otherwise thousands of new files would delay the next scan by a minute. */
   excludeFromPause(ms: number): void {
@@ -67,9 +68,16 @@ export class ScanSchedule {
     this.ended = this.scans;
     this.#pauseMs = Math.min((tookMs - this.#excludedMs) * factor, REST_MAX_MS);
     this.#excludedMs = 0;
-    // Scans are aligned with polls, so that an idle agent wakes once for both.
-    const gridMs = SCAN_MS - (endedAtMs % SCAN_MS);
+    // Scans are aligned with polls, so that an idle agent wakes once for both. While hints keep coming, their scans suffice.
+    const gridMs = SCAN_MS - (endedAtMs % (this.#isHinted ? SCAN_MS / 2 : SCAN_MS));
+    this.#isHinted = false;
     this.nextMs = endedAtMs + Math.max(SCAN_MIN_MS, isStale ? 0 : gridMs, this.#pauseMs);
+  }
+
+  /** A watch has reported a change of names. */
+  hinted(): void {
+    this.#isHinted = true;
+    this.hurry();
   }
 
   searchSoon(): void {

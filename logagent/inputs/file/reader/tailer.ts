@@ -287,7 +287,9 @@ export class Tailer {
     const { stream } = file;
     if (stream.state !== "reading" || stream.isActive || !mayRead(file, nowMs)) return;
     stream.become("lingering", nowMs);
-    for (const other of this.#streams.filesAt(stream.logPath)) other.pollAt(0);
+    // A deleted file stays open for late writes, so another poll would have nothing to do.
+    for (const other of this.#streams.filesAt(stream.logPath))
+      if (other !== file || !file.isDeleted) other.pollAt(0);
   }
 
   /** A wide task polls a quiet file only rarely, and otherwise leaves it to the cheaper sweeps. */

@@ -2,7 +2,7 @@
 // every path of the entry. It is not needed if the changed logs have no neighbor that could be a rotated file.
 
 import { dirname } from "node:path";
-import { getOrCompute } from "../../../../base/memoize.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import { FOLDER_DATE, isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { fileKeyOf } from "../../../files/times.ts";
@@ -26,7 +26,7 @@ export async function needsSearch(findings: Findings, streams: Streams): Promise
   const changes = found.length + missing.length;
   if (changes === 0) return false;
   if (changes > CHANGES_MAX || streams.context.entry.rotated !== undefined) return true;
-  const logsIn = found.length === 0 ? new Map() : logsByFolder(streams);
+  const logsIn = memoize((folder: string) => logsOfFolder(folder, streams));
   for (const result of found)
     if (!(await isIsolatedNewFile(result, findings, { streams, logsIn }))) return true;
   for (const stream of missing) if (!(await isIsolatedDeletion(stream, findings, streams))) return true;
@@ -37,7 +37,7 @@ export async function needsSearch(findings: Findings, streams: Streams): Promise
 async function isIsolatedNewFile(
   { checkpoint, place, logPath }: ScanResult,
   findings: Findings,
-  { streams, logsIn }: { readonly streams: Streams; readonly logsIn: ReadonlyMap<string, readonly string[]> },
+  { streams, logsIn }: { readonly streams: Streams; readonly logsIn: (folder: string) => readonly string[] },
 ): Promise<boolean> {
   const { deps } = streams.context;
   if (checkpoint !== undefined || place.kind !== "live" || isCompressedName(logPath)) return false;
@@ -50,7 +50,7 @@ async function isIsolatedNewFile(
   const neighbors = await matchedFilesIn(folders, findings, streams);
   if (neighbors === undefined) return false;
   // A log's rotated files may also be in a subdirectory.
-  const logs = [...folders, ...folders.values().map(dirname)].flatMap((folder) => logsIn.get(folder) ?? []);
+  const logs = [...folders, ...folders.values().map(dirname)].flatMap((folder) => logsIn(folder));
   if (logs.length > NEIGHBORS_MAX) return false;
   const others = [...neighbors.filter((path) => !names.has(path)), ...logs];
   const isRelated = (other: string, name: string) =>
@@ -58,11 +58,13 @@ async function isIsolatedNewFile(
   return !others.some((other) => names.values().some((name) => isRelated(other, name)));
 }
 
-/** The log paths of the entry's checkpoints, by the directories in which their files were found. */
-function logsByFolder({ context: { entry, deps } }: Streams): ReadonlyMap<string, readonly string[]> {
-  const logs = new Map<string, string[]>();
-  for (const checkpoint of deps.checkpoints.ofEntry(entry.path))
-    for (const folder of foldersOf(checkpoint)) getOrCompute(logs, folder, () => []).push(checkpoint.path);
+/** The log paths of the entry's checkpoints whose files were found in a directory. */
+function logsOfFolder(folder: string, { context: { entry, deps } }: Streams): readonly string[] {
+  const logs: string[] = [];
+  for (const { path, folder: movedTo } of deps.checkpoints.ofEntry(entry.path)) {
+    const isIn = Math.max(1, path.lastIndexOf("/")) === folder.length && path.startsWith(folder);
+    if (isIn || movedTo === folder) logs.push(path);
+  }
   return logs;
 }
 

@@ -56,7 +56,11 @@ export class GlobMatcher {
   /** Whether adding or removing this name may change the matches. */
   mayMatch(path: string): boolean {
     if (this.#excluded?.has(path) === true) return false;
-    return this.#hasWildFolders || matchesAny(this.#globs, path);
+    return this.#hasWildFolders || this.matches(path);
+  }
+
+  matches(path: string): boolean {
+    return matchesAny(this.#globs, path);
   }
 
   /** Rejects with the signal's reason. */

@@ -99,3 +99,13 @@ test("a slow periodic search delays the next search, but not the next scan", () 
   schedule.scanned({ ...span, isStale: false });
   assert.deepEqual([schedule.nextMs, schedule.nextSearchMs], [5_000 + SCAN_MS, 25_000]);
 });
+
+test("a hinted scan replaces a periodic one that would follow at once, but no scan waits longer than usual", () => {
+  const timing = new ScanSchedule();
+  const scanAt = (atMs: number) => {
+    timing.scanned({ beganAtMs: atMs, endedAtMs: atMs, isStale: false });
+    return timing.nextMs;
+  };
+  timing.hinted();
+  assert.deepEqual([scanAt(950), scanAt(1_500), scanAt(2_000)], [1_500, 2_000, 3_000]);
+});
