@@ -63,6 +63,8 @@ export interface Detector {
    */
   readonly kind: "literal" | "pattern" | "value" | "label";
   readonly pattern: LinearPattern;
+  /** Replaces `pattern` in {@link detect}. */
+  readonly searchPattern?: LinearPattern;
   /** Matches wherever `pattern` does, even in a part of the text. */
   readonly hint: string;
   /** A search for a user's pattern may read far past its match. The agent's own patterns never do. */
@@ -75,7 +77,7 @@ export interface Detector {
   readonly anchoring?: "position" | "whole" | undefined;
   /** Whether to search again inside a match that has no secret. */
   readonly mayOverlap?: boolean;
-  /** The range of the secret for a match of `pattern`, or undefined if it is none. */
+  /** The range of the secret for a match, or undefined if it is none. */
   readonly locate: (span: Span, bounds: Int32Array) => readonly [number, number] | undefined;
 }
 
@@ -135,7 +137,8 @@ export function needsOpening({ pattern, isUserPattern }: Detector): boolean {
 
 /** The secrets in a text as edits by index, ascending. Empty matches are ignored. */
 export function detect(detector: Detector, span: Span, meter: Meter, matchesMax = MATCHES_MAX): Mask[] {
-  const { rule, kind, pattern, locate, isUserPattern, mayOverlap } = detector;
+  const { rule, kind, locate, isUserPattern, mayOverlap } = detector;
+  const pattern = detector.searchPattern ?? detector.pattern;
   const { end } = span;
   const edits: Mask[] = [];
   // Testing for a match is faster than locating it.
@@ -162,15 +165,20 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
 
 function presetDetector(
   rule: Rule,
-  { pattern, hint, isSecret, mayOverlap = false }: PresetPattern,
+  { pattern, searchPattern = pattern, hint, isSecret, mayOverlap = false }: PresetPattern,
 ): Detector {
   const compiled = compilePattern(pattern, GENERATED);
   const hasLabel = compiled.names.includes(SECRET_GROUP);
-  const locateCandidate = groupLocator(compiled, hasLabel ? SECRET_GROUP : undefined);
+  const searched = compilePattern(searchPattern, GENERATED);
+  const locateCandidate = groupLocator(
+    searched,
+    searched.names.includes(SECRET_GROUP) ? SECRET_GROUP : undefined,
+  );
   return {
     rule,
     kind: hasLabel ? "pattern" : "value",
     pattern: compiled,
+    searchPattern: searched,
     hint,
     isUserPattern: false,
     mayOverlap,

@@ -16,6 +16,8 @@ interface Candidate {
 
 export interface PresetPattern {
   readonly pattern: string;
+  /** Finds the same secrets in a complete text, for a `pattern` whose DFA would have too many states. */
+  readonly searchPattern?: string;
   /** Matches a part of every match of `pattern`. All hints are searched together, so each should need few DFA states. */
   readonly hint: string;
   readonly isSecret?: (candidate: Candidate) => boolean;
@@ -26,6 +28,7 @@ export interface PresetPattern {
 /** This hint counts along every word, which would multiply the states of the other hints. */
 export const KEY_LINE_HINT = "[A-Za-z0-9+/]{64}";
 
+const CARD_DIGITS = String.raw`[2-68]\d{12,18}`;
 const CARD_HINT = String.raw`\d{13}|\d[ -]\d{4}[ -]\d{4}[ -]\d|\d[ -]\d{6}[ -]\d{4}`;
 /** The prefixes and lengths of the card networks (ISO/IEC 7812). */
 const CARD = new RegExp(
@@ -63,7 +66,14 @@ const DATABASE_SCHEME = String.raw`(?:sql|postgres|pg|db|oracle|sqlserver|rediss
 
 export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>> = {
   "card-number": [
-    { hint: CARD_HINT, pattern: String.raw`[2-68]\d{12,18}`, isSecret: isCard },
+    {
+      hint: CARD_HINT,
+      pattern: CARD_DIGITS,
+      // A DFA that tracks every start within a long number needs a state for each subset of its digits. Only the first
+      // start can be a card, so this pattern has no other.
+      searchPattern: String.raw`(?:^|\D)[0179]*(?P<secret>${CARD_DIGITS})`,
+      isSecret: isCard,
+    },
     // 4-4-4-4 and 4-6-5, and then 4-4-4-4-3 on its own, because a number may follow a card.
     ...[" ", "-"].map((gap) => ({
       hint: CARD_HINT,
