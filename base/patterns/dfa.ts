@@ -89,6 +89,9 @@ export class Dfa {
   #hasOverflowed = false;
   #trail = sharedTrail;
   #match = { step: 0, end: 0, trailLength: 0 };
+  /** Only for {@link searchSet}. */
+  #bitsOfAlternative: readonly number[] | undefined;
+  #foundBits = 0;
 
   /** Without `captures`, it can only report {@link lastTransition}, but it is faster and smaller. */
   constructor(nfa: Nfa, { captures }: { readonly captures: boolean }) {
@@ -109,6 +112,13 @@ export class Dfa {
     const { match } = this.#steps[this.#match.step]!;
     invariant(match !== undefined, "the last search found a match");
     return match;
+  }
+
+  /** For the NFA of a set: the union of the `bits` of the alternatives that match. Undefined if the outcome is unknown. */
+  searchSet(text: ByteRange, bits: readonly number[], meter: Meter): number | undefined {
+    this.#bitsOfAlternative = bits;
+    this.#foundBits = 0;
+    return this.search(text, text.start, false, meter) === "unknown" ? undefined : this.#foundBits;
   }
 
   /** Searches `text` from the index `from`. With `isAnyMatch`, it stops early instead of finding the preferred match. */
@@ -155,7 +165,10 @@ export class Dfa {
         row = this.#nfa.holdsAt(lookaround, text, at) ? rowIfTrue : rowIfFalse;
         continue;
       }
-      if (entry & ENDS_MATCH) {
+      if (entry & ENDS_MATCH && this.#bitsOfAlternative !== undefined) {
+        for (const slot of this.#steps[this.#stepOfCell[cell]!]!.match!.slots)
+          this.#foundBits |= this.#bitsOfAlternative[slot >> 1]!;
+      } else if (entry & ENDS_MATCH) {
         if (isAnyMatch) return "match";
         outcome = "match";
         this.#match.step = this.#stepOfCell[cell]!;

@@ -55,6 +55,7 @@ export class LinearPattern {
   #nfa: Nfa | undefined;
   #testing: Dfa | undefined;
   #capturing: Dfa | undefined;
+  #set: Dfa | undefined;
   #unfinished: UnfinishedMatches | undefined;
 
   /** Use {@link compilePattern}. */
@@ -69,9 +70,9 @@ export class LinearPattern {
     this.#extensions = extensions;
   }
 
-  /** Whether {@link test} has met a text for which its DFA was too large. */
+  /** Whether {@link matchingBits} has met a text for which its DFA was too large. */
   get hasTooManyStates(): boolean {
-    return this.#testing?.hasOverflowed ?? false;
+    return this.#set?.hasOverflowed ?? false;
   }
 
   /** Whether there is a match anywhere in the text. */
@@ -107,6 +108,17 @@ export class LinearPattern {
     if (outcome === "match") return this.#testing.lastTransition.slots[0]! >> 1;
     const bounds = outcome === "none" ? undefined : this.#findSlowly(text, text.start, meter);
     return bounds === undefined ? -1 : this.names.findIndex((_, n) => bounds[2 + 2 * n] !== -1);
+  }
+
+  /**
+   * For alternatives that each end in an empty named group: the union of the `bits` of all that match anywhere in the text.
+   * Undefined if the DFA has too many states for this text.
+   */
+  matchingBits(text: ByteRange, bits: readonly number[], meter: Meter): number | undefined {
+    this.#set ??= new Dfa(new Nfa(this.#engine, this.#groups, this.#extensions, { isSet: true }), {
+      captures: false,
+    });
+    return this.#set.searchSet(text, bits, meter);
   }
 
   /** Explains a failed search: how many characters match the longest prefix of the pattern, and its last group. */

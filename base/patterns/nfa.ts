@@ -82,14 +82,19 @@ export class Nfa {
   readonly #runeSets: readonly Instruction[];
   readonly #usedConditions: number;
   readonly #isAnchored: boolean;
+  readonly #isSet: boolean;
   readonly #isWord: WordTest;
   readonly #lookarounds: ReadonlyMap<number, Lookaround>;
   readonly #lookbehinds: readonly Lookaround[];
   /** One rune for each set of runes that the assertions can't tell apart. */
   readonly #contexts = new Map<string, number>();
 
-  /** `groups` are the numbers of the capture groups to track. */
-  constructor(engine: RE2JS, groups: readonly number[], extensions?: Extensions) {
+  /**
+   * `groups` are the numbers of the capture groups to track. With `isSet`, each of them marks the end of an alternative,
+   * as in RE2::Set: a step's match has the slots of all alternatives that end there, and the search goes on.
+   */
+  constructor(engine: RE2JS, groups: readonly number[], extensions?: Extensions, { isSet = false } = {}) {
+    this.#isSet = isSet;
     const { inst, start } = programOf(engine);
     this.size = inst.length;
     this.#instructions = inst;
@@ -143,13 +148,16 @@ export class Nfa {
         match = transition;
         break;
       }
-      if (consumes(instruction, rune) && !next.has(instruction.out)) next.set(instruction.out, transition);
+      if (instruction.op === CAPTURE) match = withSlot(match ?? transition, this.#slots.get(instruction.arg));
+      else if (consumes(instruction, rune) && !next.has(instruction.out))
+        next.set(instruction.out, transition);
     }
     return {
       next: {
         threads: [...next.keys()],
         before: this.context(rune),
-        isSearching: isSearching && match === undefined && rune !== NO_RUNE && !this.#isAnchored,
+        isSearching:
+          isSearching && (match === undefined || this.#isSet) && rune !== NO_RUNE && !this.#isAnchored,
       },
       transitions: [...next.values()],
       match,
@@ -250,6 +258,7 @@ export class Nfa {
       if (lookaround !== undefined) {
         if (holds(lookaround)) stack.push([lookaround.out, transition]);
       } else if (op === ALT || op === ALT_MATCH) stack.push([arg, transition], [out, transition]);
+      else if (op === CAPTURE && this.#isSet && this.#slots.has(arg)) reached.push([instruction, transition]);
       else if (op === CAPTURE) stack.push([out, withSlot(transition, this.#slots.get(arg))]);
       else if (op === NOP || (op === EMPTY_WIDTH && (arg & ~conditions) === 0)) stack.push([out, transition]);
       else if (op !== FAIL && op !== EMPTY_WIDTH) reached.push([instruction, transition]);

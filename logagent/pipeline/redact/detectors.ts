@@ -36,6 +36,16 @@ const STEPS_PER_MATCH = 256;
 /** 128 bits. */
 const HASH_DIGITS = 32;
 
+/** In the result of a scan for hints: the text has an escape, so it has more than one form. */
+export const ESCAPE_BIT = 1;
+/** Users' rules share a bit, because a pattern whose own hint is absent can still match another's replacement. */
+const USER_HINT_BIT = 2;
+/** The higher bits are for the presets. If they had more hints than this, some would share a bit. */
+const PRESET_HINT_BITS = 28;
+const PRESET_HINTS = [
+  ...new Set(Object.values(PRESETS).flatMap((patterns) => patterns.map(({ hint }) => hint))),
+];
+
 const ORDINARY_TEXTS = ["some ordinary words that a program could log in any of its fields", "GET", "200"];
 
 /** Quoted text, a Unicode class, another escape, a character class, the start of a named group, or an anchor. */
@@ -47,8 +57,6 @@ export interface Rule {
   readonly replace: (span: Span, start: number, end: number) => Buffer;
   /** Like `replace`, but without `keepFirst` and `keepLast`. */
   readonly replaceAll: Rule["replace"];
-  /** For a preset with several patterns: one pass that rules out all of them. */
-  readonly hints: PatternSet | undefined;
   /** Matches the names of the fields whose values are secret. */
   readonly fieldNames: LinearPattern | undefined;
 }
@@ -67,6 +75,8 @@ export interface Detector {
   readonly searchPattern?: LinearPattern;
   /** Matches wherever `pattern` does, even in a part of the text. */
   readonly hint: string;
+  /** Stands for `hint` in the result of a scan. */
+  readonly hintBit: number;
   /** A search for a user's pattern may read far past its match. The agent's own patterns never do. */
   readonly isUserPattern: boolean;
   /**
@@ -90,15 +100,13 @@ export function compileDetectors(
     const { pattern, group, preset, keepFirst, keepLast, hash = false } = redaction;
     const fields = redaction.fields && withoutTarget(redaction.fields, parse?.target);
     const fieldNames = fields && compilePattern(fieldNamePattern(fields), GENERATED);
-    const patterns = preset === undefined ? [] : PRESETS[preset];
     const rule = {
-      hints: patterns.length > 2 ? new PatternSet([...new Set(patterns.map(({ hint }) => hint))]) : undefined,
       index,
       replace: replacer(redaction, hashKey),
       replaceAll: replacer({ replacement: redaction.replacement, hash }, hashKey),
       fieldNames,
     };
-    if (preset !== undefined) return patterns.map((one) => presetDetector(rule, one));
+    if (preset !== undefined) return PRESETS[preset].map((one) => presetDetector(rule, one));
     if (pattern === undefined) return [labelDetector(rule, fields ?? [])];
     const compiled = compilePattern(pattern);
     const anchoring = anchoringOf(pattern, compiled);
@@ -109,6 +117,7 @@ export function compileDetectors(
         kind: isLiteral ? "literal" : "pattern",
         pattern: compiled,
         hint: withoutAssertions(pattern),
+        hintBit: USER_HINT_BIT,
         anchoring,
         isUserPattern: true,
         locate: groupLocator(compiled, group),
@@ -117,12 +126,14 @@ export function compileDetectors(
   });
 }
 
-/** Matches any text in which a detector could find something, or in a part of which it could. */
-export function compileHints(detectors: readonly Detector[], ...more: readonly string[]): PatternSet {
-  const hints = [...new Set(detectors.map(({ hint }) => hint))];
+/** Tells which detectors could find something in a text or in a part of it, and whether `escapeHint` matches. */
+export function compileHints(detectors: readonly Detector[], escapeHint: string): PatternSet {
+  const bits = new Map([[escapeHint, ESCAPE_BIT]]);
+  for (const { hint, hintBit } of detectors) bits.set(hint, (bits.get(hint) ?? 0) | hintBit);
+  const hints = Array.from(bits, ([source, bit]) => ({ source, bit }));
   return new PatternSet(
-    [...hints.filter((hint) => hint !== KEY_LINE_HINT), ...more],
-    hints.filter((hint) => hint === KEY_LINE_HINT),
+    hints.filter(({ source }) => source !== KEY_LINE_HINT),
+    hints.filter(({ source }) => source === KEY_LINE_HINT),
   );
 }
 
@@ -180,6 +191,7 @@ function presetDetector(
     pattern: compiled,
     searchPattern: searched,
     hint,
+    hintBit: USER_HINT_BIT << (1 + (PRESET_HINTS.indexOf(hint) % PRESET_HINT_BITS)),
     isUserPattern: false,
     mayOverlap,
     locate(span, bounds) {
@@ -202,6 +214,7 @@ function labelDetector(rule: Rule, names: readonly string[]): Detector {
     kind: "label",
     pattern: compilePattern(labelPattern(names), GENERATED),
     hint: namesPattern(lastParts(names)),
+    hintBit: USER_HINT_BIT,
     isUserPattern: false,
     locate: (span, bounds) => valueAfter(span, bounds[0]!, bounds[1]!),
   };

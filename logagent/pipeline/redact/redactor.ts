@@ -1,5 +1,4 @@
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
-import type { PatternSet } from "../../../base/patterns/pattern-set.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { Text } from "../encode/byte-writer.ts";
@@ -7,7 +6,7 @@ import type { PartMark } from "../framing/types.ts";
 import { convertMasked } from "../parse/convert.ts";
 import { type Fields, observer, type Parser, type Rewriter, STRING } from "../parse/fields.ts";
 import { Span } from "../parse/span.ts";
-import { compileDetectors, compileHints, type Detector, needsOpening } from "./detectors.ts";
+import { compileDetectors, type Detector, needsOpening } from "./detectors.ts";
 import { droppedValues } from "./dropped-values.ts";
 import { Forms } from "./forms.ts";
 import { MaskedText, type Restructuring } from "./masked-text.ts";
@@ -50,6 +49,15 @@ export interface RedactorOptions {
   readonly removedValues: RemovedValues | undefined;
 }
 
+interface SearchScope {
+  /** A text around the record, in the same buffer. */
+  readonly whole?: Span | undefined;
+  /** Matches are counted if they start in this text, by default the record. */
+  readonly counted?: Span;
+  /** The record's hints, if it has been scanned already. */
+  readonly hintBits?: number;
+}
+
 /**
  * Applies an entry's `redact` rules to a record that has been parsed and filtered already, so that no mask can change
  * which records and fields are removed. It collects the secrets as ranges of the record, and then masks these ranges
@@ -61,8 +69,6 @@ export class Redactor {
   readonly #entry: Entry;
   readonly #options: RedactorOptions;
   readonly #rules: CompiledRules;
-  /** Also matches an escape, so that most lines are scanned only once. */
-  readonly #hintsOrEscape: PatternSet;
   /** Whether a field can hold a secret although no hint matches the line. */
   readonly #searchesAlways: boolean;
   readonly #restructuring: Restructuring;
@@ -77,7 +83,6 @@ export class Redactor {
     const { meter } = options;
     const forms = new Forms(parse?.quote || '"', meter);
     this.#rules = compileRules(detectors, forms, meter);
-    this.#hintsOrEscape = compileHints(detectors, forms.hint);
     const isFlat = parse !== undefined && parse.preset !== "json";
     this.#searchesAlways = isFlat
       ? parse.decode !== undefined || (this.#rules.fieldRules.length > 0 && parse.preset !== "logfmt")
@@ -89,7 +94,10 @@ export class Redactor {
   /** Moves the record to its masked text, and masks its fields. Returns false if it must wait for the text after it. */
   redact(record: Redactable, surroundings?: Surroundings): boolean {
     if (surroundings === undefined) {
-      if (this.#mayChange(record)) this.#redact(record, new Search(this.#rules));
+      const hintBits =
+        this.#entry.redact.length === 0 ? 0 : this.#rules.hints.matchingBits(record, this.#options.meter);
+      if (hintBits !== 0 || this.#mayChangeWithoutHint(record))
+        this.#redact(record, new Search(this.#rules), { hintBits });
       return true;
     }
     const { before, after, rest } = surroundings;
@@ -98,7 +106,7 @@ export class Redactor {
     if (rest === "unlikely") search.atOpenEnd(whole, this.#withOpening);
     else if (rest !== "none" && search.atOpenEnd(whole) < record.end && rest === "awaited") return false;
     if (before === undefined) search.suspect(record.start, record.start + SECRET_BYTES_MAX);
-    this.#redact(record, search, whole);
+    this.#redact(record, search, { whole });
     return true;
   }
 
@@ -111,13 +119,13 @@ export class Redactor {
     message: Span,
     { headerBytes, isOpen }: { readonly headerBytes: number; readonly isOpen: boolean },
   ): { readonly message: Buffer; readonly header: Buffer | undefined } | undefined {
-    if (this.#entry.redact.length === 0 && !this.#mayChange(record)) return undefined;
+    if (this.#entry.redact.length === 0 && !this.#mayChangeWithoutHint(record)) return undefined;
     const search = new Search(this.#rules);
     const before = message.slice(message.start, record.start);
     const kept = message.slice(message.start, record.end);
     const isWhole = record.start === message.start && record.end === message.end;
     if (isOpen) search.atOpenEnd(message);
-    const masks = this.#redact(record, search, isWhole ? undefined : message, kept);
+    const masks = this.#redact(record, search, { whole: isWhole ? undefined : message, counted: kept });
     if (masks === undefined) return undefined;
     const header = masks.apply(message.slice(message.start, message.start + headerBytes));
     if (before.start === before.end) return { message: record.toBuffer(), header };
@@ -144,12 +152,11 @@ export class Redactor {
     return counts;
   }
 
-  #mayChange(record: Redactable): boolean {
-    const { removedValues, meter } = this.#options;
+  #mayChangeWithoutHint(record: Redactable): boolean {
+    const { removedValues } = this.#options;
     if (record.fields?.isPartial) return true;
     if (record.fields === undefined && removedValues !== undefined) return true;
-    if (this.#entry.redact.length === 0) return false;
-    return this.#mayHaveOtherText(record) || this.#hintsOrEscape.test(record, meter);
+    return this.#entry.redact.length > 0 && this.#mayHaveOtherText(record);
   }
 
   /** The ranges of a line that is shipped as text, which would expose a field that the entry removes. */
@@ -175,11 +182,10 @@ export class Redactor {
     return new Span(whole);
   }
 
-  /** `whole` is a text around the record, in the same buffer. Matches are counted if they start in `counted`. */
-  #redact(record: Redactable, search: Search, whole?: Span, counted?: Span): Masks | undefined {
+  #redact(record: Redactable, search: Search, { whole, counted, hintBits }: SearchScope): Masks | undefined {
     const parsed = this.#parsedAs(record);
     const line = new Span(record.bytes, record.start, record.end);
-    if (search.inText(line) || this.#mayHaveOtherText(record)) {
+    if (search.inText(line, "", 0, hintBits) || this.#mayHaveOtherText(record)) {
       // The search in the line has covered the values of a JSON line.
       if (parsed?.kind === "flat") search.inFields(parsed.fields, line);
       if (parsed?.kind === "decoded")

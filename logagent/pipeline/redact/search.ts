@@ -6,7 +6,7 @@ import { type JsonNode, type JsonTree, jsonTree } from "../parse/json-scanner.ts
 import { nodeText, valueSpan } from "../parse/json-tree.ts";
 import { Span } from "../parse/span.ts";
 import { chained } from "./chain.ts";
-import { compileHints, type Detector, detect, MATCHES_MAX, type Rule } from "./detectors.ts";
+import { compileHints, type Detector, detect, ESCAPE_BIT, MATCHES_MAX, type Rule } from "./detectors.ts";
 import { type Forms, LEVELS_MAX } from "./forms.ts";
 import { type Mask, maskOf, PLAIN_MASK } from "./masks.ts";
 
@@ -33,13 +33,21 @@ export interface CompiledRules {
   readonly meter: Meter;
 }
 
+/** A form of a text in which a detector could match, either in all of it or in a part. */
+interface HintedForm {
+  readonly span: Span;
+  readonly hintBits: number;
+  /** Its position among all forms of the text. */
+  readonly index: number;
+}
+
 /** Throws PatternError. */
 export function compileRules(detectors: readonly Detector[], forms: Forms, meter: Meter): CompiledRules {
   return {
     detectors,
     acrossTokens: detectors.filter(({ kind }) => kind === "literal" || kind === "pattern"),
     ofStrings: detectors.filter(({ anchoring }) => anchoring === "whole"),
-    hints: compileHints(detectors),
+    hints: compileHints(detectors, forms.hint),
     fieldRules: detectors.filter(({ kind }) => kind === "label").map(({ rule }) => rule),
     forms,
     meter,
@@ -67,10 +75,13 @@ export class Search {
     this.#rules = rules;
   }
 
-  /** Searches a record or a value, which may be JSON. `name` is its field's name, and `level` is 0 unless it was taken from a larger text. Returns false if no part of it can match. */
-  inText(span: Span, name = "", level = 0): boolean {
+  /**
+   * Searches a record or a value, which may be JSON. `name` is its field's name, and `level` is 0 unless it was taken from a
+   * larger text. A caller that has scanned it for hints passes `hintBits`. Returns false if no part of it can match.
+   */
+  inText(span: Span, name = "", level = 0, hintBits?: number): boolean {
     if (level === 0 && name !== "") this.#ifNamed(name, span);
-    const tree = level < LEVELS_MAX ? this.#inTextOrAcrossTokens(span, level) : "no hint";
+    const tree = level < LEVELS_MAX ? this.#inTextOrAcrossTokens(span, level, hintBits) : "no hint";
     if (typeof tree === "object") this.#inNode(span, tree.root, name, level);
     return tree !== "no hint";
   }
@@ -146,17 +157,16 @@ export class Search {
   }
 
   /** Returns the tree of a JSON text, whose tokens remain to be searched. The forms are freed before that. */
-  #inTextOrAcrossTokens(span: Span, level: number): JsonTree | "searched" | "no hint" {
-    const { forms, hints, detectors, acrossTokens, meter } = this.#rules;
-    const all = forms.of(span, LEVELS_MAX - level);
-    const hinted = all.filter((form) => hints.test(form, meter));
+  #inTextOrAcrossTokens(span: Span, level: number, hintBits?: number): JsonTree | "searched" | "no hint" {
+    const { detectors, acrossTokens } = this.#rules;
+    const hinted = this.#formsWithHint(span, LEVELS_MAX - level, hintBits);
     if (hinted.length === 0) return "no hint";
     const tree = jsonTree(span);
     // Unescaping all of a JSON text garbles its structure, and a secret after `\n` would seem to start with `n`. Its
     // strings are unescaped one by one instead.
     const chosen = tree === undefined ? detectors : acrossTokens;
     for (const form of hinted)
-      if (tree === undefined || all.indexOf(form) <= 1)
+      if (tree === undefined || form.index <= 1)
         this.#inForm(form, level === 0 ? chosen : this.#forValues(chosen));
     if (level === 0)
       this.#placed = chosen.filter(
@@ -171,13 +181,14 @@ export class Search {
   }
 
   /** A broken text may start inside a string, so every stretch between two quotes counts as one. */
-  #inQuotedStrings(span: Span): void {
+  #inQuotedStrings(form: HintedForm): void {
+    const { span } = form;
     const { ofStrings } = this.#rules;
     const { bytes, start, end } = span;
     if (ofStrings.length === 0) return;
     for (let open = closingQuote(bytes, start, end); open !== -1; ) {
       const close = closingQuote(bytes, open + 1, end);
-      if (close !== -1) this.#inForm(span.slice(open + 1, close), ofStrings);
+      if (close !== -1) this.#inForm({ ...form, span: span.slice(open + 1, close) }, ofStrings);
       open = close;
     }
   }
@@ -206,24 +217,30 @@ export class Search {
       if (rule.fieldNames?.test(rangeOf(name), meter)) this.#addWhole(rule, value);
   }
 
-  /** The forms of a text in which a detector could match, either in all of it or in a part. */
-  #formsWithHint(span: Span): readonly Span[] {
+  #formsWithHint(span: Span, rounds = LEVELS_MAX, knownBits?: number): readonly HintedForm[] {
     const { forms, hints, meter } = this.#rules;
-    return forms.of(span).filter((form) => hints.test(form, meter));
+    const hintBits = knownBits ?? hints.matchingBits(span, meter);
+    if (hintBits === 0) return [];
+    if ((hintBits & ESCAPE_BIT) === 0) return [{ span, hintBits, index: 0 }];
+    return forms
+      .of(span, rounds)
+      .map((form, index) => ({
+        span: form,
+        hintBits: form === span ? hintBits : hints.matchingBits(form, meter),
+        index,
+      }))
+      .filter((form) => (form.hintBits & ~ESCAPE_BIT) !== 0);
   }
 
-  #inForm(span: Span, detectors: readonly Detector[], matchesMax = MATCHES_MAX): void {
+  #inForm({ span, hintBits }: HintedForm, detectors: readonly Detector[], matchesMax = MATCHES_MAX): void {
     /** The edits of each earlier literal rule that has matched, and the result of running them in order. */
     const earlier: (readonly Mask[])[] = [];
     let inOrder: readonly Mask[] = [];
     let isChained = false;
     const ofPairs: Mask[] = [];
-    let hinted: { readonly rule: Rule; readonly mayMatch: boolean } | undefined;
     for (const detector of detectors) {
+      if ((hintBits & detector.hintBit) === 0) continue;
       const { rule, kind } = detector;
-      if (rule !== hinted?.rule)
-        hinted = { rule, mayMatch: rule.hints?.test(span, this.#rules.meter) ?? true };
-      if (!hinted.mayMatch) continue;
       const edits = detect(detector, span, this.#rules.meter, matchesMax);
       for (const edit of edits) this.#add(rule, span, edit);
       if (kind !== "literal") continue;
