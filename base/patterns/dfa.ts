@@ -166,7 +166,7 @@ export class Dfa {
         continue;
       }
       if (entry & ENDS_MATCH && this.#bitsOfAlternative !== undefined) {
-        for (const slot of this.#steps[this.#stepOfCell[cell]!]!.match!.slots)
+        for (const slot of this.#steps[this.#stepOfCell[cell]!]!.match?.slots ?? [])
           this.#foundBits |= this.#bitsOfAlternative[slot >> 1]!;
       } else if (entry & ENDS_MATCH) {
         if (isAnyMatch) return "match";
