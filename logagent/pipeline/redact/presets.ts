@@ -74,6 +74,8 @@ export const PRESETS: Readonly<Record<RedactionPreset, readonly PresetPattern[]>
       searchPattern: String.raw`(?:^|\D)[0179]*(?P<secret>${CARD_DIGITS})`,
       isSecret: isCard,
     },
+    // In a URL, the digits of `%20` or `%22` would otherwise count as the start of the number.
+    { hint: CARD_HINT, pattern: String.raw`%[\dA-Fa-f]\d(?P<secret>${CARD_DIGITS})`, isSecret: isCard },
     // 4-4-4-4 and 4-6-5, and then 4-4-4-4-3 on its own, because a number may follow a card.
     ...[" ", "-"].map((gap) => ({
       hint: CARD_HINT,
