@@ -1260,3 +1260,7 @@ type TopSender = { readonly name?: string; readonly percent?: number };
 function topSenderText({ name, percent }: TopSender): string {
   return name === undefined ? "" : `; ${name} uses ${percent}% of the limit`;
 }
+
+/** Why the store denies an agent one of its own keys. The role of 0.1.0 covers only the list and the status. */
+export const OUTDATED_ROLE =
+  "The agent's store user has no permission for this key; run logctl fleet enroll for this host again";

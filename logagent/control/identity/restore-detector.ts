@@ -9,6 +9,7 @@ import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { InvariantError } from "../../../base/invariant.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
+import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import type { MemberDeps } from "./member-deps.ts";
@@ -149,7 +150,7 @@ export class RestoreDetector {
     const { key, log } = this.#deps;
     if (!this.#isFailing)
       log.warn(
-        { key, reason: errorMessage(error) },
+        { key, reason: isDenied(error) ? OUTDATED_ROLE : errorMessage(error) },
         "epoch not published; a restore of this host from a snapshot may go undetected",
       );
     this.#isFailing = true;

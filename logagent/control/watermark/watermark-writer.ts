@@ -8,6 +8,7 @@ import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-fi
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
+import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
 import {
   ANY_TOPIC,
@@ -76,6 +77,7 @@ export class WatermarkWriter {
   #fileDueMs: number;
   #keyDueMs = Number.POSITIVE_INFINITY;
   #gapDueMs = { file: 0, key: 0 };
+  #isDenied = false;
   #written:
     | {
         readonly value: string;
@@ -286,13 +288,14 @@ export class WatermarkWriter {
       if (expires) this.expiry = (await store.leaseGrant(FINISHED_TTL_SECONDS, options)).id;
       await store.txn({ success: [{ kind: "put", key, value, lease: this.expiry }] }, options);
       this.#gapDueMs.key = clock.monotonicMs() + GAP_PAUSE_MS.key;
+      this.#isDenied = false;
       return true;
     } catch (error) {
       // The status reports a store that fails otherwise.
-      log[isDenied(error) ? "warn" : "debug"](
-        { key, reason: errorMessage(error) },
-        "watermarks not written, trying again",
-      );
+      log.debug({ key, reason: errorMessage(error) }, "watermarks not written, trying again");
+      if (isDenied(error) && !this.#isDenied)
+        log.warn({ key, reason: OUTDATED_ROLE }, "watermarks not written");
+      this.#isDenied ||= isDenied(error);
       this.#written = undefined;
       this.#keyDueMs = isDenied(error) ? clock.monotonicMs() + DENIED_RETRY_MS : 0;
       return false;

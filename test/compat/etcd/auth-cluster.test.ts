@@ -157,4 +157,7 @@ test("a least-privilege agent keeps working when auth is enabled, its token expi
   await assertWorks("restarted");
   assert.equal((await root("Range", keys(marker))).count, 1);
   assert.doesNotMatch(agent.running().output(), /permission denied/);
+  // The role does not cover the watermark key. The agent says so once, with the remedy.
+  const advice = /questions\/watermark".*run logctl fleet enroll/g;
+  await eventually(() => assert.equal(agent.running().output().match(advice)?.length, 1), LONG_TIMEOUT);
 });
