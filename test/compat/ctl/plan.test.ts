@@ -44,6 +44,7 @@ for (const [name, start] of Object.entries(STORES)) {
       await eventually(async () =>
         assert.match(await must("get", `/logagent/${AGENT_IP}/status`), /"groups"/),
       );
+      await eventually(async () => assert.ok(await must("get", `/logagent/${AGENT_IP}/questions/watermark`)));
     });
     after(async () => {
       await agent?.[Symbol.asyncDispose]();
@@ -60,7 +61,7 @@ for (const [name, start] of Object.entries(STORES)) {
       assert.doesNotMatch(await agent.tasks(), /\.log/);
       assert.equal(
         (await must("get", "/logagent/", "--prefix", "--keys-only")).trim(),
-        "/logagent/harness/status",
+        "/logagent/harness/questions/watermark\n\n/logagent/harness/status",
       );
     });
 

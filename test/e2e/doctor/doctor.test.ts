@@ -40,7 +40,10 @@ test("logagent doctor detects a missing list and topic, changes nothing, and pas
 
   await kafka.createTopic(topic);
   await using agent = await fixture.startAgent();
-  await eventually(async () => assert.match(await state(), /"count":3/), RUN);
+  await eventually(
+    async () => assert.match(await fixture.logctl("get", "/logagent/web1/status"), /"applied"/),
+    RUN,
+  );
   // The first status may report that the agent is still waiting for the topic.
   await eventually(async () => (await fixture.doctor()).all("ok", "identity"), RUN);
   const healthy = await fixture.doctor();
