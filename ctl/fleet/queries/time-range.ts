@@ -25,13 +25,11 @@ export function timeRangeOf(
   { since, until = "now" }: { readonly since: string; readonly until?: string | undefined },
   nowMs: number,
 ): TimeRange {
-  const sinceMs = timeOfDay(since, { nearMs: nowMs, direction: -1 }) ?? instantOf(since, nowMs);
-  if (sinceMs === undefined) throw new UsageError(`invalid --since ${JSON.stringify(since)}: ${EXPECTED}`);
+  const sinceMs = parseSince(since, { nearMs: nowMs, nowMs });
   const untilMs = timeOfDay(until, { nearMs: sinceMs, direction: 1 }) ?? instantOf(until, nowMs);
-  if (untilMs === undefined) throw new UsageError(`invalid --until ${JSON.stringify(until)}: ${EXPECTED}`);
+  if (untilMs === undefined) throw invalidTime("--until", until);
   if (sinceMs >= nowMs) throw new UsageError(`--since ${timeText(sinceMs)} is in the future`);
-  if (untilMs <= sinceMs)
-    throw new UsageError(`--until ${timeText(untilMs)} is not after --since ${timeText(sinceMs)}`);
+  checkOrder({ sinceMs, untilMs });
   return { sinceMs, untilMs: Math.min(untilMs, nowMs) };
 }
 
@@ -44,14 +42,29 @@ export function rangeEndingAt(
   nowMs: number,
 ): TimeRange {
   const untilMs = timeOfDay(until, { nearMs: nowMs + DAY_MS / 2, direction: -1 }) ?? instantOf(until, nowMs);
-  if (untilMs === undefined || untilMs <= 0)
-    throw new UsageError(`invalid --until ${JSON.stringify(until)}: ${EXPECTED}`);
+  if (untilMs === undefined || untilMs <= 0) throw invalidTime("--until", until);
   if (since === undefined) return { sinceMs: untilMs - HOUR_MS, untilMs };
-  const sinceMs = timeOfDay(since, { nearMs: untilMs, direction: -1 }) ?? instantOf(since, nowMs);
-  if (sinceMs === undefined) throw new UsageError(`invalid --since ${JSON.stringify(since)}: ${EXPECTED}`);
+  const sinceMs = parseSince(since, { nearMs: untilMs, nowMs });
+  checkOrder({ sinceMs, untilMs });
+  return { sinceMs, untilMs };
+}
+
+function parseSince(
+  text: string,
+  { nearMs, nowMs }: { readonly nearMs: number; readonly nowMs: number },
+): number {
+  const sinceMs = timeOfDay(text, { nearMs, direction: -1 }) ?? instantOf(text, nowMs);
+  if (sinceMs === undefined) throw invalidTime("--since", text);
+  return sinceMs;
+}
+
+function checkOrder({ sinceMs, untilMs }: TimeRange): void {
   if (untilMs <= sinceMs)
     throw new UsageError(`--until ${timeText(untilMs)} is not after --since ${timeText(sinceMs)}`);
-  return { sinceMs, untilMs };
+}
+
+function invalidTime(flag: string, text: string): UsageError {
+  return new UsageError(`invalid ${flag} ${JSON.stringify(text)}: ${EXPECTED}`);
 }
 
 /** In UTC, to the second. */
