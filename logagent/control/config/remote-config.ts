@@ -72,6 +72,8 @@ export class RemoteConfig {
   readonly #marked = new Set<string>();
   /** The keys that the store had lost at the last read. */
   #missed: readonly string[] = [];
+  /** The last read came over a direct connection that has not broken since, so a resync reads the same store. */
+  #isSameStore = false;
   #wentBack: WentBack | undefined;
   /** See WENT_BACK_GRACE_MS. Undefined unless the config has just gone back. */
   #grace: { isOver: boolean } | undefined;
@@ -97,7 +99,10 @@ export class RemoteConfig {
       onRead: (read, signal) => this.#onRead(read, signal),
       onEpochs: deps.onEpochs,
       onStatusRequest: deps.onStatusRequest,
-      onFailure: (error) => this.#availability.failed(errorMessage(error)),
+      onFailure: (error) => {
+        this.#isSameStore = false;
+        this.#availability.failed(errorMessage(error));
+      },
       clock,
       random: deps.random,
     });
@@ -133,6 +138,7 @@ export class RemoteConfig {
   connectionChanged(state: ConnectionState): void {
     const { log } = this.#deps;
     const { endpoint } = state;
+    this.#isSameStore = false;
     if (state.kind === "connected") {
       log.info({ endpoint }, "connected to the store");
       // A store that accepts connections but fails the reads still counts as unavailable.
@@ -171,7 +177,8 @@ export class RemoteConfig {
 
     this.#keyState = keyState;
     // A lost key that appears while the agent watches was written just now, whatever its revision.
-    const refilled = read.isFirst ? [] : this.#missed;
+    const refilled = read.isFirst && !this.#isSameStore ? [] : this.#missed;
+    this.#isSameStore = this.#follower.isCurrent;
     this.#noteWentBack(lists, { lastGood: await this.#readLastGood(), refilled });
     this.#noteMissed(missed, read.revision);
     // An agent that joins a store runs its local config until the store has any config for it.

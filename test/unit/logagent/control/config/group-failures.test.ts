@@ -76,6 +76,7 @@ async function startHost(context: TestContext, first: Lists) {
       agent = start(isOffline);
       await host.wait();
     },
+    resync: () => agent.config.resync(),
     async restore() {
       host.store = new History();
       write({ groups: "shop,db", ...first });
@@ -187,6 +188,17 @@ suite("after a restore", () => {
     assert.equal(host.state().wentBack?.lost, "topic and redact of /log/s, the entry /log/n");
     await host.put({ shop: [entry("s", "old")] });
     assert.equal(host.state().wentBack, undefined);
+  });
+
+  test("a key that is put into a wiped store has not gone back, even if a resync reads it first", async (context) => {
+    const host = await startHost(context, { shop: [entry("s", "old")] });
+    for (let puts = 0; puts < 9; puts += 1) await host.put({ shop: [entry("s", "new", MASK)] });
+    host.store = new History();
+    await host.restart();
+    host.resync();
+    await host.put({ shop: [entry("s", "newer")] });
+    assert.equal(host.state().wentBack, undefined);
+    assert.deepEqual(host.topics("s"), ["newer"]);
   });
 
   test("a put during that wait takes effect at once", async (context) => {
