@@ -10,17 +10,16 @@ import { LossJournal } from "../losses/loss-journal.ts";
 import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
 import {
-  applyChanges,
   type Checkpoint,
   type CheckpointChanges,
   type FileIdentity,
-  isDetached,
   NEW_STREAM,
   type NewCheckpoint,
   newFileId,
 } from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
+import { CheckpointIndex } from "./checkpoint-index.ts";
 import { CheckpointWriter } from "./checkpoint-writer.ts";
 import { SkipJournal } from "./skip-journal.ts";
 import { idRangesOf, pastOf, streamIdOf } from "./stream-ids.ts";
@@ -156,6 +155,11 @@ export class CheckpointStore implements AsyncDisposable {
   /** The checkpoints of the files that were first seen at this path. */
   ofPath(path: string): Iterable<Checkpoint> {
     return this.#index.ofPath(path);
+  }
+
+  /** The checkpoints of the files that were first or last seen in this directory. */
+  ofFolder(folder: string): Iterable<Checkpoint> {
+    return this.#index.ofFolder(folder);
   }
 
   /** The checkpoints with this inode and btime, those on the same device first. */
@@ -329,131 +333,6 @@ export class CheckpointStore implements AsyncDisposable {
     await this.skips.flush();
     return await writeNewest(disk, folder, parts);
   }
-}
-
-/** Indexes checkpoints by id, by inode, by entry and by path. */
-class CheckpointIndex {
-  readonly #byId = new Map<string, Checkpoint>();
-  readonly #byFormerId = new Map<string, Checkpoint>();
-  /** Arrays, because nearly every inode has one checkpoint and a Set would take three times the memory. */
-  readonly #byInode = new Map<bigint, readonly Checkpoint[]>();
-  readonly #byEntry = new Map<string, Set<Checkpoint>>();
-  /** Built on first use, because only container logs need it. */
-  #byPath: Map<string, Set<Checkpoint>> | undefined;
-
-  /** In insertion order. */
-  all(): Iterable<Checkpoint> {
-    return this.#byId.values();
-  }
-
-  get(id: string): Checkpoint | undefined {
-    return this.#byId.get(id);
-  }
-
-  everNamed(id: string): Checkpoint | undefined {
-    return this.#byId.get(id) ?? this.#byFormerId.get(id);
-  }
-
-  ofEntry(entryPath: string): Iterable<Checkpoint> {
-    return this.#byEntry.get(entryPath) ?? [];
-  }
-
-  ofPath(path: string): Iterable<Checkpoint> {
-    if (this.#byPath === undefined) {
-      this.#byPath = new Map();
-      for (const checkpoint of this.all()) addTo(this.#byPath, checkpoint.path, checkpoint);
-    }
-    return this.#byPath.get(path) ?? [];
-  }
-
-  /** The checkpoints with this inode and btime, those on the same device first. */
-  find(identity: FileIdentity): readonly Checkpoint[] {
-    const fits = (checkpoint: Checkpoint) =>
-      checkpoint.birthtimeNs === identity.birthtimeNs && !isDetached(checkpoint);
-    const all = this.#byInode.get(identity.ino) ?? [];
-    if (all.length <= 1 && all.every(fits)) return all;
-    const found = all.filter(fits);
-    return found.sort((a, b) => Number(b.dev === identity.dev) - Number(a.dev === identity.dev));
-  }
-
-  add(checkpoint: Checkpoint): void {
-    this.#addIds(checkpoint);
-    this.#addToInode(checkpoint);
-    addTo(this.#byEntry, checkpoint.entry, checkpoint);
-    if (this.#byPath) addTo(this.#byPath, checkpoint.path, checkpoint);
-  }
-
-  /** Returns true if the changes need a write. */
-  update(checkpoint: Checkpoint, changes: CheckpointChanges): boolean {
-    const { ino = checkpoint.ino, entry = checkpoint.entry, path = checkpoint.path } = changes;
-    const hasNewInode = ino !== checkpoint.ino && this.#byId.has(checkpoint.id);
-    const hasNewEntry = entry !== checkpoint.entry && this.#byId.has(checkpoint.id);
-    if (hasNewInode) this.#removeFromInode(checkpoint);
-    if (hasNewEntry) removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
-    if (this.#byPath && path !== checkpoint.path && this.#byId.has(checkpoint.id)) {
-      removeFrom(this.#byPath, checkpoint.path, checkpoint);
-      addTo(this.#byPath, path, checkpoint);
-    }
-    const needsWrite = applyChanges(checkpoint, changes);
-    if (hasNewInode) this.#addToInode(checkpoint);
-    if (hasNewEntry) addTo(this.#byEntry, entry, checkpoint);
-    return needsWrite;
-  }
-
-  /** Calls `renew` to change the id of each checkpoint. */
-  rekey(renew: (checkpoint: Checkpoint) => void): void {
-    for (const checkpoint of [...this.all()]) {
-      this.#removeIds(checkpoint);
-      renew(checkpoint);
-      this.#addIds(checkpoint);
-    }
-  }
-
-  /** Returns false if the checkpoint was not in the index. */
-  remove(checkpoint: Checkpoint): boolean {
-    const wasThere = this.#removeIds(checkpoint);
-    this.#removeFromInode(checkpoint);
-    removeFrom(this.#byEntry, checkpoint.entry, checkpoint);
-    if (this.#byPath) removeFrom(this.#byPath, checkpoint.path, checkpoint);
-    return wasThere;
-  }
-
-  #addIds(checkpoint: Checkpoint): void {
-    this.#byId.set(checkpoint.id, checkpoint);
-    for (const id of ownFormerIds(checkpoint)) this.#byFormerId.set(id, checkpoint);
-  }
-
-  #removeIds(checkpoint: Checkpoint): boolean {
-    for (const id of ownFormerIds(checkpoint)) this.#byFormerId.delete(id);
-    return this.#byId.delete(checkpoint.id);
-  }
-
-  #addToInode(checkpoint: Checkpoint): void {
-    const same = this.#byInode.get(checkpoint.ino) ?? [];
-    if (!same.includes(checkpoint)) this.#byInode.set(checkpoint.ino, same.concat(checkpoint));
-  }
-
-  #removeFromInode(checkpoint: Checkpoint): void {
-    const others = this.#byInode.get(checkpoint.ino)?.filter((other) => other !== checkpoint) ?? [];
-    if (others.length === 0) this.#byInode.delete(checkpoint.ino);
-    else this.#byInode.set(checkpoint.ino, others);
-  }
-}
-
-/** Without the IDs that a copy has from its original. */
-function ownFormerIds({ streamId, formerIds = [] }: Checkpoint): readonly string[] {
-  if (streamId === undefined) return [];
-  return [streamId, ...formerIds.flatMap(({ id, stream }) => (stream === streamId ? id : []))];
-}
-
-function addTo<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {
-  map.set(key, (map.get(key) ?? new Set()).add(checkpoint));
-}
-
-function removeFrom<Key>(map: Map<Key, Set<Checkpoint>>, key: Key, checkpoint: Checkpoint): void {
-  const same = map.get(key);
-  same?.delete(checkpoint);
-  if (same?.size === 0) map.delete(key);
 }
 
 /** Checkpoints whose id or first fingerprint is not on disk yet. */
