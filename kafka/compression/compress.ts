@@ -17,6 +17,8 @@ const FULL_BATCH_BYTES = 1024 * 1024;
 const SYNC_BYTES_MAX = 96 * 1024;
 /** Limit on synchronous compressions per event loop turn. Further batches go to the thread pool. */
 export const SYNC_BATCHES_MAX = 8;
+/** A small batch counts as this much of one, so that a trickle to many partitions stays in one request. */
+const SMALL_BATCH_SHARE = 1 / 4;
 let batchesInTurn = 0;
 
 /** Limits concurrent compressions, leaving one core for the main thread and one of libuv's four threads for file I/O. */
@@ -44,18 +46,18 @@ export async function withCompressed<Result>(
 ): Promise<Result> {
   if (name === "lz4" || name === "snappy") {
     const library = await LIBRARIES[name].get();
-    if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota()) return take(library.compressSync(bytes));
+    if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota(bytes)) return take(library.compressSync(bytes));
     return take(await inPool.add(() => library.compress(bytes)));
   }
   const { codec, contexts } = poolOf(name, level);
-  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota())
+  if (bytes.length <= SYNC_BYTES_MAX && takeSyncQuota(bytes))
     return take(codec === CODECS.zstd ? inlineZstd.compress(bytes) : codec.compressSync(bytes));
   const inline = codec === CODECS.zstd && bytes.length > SYNC_BYTES_MAX ? inlineZstd : undefined;
   const observeAndTake = (compressed: Buffer) => {
     inline?.observe(bytes, compressed);
     return take(compressed);
   };
-  if (inline?.isCheap(bytes) && takeSyncQuota()) return observeAndTake(inline.compress(bytes));
+  if (inline?.isCheap(bytes) && takeSyncQuota(bytes)) return observeAndTake(inline.compress(bytes));
   return await inPool.add(() => contexts.compress(bytes, observeAndTake));
 }
 
@@ -105,11 +107,11 @@ function poolOf(name: "gzip" | "zstd", level: number) {
 }
 
 /** Returns false once this event loop turn has used up its synchronous compressions. */
-function takeSyncQuota(): boolean {
+function takeSyncQuota({ length }: Buffer): boolean {
   if (batchesInTurn === 0)
     setImmediate(() => {
       batchesInTurn = 0;
     });
-  batchesInTurn += 1;
+  batchesInTurn += Math.min(1, Math.max(SMALL_BATCH_SHARE, length / SYNC_BYTES_MAX));
   return batchesInTurn <= SYNC_BATCHES_MAX;
 }

@@ -225,9 +225,19 @@ export class BatchedSink implements Sink {
 
   /** All partitions share one linger timer, so their batches share a request. */
   async #linger(sinceMs: number): Promise<void> {
-    if (this.deps.flush !== undefined) await this.deps.flush.whenDue(sinceMs);
+    const { clock, flush } = this.deps;
+    // Lines that were read at a flush time become due right after the sink has accepted them, and need no timer.
+    if (flush?.isReading === true) {
+      await this.#readsEnded();
+      if (flush.dueMs(sinceMs) <= clock.monotonicMs()) return;
+    }
+    if (flush !== undefined) await flush.whenDue(sinceMs);
+    await this.#readsEnded();
+  }
+
+  #readsEnded(): Promise<void> {
     this.#lingering ??= this.#waitForReads();
-    await this.#lingering;
+    return this.#lingering;
   }
 
   async #waitForReads(): Promise<void> {

@@ -133,14 +133,18 @@ test("a partition accepts no more lines while 2 MiB wait for the codec, and resu
   fixture.assertExactlyOnce();
 });
 
-test("compress() handles only a few small batches per event loop turn on the main thread", async (t) => {
-  const { mock } = t.mock.method(CODECS.gzip, "compressSync");
-  for (const turn of [1, 2]) {
-    await nextTurn();
-    await Promise.all(Array.from({ length: 30 }, () => compress(Buffer.alloc(1000), "gzip")));
-    assert.equal(mock.callCount(), turn * SYNC_BATCHES_MAX);
-  }
-});
+for (const [bytes, batches] of [
+  [96 * 1024, SYNC_BATCHES_MAX],
+  [1000, 4 * SYNC_BATCHES_MAX],
+] as const)
+  test(`compress() handles only ${batches} batches of ${bytes} bytes per event loop turn on the main thread`, async (t) => {
+    const { mock } = t.mock.method(CODECS.gzip, "compressSync");
+    for (const turn of [1, 2]) {
+      await nextTurn();
+      await Promise.all(Array.from({ length: 50 }, () => compress(Buffer.alloc(bytes), "gzip")));
+      assert.equal(mock.callCount(), turn * batches);
+    }
+  });
 
 test("reusingDecompressor() reads batches of any size, and rejects a truncated one", async () => {
   const read = reusingDecompressor();
