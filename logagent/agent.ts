@@ -219,7 +219,14 @@ export async function runAgent(
     http?.retry(signal),
     watchSkippedLines(sinks, view, signal),
     sharesProcess ||
-      tuneHeap({ ...processHeap, clock, ...(memory !== undefined && { setBurstMode: undefined }) }, signal),
+      tuneHeap(
+        {
+          ...processHeap,
+          clock,
+          ...(memory !== undefined && { setBurstMode: undefined, setSteadyMode: undefined }),
+        },
+        signal,
+      ),
   ];
   systemd?.ready(() => statusLine(view));
   let outcome: RunOutcome;

@@ -7,6 +7,8 @@ export const IDLE_CORE_SHARE = 0.005;
 const WORK_MS_MIN = 500;
 /** A burst is over when CPU usage stays below this share of a core for QUIET_SAMPLES samples in a row. */
 const QUIET_CORE_SHARE = 0.1;
+/** The same without a burst. A busier agent makes V8 collect anyway, and shrinking would discard its compiled code. */
+const LIGHT_CORE_SHARE = 0.03;
 export const QUIET_SAMPLES = 5;
 /** Reached only with thousands of files. Every GC visits them all, so a small heap would make a burst twice as slow. */
 export const LARGE_HEAP_BYTES = 40 * 1024 * 1024;
@@ -22,6 +24,8 @@ export interface HeapTunerDeps {
   readonly heapBytes: () => number;
   /** Lets the heap grow freely, or keeps it small again. Undefined if the agent has a memory limit. */
   readonly setBurstMode: ((isBurst: boolean) => void) | undefined;
+  /** Lets the young generation grow by a few MB. Undefined if the agent has a memory limit. */
+  readonly setSteadyMode: ((isSteady: boolean) => void) | undefined;
   readonly shrink: () => void;
   /** Called once, when the agent has had real work. */
   readonly startCompilers: () => void;
@@ -32,12 +36,14 @@ export interface HeapTunerDeps {
  * allocation pressure, so an idle agent would keep it. Also enables the JIT compilers on demand. Runs until aborted.
  */
 export async function tuneHeap(
-  { clock, cpuMs, heapBytes, setBurstMode, shrink, startCompilers }: HeapTunerDeps,
+  { clock, cpuMs, heapBytes, setBurstMode, setSteadyMode, shrink, startCompilers }: HeapTunerDeps,
   signal: AbortSignal,
 ): Promise<void> {
   let shrunk = { bytes: 0, atMs: Number.NEGATIVE_INFINITY };
   let quietSamples = 0;
   let wasBurst = false;
+  let hadBurst = false;
+  let steadySamples = 0;
   let workMs = 0;
   for (;;) {
     const beforeMs = cpuMs();
@@ -50,14 +56,18 @@ export async function tuneHeap(
       if (workMs >= WORK_MS_MIN) startCompilers();
     }
     const isBurst = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
+    steadySamples = coreShare >= LIGHT_CORE_SHARE && coreShare <= BUSY_CORE_SHARE ? steadySamples + 1 : 0;
+    setSteadyMode?.(steadySamples >= QUIET_SAMPLES);
     if (isBurst !== wasBurst) setBurstMode?.(isBurst);
     wasBurst = isBurst;
-    quietSamples = coreShare < QUIET_CORE_SHARE ? quietSamples + 1 : 0;
+    hadBurst ||= isBurst;
+    quietSamples = coreShare < (hadBurst ? QUIET_CORE_SHARE : LIGHT_CORE_SHARE) ? quietSamples + 1 : 0;
     if (quietSamples < QUIET_SAMPLES) continue;
     quietSamples = 0;
     if (clock.monotonicMs() - shrunk.atMs < SHRINK_EVERY_MS || heapBytes() < shrunk.bytes + GROWTH_BYTES)
       continue;
     shrink();
+    hadBurst = false;
     shrunk = { bytes: heapBytes(), atMs: clock.monotonicMs() };
   }
 }

@@ -41,6 +41,18 @@ test("tuneHeap() starts the compilers once, for sustained work, and not for star
   assert.equal((await after(5 * HEAP_SAMPLE_MS, { coreShare: 1 })).compilerStarts, 1);
 });
 
+test("tuneHeap() gives a steady load a larger young generation, and shrinks its heap only after a burst", async () => {
+  const { heap, after } = start();
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 0.08 })).isSteady, false);
+  assert.partialDeepStrictEqual(await after(SHRINK_EVERY_MS, { coreShare: 0.08 }), {
+    isSteady: true,
+    shrinks: 0,
+  });
+  heap.bytes = 2 * LARGE_HEAP_BYTES;
+  assert.equal((await after(HEAP_SAMPLE_MS, { coreShare: 1 })).isSteady, false);
+  assert.equal((await after(QUIET_MS, { coreShare: 0.08 })).shrinks, 1);
+});
+
 function start() {
   const clock = new ManualClock();
   const heap = {
@@ -48,6 +60,7 @@ function start() {
     bytes: LARGE_HEAP_BYTES,
     shrinks: 0,
     isBurst: false,
+    isSteady: false,
     compilerStarts: 0,
   };
   const shrink = () => void Object.assign(heap, { bytes: 100, shrinks: heap.shrinks + 1 });
@@ -60,6 +73,7 @@ function start() {
       heapBytes: () => heap.bytes,
       shrink,
       setBurstMode,
+      setSteadyMode: (isSteady) => void Object.assign(heap, { isSteady }),
       startCompilers,
     },
     new AbortController().signal,
