@@ -39,6 +39,8 @@ export class RuleScheduler {
   readonly #workers: RuleWorkers | undefined;
   readonly #oneJob = new ByteSemaphore(1);
   #sliceEndMs = Number.NEGATIVE_INFINITY;
+  /** A slice has begun in this turn of the event loop. */
+  #hasUsedTurn = false;
   /** The end of the queue of callers that wait for a slice. */
   #lastInQueue: Promise<void> = Promise.resolve();
   #warmUpRetries = WARM_UP_RETRIES;
@@ -81,7 +83,15 @@ export class RuleScheduler {
     this.#lastInQueue = this.#lastInQueue.then(() => nextTurn());
     await this.#lastInQueue;
     signal.throwIfAborted();
+    this.#beginSlice();
+  }
+
+  #beginSlice(): void {
     this.#sliceEndMs = this.#clock.monotonicMs() + SLICE_MS;
+    this.#hasUsedTurn = true;
+    setImmediate(() => {
+      this.#hasUsedTurn = false;
+    });
   }
 
   /** Rejects with the signal's reason, with what the rules throw, or if the worker fails. */
@@ -89,7 +99,10 @@ export class RuleScheduler {
     const nowMs = this.#updateLoad();
     this.#pending += 1;
     try {
-      if (nowMs >= this.#sliceEndMs) await this.nextSlice(options);
+      if (nowMs >= this.#sliceEndMs) {
+        if (this.#hasUsedTurn || this.#pending > 1) await this.nextSlice(options);
+        else this.#beginSlice();
+      }
       while (nowMs >= this.#onWorkerUntilMs) {
         try {
           this.#budget.start(this.#sliceEndMs);
