@@ -72,7 +72,8 @@ export class CheckpointWriter {
   /** Schedules a write within a second, or later if the store is large. */
   touch(): void {
     this.#version += 1;
-    void this.#schedule(this.#failure === undefined ? this.#limiter.untilProgressMs : CHECKPOINT_RETRY_MS);
+    if (!this.#scheduled)
+      void this.#schedule(this.#failure === undefined ? this.#limiter.untilProgressMs : CHECKPOINT_RETRY_MS);
   }
 
   /** Writes early if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
@@ -107,6 +108,8 @@ export class CheckpointWriter {
     if (this.#scheduled || this.#closing.signal.aborted) return;
     this.#scheduled = true;
     await sleepUnlessAborted(this.#options.clock, afterMs, this.#closing);
+    while (this.#limiter.expectsWriteForIds && !this.#closing.signal.aborted)
+      await sleepUnlessAborted(this.#options.clock, this.#limiter.untilProgressMs, this.#closing);
     this.#scheduled = false;
     // close() does its own write.
     if (!this.#closing.signal.aborted) await this.persisted();
@@ -153,6 +156,9 @@ export class WriteRateLimiter {
   #nextWriteAtMs = 0;
   /** When all early writes so far have left the burst allowance. */
   #earlyUntilMs = 0;
+  /** When an early write was last refused. */
+  #refusedAtMs = Number.NEGATIVE_INFINITY;
+  #wroteAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -176,17 +182,25 @@ export class WriteRateLimiter {
     return this.#bytes < NEW_ID_FREE_BYTES;
   }
 
+  /** While new files keep appearing, each flush writes their IDs, and with them all progress. A second write gains little. */
+  get expectsWriteForIds(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return nowMs - this.#refusedAtMs < CHECKPOINT_INTERVAL_MS && nowMs - this.#wroteAtMs < ACKS_TAKE_MS;
+  }
+
   /** Returns false if there have been too many writes ahead of their schedule. */
   takeEarlyWrite(): boolean {
     const nowMs = this.#clock.monotonicMs();
     const untilMs = Math.max(this.#earlyUntilMs, nowMs) + EARLY_WRITES.everyMs;
-    if (untilMs - nowMs > EARLY_WRITES.burst * EARLY_WRITES.everyMs) return false;
-    this.#earlyUntilMs = untilMs;
-    return true;
+    const isAllowed = untilMs - nowMs <= EARLY_WRITES.burst * EARLY_WRITES.everyMs;
+    if (isAllowed) this.#earlyUntilMs = untilMs;
+    else this.#refusedAtMs = nowMs;
+    return isAllowed;
   }
 
   wrote(bytes: number): void {
     this.#bytes = bytes;
+    this.#wroteAtMs = this.#clock.monotonicMs();
     const delayMs = this.isSmall ? 0 : (bytes / NEW_ID_BYTES_PER_SECOND_MAX) * 1_000;
     this.#nextWriteAtMs = this.#clock.monotonicMs() + Math.ceil(delayMs);
   }

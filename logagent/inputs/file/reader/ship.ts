@@ -54,7 +54,13 @@ export async function shipFile(shipment: Shipment, shipping: Shipping): Promise<
   let needsLarge = false;
   try {
     // The first delivery needs a durable checkpoint. Waiting for it here holds no chunk.
-    if (!checkpoints.isDurable(checkpoint)) await untilAborted(checkpoints.persisted(checkpoint), { signal });
+    if (!checkpoints.isDurable(checkpoint)) {
+      // The other new files of this poll share the write.
+      await untilAborted(
+        shipping.pollsEnded.then(() => checkpoints.persisted(checkpoint)),
+        { signal },
+      );
+    }
     if (rotatedLines.needsSearch(shipment)) await rotatedLines.searchBefore(shipment);
     for (;;) {
       signal.throwIfAborted();
@@ -453,6 +459,8 @@ export class Shipping {
   readonly throttle: Throttle | undefined;
   readonly report: LineReport;
   readonly rotatedLines: RotatedLines;
+  /** Resolves when the current round of polls has ended. */
+  pollsEnded: Promise<void> = Promise.resolve();
 
   /** Throws PatternError. */
   constructor(streams: Streams) {

@@ -79,6 +79,16 @@ export class Tailer {
 
   /** Polls the files that are due, and touches no others: a task may have thousands. */
   async pollDue(): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#shipping.pollsEnded = promise;
+    try {
+      await this.#pollDue();
+    } finally {
+      resolve();
+    }
+  }
+
+  async #pollDue(): Promise<void> {
     const { clock, registry } = this.#context.deps;
     const { pacing } = this.#context;
     const { polls } = this.#streams;

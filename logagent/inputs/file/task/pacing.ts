@@ -94,11 +94,11 @@ export class Pacing {
 
   /** Call this after each poll. Returns the time of the next one. */
   polled(file: OpenFile, nowMs: number): number {
-    const { isActive, state } = file.stream;
+    const { isActive, state, path } = file.stream;
     if (this.everyMs === undefined || this.mayBeTruncated(file, nowMs)) return nextPollMs(file, nowMs);
     // Other files wait for a timeout or for their turn.
-    const waitsForLines =
-      (isActive || state === "lingering") && (file.grownAtMs === nowMs || file.size === file.cursor.offset);
+    const delaysNoFile = isActive || state === "lingering" || (file.isDeleted && path.streams.length === 1);
+    const waitsForLines = delaysNoFile && (file.grownAtMs === nowMs || file.size === file.cursor.offset);
     if (!waitsForLines) return nextPollMs(file, nowMs);
     const isAbandoned = file.isDeleted && nowMs - file.grownAtMs > ABANDONED_POLL_MS;
     return nextMultiple(nowMs, isAbandoned ? ABANDONED_POLL_MS : this.everyMs);
