@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { startLogstore } from "../test/support/harness.ts";
 import { temporaryFolder } from "../test/support/process.ts";
-import { BUSY_NODE, CHURN, IDLE_HOST, type Load, QUIET_HOST } from "./host/loads.ts";
+import { BUSY_NODE, CHURN, DEFAULT_HOST, IDLE_HOST, type Load, QUIET_HOST } from "./host/loads.ts";
 import { measureLoad, type Result, startRequestLoggingKafka } from "./host/measure.ts";
 import { filebeat, fluentBit, logagent } from "./host/shippers.ts";
 import type { Benchmark, Row } from "./runner/benchmark.ts";
@@ -43,10 +43,11 @@ interface Work {
 }
 
 const WORKS: readonly Work[] = [
+  { load: CHURN, goals: { corePercent: { ratio: 5 } } },
   {
     load: QUIET_HOST,
     goals: {
-      corePercent: { ratio: 3 },
+      corePercent: { ratio: 6 },
       residentMb: { value: 85 },
       requestsPerSecond: { value: 1.1 },
       // One per second for each partition that has a file.
@@ -59,16 +60,16 @@ const WORKS: readonly Work[] = [
     load: BUSY_NODE,
     isHeavy: true,
     goals: {
-      corePercent: { ratio: 6 },
+      corePercent: { ratio: 10 },
       residentMb: { value: 120 },
       batches: { ratio: 1 },
       p99Ms: { value: P99_MS_MAX },
     },
   },
-  { load: CHURN, goals: { corePercent: { ratio: 1 } } },
+  { load: DEFAULT_HOST, goals: { corePercent: { ratio: 10 }, p99Ms: { value: P99_MS_MAX } } },
   {
     load: IDLE_HOST,
-    goals: { p99Ms: { value: 100 } },
+    goals: { corePercent: { ratio: 1.5 }, p99Ms: { value: 100 } },
     metrics: {
       corePercent: METRICS.corePercent,
       medianMs: { name: "first line, median", unit: "ms" },

@@ -3,7 +3,7 @@
 // See https://kafka.apache.org/protocol#The_Messages_Fetch and https://kafka.apache.org/documentation/#recordbatch.
 import assert from "node:assert/strict";
 import { connect, type Socket } from "node:net";
-import { zstdDecompressSync } from "node:zlib";
+import { gunzipSync, zstdDecompressSync } from "node:zlib";
 import { NUMBER_PREFIX } from "./lines.ts";
 import { PARTITIONS } from "./loads.ts";
 import { nowMs } from "./writer.ts";
@@ -15,7 +15,8 @@ const WAIT_MS_MAX = 5000;
 const FETCH_BYTES_MAX = 16 * 1024 * 1024;
 /** Byte positions in a record batch. */
 const BATCH = { length: 8, afterLength: 12, attributes: 21, lastOffsetDelta: 23, records: 61 } as const;
-const CODEC = { mask: 7, none: 0, zstd: 4 } as const;
+const CODEC = { mask: 7, none: 0, gzip: 1, zstd: 4 } as const;
+const DECOMPRESS = { gzip: gunzipSync, zstd: zstdDecompressSync };
 const NUMBER = new RegExp(`${NUMBER_PREFIX}(\\d+)`, "g");
 
 /** Reads a topic from its start, and records when each line arrives. */
@@ -33,8 +34,10 @@ export class Consumer implements Disposable {
   readonly #latenciesMs: Float32Array;
   readonly #offsets = new BigInt64Array(PARTITIONS);
   #socket: Socket | undefined;
+  readonly #compression: keyof typeof DECOMPRESS;
 
-  constructor(writtenAtMs: Float64Array) {
+  constructor(writtenAtMs: Float64Array, compression: keyof typeof DECOMPRESS = "zstd") {
+    this.#compression = compression;
     this.#writtenAtMs = writtenAtMs;
     this.#latenciesMs = new Float32Array(writtenAtMs.length).fill(Number.NaN);
   }
@@ -94,11 +97,13 @@ export class Consumer implements Disposable {
       const codec = rest.readInt16BE(BATCH.attributes) & CODEC.mask;
       // librdkafka sends a batch uncompressed if that is smaller.
       assert.ok(
-        codec === CODEC.zstd || codec === CODEC.none,
-        `Expected zstd, but a batch has codec ${codec}`,
+        codec === CODEC[this.#compression] || codec === CODEC.none,
+        `Expected ${this.#compression}, but a batch has codec ${codec}`,
       );
       const records = rest.subarray(BATCH.records, size);
-      const text = (codec === CODEC.zstd ? zstdDecompressSync(records) : records).toString("latin1");
+      const text = (codec === CODEC.none ? records : DECOMPRESS[this.#compression](records)).toString(
+        "latin1",
+      );
       for (const [, digits] of text.matchAll(NUMBER)) this.#count(Number(digits), arrivedMs);
       this.firstBatch ??= text;
       this.batches += 1;

@@ -11,6 +11,8 @@ export interface Load {
   readonly format: "text" | "cri";
   /** Whether the shipper turns each JSON line into fields. */
   readonly isParsed: boolean;
+  /** The agent's entry has only a path and a topic, which means raw lines with gzip. Otherwise JSON records go with zstd. */
+  readonly hasDefaults?: true;
   /** If set, a new folder and file appear at this interval, and the oldest are deleted. */
   readonly churnSeconds?: number;
 }
@@ -23,6 +25,13 @@ export const QUIET_HOST: Load = {
   linesPerSecond: 100,
   format: "text",
   isParsed: false,
+};
+export const DEFAULT_HOST: Load = {
+  ...QUIET_HOST,
+  name: "host with defaults",
+  files: 20,
+  linesPerSecond: 2_000,
+  hasDefaults: true,
 };
 export const BUSY_NODE: Load = {
   name: "busy node",
@@ -42,6 +51,10 @@ export const CHURN: Load = {
 };
 /** The silence is not a multiple of a second, so that the lines meet every phase of a shipper's timers. */
 export const IDLE_HOST: Load = { ...QUIET_HOST, name: "idle host", linesPerSecond: 1 / 4.382 };
+
+export function compressionOf({ hasDefaults }: Load): "gzip" | "zstd" {
+  return hasDefaults ? "gzip" : "zstd";
+}
 
 export function logGlob({ format }: Load, folder: string): string {
   return join(folder, format === "cri" ? "*/0.log" : "*.log");

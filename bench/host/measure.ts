@@ -10,7 +10,7 @@ import { startLoggingKafka } from "../shipping/broker-log.ts";
 import type { Job, Shipper } from "../shipping/measure.ts";
 import { Consumer } from "./consumer.ts";
 import { NUMBER_FIELD } from "./lines.ts";
-import { type Load, logGlob, PARTITIONS } from "./loads.ts";
+import { compressionOf, type Load, logGlob, PARTITIONS } from "./loads.ts";
 import { openWriter, type Writer } from "./writer.ts";
 
 const READY_MS_MAX = 60_000;
@@ -129,7 +129,7 @@ export async function startShipment(
   const job = { log, broker, topic: uniqueTopic("host"), folder: temporaryFolder("shipper") };
   await createTopic([broker], job.topic, { partitions: PARTITIONS });
   await using starting = new AsyncDisposableStack();
-  const consumer = starting.use(new Consumer(writer.writtenAtMs));
+  const consumer = starting.use(new Consumer(writer.writtenAtMs, compressionOf(load)));
   consumer.start(broker, job.topic);
   const running = starting.use(await shipper(job));
   await eventually(

@@ -1,5 +1,6 @@
 // Each shipper sends a JSON record with the line or its fields, the time and the path, with zstd at level 1 and acks=all,
-// and saves its offsets. Its client ID is its topic, by which the broker's request log tells the shippers apart.
+// and saves its offsets. For a load with the agent's defaults, it sends raw lines with gzip.
+// Its client ID is its topic, by which the broker's request log tells the shippers apart.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Entry } from "../../conf/collect/entry.ts";
@@ -7,12 +8,13 @@ import { startProcess } from "../../test/support/process.ts";
 import { section } from "../shipping/fluent-bit.ts";
 import type { Shipper } from "../shipping/measure.ts";
 import { ourAgent } from "../shipping/our-agent.ts";
-import type { Load } from "./loads.ts";
+import { compressionOf, type Load } from "./loads.ts";
 
 /** How often the peers search for new files under churn, which is the agent's interval. Their defaults outlast a file. */
 const CHURN_SCAN_SECONDS = 1;
 
-export function entryFields({ format, isParsed }: Load): Partial<Entry> {
+export function entryFields({ format, isParsed, hasDefaults }: Load): Partial<Entry> {
+  if (hasDefaults) return {};
   return {
     compression: "zstd",
     format: "json",
@@ -26,7 +28,8 @@ export function logagent(agent: Parameters<typeof ourAgent>[0], load: Load): Shi
 }
 
 /** Fluent Bit with its defaults, which include a flush every second. */
-export function fluentBit(program: string, { format, isParsed, churnSeconds }: Load): Shipper {
+export function fluentBit(program: string, load: Load): Shipper {
+  const { format, isParsed, churnSeconds, hasDefaults } = load;
   return ({ log, broker, topic, folder }) => {
     const [config, parsers] = [join(folder, "fluent-bit.conf"), join(folder, "parsers.conf")];
     writeFileSync(parsers, section("PARSER", { name: "line", format: "json" }));
@@ -35,7 +38,7 @@ export function fluentBit(program: string, { format, isParsed, churnSeconds }: L
       section("INPUT", {
         name: "tail",
         path: log.path,
-        path_key: "path",
+        ...(!hasDefaults && { path_key: "path" }),
         read_from_head: "on",
         db: join(folder, "tail.db"),
         ...(format === "cri" && { "multiline.parser": "cri" }),
@@ -55,10 +58,10 @@ export function fluentBit(program: string, { format, isParsed, churnSeconds }: L
         match: "*",
         brokers: broker,
         topics: topic,
-        format: "json",
+        ...(hasDefaults ? { format: "raw", raw_log_key: "log" } : { format: "json" }),
         "rdkafka.client.id": topic,
         "rdkafka.acks": "all",
-        "rdkafka.compression.codec": "zstd",
+        "rdkafka.compression.codec": compressionOf(load),
         "rdkafka.compression.level": "1",
       }),
     ];
@@ -68,7 +71,8 @@ export function fluentBit(program: string, { format, isParsed, churnSeconds }: L
 }
 
 /** Filebeat with its defaults, which include a wait of up to 10 s for a full batch. */
-export function filebeat(program: string, { format, isParsed, churnSeconds }: Load): Shipper {
+export function filebeat(program: string, load: Load): Shipper {
+  const { format, isParsed, churnSeconds, hasDefaults } = load;
   return ({ log, broker, topic, folder }) => {
     const input = {
       type: "filestream",
@@ -98,7 +102,8 @@ export function filebeat(program: string, { format, isParsed, churnSeconds }: Lo
         client_id: topic,
         version: "4.1.0",
         required_acks: -1,
-        compression: "zstd",
+        ...(hasDefaults && { "codec.format.string": "%{[message]}" }),
+        compression: compressionOf(load),
         compression_level: 1,
       },
     };
