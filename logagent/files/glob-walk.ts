@@ -13,6 +13,7 @@ import { type Problem, problem } from "../../conf/diagnostics/problems.ts";
 import type { MountRefusal, MountTable } from "./mounts.ts";
 import { fileErrorProblem, folderErrorProblem, refusalProblem, wrongTypeProblem } from "./problems.ts";
 import { type FileStats, statOf } from "./stat.ts";
+import type { Subtrees } from "./subtrees.ts";
 
 const FILES_PER_ENTRY_MAX = 100_000;
 const FOLDERS_PER_SCAN_MAX = 20_000;
@@ -34,7 +35,7 @@ export interface FoundFiles {
   readonly refusals: readonly Problem[];
   /** The directories that were read, in which a new file would appear. */
   readonly folders: readonly string[];
-  /** All paths came from listing these directories, and none from a symlink or a literal name. */
+  /** All paths are in these directories, and none is a symlink. */
   readonly isListed: boolean;
 }
 
@@ -52,6 +53,8 @@ export interface WalkOptions {
   /** These paths are not returned and not counted. A fully excluded directory is not read. */
   readonly excluded?: ExcludedPaths | undefined;
   readonly volumes?: VolumeBounds | undefined;
+  /** Only matches in these subtrees are returned, and only the directories in and above them are read. */
+  readonly within?: Subtrees | undefined;
   /** Default: FILES_PER_ENTRY_MAX. */
   readonly filesMax?: number;
   /** Default: FOLDERS_PER_SCAN_MAX. */
@@ -68,8 +71,9 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
     if (glob.isLiteral) walk.addLiteral(glob.literalPrefix);
     else await walk.addMatches(glob);
   }
+  const { within } = options;
   return {
-    paths: [...walk.paths],
+    paths: within === undefined ? [...walk.paths] : [...walk.paths].filter((path) => within.has(path)),
     problems: [...walk.problems.values()],
     refusals: [...walk.refusals.values()],
     folders: [...walk.folders],
@@ -150,6 +154,7 @@ class Walk {
   readonly #mounts: MountTable;
   readonly #excluded: ExcludedPaths | undefined;
   readonly #volumes: VolumeBounds | undefined;
+  readonly #within: Subtrees | undefined;
   readonly #filesMax: number;
   readonly #foldersMax: number;
   /** A directory counts once against the limit, although `**` and the segment after it both list it. */
@@ -158,7 +163,8 @@ class Walk {
   readonly #entered = new Set<string>();
   #isFull = false;
 
-  constructor({ signal, mounts, excluded, volumes, filesMax, foldersMax }: WalkOptions) {
+  constructor({ signal, mounts, excluded, volumes, within, filesMax, foldersMax }: WalkOptions) {
+    this.#within = within;
     this.#volumes = volumes;
     this.#excluded = excluded;
     this.#signal = signal;
@@ -168,9 +174,10 @@ class Walk {
   }
 
   addLiteral(path: string): void {
-    this.isListed = false;
     if (this.#excluded?.has(path) === true) return;
     const refusal = this.#mounts.refusalBehind(path);
+    const isLink = () => lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true;
+    this.isListed &&= refusal === undefined && unlessSystemError(isLink) === false;
     if (refusal !== undefined) this.#refuse(path, refusal);
     else {
       this.paths.add(path);
@@ -297,6 +304,7 @@ class Walk {
       for await (const entries of readFolder(folder)) {
         this.#signal.throwIfAborted();
         for (const entry of entries) {
+          if (this.#within?.overlaps(child(folder, entry.name)) === false) continue;
           const isWanted =
             mayMatch(entry, segment, isLast) ||
             (segment.kind === "any-depth" && this.#isEntered(entry, folder));

@@ -135,6 +135,10 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
     void this.#source.pollDuringScan();
   }
 
+  isIdle(): boolean {
+    return this.#source.isIdle(this.#scheduler.hints);
+  }
+
   hint(hint: Hint): boolean {
     const isDue = this.#source.hint(hint);
     if (isDue) this.#scheduler.requestTick(this, this.#source.expectsMoreAfter(hint) ? TICK_MIN_MS : 0);

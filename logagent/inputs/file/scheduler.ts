@@ -1,12 +1,14 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../../base/async/clock.ts";
+import { type Clock, nextMultiple } from "../../../base/async/clock.ts";
 import { TimeSlice } from "../../../base/async/slice.ts";
 import { DirectoryWatcher, type WatcherOptions } from "./discovery/watcher.ts";
 
 /** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const TICK_MIN_MS = 20;
-/** The longest sleep, even if no task is due. */
+/** The longest sleep, even if no task is due, unless all are idle. */
 const SLEEP_MAX_MS = 1_000;
+/** While all tasks are idle, they are ticked only this often. The agent's other periodic checks have the same interval. */
+export const IDLE_TICK_MS = 5_000;
 /** How often `onSlowTick()` is called while a tick is still running. */
 const SLOW_TICK_MS = 250;
 /** The abort reason for an early wakeup. Shared, because capturing a stack trace for each wakeup is expensive. */
@@ -17,6 +19,8 @@ export interface ScheduledTask {
   tick(): Promise<number>;
   /** Called while a tick is taking long, for work that can't wait until it ends. */
   onSlowTick?(): void;
+  /** Whether it has no work until a watch reports an event. */
+  isIdle?(): boolean;
 }
 
 interface TickState {
@@ -42,9 +46,13 @@ export class Scheduler {
   /** No tick starts before this time. */
   #pauseEndsMs = 0;
   #runningTicks = 0;
+  /** The current sleep skips the ticks that are due. */
+  #isIdle = false;
 
   constructor(options: WatcherOptions) {
-    this.hints = new DirectoryWatcher(options);
+    this.hints = new DirectoryWatcher(options, () => {
+      if (this.#isIdle) this.#wakeFor(0);
+    });
     this.#clock = options.clock;
   }
 
@@ -58,7 +66,7 @@ export class Scheduler {
   /** A tick that is already running is not interrupted. */
   remove(task: ScheduledTask): void {
     this.#tasks.delete(task);
-    if (this.#tasks.size === 0) this.#wakeFor(0);
+    if (this.#tasks.size === 0 || this.#isIdle) this.#wakeFor(0);
   }
 
   /** Ticks the task after `delayMs`, as soon as TICK_MIN_MS allows. */
@@ -99,12 +107,23 @@ export class Scheduler {
   }
 
   async #sleepUntilDue(): Promise<void> {
-    const latestMs = this.#clock.monotonicMs() + SLEEP_MAX_MS;
+    const fromMs = this.#clock.monotonicMs();
     while (this.#tasks.size > 0) {
-      const endMs = Math.min(Math.max(this.#firstDueMs(), this.#pauseEndsMs), latestMs);
+      const dueMs = this.#firstDueMs();
+      const isBeforeIdleTick = this.#clock.monotonicMs() < nextMultiple(fromMs, IDLE_TICK_MS);
+      this.#isIdle = dueMs > fromMs && isBeforeIdleTick && this.#areAllIdle();
+      const endMs = this.#isIdle
+        ? nextMultiple(fromMs, IDLE_TICK_MS)
+        : Math.min(Math.max(dueMs, this.#pauseEndsMs), fromMs + SLEEP_MAX_MS);
       if (endMs <= this.#clock.monotonicMs()) return;
       await this.#sleepUntil(endMs);
     }
+  }
+
+  /** One task's work may need another task, for example to free a descriptor. So either all sleep or none. */
+  #areAllIdle(): boolean {
+    if (this.#runningTicks > 0 || !this.hints.isSilentFor(SLEEP_MAX_MS)) return false;
+    return this.#tasks.keys().every((task) => task.isIdle?.() === true);
   }
 
   async #sleepUntil(endMs: number): Promise<void> {

@@ -98,6 +98,19 @@ export class TailSource {
     );
   }
 
+  /** Whether all lines are acknowledged, and these watches would report the next write, new file or rotation. */
+  isIdle(watches: Pick<DirectoryWatcher, "silentSinceMs">): boolean {
+    const { planner } = this.#scanner;
+    const { streams } = this;
+    if (this.#tailer.catchUp !== undefined || streams.draining.size > 0) return false;
+    const isQuiet = (file: OpenFile) => file.isQuiet && file.stream.pendingSearch?.waitsUntilMs === undefined;
+    return (
+      streams.files.values().every(isQuiet) &&
+      planner.waitsForEvents &&
+      watches.silentSinceMs(planner.folders) !== undefined
+    );
+  }
+
   /** Takes a hint about a folder or a file. Returns true if a poll is now due. */
   hint(hint: Hint): boolean {
     const { deps, pacing } = this.#context;
@@ -116,11 +129,11 @@ export class TailSource {
           files.length > 0 ||
           this.#withoutFilesSinceMs !== undefined ||
           this.#scanner.planner.pattern.mayMatch(hint.path);
-        return (mayBeLog && this.#hurryScanOf(dirname(hint.path))) || isPolled;
+        return (mayBeLog && this.#hurryScanOf(hint.path, dirname(hint.path))) || isPolled;
       }
       case "names": {
         const isPolled = pollNow(this.#warnOfCopy(hint.path, nowMs));
-        return this.#hurryScanOf(hint.path) || isPolled;
+        return this.#hurryScanOf(hint.path, hint.path) || isPolled;
       }
     }
   }
@@ -269,10 +282,11 @@ export class TailSource {
   }
 
   /** Returns false, and does nothing, if the folder is watched only for copies. */
-  #hurryScanOf(folder: string): boolean {
+  #hurryScanOf(changed: string, folder: string): boolean {
     if (this.streams.watched.warnsOfCopies(folder) && !this.#scanner.planner.folders.includes(folder))
       return false;
-    this.#context.timing.hinted();
+    if (this.#withoutFilesSinceMs === undefined) this.#context.timing.hinted(changed);
+    else this.#context.timing.hurry();
     return true;
   }
 

@@ -1,3 +1,4 @@
+import { readdirSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
@@ -57,6 +58,8 @@ export class AgentLife {
   readonly #options: LifeOptions;
   readonly #scans: CountedScans;
   readonly #deps: TailDeps;
+  #names: ReadonlySet<string> = new Set();
+  #reports = 0;
   readonly registry: FileRegistry;
 
   private constructor(
@@ -146,6 +149,19 @@ export class AgentLife {
       this.hasPolled = this.source === source;
     }
     if (!this.disk.isDead) await this.finish(this.registry.buffer.pass());
+  }
+
+  /** Reports one of the names that were added or removed since the last call, or else any name, and polls. */
+  async reportName(): Promise<void> {
+    const { logs } = this.#options;
+    const names = new Set(readdirSync(logs));
+    const changed = names.symmetricDifference(this.#names);
+    const choices = [...(changed.size > 0 ? changed : names)].sort();
+    const name = choices[this.#reports++ % choices.length];
+    this.#names = names;
+    if (name === undefined || !this.hasPolled || this.disk.isDead) return;
+    this.source?.hint({ kind: "name", path: `${logs}/${name}` });
+    await this.poll();
   }
 
   /** Polls only in the first turns. The length of a scan depends on the thread pool, and a seed must replay. */

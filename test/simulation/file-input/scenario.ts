@@ -36,6 +36,8 @@ export interface Settings {
   readonly ending: "idle" | "restart" | "final" | "once";
   /** Before each poll the task gets a barrier of this kind, and after each operation its watermark is checked. */
   readonly barriers?: "periodic" | "urgent";
+  /** Shortly before each poll, inotify reports one name of the log directory. Its other events are lost. */
+  readonly reportsNames?: true;
   /** For file ids, torn writes and commits in doubt. */
   readonly randomSeed: number;
 }

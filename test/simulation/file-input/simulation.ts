@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { SCAN_MIN_MS } from "../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import type { Backlog, StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
@@ -224,7 +225,12 @@ class Simulation {
       for (const op of during) this.#change(op);
     };
     const endInterruption = history.interrupt(afterCalls, change);
-    this.#clock.advance(ms);
+    const earlyMs = history.settings.reportsNames && ms >= 2 * SCAN_MIN_MS ? SCAN_MIN_MS : 0;
+    if (earlyMs > 0) {
+      this.#clock.advance(earlyMs);
+      await agents.current?.reportName();
+    }
+    this.#clock.advance(ms - earlyMs);
     this.#barriers?.start();
     await agents.current?.poll();
     const wasInterrupted = endInterruption();

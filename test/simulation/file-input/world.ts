@@ -23,6 +23,7 @@ export interface WorldOptions {
   /** The granularity of file times. With 0, no two times are equal. */
   readonly tickMs: number;
   readonly hasBirthTimes: boolean;
+  readonly reportsNames?: true;
   /** The names that programs log to. */
   readonly lanes: readonly string[];
   /** Absent if programs write plain lines. */
@@ -51,7 +52,9 @@ export class World {
     this.folder = options.folder;
     this.events = options.events;
     this.logs = options.lanes.map((name) => this.path(name));
-    for (const name of ["", "old", "sub", "app"]) real.mkdirSync(this.path(name), { recursive: true });
+    // A subdirectory rules out a partial scan.
+    for (const name of options.reportsNames ? [""] : ["", "old", "sub", "app"])
+      real.mkdirSync(this.path(name), { recursive: true });
     real.mkdirSync(`${this.folder}.c`);
   }
 

@@ -1,10 +1,12 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import PQueue from "p-queue";
 import type { Abortable } from "../../../../base/async/abort.ts";
+import { nextMultiple } from "../../../../base/async/clock.ts";
 import { DirectoryCache } from "../../../files/directory-cache.ts";
 import { MountTable } from "../../../files/mounts.ts";
+import { Subtrees } from "../../../files/subtrees.ts";
 
-/** The interval between two scans for new names. */
+/** The interval between two full scans for new names. */
 export const SCAN_MS = 1_000;
 /** A hint starts a scan early, but at least this long after the last one. */
 export const SCAN_MIN_MS = 100;
@@ -15,6 +17,9 @@ export const SCAN_MIN_MS = 100;
 const PAUSE_FACTOR = 4;
 /** Caps that pause, because a scan also seems slow if the process was suspended during it. */
 export const REST_MAX_MS = 30_000;
+
+/** With more changed names than this, a scan covers the whole glob. */
+export const CHANGED_NAMES_MAX = 32;
 
 /** The interval between searches for rotated files while nothing changes. */
 export const SEARCH_MS = 10_000;
@@ -39,10 +44,26 @@ export class ScanSchedule {
   scans = 0;
   /** The number of scans that have ended. */
   ended = 0;
+  /** The current scan covers only the changed names, and so does not postpone the next full one. */
+  isPartial = false;
   #endedAtMs = 0;
   #pauseMs = 0;
   #excludedMs = 0;
-  #isHinted = false;
+  /** When a scan must cover the whole glob again. */
+  #nextFullMs = 0;
+  /** The names that watches have reported since the last scan began. */
+  readonly #names = new Set<string>();
+
+  /** Call this when a scan begins. Returns what it has to cover, unless that is the whole glob. */
+  begin(nowMs: number): Subtrees | undefined {
+    this.scans += 1;
+    this.isPartial = false;
+    const { size } = this.#names;
+    const isFull = size === 0 || size > CHANGED_NAMES_MAX || nowMs >= this.#nextFullMs;
+    const names = isFull ? undefined : new Subtrees(this.#names);
+    this.#names.clear();
+    return names;
+  }
 
   /** Excludes the time spent opening files from the pause. Otherwise thousands of new files would delay the next scan by a minute. */
   excludeFromPause(ms: number): void {
@@ -68,16 +89,16 @@ export class ScanSchedule {
     this.ended = this.scans;
     this.#pauseMs = Math.min((tookMs - this.#excludedMs) * factor, REST_MAX_MS);
     this.#excludedMs = 0;
-    // Scans are aligned with polls, so that an idle agent wakes once for both. While hints keep coming, their scans suffice.
-    const gridMs = SCAN_MS - (endedAtMs % (this.#isHinted ? SCAN_MS / 2 : SCAN_MS));
-    this.#isHinted = false;
-    this.nextMs = endedAtMs + Math.max(SCAN_MIN_MS, isStale ? 0 : gridMs, this.#pauseMs);
+    // Scans are aligned with polls, so that an agent wakes once for both.
+    if (!this.isPartial) this.#nextFullMs = nextMultiple(endedAtMs, SCAN_MS);
+    if (isStale) this.#nextFullMs = 0;
+    this.nextMs = Math.max(this.#earliestMs, this.#names.size > 0 ? 0 : this.#nextFullMs);
   }
 
-  /** A watch has reported a change of names. */
-  hinted(): void {
-    this.#isHinted = true;
-    this.hurry();
+  /** A watch has reported that this name, or names below it, were added or removed. */
+  hinted(path: string): void {
+    if (this.#names.size <= CHANGED_NAMES_MAX) this.#names.add(path);
+    this.nextMs = Math.min(this.nextMs, this.#earliestMs);
   }
 
   searchSoon(): void {
@@ -91,9 +112,19 @@ export class ScanSchedule {
     this.hurry();
   }
 
-  /** Starts the next scan as early as the pause allows. */
+  /** Starts a full scan as early as the pause allows. */
   hurry(): void {
-    this.nextMs = Math.min(this.nextMs, this.#endedAtMs + Math.max(SCAN_MIN_MS, this.#pauseMs));
+    this.#nextFullMs = 0;
+    this.nextMs = Math.min(this.nextMs, this.#earliestMs);
+  }
+
+  /** Whether the next scan is more than a periodic check. */
+  get isHurried(): boolean {
+    return this.#nextFullMs === 0 || this.#names.size > 0;
+  }
+
+  get #earliestMs(): number {
+    return this.#endedAtMs + Math.max(SCAN_MIN_MS, this.#pauseMs);
   }
 }
 

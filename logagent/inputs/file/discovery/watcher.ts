@@ -1,5 +1,5 @@
 import { watch } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { type Clock, untilGridMs } from "../../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
@@ -7,6 +7,7 @@ import { statOf } from "../../../files/stat.ts";
 import { KERNEL_TICK_MS } from "../../../files/times.ts";
 import { keyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
+import { CHANGED_NAMES_MAX } from "./scan-schedule.ts";
 
 /** One task watches at most this many directories for new files. New files elsewhere are noticed at the next scan. */
 export const WATCHED_FOLDERS_MAX = 64;
@@ -59,6 +60,7 @@ export interface WatcherOptions {
  * Watches directories and files with inotify for all tasks of an agent. Events are only hints: no line depends on them. A watch
  * ends at its first event and `watchAgain` restarts it, so a busy file costs one event per tick, not one per write. The
  * directory's mtime reveals names that were added or removed between two watches. It is polled unless a tick is about to follow.
+ * A few names that a scan will cover don't end a watch, so that the scan knows each of them.
  *
  * Node can't watch for new names without also waking for each write. So after a write that no target wants to hear of, a
  * directory is *busy*: its watch is not restarted for a while. A file whose writes must not be missed needs a watch of its own.
@@ -74,19 +76,32 @@ export class DirectoryWatcher {
   readonly #endedFolders = new Map<string, number>();
   /** The writes that stand-ins have reported in one second of the monotonic clock. */
   #standIn = { second: 0, writes: 0 };
+  #namesSinceTick = 0;
   #isCheckingNames = false;
   #isWarned = false;
   /** All watches share one kernel queue, so one directory's events may have overflowed it for another. */
   #lastEventAtMs = 0;
 
-  constructor(options: WatcherOptions) {
+  readonly #onEvent: (() => void) | undefined;
+
+  constructor(options: WatcherOptions, onEvent?: () => void) {
+    this.#onEvent = onEvent;
     this.#clock = options.clock;
     this.#logger = options.logger;
     this.files = new FileWatches({
       clock: options.clock,
       filesMax: options.watchedFilesMax,
-      watchOnce: (path, ended) => this.#watchOnce(path, ended),
+      watchOnce: (path, ended) =>
+        this.#watch(path, () => {
+          ended();
+          return false;
+        }),
     });
+  }
+
+  /** Whether no directory's watch has ended, and no watch has had an event for `ms`. */
+  isSilentFor(ms: number): boolean {
+    return this.#endedFolders.size === 0 && this.#clock.monotonicMs() - this.#lastEventAtMs >= ms;
   }
 
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
@@ -111,6 +126,7 @@ export class DirectoryWatcher {
   /** Restarts the watches that have ended. Sends a hint if names were added or removed meanwhile. */
   watchAgain(): void {
     const nowMs = this.#clock.monotonicMs();
+    this.#namesSinceTick = 0;
     this.files.watchAgain();
     for (const [path, fromMs] of this.#endedFolders) {
       const folder = this.#folders.get(path);
@@ -146,46 +162,51 @@ export class DirectoryWatcher {
 
   #open(path: string, folder: Folder): void {
     this.#endedFolders.delete(path);
-    const ended = (event?: Hint) => {
-      folder.watcher = undefined;
-      this.#endedFolders.set(path, 0);
-      if (event !== undefined && this.#notify(folder, event)) return;
-      if (event?.kind === "content" && !isFollowed(folder))
-        this.#endedFolders.set(path, this.#clock.monotonicMs() + BUSY_MS);
-      if (!this.#isCheckingNames) void this.#checkNames();
-    };
-    const started = this.#watchOnce(path, ended, (event) => this.#standsIn(path, folder, event));
+    const started = this.#watch(path, (event) => this.#onFolderEvent(path, folder, event));
     if (started === "exhausted") this.files.makeRoom();
     if (typeof started === "string") return;
     folder.watcher = started;
     this.#checkForNewNames(path, folder);
   }
 
-  /** Reports a write and returns true, if the directory's watch must stay open for files that have none. */
-  #standsIn(path: string, folder: Folder, event: Hint): boolean {
-    if (event.kind !== "content" || !this.files.hasWaitingIn(path)) return false;
+  /** Returns whether the directory's watch stays open. */
+  #onFolderEvent(path: string, folder: Folder, event: Hint | undefined): boolean {
+    // libuv reports the deletion or move of the directory itself as a change of its own name.
+    const mayBeGone = event?.kind === "name" && basename(event.path) === basename(path);
+    const isTickDue =
+      event !== undefined && this.#notify(folder, mayBeGone ? { kind: "names", path } : event);
+    if (event?.kind === "content" && this.#standsIn(path)) return true;
+    if (event?.kind === "name" && isTickDue && !mayBeGone && ++this.#namesSinceTick < CHANGED_NAMES_MAX)
+      return true;
+    folder.watcher = undefined;
+    const isBusy = event?.kind === "content" && !isTickDue && !isFollowed(folder);
+    this.#endedFolders.set(path, isBusy ? this.#clock.monotonicMs() + BUSY_MS : 0);
+    if (!isTickDue && !this.#isCheckingNames) void this.#checkNames();
+    return false;
+  }
+
+  /** Call this at a write. Returns whether the directory's watch must stay open for files that have none. */
+  #standsIn(path: string): boolean {
+    if (!this.files.hasWaitingIn(path)) return false;
     const second = Math.floor(this.#clock.monotonicMs() / 1_000);
     if (second !== this.#standIn.second) this.#standIn = { second, writes: 0 };
     this.#standIn.writes += 1;
-    if (this.#standIn.writes > STAND_IN_WRITES_MAX) return false;
-    this.#notify(folder, event);
-    return true;
+    return this.#standIn.writes <= STAND_IN_WRITES_MAX;
   }
 
-  /** Calls `ended` at the first event that `consumes` does not take, or without one if the watch fails. */
-  #watchOnce(path: string, ended: (event?: Hint) => void, consumes?: (event: Hint) => boolean): Started {
+  /** The watch lasts while `onEvent` returns true. If the watch fails, that is called without an event. */
+  #watch(path: string, onEvent: (event?: Hint) => boolean): Started {
     try {
       const watcher = watch(path, { persistent: false });
-      const end = (event?: Hint) => {
+      const handle = (event?: Hint) => {
         this.#lastEventAtMs = this.#clock.monotonicMs();
-        if (event !== undefined && consumes?.(event) === true) return;
-        watcher.close();
-        ended(event);
+        if (!onEvent(event)) watcher.close();
+        this.#onEvent?.();
       };
       watcher.on("change", (event, name) =>
-        end({ kind: event === "rename" ? "name" : "content", path: join(path, String(name)) }),
+        handle({ kind: event === "rename" ? "name" : "content", path: join(path, String(name)) }),
       );
-      return watcher.on("error", () => end());
+      return watcher.on("error", () => handle());
     } catch (error) {
       if (errorCode(error) === undefined) throw error;
       // The path is missing, access is denied, or no inotify watches are left. Polling finds the changes instead.

@@ -229,6 +229,8 @@ interface Coverage {
   readonly hasSearched: boolean;
   /** False if the glob may match more files than the scan has found. */
   readonly isComplete: boolean;
+  /** The streams whose paths the scan has covered. By default, all. */
+  readonly covered?: readonly Stream[];
 }
 
 /** Updates the location and order of each stream. Returns the results of the closed streams. */
@@ -240,7 +242,7 @@ export async function applyLocations(
   const { entry, deps, timing } = streams.context;
   const slice = new TimeSlice(deps.clock);
   // Known streams come first, so that new ones are placed among current ages.
-  for (const stream of [...streams.all]) {
+  for (const stream of coverage.covered ?? [...streams.all]) {
     // Hundreds of deleted files may be open. Only a search, which a new config also starts, can learn more about them.
     if (!coverage.hasSearched && stream.location === "unlinked" && stream.isOpen && !stream.isMatched)
       continue;

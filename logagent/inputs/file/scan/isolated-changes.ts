@@ -2,7 +2,6 @@
 // every path of the entry. It is not needed if the changed logs have no neighbor that could be a rotated file.
 
 import { dirname } from "node:path";
-import { memoize } from "../../../../base/memoize.ts";
 import { FOLDER_DATE, isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { fileKeyOf } from "../../../files/times.ts";
@@ -14,21 +13,23 @@ import type { Streams } from "../task/streams.ts";
 const CHANGES_MAX = 128;
 const NEIGHBORS_MAX = 1_000;
 
-/** Whether the matches of a scan differ from the task's streams in a way that a search may explain. If in doubt, they do. */
-export async function needsSearch(findings: Findings, streams: Streams): Promise<boolean> {
+/** Whether the matches of a scan differ from the streams that it `covered`, in a way that a search may explain. If in doubt, they do. */
+export async function needsSearch(
+  findings: Findings,
+  covered: readonly Stream[],
+  streams: Streams,
+): Promise<boolean> {
   const { scanResults } = findings;
   const hasChanged = ({ key, checkpoint, place }: ScanResult) =>
     streams.find(key, checkpoint)?.isActive !== (place.kind === "live");
   const isMissing = ({ key, isMatched, state }: Stream) =>
     (isMatched || state === "queued") && !scanResults.has(key);
   const found = [...scanResults.values().filter(hasChanged)];
-  const missing = [...streams.all.filter(isMissing)];
+  const missing = covered.filter(isMissing);
   const changes = found.length + missing.length;
   if (changes === 0) return false;
   if (changes > CHANGES_MAX || streams.context.entry.rotated !== undefined) return true;
-  const logsIn = memoize((folder: string) => logsOfFolder(folder, streams));
-  for (const result of found)
-    if (!(await isIsolatedNewFile(result, findings, { streams, logsIn }))) return true;
+  for (const result of found) if (!(await isIsolatedNewFile(result, findings, streams))) return true;
   for (const stream of missing) if (!(await isIsolatedDeletion(stream, findings, streams))) return true;
   return false;
 }
@@ -37,9 +38,9 @@ export async function needsSearch(findings: Findings, streams: Streams): Promise
 async function isIsolatedNewFile(
   { checkpoint, place, logPath }: ScanResult,
   findings: Findings,
-  { streams, logsIn }: { readonly streams: Streams; readonly logsIn: (folder: string) => readonly string[] },
+  streams: Streams,
 ): Promise<boolean> {
-  const { deps } = streams.context;
+  const { entry, deps } = streams.context;
   if (checkpoint !== undefined || place.kind !== "live" || isCompressedName(logPath)) return false;
   // Without creation times, it may be a known file or reuse the inode of one.
   if (place.stats.birthtimeNs === 0n) return false;
@@ -50,22 +51,14 @@ async function isIsolatedNewFile(
   const neighbors = await matchedFilesIn(folders, findings, streams);
   if (neighbors === undefined) return false;
   // A log's rotated files may also be in a subdirectory.
-  const logs = [...folders, ...folders.values().map(dirname)].flatMap((folder) => logsIn(folder));
+  const logs = [...folders, ...folders.values().map(dirname)]
+    .flatMap((folder) => [...deps.checkpoints.ofFolder(folder)])
+    .flatMap((other) => (other.entry === entry.path ? other.path : []));
   if (logs.length > NEIGHBORS_MAX) return false;
   const others = [...neighbors.filter((path) => !names.has(path)), ...logs];
   const isRelated = (other: string, name: string) =>
     other === name || isNamedAfter(name, { log: other }) || isNamedAfter(other, { log: name });
   return !others.some((other) => names.values().some((name) => isRelated(other, name)));
-}
-
-/** The log paths of the entry's checkpoints whose files were found in a directory. */
-function logsOfFolder(folder: string, { context: { entry, deps } }: Streams): readonly string[] {
-  const logs: string[] = [];
-  for (const { path, folder: movedTo } of deps.checkpoints.ofEntry(entry.path)) {
-    const isIn = Math.max(1, path.lastIndexOf("/")) === folder.length && path.startsWith(folder);
-    if (isIn || movedTo === folder) logs.push(path);
-  }
-  return logs;
 }
 
 /** Whether its file is deleted but open, and has left no copy or archive. The next periodic search covers its path. */
@@ -76,11 +69,11 @@ async function isIsolatedDeletion(stream: Stream, findings: Findings, streams: S
   return (await matchedFilesIn(foldersOf(file.checkpoint), findings, streams)) !== undefined;
 }
 
-/** The paths in these directories. Undefined unless all of them are files that the scan has matched. */
+/** The paths in these directories. Undefined unless all of them are files that the scan has matched, or active logs. */
 async function matchedFilesIn(
   folders: Iterable<string>,
   { scanResults }: Findings,
-  { context }: Streams,
+  streams: Streams,
 ): Promise<readonly string[] | undefined> {
   const paths: string[] = [];
   for (const folder of folders) {
@@ -89,10 +82,12 @@ async function matchedFilesIn(
       folders: below,
       isComplete,
       vanished = [],
-    } = await context.deps.scans.folders.list(folder);
+    } = await streams.context.deps.scans.folders.list(folder);
     if (!isComplete || below.length + vanished.length > 0 || files.size > NEIGHBORS_MAX) return undefined;
     for (const [ino, file] of files) {
-      if (!scanResults.has(fileKeyOf({ ...file, ino }))) return undefined;
+      const key = fileKeyOf({ ...file, ino });
+      const open = streams.openAs(key);
+      if (!scanResults.has(key) && !(open?.isActive === true && open.logPath === file.path)) return undefined;
       paths.push(file.path, ...(file.otherPaths ?? []));
     }
   }

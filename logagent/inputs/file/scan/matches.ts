@@ -10,6 +10,7 @@ import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts"
 import { type FoundFiles, fileAt, findFiles, literalNameProblem } from "../../../files/glob-walk.ts";
 import { ownFileProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
+import type { Subtrees } from "../../../files/subtrees.ts";
 import { fileKeyOf } from "../../../files/times.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "../../shared/problems.ts";
@@ -63,15 +64,17 @@ export class GlobMatcher {
     return matchesAny(this.#globs, path);
   }
 
-  /** Rejects with the signal's reason. */
-  async match(options: Abortable): Promise<GlobMatches> {
+  /** With `within`, problems elsewhere are cleared too. Rejects with the signal's reason. */
+  async match(options: Abortable & { readonly within?: Subtrees }): Promise<GlobMatches> {
     const { patterns, deps } = this.#context;
     const { mounts } = deps.scans;
     const { volumes } = deps;
     const found = await findFiles(this.#globs, { ...options, mounts, volumes, excluded: this.#excluded });
     const present = await this.#statAll(found.paths, options);
-    await this.#own.removeFrom(present, { ...options, isListed: found.isListed });
-    const misspelled = found.paths.length === 0 ? literalNameProblem(patterns.path, mounts) : undefined;
+    const isPartial = options.within !== undefined;
+    await this.#own.removeFrom(present, { ...options, isListed: found.isListed, isPartial });
+    const misspelled =
+      found.paths.length === 0 && !isPartial ? literalNameProblem(patterns.path, mounts) : undefined;
     const problems = [...found.problems, ...found.refusals];
     if (misspelled !== undefined) problems.push(problem("unescaped-wildcard", { reason: misspelled }));
     this.#context.problems.replace("folder: ", new Map(problems.map((one) => [one.message, one])));
@@ -140,10 +143,10 @@ export class OwnMatches {
     this.#context = context;
   }
 
-  /** `isListed`: no path is a symbolic link. Rejects with the signal's reason. */
+  /** `isListed`: no path is a symbolic link. `isPartial`: there are more matches. Rejects with the signal's reason. */
   async removeFrom(
     present: Map<string, { readonly paths: readonly string[]; readonly stats: FileIdentity }>,
-    options: { readonly signal: AbortSignal; readonly isListed: boolean },
+    options: { readonly signal: AbortSignal; readonly isListed: boolean; readonly isPartial: boolean },
   ): Promise<void> {
     const { own, clock } = this.#context.deps;
     if (own === undefined) return;
@@ -164,7 +167,7 @@ export class OwnMatches {
         for (const path of paths) problems.set(path, problem);
       }
     }
-    if (this.#readable.size > present.size)
+    if (!options.isPartial && this.#readable.size > present.size)
       for (const key of this.#readable) if (!present.has(key)) this.#readable.delete(key);
     this.#context.ownPaths = new Set(problems.keys());
     this.#context.problems.replace("own ", problems);

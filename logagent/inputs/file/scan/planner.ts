@@ -1,7 +1,10 @@
+import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { foldersStamp } from "../../../files/stat.ts";
+import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
+import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
 import type {
   BlindWindowRule,
   Findings,
@@ -19,10 +22,13 @@ import { applyCandidates, applyLocations } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches } from "./matches.ts";
-import { type Circumstances, plan, type Step } from "./plan.ts";
+import { plan, type Step } from "./plan.ts";
 
 /** The last search before a task stops is at most this old, even if scans pause for as long as they can. */
 const SEARCH_BEFORE_STOP_MS = REST_MAX_MS;
+
+/** A partial scan handles this many files without yielding to the event loop. */
+const PARTIAL_FILES_MAX = 1_000;
 
 /** The findings of a scan, and the steps that follow from them. */
 export interface ScanPlan {
@@ -50,6 +56,9 @@ export class ScanPlanner {
   #ownersVersion = -1;
   #searchedAtMs: number | undefined;
   #isFirstSearch = true;
+  #matchedPaths: readonly string[] = [];
+  /** The last scan found only the open files, and each has its only name in `folders`. */
+  #foundOnlyOpenFiles = false;
 
   constructor(streams: Streams) {
     this.#context = streams.context;
@@ -57,6 +66,22 @@ export class ScanPlanner {
     this.#sameNames = new SameNames(streams);
     this.pattern = new GlobMatcher(streams.context);
     this.#coveredSince = new CoveredSince(streams.context);
+  }
+
+  /** Whether another scan can find something new only after an inotify event in `folders`. */
+  get waitsForEvents(): boolean {
+    const { timing, deps, problems } = this.#context;
+    if (!this.#foundOnlyOpenFiles || timing.isHurried || timing.nextSearchMs === 0) return false;
+    if (
+      deps.owners.version !== this.#ownersVersion ||
+      deps.volumes !== undefined ||
+      problems.list().length > 0
+    )
+      return false;
+    return (
+      this.folders.length <= WATCHED_FOLDERS_MAX &&
+      this.folders.every((folder) => deps.scans.mounts.showsChangesIn(folder))
+    );
   }
 
   /** `blindWindowOf` replaces the agent's rule for blind windows. Rejects with the signal's reason. */
@@ -68,19 +93,14 @@ export class ScanPlanner {
     const { timing } = this.#context;
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
-    const findings: Findings = {
-      scanResults: new Map(),
-      candidates: [],
-      missed: new Map(),
-      racedPaths: new Set(),
-      archivedPaths: new Set(),
-    };
+    const findings = noFindings();
     const nothingNew = { findings, steps: [], hasSearched: false, atMs };
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
-    const { present, isComplete, patternFolders } = await this.#matchPattern(options);
+    const { present, isComplete, patternFolders, hasNoLinks } = await this.#matchPattern(options);
     const isSteady = this.#isSteady(present);
+    this.#foundOnlyOpenFiles = isSteady && hasNoLinks;
     if (isSteady && !this.#isSearchDue) {
       this.#sameNames.remember(stamp);
       return nothingNew;
@@ -93,7 +113,7 @@ export class ScanPlanner {
     }
     const beganAtMs = clock.monotonicMs();
     const isPeriodic = this.#isSearchDue && timing.nextSearchMs > 0;
-    const hasSearched = this.#isSearchDue || (await needsSearch(findings, streams));
+    const hasSearched = this.#isSearchDue || (await needsSearch(findings, [...streams.all], streams));
     if (hasSearched) {
       // The directory that an open file was rotated to may have newer rotated files.
       for (const file of streams.files.values())
@@ -110,17 +130,56 @@ export class ScanPlanner {
     if (isPeriodic) timing.searchedPeriodically({ beganAtMs, endedAtMs: clock.monotonicMs() });
     streams.quiet.review();
     if (isSteady && closed.size === 0) this.#sameNames.remember(stamp);
-    const circumstances: Circumstances = {
-      entry: this.#context.entry,
-      monotonicMs: clock.monotonicMs(),
-      wallMs: clock.wallMs(),
-    };
-    return {
-      findings,
-      steps: plan(closed, circumstances),
-      hasSearched,
-      atMs,
-    };
+    const steps = this.#stepsFor(closed);
+    this.#foundOnlyOpenFiles &&= steps.every(({ action }) => action === "rest");
+    return { findings, steps, hasSearched, atMs };
+  }
+
+  /**
+   * Plans only for the names that inotify has reported. Undefined if that takes a full scan: anything but an isolated new or
+   * deleted file does. Rejects with the signal's reason.
+   */
+  async planWithin(within: Subtrees, options: Abortable): Promise<ScanPlan | undefined> {
+    const streams = this.#streams;
+    const { deps, problems } = this.#context;
+    // Only a full scan can tell that a problem is gone.
+    if (this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0) return undefined;
+    const atMs = deps.clock.wallMs();
+    const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({ ...options, within });
+    if (!isComplete || present.size > PARTIAL_FILES_MAX) return undefined;
+    const findings = noFindings();
+    for (const [key, file] of present) {
+      const result = scanResultOf(key, file, streams);
+      const isNewOrOpen = result.checkpoint === undefined || streams.openAs(key) !== undefined;
+      if (!isNewOrOpen || result.place.kind !== "live") return undefined;
+      findings.scanResults.set(key, result);
+    }
+    const { inside = [], outside = [] } = Object.groupBy(this.#matchedPaths, (path) =>
+      within.has(path) ? "inside" : "outside",
+    );
+    const covered = inside.flatMap((path) => streams.path(path)?.streams ?? []);
+    if (await needsSearch(findings, covered, streams)) return undefined;
+    this.#sameNames.remember(undefined);
+    this.#foundOnlyOpenFiles = false;
+    this.#matchedPaths = [...outside, ...pathsOf(present)];
+    const listed = new Set(folders);
+    this.trustsFolders &&= hasNoLinks && listed.isSubsetOf(new Set(this.folders));
+    this.folders = [
+      ...new Set([...this.folders.filter((one) => !within.has(one) || listed.has(one)), ...folders]),
+    ];
+    const closed = await applyLocations(findings, streams, {
+      ...options,
+      hasSearched: false,
+      isComplete,
+      covered,
+    });
+    for (const stream of covered) if (!stream.isActive) streams.quiet.wake(streams.files.get(stream));
+    return { findings, steps: this.#stepsFor(closed), hasSearched: false, atMs };
+  }
+
+  #stepsFor(closed: Parameters<typeof plan>[0]): readonly Step[] {
+    const { entry, deps } = this.#context;
+    return plan(closed, { entry, monotonicMs: deps.clock.monotonicMs(), wallMs: deps.clock.wallMs() });
   }
 
   async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
@@ -128,6 +187,7 @@ export class ScanPlanner {
     const found = await this.pattern.match(options);
     const { present, folders, hasNoLinks } = found;
     this.folders = folders;
+    this.#matchedPaths = pathsOf(present);
     this.trustsFolders =
       hasNoLinks &&
       this.#streams.isWideWith(present.size) &&
@@ -236,6 +296,20 @@ export class ScanPlanner {
       mayBeArchiveOf(file, active.checkpoint, active.place);
     return (file) => isCreatedSince(file, sinceMs, nowMs) || mayBeOfActive(file);
   }
+}
+
+function pathsOf(present: GlobMatches["present"]): readonly string[] {
+  return [...present.values()].flatMap(({ paths }) => paths);
+}
+
+function noFindings(): Findings {
+  return {
+    scanResults: new Map(),
+    candidates: [],
+    missed: new Map(),
+    racedPaths: new Set(),
+    archivedPaths: new Set(),
+  };
 }
 
 /** One turn of the event loop stamps at most this many folders. A pattern with more is always scanned in full. */

@@ -84,14 +84,19 @@ export class Scanner {
   async scan(options: Abortable): Promise<void> {
     const streams = this.#streams;
     const { entry, deps, timing } = this.#context;
-    timing.scans += 1;
-    this.#deferred.clear();
+    const names = timing.begin(deps.clock.monotonicMs());
     streams.settle();
-    for (const orphan of deps.registry.takeOrphans(entry.path)) adoptOrphan(orphan, streams);
-    const scanPlan = await this.planner.plan(options);
+    const orphans = deps.registry.takeOrphans(entry.path);
+    for (const orphan of orphans) adoptOrphan(orphan, streams);
+    const hasLeftovers = orphans.length + this.#deferred.size + this.#racedScans.size > 0;
+    this.#deferred.clear();
+    let scanPlan = names && !hasLeftovers ? await this.planner.planWithin(names, options) : undefined;
+    if (scanPlan === undefined) {
+      scanPlan = await this.planner.plan(options);
+      this.#clearProblems(scanPlan);
+    } else timing.isPartial = true;
     const { findings, steps, atMs } = scanPlan;
     this.#plannedAtMs = deps.clock.monotonicMs();
-    this.#clearProblems(scanPlan);
     try {
       await this.#act(scanPlan, options);
     } finally {

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { appendFileSync, copyFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
-import { SCAN_MS, ScanSchedule } from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
+import {
+  CHANGED_NAMES_MAX,
+  SCAN_MS,
+  ScanSchedule,
+} from "../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
 /** A task with the logs of two containers, after its first search. */
@@ -27,6 +31,12 @@ async function containers(glob = "*/0.log") {
       const before = running.context.timing.nextSearchMs;
       await fixture.step(running, SCAN_MS);
       return running.context.timing.nextSearchMs !== before;
+    },
+    /** Reports a name, and returns whether the scan that follows has covered nothing else. */
+    async scansOnly(name: string) {
+      running.source.hint({ kind: "name", path: fixture.path(name) });
+      await fixture.step(running, 250);
+      return running.context.timing.isPartial;
     },
     async [Symbol.asyncDispose]() {
       await fixture.stop(running);
@@ -100,12 +110,60 @@ test("a slow periodic search delays the next search, but not the next scan", () 
   assert.deepEqual([schedule.nextMs, schedule.nextSearchMs], [5_000 + SCAN_MS, 25_000]);
 });
 
-test("a hinted scan replaces a periodic one that would follow at once, but no scan waits longer than usual", () => {
+test("partial scans don't postpone the full scan, and a name that is reported during a scan gets the next one", () => {
   const timing = new ScanSchedule();
-  const scanAt = (atMs: number) => {
+  const scanAt = (atMs: number, during?: () => void) => {
+    timing.isPartial = timing.begin(atMs) !== undefined;
+    during?.();
     timing.scanned({ beganAtMs: atMs, endedAtMs: atMs, isStale: false });
-    return timing.nextMs;
+    return [timing.isPartial, timing.nextMs];
   };
-  timing.hinted();
-  assert.deepEqual([scanAt(950), scanAt(1_500), scanAt(2_000)], [1_500, 2_000, 3_000]);
+  assert.deepEqual(scanAt(0), [false, 1_000]);
+  timing.hinted("/a");
+  assert.deepEqual(
+    scanAt(300, () => timing.hinted("/b")),
+    [true, 400],
+  );
+  assert.deepEqual(scanAt(400), [true, 1_000]);
+  timing.hinted("/c");
+  assert.deepEqual(scanAt(1_000), [false, 2_000]);
+  for (let name = 0; name <= CHANGED_NAMES_MAX; name += 1) timing.hinted(`/${name}`);
+  assert.deepEqual(scanAt(1_100), [false, 2_000]);
 });
+
+for (const glob of ["*/0.log", "*/*.log*", "**/*.log"])
+  suite(`a reported name in ${glob}`, () => {
+    test("is scanned alone, and the full scan finds the names that no event has reported", async () => {
+      await using task = await containers(glob);
+      task.write("c/0.log", "c\n");
+      task.write("cc/0.log", "unreported\n");
+      assert.equal(await task.scansOnly("c"), true);
+      assert.deepEqual(task.fixture.sink.lines(), ["a", "b", "c"]);
+      assert.deepEqual(
+        [...task.running.source.files].map(({ stream }) => stream.isActive),
+        [true, true, true],
+      );
+      await task.searches();
+      assert.equal(task.fixture.sink.lines().at(-1), "unreported");
+    });
+
+    test("that was deleted has its last lines shipped at once", async () => {
+      await using task = await containers(glob);
+      appendFileSync(task.fixture.path("a/0.log"), "last\n");
+      rmSync(task.fixture.path("a"), { recursive: true });
+      assert.equal(await task.scansOnly("a"), true);
+      assert.deepEqual(task.fixture.sink.lines(), ["a", "b", "last"]);
+    });
+
+    test("gets a full scan if it is a known file, or the successor of one", async () => {
+      await using task = await containers(glob);
+      const { fixture } = task;
+      renameSync(fixture.path("a"), fixture.path("moved"));
+      assert.equal(await task.scansOnly("moved"), false);
+      renameSync(fixture.path("b/0.log"), fixture.path("b/0.log.1"));
+      task.write("b/0.log", "new\n");
+      assert.equal(await task.scansOnly("b/0.log"), false);
+      await fixture.run(task.running, 4_000);
+      assert.deepEqual(fixture.sink.lines(), ["a", "b", "new"]);
+    });
+  });
