@@ -35,7 +35,7 @@ const liveTailSection = z.strictObject({
     .boolean()
     .default(true)
     .describe(
-      "Allow the console's live tail, which streams a task's lines to the console while a user is watching.",
+      "Allow the console's live tail, which streams a task's lines to the console while a user is watching. Only the console checks the permission to tail, so anyone who can write the agent's `questions/` keys can have lines sent to any port on the permitted hosts.",
     ),
   hosts: z
     .array(
@@ -49,7 +49,7 @@ const liveTailSection = z.strictObject({
     .max(64)
     .default([])
     .describe(
-      "Host names or IP addresses of the consoles that may receive a live tail, in addition to the hosts in `store.endpoints`.",
+      "Host names or IP addresses of the consoles that may receive a live tail, in addition to the hosts in `store.endpoints`. The agent verifies a console with `store.tls.ca`, and uses plain HTTP only if its store connection does.",
     ),
 });
 
@@ -96,7 +96,7 @@ const storeSchema = z.strictObject({
     .max(600)
     .optional()
     .describe(
-      "TTL of the status lease, in seconds: how long an agent that has failed still appears online. A rollout's bake time should be longer. Defaults to 30. On `logstore`, the default rises to at most 90 in fleets of more than 900 agents.",
+      "TTL of the status lease, in seconds: how long an agent that has failed still appears online. A rollout's bake time should be longer. A load balancer must let connections idle for two thirds of it. Defaults to 30. On `logstore`, the default rises to at most 90 in fleets of more than 900 agents.",
     ),
   tls: z
     .strictObject(tlsFiles)
@@ -207,7 +207,7 @@ export const agentConfigSchema = z
     sinks: sinksField
       .default({})
       .describe(
-        "Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8.",
+        "Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8. Environment variables don't apply to them. All sinks get equal shares of `memory.maxInFlightBytes`, `openFilesMax` and `deletedFiles`. A line has a different `pos` in each. Two sinks for one cluster need different `transactions.id` and `transactions.positionsTopic`. To rename a sink, stop the agent and also rename `sinks/NAME` in `dataDir`.",
       ),
     flushIntervalMs: z
       .int()
@@ -281,7 +281,7 @@ export const agentConfigSchema = z
           .min(1024 * 1024)
           .optional()
           .describe(
-            "Limit on the agent's resident memory, in bytes. The agent slows down reading to stay below it. Defaults to 85% of the cgroup's memory limit, if there is one.",
+            "Limit on the agent's resident memory, in bytes. The agent slows down reading to stay below it. Defaults to 85% of the cgroup's memory limit, if there is one. Reading slows down above 85% of this value, and pauses above 100%.",
           ),
         maxInFlightBytes: z
           .int()
@@ -301,7 +301,7 @@ export const agentConfigSchema = z
           .min(0)
           .default(1024 ** 3)
           .describe(
-            "Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart. It never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can read them. 0 turns it off.",
+            "Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart. It never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can read them. 0 turns it off. Lowering it deletes nothing. Files on NFS are not copied, because they keep a hidden name while they are open.",
           ),
         maxHeldBytes: z
           .int()

@@ -30,7 +30,7 @@ export const saslSchema = z
       )
       .optional()
       .describe(
-        "OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and `password`.",
+        "OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and `password`. It sends them with HTTP Basic authentication, and verifies the endpoint with the system's CAs, not `sink.tls.ca`.",
       ),
     scope: z.string().optional().describe("OAuth scope to request from `tokenUrl`."),
     audience: z.string().min(1).optional().describe("OAuth audience to request from `tokenUrl`."),
@@ -57,7 +57,9 @@ export const saslSchema = z
       ),
     passwordFile: ownPath
       .optional()
-      .describe("File that contains `password`. It is read again for each authentication."),
+      .describe(
+        "File that contains `password`. It is read again for each authentication. One trailing newline is ignored.",
+      ),
     region: z
       .string()
       .regex(/^[a-z]+(-[a-z]+)+-\d+$/, "an AWS region, such as eu-west-1")
@@ -69,8 +71,14 @@ export const saslSchema = z
       .string()
       .regex(/^arn:[\w-]+:iam::\d+:role\/\S+$/, "the ARN of an IAM role")
       .optional()
-      .describe("IAM role to assume for `aws-msk-iam`."),
-    keytab: ownPath.optional().describe("Keytab file with the key of `principal`, for `gssapi`."),
+      .describe(
+        "IAM role to assume for `aws-msk-iam`. The session name is `logagent`, unless `AWS_ROLE_SESSION_NAME` is set.",
+      ),
+    keytab: ownPath
+      .optional()
+      .describe(
+        "Keytab file with the key of `principal`, for `gssapi`. You don't need `kinit`, and can replace the file without a restart.",
+      ),
     principal: z
       .string()
       .min(1)
@@ -80,7 +88,9 @@ export const saslSchema = z
       .string()
       .regex(/^[^\s/@]+$/, "only the service, without a host or realm, such as kafka")
       .optional()
-      .describe("First component of the brokers' Kerberos principals, for `gssapi`. Defaults to `kafka`."),
+      .describe(
+        "First component of the brokers' Kerberos principals, for `gssapi`. Defaults to `kafka`. The second is the broker's host name, which krb5 rewrites through DNS unless `dns_canonicalize_hostname` is false.",
+      ),
   })
   .refine(
     ({ mechanism, tokenFile, tokenUrl }) =>

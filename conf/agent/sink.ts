@@ -27,7 +27,7 @@ export const sinkSchema = z
       .enum(["kafka", "kafkajs", "file", "stdout"])
       .default("kafka")
       .describe(
-        "Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes to the directory `path`, and `stdout` to standard output.",
+        "Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes to the directory `path`, and `stdout` to standard output. `kafkajs` has no Kerberos, exactly-once delivery, idempotent writes or cluster ID check, and doesn't adapt to a broker's limits.",
       ),
     brokers: z
       .array(hostPort)
@@ -40,7 +40,7 @@ export const sinkSchema = z
       .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
       .default(CLIENT_ID_DEFAULT)
       .describe(
-        "Kafka `client.id`. It may contain `${ip}`, `${hostname}`, cloud variables such as [`${zone}`](../guides/zones.md#warpstream-and-automq), and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own.",
+        "Kafka `client.id`. It may contain `${ip}`, `${hostname}`, cloud variables such as [`${zone}`](kafka-services.md#warpstream-and-automq), and the names in `variables`. Agents with the same client ID share a quota; `logagent-${ip}` gives each agent its own. A quota that is set only on a user is still shared.",
       ),
     clusterId: z
       .string()
@@ -48,20 +48,20 @@ export const sinkSchema = z
       .regex(/^(?!(?:none|off|no|false|true)$)\S{1,255}$/i, "auto, any, or a Kafka cluster ID")
       .default("auto")
       .describe(
-        "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check.",
+        "ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the agent connects to. `any` disables the check. To accept another cluster, delete `kafka-cluster.json` in `dataDir`, or replace all addresses in `brokers`.",
       ),
     rack: z
       .string()
       .regex(/^\P{Cc}{1,255}$/u, "1 to 255 characters, without control characters")
       .optional()
       .describe(
-        "The `broker.rack` of the brokers in this host's zone, for the [`rack-aware` partitioner](../guides/zones.md). It may contain variables, as in `rack-${zone}`. By default, both `${zone}` and `${zone_id}` match.",
+        "The `broker.rack` of the brokers in this host's zone, for the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone). It may contain variables, as in `rack-${zone}`. By default, both `${zone}` and `${zone_id}` match. On AWS, name racks by zone ID, because zone names differ between accounts.",
       ),
     compression: z
       .enum(["none", "zstd", "gzip", "lz4", "snappy"])
       .default("gzip")
       .describe(
-        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd`, `lz4` and `snappy` use less CPU, but some consumers need an extra package for them.",
+        "Compression codec for record batches. Every Kafka client can read `gzip`. `zstd`, `lz4` and `snappy` use less CPU, but some consumers need an extra package for them. If a broker rejects the codec, type `kafka` falls back to gzip, then to none, for an hour.",
       ),
     compressionLevel: z
       .int()
@@ -85,13 +85,13 @@ export const sinkSchema = z
       .max(600_000)
       .default(30_000)
       .describe(
-        "How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then reconnects and retries. Time in which a [slow link](../troubleshooting/kafka.md#slow-links) carries the request or the response does not count.",
+        "How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then reconnects and retries. Time in which a slow link carries the request or the response does not count. After a large request has timed out, type `kafka` doubles the timeout of such requests, up to 15 minutes.",
       ),
     createTopics: z
       .boolean()
       .default(false)
       .describe(
-        "Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.",
+        "Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic. Topics get the brokers' defaults, or before Kafka 2.4 one partition with up to three replicas.",
       ),
     idempotent: z
       .boolean()

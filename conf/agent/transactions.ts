@@ -35,7 +35,7 @@ export const transactionsSection = z.strictObject({
     .max(1024 ** 3)
     .default(32 * 1024 * 1024)
     .describe(
-      "Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size reaches a tenth of `memory.maxInFlightBytes`. Transactions are smaller at first, and on a slow link.",
+      "Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size reaches a tenth of `memory.maxInFlightBytes`. Transactions are smaller at first, and on a slow link. If a quota makes them time out, set this to about three seconds of the quota.",
     ),
   timeoutMs: z
     .int()
@@ -57,6 +57,6 @@ export const transactionsSection = z.strictObject({
     .regex(/^(?!\.\.?$)[A-Za-z0-9._-]{1,249}$/, "a topic name with the characters a-z A-Z 0-9 . _ -")
     .optional()
     .describe(
-      "Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to `logagent-positions-<agent-id>`.",
+      "Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to `logagent-positions-<agent-id>`. The agent creates it with at least three replicas if the cluster allows, even without `createTopics`. If you create it, set `cleanup.policy=compact` and no other policy. Entries cannot ship to it.",
     ),
 });

@@ -143,8 +143,7 @@ const AGENT = {
   },
   "address-changed": {
     severity: "warning",
-    summary:
-      "The host has a [new address](../concepts/identity.md), but still runs the collect config of the old one.",
+    summary: "The host has a [new address](identity.md), but still runs the collect config of the old one.",
     message: ({ address, ip, reason }: AtAddress & Reason & { ip: string }) =>
       `The host's address is now ${address}. The agent keeps the ID ${ip}, because ${reason}`,
     advice:
@@ -175,7 +174,7 @@ const AGENT = {
   },
   "another-machine": {
     severity: "note",
-    summary: "The data directory comes from [another host](../concepts/identity.md#clones).",
+    summary: "The data directory comes from [another host](identity.md#clones).",
     message: ({ ip }: { ip: string | undefined }) =>
       `The data directory comes from another host${ip === undefined ? "" : ` (${ip})`}, so the files were given new IDs`,
     advice:
@@ -206,7 +205,8 @@ const AGENT = {
   },
   "positions-vanished": {
     severity: "warning",
-    summary: "The [exactly-once](../guides/exactly-once.md) positions topic has lost positions.",
+    summary:
+      "The [exactly-once](../guides/consume.md#exactly-once-delivery) positions topic has lost positions.",
     message: ({ files }: { files: number }) =>
       `The positions topic has lost the positions of ${files} ${files === 1 ? "file" : "files"}. The agent resumed from its checkpoints`,
     advice:
@@ -215,7 +215,7 @@ const AGENT = {
   "silent-since-change": {
     severity: "warning",
     summary:
-      "The agent has shipped [no lines since its collect config changed](../guides/rollouts.md#hosts-that-stop-shipping). This clears with the next line, or after an hour.",
+      "The agent has shipped [no lines since its collect config changed](../guides/rollouts.md#gates). This clears with the next line, or after an hour.",
     message: () => "The agent shipped lines steadily until its collect config changed, and none since",
     advice: "check the change with logctl explain, and roll it back with logctl rollout undo if it is wrong",
     consoleAdvice:
@@ -233,7 +233,7 @@ const AGENT = {
   "kafka-throttled": {
     severity: "warning",
     summary:
-      "Kafka [throttles the agent](../troubleshooting/kafka.md#delivery-is-slow) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
+      "Kafka [throttles the agent](../guides/troubleshooting.md#delivery-is-blocked) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
     message: ({ clientId }: { clientId: string }) =>
       `Kafka is throttling client ID ${clientId}: a quota is exceeded`,
     advice: `raise the quota; if several agents share the client ID, and so the quota, set sink.clientId to logagent-\${ip} in the agent config`,
@@ -241,7 +241,7 @@ const AGENT = {
   "rack-unknown": {
     severity: "warning",
     summary:
-      "An entry uses the [`rack-aware` partitioner](../guides/zones.md), but the agent does not know its rack. It uses all partitions.",
+      "An entry uses the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone), but the agent does not know its rack. It uses all partitions.",
     message: () => "the agent does not know its rack, so the rack-aware partitioner uses all partitions",
     advice:
       "set sink.rack or cloud.source in the agent config, or agent.nodeLabels in the Helm chart; every variable in sink.rack needs a value",
@@ -249,14 +249,14 @@ const AGENT = {
   "brokers-without-racks": {
     severity: "warning",
     summary:
-      "An entry uses the [`rack-aware` partitioner](../guides/zones.md), but no preferred leader of its topic has reported a rack. It uses all partitions.",
+      "An entry uses the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone), but no preferred leader of its topic has reported a rack. It uses all partitions.",
     message: (topics: SomeTopics) => `${rackFallback(topics)}: no preferred leader has reported a rack`,
     advice: "set broker.rack on the brokers",
   },
   "no-local-partition": {
     severity: "warning",
     summary:
-      "An entry uses the [`rack-aware` partitioner](../guides/zones.md), but no preferred leader of its topic is in the agent's rack. It uses all partitions.",
+      "An entry uses the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone), but no preferred leader of its topic is in the agent's rack. It uses all partitions.",
     message: ({ rack, racks, ...topics }: SomeTopics & { rack: string; racks: string }) =>
       `${rackFallback(topics)}: the agent is in rack ${rack}, and the preferred leaders are in ${racks}`,
     advice:
@@ -321,7 +321,7 @@ const AGENT = {
   "memory-above-limit": {
     severity: "error",
     summary:
-      "The agent is above its [memory limit](../troubleshooting/disk-and-memory.md#memory) even without reading.",
+      "The agent is above its [memory limit](../guides/troubleshooting.md#memory) even without reading.",
     advice: "raise memory.max, which is too low for this number of files",
   },
   "memory-stops-reading": {
@@ -507,7 +507,8 @@ const FILES = {
   },
   "own-output": {
     severity: "warning",
-    summary: "The glob matches a file that the agent itself writes.",
+    summary:
+      "The glob matches a file that the agent itself writes. The file is skipped to prevent a feedback loop. Loops through a pipe, a container runtime or Kafka are not detected.",
     message: ({ path, reason }: AtPath & Reason) =>
       `Not shipped: ${path} is ${reason}, so its lines would go round in a loop`,
     advice: "narrow the glob, or exclude the file with excludePaths",
@@ -994,7 +995,7 @@ const SINK = {
     summary: "Transactions time out or are fenced, or the cluster does not support them.",
     message: sinkError,
     advice:
-      "if this persists, run logagent doctor on the host; docs/guides/exactly-once.md lists the cluster requirements",
+      "if this persists, run logagent doctor on the host; docs/guides/consume.md lists the cluster requirements",
   },
   "positions-topic-unusable": {
     severity: "error",
@@ -1080,7 +1081,7 @@ const FLEET = {
   "config-refused": {
     severity: "critical",
     summary:
-      "The agent rejected its newest collect config, or that of one of its groups. The rejected config keeps its last good value.",
+      "The agent rejected its newest collect config, or that of one of its groups. The rejected config keeps its last good value. Other groups still change, but no later entry takes over the files that the rejected config names, because it may redact them. Rollouts count the host as rejecting, so make urgent changes without `--steps`. An invalid `groups` key blocks all changes.",
     message: ({ revision, reason }: Reason & { revision: number }) =>
       `revision ${revision} rejected: ${reason}`,
     advice: "fix the collect config and put it again; logctl put validates it first",
@@ -1136,7 +1137,7 @@ const FLEET = {
   },
   "data-lost": {
     severity: "error",
-    summary: "The agent has recorded a [loss](../concepts/delivery.md). After 24 hours this is a note.",
+    summary: "The agent has recorded a [loss](../guides/delivery.md). After 24 hours this is a note.",
     message: loss,
     advice: "run logagent audit --config /etc/logagent/agent.yaml on the host to list the lost byte ranges",
   },

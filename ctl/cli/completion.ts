@@ -49,7 +49,10 @@ function allCompletions(
     return shown.map(({ long = "", description }) => ({ word: long, description }));
   }
   if (command.name() === "completion") return Object.keys(SCRIPTS).map(plain);
-  return command.commands.map((one) => ({ word: one.name(), description: one.description() }));
+  return command.commands.map((one) => ({
+    word: one.name(),
+    description: one.summary() || one.description(),
+  }));
 }
 
 /**

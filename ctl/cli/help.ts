@@ -34,6 +34,12 @@ export function configureHelp(program: Command): void {
     });
 }
 
+/** Adds paragraphs to a command's own help and to the reference. Lists of commands keep the one-line description. */
+export function addDetails(command: Command, paragraphs: readonly string[]): void {
+  const summary = command.description();
+  command.summary(summary).description([`${summary}.`, ...paragraphs].join("\n\n"));
+}
+
 /** The options that every command accepts, one aligned and wrapped item each. */
 export function globalOptionItems(program: Command, help: Help): string[] {
   const options = help.visibleOptions(program);

@@ -1,5 +1,6 @@
 import { type Command, Option } from "commander";
 import { printable } from "../../base/text/printable.ts";
+import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { fleetHosts } from "../fleet/hosts.ts";
@@ -32,11 +33,18 @@ interface Flags extends FileFlags, WaitFlags, PaceFlags {
   readonly dryRun?: string | true;
 }
 
+const DETAILS = [
+  "Hosts are chosen by a hash, so the percentages of steps are approximate. The percentages of gates round down: 1% allows no host in a step of under 100, and 100% disables the gate.",
+  "During a rollout, you can apply only small changes to other keys, without steps. A `put` to one of the rollout's keys reaches all hosts at once, and rolls back the rest. A detached rollout is rolled back if no controller takes it within 15 s.",
+  "Use `--prune` only with a file that describes the whole fleet. It refuses to remove all entries from more than 10 hosts and over half of the fleet: apply `collect: []` first. After rebuilding the store, apply without `--steps`.",
+];
+
 /** `apply -f FILE`: atomically updates the store to match the file. */
 export function addApply(program: Command, session: Session): void {
   const command = program
     .command("apply")
     .description("Apply a fleet file atomically, at once or in steps with automatic rollback");
+  addDetails(command, DETAILS);
   addFileOptions(command)
     .option("--force", "apply even if the plan has errors", false)
     .option("--detach", "hand the rollout over to a controller or the console, and exit", false)

@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { addFlagRules } from "../../base/flag-rules.ts";
 import { PERIOD_MS } from "../../conf/fleet/estimate-query.ts";
 import { parseGoDuration } from "../../conf/schema/go-parse.ts";
+import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { chooseQueries, DEFAULT_SAMPLE, type Sample } from "../fleet/plan/choose-queries.ts";
 import { estimateLines } from "../fleet/plan/estimate/estimate-text.ts";
@@ -25,11 +26,17 @@ interface Options extends FileFlags {
 const ASK_TIMEOUT_DEFAULT_MS = 5_000;
 const ASK_TIMEOUT_MAX_MS = 600_000;
 
+const DETAILS = [
+  "Asking hosts for matching files needs write permission on `<agent-id>/questions/`. They skip network mounts, and include files that another entry already ships.",
+  "`--against` runs both configs over up to 8 MiB of each entry's logs on a few hosts, for at most 15 s, and scales the counts. It counts record values before compression, without deleted logs, pod volumes, the journal or syslog. For a flood, choose a period no longer than the flood. Counts can reveal a secret, so it also needs write permission on `<agent-id>/collect_config*`.",
+];
+
 /** `plan -f FILE`: shows what `apply` would do. Changes no setting. */
 export function addPlan(program: Command, session: Session): void {
   const command = program
     .command("plan")
     .description("Preview a fleet file: its changes, the affected hosts, the matching files and any errors");
+  addDetails(command, DETAILS);
   addFileOptions(command)
     .option("--exit-code", "exit with 1 if there are changes, as git diff does", false)
     .option(

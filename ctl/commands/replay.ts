@@ -7,6 +7,7 @@ import { HISTORY_FEATURE, VOLUME_FEATURE } from "../../conf/diagnostics/agent-st
 import type { Selection } from "../../conf/fleet/replay.ts";
 import { isDenied } from "../../store/client/client-error.ts";
 import { durationOption } from "../cli/flags.ts";
+import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, UsageError } from "../errors.ts";
 import { agentQueries, noResponseReason } from "../fleet/queries/ask-agent.ts";
@@ -55,11 +56,18 @@ interface Flags extends TargetFlags {
   readonly id?: string | undefined;
 }
 
+const DETAILS = [
+  "Line times follow the entry's `timeZone`, `timeField` and `timePattern`. A line without a time follows the line before it. Use `multiline` if stack traces contain dates. In a file above 1 MiB, a line that is over five minutes out of order can be missed.",
+  "Only the files of running entries are read. An archive that would take over a quarter of the data directory's free space is reported, and not sent. Without `--withheld`, a part of the range that is no longer on disk doesn't make `--wait` fail. After a crash, an agent sends about a second of records twice, even for an exactly-once entry.",
+  "A replay needs the operator role. Use `--host` for an offline host that joins its group only in its agent config.",
+];
+
 /** `replay [status|cancel|history]` */
 export function addReplay(program: Command, session: Session): void {
   const replay = program
     .command("replay")
     .description("Send the lines of a time range again, from the files on the hosts");
+  addDetails(replay, DETAILS);
   addTargetOptions(replay)
     .option(
       "--withheld",

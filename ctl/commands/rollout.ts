@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { addFlagRules } from "../../base/flag-rules.ts";
 import { printable } from "../../base/text/printable.ts";
 import { addPrefixOption, countOption } from "../cli/flags.ts";
+import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { CommandFailed, printedError, UsageError } from "../errors.ts";
 import type { FleetContext } from "../fleet/context.ts";
@@ -53,11 +54,17 @@ interface Flags extends WaitFlags, PaceFlags {
 
 type Verb = (flags: Flags) => Promise<void>;
 
+const DETAILS = [
+  "An undo is itself a change, so a second undo reverts the first. If a change affected several groups, undo each one. After a manual `put`, undo restores the value of the last `apply`. For a key that was never applied, read its old value with `logctl get --rev`, and put it back.",
+  "If the store is full, undo still reverts the hosts: free space, and run it again to record that. After restoring a backup that was taken during a rollout, resume or undo that rollout.",
+];
+
 /** `rollout status|pause|resume|undo|history|diff|controller` */
 export function addRollout(program: Command, session: Session): void {
   const rollout = program
     .command("rollout")
     .description("Control the running rollout, and show or undo earlier changes");
+  addDetails(rollout, DETAILS);
   const reading = (verb: typeof status) => (flags: Flags) => fleetVerb(session, flags, verb);
   const changing = (verb: typeof pause) => (flags: Flags) => changingVerb(session, flags, verb);
   const add = (usage: string, description: string, verb: Verb): Command => {

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { addFlagRules } from "../../base/flag-rules.ts";
 import { printable } from "../../base/text/printable.ts";
 import { durationOption } from "../cli/flags.ts";
+import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { withRetries } from "../fleet/context.ts";
 import { agentQueries } from "../fleet/queries/ask-agent.ts";
@@ -39,11 +40,19 @@ interface Flags extends TargetFlags, KafkaFlags {
   readonly timeout?: number;
 }
 
+const DETAILS = [
+  "The range is when the agents read the lines, rounded outward by up to a minute. The Kafka login needs Read, Describe and DescribeConfigs on the topics. No consumer group is used. The command fails if a partition returns nothing for 90 s, as behind an open transaction.",
+  "The result is unknown for an offline host, an entry without headers, records that compaction may have removed, and a range that the agent's delivery log no longer covers. The time before a data directory was lost is not verified. `--group` can miss an offline host that joins the group only in its agent config.",
+  "`--repair` repeats for up to an hour while it makes progress, and doesn't start during another repair of the same host. It doesn't remove dead letters. It can't send rejected records if the topic is compacted, if the entry's rules now make other records, or if retention has deleted records of the same minute.",
+  "`--drained` ignores the files of removed entries, unless they are in the disk buffer.",
+];
+
 /** `verify`: compares Kafka with what the agents have delivered. */
 export function addVerify(program: Command, session: Session): void {
   const command = program
     .command("verify")
     .description("Check that Kafka has every line that the agents delivered in a time range");
+  addDetails(command, DETAILS);
   addTargetOptions(command)
     .option("--brokers <addresses>", "comma-separated Kafka brokers to read from")
     .option(

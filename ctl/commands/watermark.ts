@@ -4,6 +4,7 @@ import { printable } from "../../base/text/printable.ts";
 import { qualifiedTopic, splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
 import { expectedOfTopic } from "../../conf/collect/topic.ts";
 import { addPrefixOption, durationOption } from "../cli/flags.ts";
+import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { UsageError } from "../errors.ts";
 import { namesOption, type TargetFlags } from "../fleet/queries/targets.ts";
@@ -23,6 +24,12 @@ interface Flags extends Pick<TargetFlags, "prefix" | "group" | "host" | "since" 
   readonly wait?: number;
   readonly dismiss: boolean;
 }
+
+const DETAILS = [
+  "A watermark stands still while a file is unreadable, the config is rejected, or the agent is stopped. It covers only the configured entries, and a new entry with older lines moves it back. After a final stop or `run --once`, the host is not awaited until its agent connects again.",
+  "Each loss or rejection makes a gap, from the entry's watermark until the agent noticed it. The result is lost if a gap overlaps the range. A repair doesn't remove a gap, and `--dismiss` hides a host's gaps until its agent returns.",
+  "Watermarks use each host's clock. The command reports a difference of over 5 s, and waits for both clocks, but can't check an offline host's. It needs read permission on the prefix, and write permission on each `<agent-id>/questions/`.",
+];
 
 /** `watermark [options]` */
 export function addWatermark(program: Command, session: Session): void {
@@ -50,6 +57,7 @@ export function addWatermark(program: Command, session: Session): void {
       const flags = command.opts<Flags>();
       return fleetVerb(session, flags, flags.dismiss ? dismiss : check);
     });
+  addDetails(command, DETAILS);
   addFlagRules(command, { flags: ["--topic", "--since", "--until", "--wait"], without: "--dismiss" });
 }
 
