@@ -31,7 +31,7 @@ export const AUTH_FLAGS = {
     })
     .default("simple")
     .describe(
-      'type of authentication token: "simple", or JWT options such as "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"',
+      'type of authentication token: "simple", or JWT options such as "jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m"; use the same on all members; sign-method is EdDSA, or HS, RS, PS or ES with 256, 384 or 512; a JWT of root can administer the store until it expires, even after a password change',
     ),
   "auth-token-ttl": goInteger(0, UINT32_MAX)
     .default(DEFAULT_TOKEN_TTL_SECONDS)

@@ -46,7 +46,7 @@ const PEER_TLS_FLAGS = {
     "comma-separated host names; a peer certificate must be valid for one of them",
   ),
   "peer-skip-client-san-verification": flag(
-    "accept a member that connects from an address that is not in its certificate",
+    "accept a member that connects from an address that is not in its certificate, as behind NAT",
   ),
   "peer-auto-tls": flag(
     "generate a self-signed peer certificate; traffic is encrypted, but members are not authenticated",
@@ -220,7 +220,7 @@ const MEMBER_FLAGS = {
   name: goText.default("default").describe("name of this member, unique in the cluster"),
   "data-dir": text("data directory (default: <name>.etcd)"),
   "wal-dir": text(
-    "separate directory for the write-ahead log, such as on a dedicated disk; an existing log is moved there",
+    "separate directory for the write-ahead log, such as on a dedicated disk; an existing log is moved there and linked from the data directory, so copy that with cp -aL; after a second move, delete the old log yourself",
   ),
   "listen-peer-urls": urlList
     .default(["http://localhost:2380"])

@@ -41,8 +41,14 @@ export const grpcProxyFlagsSchema = z.strictObject({
     "address that this proxy reports in the member list and registers under --resolver-prefix; if empty, the member list shows the real members",
   ),
   "metrics-addr": text("", "additional URL that serves /health and /metrics"),
-  namespace: text("", "prefix to add to every key"),
-  "resolver-prefix": text("", "key prefix under which the proxies register themselves"),
+  namespace: text(
+    "",
+    "prefix to add to every key; not a security boundary, because leases, users and snapshots are shared",
+  ),
+  "resolver-prefix": text(
+    "",
+    "key prefix under which the proxies register themselves, as the user of --cert",
+  ),
   "resolver-ttl": integer(0, INT32_MAX, "time to live of the registration, in seconds"),
   "endpoints-auto-sync-interval": duration(
     "0s",
