@@ -143,12 +143,12 @@ export const recordFields = {
     .regex(/^[\w@-]{1,64}$/, "a name of 1 to 64 characters of a-z A-Z 0-9 _ - @")
     .optional()
     .describe(
-      "If a line is a JSON object, embed it as an object under this field name instead of as a string. Implies the `json` format.",
+      "If a line is a JSON object, embed it as an object under this field name instead of as a string. Other lines remain strings, as do split lines and objects with a duplicate key. `parse` with the `json` preset and a `target` is faster. Implies the `json` format.",
     ),
   template: templateField
     .optional()
     .describe(
-      "Ship this text instead of the JSON record, with each `{{name}}` replaced by that field of the record, as in `{{host}} {{message}}`. Implies the `json` format, whose options still determine the fields.",
+      "Ship this text instead of the JSON record, with each `{{name}}` replaced by that field of the record, as in `{{host}} {{message}}`. Implies the `json` format, whose options still determine the fields. Strings are written without quotes, other values as JSON, and a missing field is empty. A line that fails to parse is shipped as it is, unless the template contains the line.",
     ),
   containerTimeField: fieldNameField
     .optional()
@@ -167,7 +167,7 @@ export const recordFields = {
   }),
   lineTime: z.boolean().optional().meta({
     description:
-      "Parse the timestamp in each line and add it to the JSON record. `false` saves CPU. Applies only to the `json` format.",
+      "Parse the timestamp in each line and add it to the JSON record. `false` saves CPU. Container logs use the runtime's timestamp, unless `timeField`, `timePattern` or `timeZone` is set. Applies only to the `json` format.",
     default: true,
   }),
   timeField: z
@@ -186,7 +186,7 @@ export const recordFields = {
   timePattern: timePatternField
     .optional()
     .describe(
-      "Regular expression (RE2) that locates the timestamp in a line or in `timeField`. Use the named group `time` for a format that the agent recognizes, or the groups `year`, `month`, `day`, `hour`, `minute`, `second`, `fraction`, `ampm` and `zone`. Applies to JSON records, and to replays of any file entry.",
+      "Regular expression (RE2) that locates the timestamp in a line or in `timeField`. Use the named group `time` for a format that the agent recognizes, or the groups `year`, `month`, `day`, `hour`, `minute`, `second`, `fraction`, `ampm` and `zone`. It is matched against the first 4,096 characters. Applies to JSON records, and to replays of any file entry.",
     ),
   timeZone: z
     .string()
@@ -194,7 +194,7 @@ export const recordFields = {
     .refine(isTimeZone, 'a time zone such as "UTC", "Europe/Berlin" or "+08:00"')
     .optional()
     .describe(
-      "Time zone of timestamps that do not specify one, such as `UTC`, `Europe/Berlin` or `+08:00`. Defaults to the host's time zone. Applies to JSON records, and to replays of any file entry.",
+      "Time zone of timestamps that do not specify one, such as `UTC`, `Europe/Berlin` or `+08:00`. Defaults to the host's time zone. It also decides for ambiguous abbreviations, such as CST and IST. Applies to JSON records, and to replays of any file entry.",
     ),
   invalidUtf8: z.enum(["keep", "replace"]).optional().meta({
     description:

@@ -17,7 +17,7 @@ export const offField = z
   .boolean()
   .default(false)
   .describe(
-    "Disable this entry, and any entry with exactly the same path that the host gets from a group with lower precedence. A disabled entry needs no `topic`.",
+    "Disable this entry, and any entry with exactly the same path that the host gets from a group with lower precedence. A disabled entry needs no `topic`. Paths are compared after variables are expanded. For other inputs, repeat the `journal` or `syslog` field.",
   );
 
 export type FileEntry = EntryFields & { readonly [K in MessageSource]?: undefined };

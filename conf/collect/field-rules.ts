@@ -88,7 +88,9 @@ const copySchema = z.strictObject({
 });
 
 const routeSchema = z.strictObject({
-  topic: topicField.describe("Topic for the matching records. It may contain the agent's variables."),
+  topic: topicField.describe(
+    "Topic for the matching records. It may contain the agent's variables. Variables from a file's path are not available, and metrics name the entry's `topic`.",
+  ),
   when: conditionField.describe(
     'The condition that a record must match, such as `{"status": {"min": 500}}`.',
   ),
@@ -98,7 +100,7 @@ export const fieldRules = {
   parse: parseField
     .optional()
     .describe(
-      "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped as text: see `omitUnparsed`. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
+      "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped as text: see `omitUnparsed`. Implies the `json` format, unless `format` is set.",
     ),
   includeWhen: conditionsField.describe(
     'Conditions on fields, such as `[{"level": ["warn", "error"]}]`. If set, only records that match at least one of them are shipped.',
@@ -107,7 +109,9 @@ export const fieldRules = {
   keepFields: namesField.describe(
     "Remove all fields from the JSON record except these and the renamed ones. Requires the `json` format.",
   ),
-  dropFields: namesField.describe("Remove these fields from the JSON record. Requires the `json` format."),
+  dropFields: namesField.describe(
+    "Remove these fields from the JSON record. A name covers an object's members, but doesn't reach into lists. `a` also covers `_a`, unless that is renamed. With `otel`, names refer to the log record's attributes. Requires the `json` format.",
+  ),
   renameFields: renamesField
     .optional()
     .describe(
@@ -119,7 +123,7 @@ export const fieldRules = {
     .max(NAMES_MAX)
     .optional()
     .describe(
-      "Fields to add to the JSON record with the value of another. `keepFields`, `dropFields` and `renameFields` don't apply to the copies. Requires the `json` format.",
+      "Fields to add to the JSON record with the value of another. `keepFields`, `dropFields` and `renameFields` don't apply to the copies. So a copied object keeps the members that `dropFields` removes from the original. Requires the `json` format.",
     ),
   overwriteFields: namesField.describe(
     "Fields of the JSON record that a parsed field of the same name replaces, by their names after any rename. Otherwise, both are kept, and one gets a leading underscore. Requires `parse` and the `json` format.",

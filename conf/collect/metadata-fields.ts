@@ -26,7 +26,9 @@ const annotationsField = z
   .array(z.string().min(1).max(317))
   .max(64)
   .default([])
-  .describe("The annotations to add to each record, or `*` for all.");
+  .describe(
+    "The annotations to add to each record, or `*` for all. Annotations above 1,024 characters are ignored, and `*` omits kubectl's `last-applied-configuration`.",
+  );
 const relatedField = z.strictObject({ annotations: annotationsField }).optional();
 
 const kubernetesField = z.strictObject({
@@ -44,7 +46,7 @@ const kubernetesField = z.strictObject({
     .describe("Ship only the pods that match this label selector, in the syntax of `kubectl --selector`."),
   volumes: z.boolean().optional().meta({
     description:
-      "Read the files that containers write to an `emptyDir` or a persistent volume. `path` and `excludePaths` are then as the container sees them. Needs agent 0.4.0 or later, with `kubernetes.kubeletDir`.",
+      "Read the files that containers write to an `emptyDir` or a persistent volume. `path` and `excludePaths` are then as the container sees them. The mount must be writable, and may use `subPath` or `subPathExpr`. A container's root file system, `hostPath` volumes and claims that are bound to a `hostPath` are not read. Requires `kubernetes.kubeletDir`.",
     default: false,
   }),
   annotations: annotationsField,
@@ -70,7 +72,9 @@ const kubernetesField = z.strictObject({
         ),
     })
     .optional()
-    .describe("Parsers that a pod can choose instead of the entry's `parse`."),
+    .describe(
+      'Parsers that a pod can choose instead of the entry\'s `parse`. `byName` maps names to parsers, and `annotation` is the annotation in which a pod names one, as in `{"annotation": "example.com/parser", "byName": {"csv": {"columns": ["level", "text"]}}}`.',
+    ),
   hints: z
     .boolean()
     .default(false)
@@ -91,17 +95,17 @@ export const metadataFields = {
   kubernetes: kubernetesField
     .optional()
     .describe(
-      "Adds each pod's metadata from the Kubernetes API. `path` must be in `/var/log/pods`, unless `volumes` or `docker` is set. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
+      "Adds each pod's metadata from the Kubernetes API. `path` must be in `/var/log/pods`, unless `volumes` or `docker` is set. Implies the `json` format, unless `format` is set.",
     ),
   docker: z
     .boolean()
     .optional()
     .describe(
-      "Adds each Docker container's ID, name, image and labels, from the file `config.v2.json` beside its log. Implies the `json` format, unless `format` is set. Needs agent 0.3.0 or later.",
+      "Adds each Docker container's ID, name, image and labels, from the file `config.v2.json` beside its log. `allow` must cover that file. The metadata is not saved, so a removed container's buffered lines lack it after a restart. With `kubernetes`, the containers of pods get both kinds of metadata, and other containers are shipped regardless of `namespaces` and `selector`. Implies the `json` format, unless `format` is set.",
     ),
   missingMetadata: z.enum(["wait", "ship"]).optional().meta({
     description:
-      "What happens to a container's lines while a selector, hint, parser, filter or route lacks its metadata. `wait` keeps them on the host. `ship` sends them without those rules, so an excluded pod's lines can leave. Needs agent 0.5.0 or later.",
+      "What happens to a container's lines while a selector, hint, parser, filter or route lacks its metadata. `wait` keeps them on the host. `ship` sends them without those rules, so an excluded pod's lines can leave. A replay refuses an unknown pod's files either way.",
     default: "wait",
   }),
 };

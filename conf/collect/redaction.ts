@@ -37,7 +37,7 @@ export const redactionSchema = z
       .max(32)
       .optional()
       .describe(
-        "Replace the values of the fields with these names, at any depth and in any letter case. `*` matches any part of a name.",
+        "Replace the values of the fields with these names, at any depth and in any letter case. `*` matches any part of a name. `password` covers `db.password`, but `DB_PASSWORD` needs `*password`. In plain text, the rule masks quoted values, XML elements, `password=a` and `--password a` up to the next space, and `Password: a b` up to the end of the line.",
       ),
     replacement: z
       .string()

@@ -20,7 +20,7 @@ const sampleRuleSchema = z.strictObject({
   by: fieldNameField
     .optional()
     .describe(
-      "Choose by the hash of this field, such as a trace ID, so that all hosts keep the same values. By default, and if a record lacks the field, its position decides.",
+      "Choose by the hash of this field, such as a trace ID, so that all hosts keep the same values. By default, and if a record lacks the field, its position decides. An empty value, `-` and all zeros count as missing. A value that is kept at one in 100 is also kept at one in 10.",
     ),
 });
 
@@ -30,7 +30,7 @@ export const sampleField = z
   .max(SAMPLE_RULES_MAX)
   .optional()
   .describe(
-    "Ships only a share of the records that pass the filters, and withholds the others. The first matching rule applies. Needs agent 0.4.0 or later.",
+    "Ships only a share of the records that pass the filters, and withholds the others. The first matching rule applies. A record that matches no rule is shipped. So are the parts of a split record, and a container's lines while the metadata that a rule tests is unknown.",
   );
 
 export const rateLimitField = z
@@ -51,7 +51,7 @@ export const rateLimitField = z
       .describe("Maximum records per second. Those that filters or sampling drop don't count."),
     per: z.enum(["entry", "file", "pod", "namespace"]).optional().meta({
       description:
-        "What gets a limit of its own on each host. Files that share a limit share it fairly. A file that belongs to no pod counts as its own pod and namespace. Needs agent 0.4.0 or later.",
+        "What gets a limit of its own on each host. Files that share a limit share it fairly. A file that belongs to no pod counts as its own pod and namespace.",
       default: "entry",
     }),
     maxBacklogBytes: z
@@ -60,7 +60,7 @@ export const rateLimitField = z
       .max(BYTES_MAX)
       .optional()
       .describe(
-        "If the limit holds back more than this of one log, skip its oldest lines. `logctl replay --withheld` can send them later. By default, lines wait. Needs agent 0.4.0 or later.",
+        "If the limit holds back more than this of one log, skip its oldest lines. `logctl replay --withheld` can send them later. By default, lines wait. No rule runs on skipped lines, so they include lines that `sample` would keep. After an outage, the bound is raised by the limit times the length of the outage. A deleted file is skipped only if its log continues in a newer file. Lines stay skipped if you remove the limit.",
       ),
   })
   .refine(
@@ -69,7 +69,7 @@ export const rateLimitField = z
   )
   .optional()
   .describe(
-    "Limits how fast the entry is read. A backlog builds up while logs are written faster. Set `bytesPerSecond`, `linesPerSecond` or both.",
+    "Limits how fast the entry is read. A backlog builds up while logs are written faster. Set `bytesPerSecond`, `linesPerSecond` or both. A limit allows a burst of one second's worth, or up to 64 KiB with `multiline` or container logs.",
   );
 
 export type RateLimitOptions = NonNullable<z.output<typeof rateLimitField>>;
@@ -79,7 +79,7 @@ export const FILE_LIMIT_OPTIONS = ["per", "maxBacklogBytes"] as const;
 
 export const replayFilteredField = z.boolean().optional().meta({
   description:
-    "Let `logctl replay --withheld` also send the lines that `include`, `exclude`, `includeWhen` and `excludeWhen` drop. Otherwise, it sends none that the current filters drop, or those of their time. Needs agent 0.4.0 or later.",
+    "Let `logctl replay --withheld` also send the lines that `include`, `exclude`, `includeWhen` and `excludeWhen` drop. Otherwise, it sends a line only if it passes both today's filters and the filters that were in force when it was read. You can set this after the fact, so use `allow` for files that must never leave the host.",
   default: false,
 });
 

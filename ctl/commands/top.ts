@@ -35,21 +35,32 @@ const TABLE_FRAME_LINES = 3;
 export function addTop(program: Command, session: Session): void {
   const command = addPrefixOption(program.command("top"))
     .description("Show which files, hosts, entries, topics, namespaces or pods have the most log volume")
-    .addOption(new Option("--by <source>", "what a row stands for").choices(TOP_DIMENSIONS).default("file"))
+    .addOption(
+      new Option("--by <source>", "what a row stands for; a route's topic shows only what is shipped")
+        .choices(TOP_DIMENSIONS)
+        .default("file"),
+    )
     .addOption(
       new Option("--sort <column>", "largest first; volume is the highest rate, or the backlog per minute")
         .choices(TOP_ORDERS)
         .default("volume"),
     )
     .option("--group <names>", "select the hosts of these groups (default: all hosts)", namesOption)
-    .option("--host <agent-ids>", "select these hosts, besides those of --group", namesOption)
+    .option(
+      "--host <agent-ids>",
+      "select these hosts, besides those of --group; use this if you may not read the whole prefix",
+      namesOption,
+    )
     .option("--limit <rows>", "number of rows; the rest is summed up in one", limitOption, TOP_LIMIT)
     .option(
       "--window <duration>",
       `how long the agents measure (default: ${formatDuration(TOP_WINDOW_MS.default)}, or ${formatDuration(TOP_WINDOW_MS.min)} for a large fleet)`,
       windowOption,
     )
-    .option("--watch", "keep measuring until interrupted");
+    .option(
+      "--watch",
+      "keep measuring until interrupted, or until the store has used half of its quota; fewer hosts refresh faster",
+    );
   command.action(async () => {
     const { prefix, window: windowMs, watch, ...rest } = command.opts<TopFlags>();
     const run = await runOf(session, prefix);

@@ -32,7 +32,9 @@ const multilineField = z
     preset: z
       .enum(["java", "python", "go", "node", "dotnet", "ruby", "php"])
       .optional()
-      .describe("Join the stack traces of this language or runtime to the log line that precedes them."),
+      .describe(
+        "Join the stack traces of this language or runtime to the log line that precedes them. An exception that is printed without a logger may be joined to an unrelated line, and two adjacent Ruby exceptions become one record.",
+      ),
     start: patternField
       .optional()
       .describe("Regular expression (RE2) that matches the first line of a record."),
@@ -61,7 +63,9 @@ const multilineField = z
       .min(100)
       .max(86_400_000)
       .default(2000)
-      .describe("How long to wait for another line before shipping an incomplete record, in milliseconds."),
+      .describe(
+        "How long to wait for another line before shipping an incomplete record, in milliseconds. After a crash, such a record can be sent again with more text.",
+      ),
   })
   .superRefine(({ preset, start, continuation, end }, context) => {
     const given = [preset, start, continuation, end].filter((way) => way !== undefined).length;
@@ -131,22 +135,22 @@ export const entrySchema = z
     ),
     topic: commonFields.topic,
     excludePaths: excludePathsField.describe(
-      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it. Unlike in `path`, wildcards also match dot files.",
+      "Globs of files to skip, in the same syntax as `path`, such as `/**/*.gz`. A directory excludes everything below it. Unlike in `path`, wildcards also match dot files. Excluding `debug.log` also excludes its rotated names, such as `debug.log.2.gz`. Excluding `*.gz` doesn't keep the agent from finishing a log that was compressed. If you remove an exclusion, files resume at their checkpoints, but files that were both created and rotated meanwhile are not shipped.",
     ),
     rotated: rotatedField
       .optional()
       .describe(
-        "Glob of the rotated files, such as `app-*.log*` or `/archive/app/*`. A relative glob starts at the directory of each log. Set it only if rotated files get random names or go to another directory. Needs agent 0.3.0 or later.",
+        "Glob of the rotated files, such as `app-*.log*` or `/archive/app/*`. A relative glob starts at the directory of each log. Set it only if rotated files get random names or go to another directory.",
       ),
     followSymlinks: z.boolean().optional().meta({
       description:
-        "If false, a file is refused if any part of its path is a symlink. Use it where untrusted programs can create links. Needs agent 0.4.0 or later.",
+        "If false, a file is refused if any part of its path is a symlink. Use it where untrusted programs can create links.",
       default: true,
     }),
     pathPattern: pathPatternField
       .optional()
       .describe(
-        "Regular expression (RE2) that is matched against each file's path. Its named groups become variables for `topic`, `key`, `fields` and `customHeaders`.",
+        "Regular expression (RE2) that is matched against each file's path. Its named groups become variables for `topic`, `key`, `fields` and `customHeaders`. They override the agent's variables, replace the pod variables, and don't change at a rotation. A file waits with `no-topic-for-file` if its topic can't be derived.",
       ),
     from: commonFields.from,
     delivery: deliveryField,
@@ -156,7 +160,7 @@ export const entrySchema = z
       .enum(CONTAINER_FORMATS)
       .optional()
       .describe(
-        "Container log format to decode: `docker` (json-file), `cri` (containerd, CRI-O), `auto` (detected per line) or `none`. Defaults to `auto` for files under `/var/log/containers`, `/var/log/pods` and `/var/lib/docker/containers`, and to `none` elsewhere.",
+        "Container log format to decode: `docker` (json-file), `cri` (containerd, CRI-O), `auto` (detected per line) or `none`. Defaults to `auto` for files under `/var/log/containers`, `/var/log/pods` and `/var/lib/docker/containers`, and to `none` elsewhere. A line in neither format is shipped unchanged. Docker's `attrs` are not shipped, and its `local` driver is not supported.",
       ),
     longLines: commonFields.longLines,
     partialLineTimeoutMs: z
@@ -165,10 +169,10 @@ export const entrySchema = z
       .max(DAY_MS)
       .optional()
       .describe(
-        "Ship a last line that has no newline after the file has been idle for this many milliseconds. By default, the line is held until it is complete or the file is rotated. For container logs, the default is 5000.",
+        "Ship a last line that has no newline after the file has been idle for this many milliseconds. By default, the line is held until it is complete or the file is rotated. For container logs, the default is 5000. Text that is appended later becomes the line's next part. Set this if the glob matches rotated names, as `app.log*` does: a file that is first seen under such a name never counts as rotated.",
       ),
     encoding: encodingField.describe(
-      "Character encoding of the files, as a WHATWG label such as `utf-16le`, `gbk`, `shift_jis` or `latin1`. Lines are converted to UTF-8. A byte order mark takes precedence.",
+      "Character encoding of the files, as a WHATWG label such as `utf-16le`, `gbk`, `shift_jis` or `latin1`. Lines are converted to UTF-8. A byte order mark takes precedence. Undecodable bytes become U+FFFD, and size limits apply after the conversion. Don't set it for Docker's logs, which are always UTF-8.",
     ),
     multiline: multilineField
       .optional()
@@ -187,7 +191,7 @@ export const entrySchema = z
       .max(10 * YEAR_SECONDS)
       .optional()
       .describe(
-        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again.",
+        "Skip a newly discovered file if it was last modified more than this many seconds ago. It is read once it is written to again. A partly shipped file is never skipped.",
       ),
     rateLimit: commonFields.rateLimit,
     ...recordFields,

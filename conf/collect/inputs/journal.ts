@@ -33,12 +33,14 @@ const filterField = (field: typeof nameField) => z.array(field).min(1).max(FILTE
 /** Selects journal messages. A message must pass every filter, so `{}` is the whole journal. */
 const journalField = z.strictObject({
   units: filterField(unitField).describe(
-    "Ship only messages of these units, as with `journalctl --unit`. `nginx` means `nginx.service`, and patterns such as `getty@*` are allowed.",
+    "Ship only messages of these units, as with `journalctl --unit`. `nginx` means `nginx.service`, and patterns such as `getty@*` are allowed. User units are not supported.",
   ),
   priority: z
     .enum(PRIORITIES)
     .optional()
-    .describe("Ship only messages with this priority or a more severe one."),
+    .describe(
+      "Ship only messages with this priority or a more severe one. Messages without a priority count as `debug`.",
+    ),
   identifiers: filterField(nameField).describe(
     "Ship only messages with one of these `SYSLOG_IDENTIFIER` values, as with `journalctl --identifier`.",
   ),
@@ -48,7 +50,7 @@ const journalField = z.strictObject({
     .regex(/^(?:\/|\$\{)\P{Cc}*$/u, "an absolute path")
     .optional()
     .describe(
-      "Directory of the journal files to read. Defaults to the host's own journal. `allow` in the agent config must cover everything in it (by default, `/var/log/journal/**`).",
+      "Directory of the journal files to read. Defaults to the host's own journal. For a journal namespace, use `/var/log/journal/<machine-id>.<namespace>`. A change restarts the entry at `from`. `allow` in the agent config must cover everything in it (by default, `/var/log/journal/**`).",
     ),
   name: nameField
     .optional()
@@ -61,7 +63,7 @@ const journalEntrySchema = z
   .strictObject({ ...commonFields, ...recordFields })
   .extend({
     journal: journalField.describe(
-      "Reads the systemd journal instead of files. A message must pass all the filters that are set; `{}` selects the whole journal.",
+      "Reads the systemd journal instead of files. A message must pass all the filters that are set; `{}` selects the whole journal. The agent skips its own log unless a filter selects it.",
     ),
   })
   .superRefine(checkMessageFields)

@@ -38,7 +38,7 @@ const listenField = z
 /** The `syslog` field of an entry. TLS certificates are set in the agent's config file, never in the store. */
 const syslogField = z.strictObject({
   listen: listenField.describe(
-    "Address to listen on: `tcp://`, `udp://` or `tls://`, followed by an IP address and a port, such as `udp://0.0.0.0:5514`. It may contain variables. `tls://` requires `syslog.tls` in the agent config.",
+    "Address to listen on: `tcp://`, `udp://` or `tls://`, followed by an IP address and a port, such as `udp://0.0.0.0:5514`. It may contain variables. `tls://` requires `syslog.tls` in the agent config. `[::]` listens on both IPv6 and IPv4. Only one entry on a host can use each port. Over TCP, messages are framed by an octet count, or end in LF, CRLF or NUL (RFC 6587).",
   ),
   bufferBytes: z
     .int()

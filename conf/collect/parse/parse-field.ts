@@ -34,7 +34,7 @@ const expressionsField = z
 const formatFields = z.strictObject({
   preset: z.enum(PRESETS).optional().describe("A built-in log format."),
   pattern: expressionsField.describe(
-    "Regular expression (RE2) whose named groups become fields. In a list, the first one that matches is used.",
+    "Regular expression (RE2) whose named groups become fields. If it matches only a part of the line, the line is shipped too. In a list, the first one that matches is used.",
   ),
   grok: expressionsField.describe(
     "Grok expression, such as `%{IP:client} %{INT:status:int}`. In a list, the first one that matches is used.",
@@ -48,7 +48,9 @@ const formatFields = z.strictObject({
     .min(1)
     .max(FIELDS_MAX)
     .optional()
-    .describe("Field names for the columns of delimited text, such as CSV."),
+    .describe(
+      "Field names for the columns of delimited text, such as CSV. A line must have exactly these columns. A quoted newline needs `multiline`, and a header needs `exclude`.",
+    ),
   delimiter: z
     .string()
     .min(1)
@@ -68,7 +70,7 @@ const formatFields = z.strictObject({
     .record(z.string(), z.enum(FIELD_TYPES))
     .optional()
     .describe(
-      'Types by field name: `string`, `integer`, `float` or `boolean`, as in `{"status": "integer"}`. An empty value or `-` becomes `null`.',
+      'Types by field name: `string`, `integer`, `float` or `boolean`, as in `{"status": "integer"}`. An empty value or `-` becomes `null`. A boolean is `true`, `yes`, `on` or `1`, or one of their opposites. A value of another type makes the line fail to parse.',
     ),
 });
 
