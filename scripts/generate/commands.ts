@@ -63,11 +63,14 @@ export function allCommands(command: CommandInfo): CommandInfo[] {
   return [command, ...command.subcommands.flatMap(allCommands)];
 }
 
-/** The descendants that need their own section: all except those that only group other commands. */
+/** The descendants that need their own section: all except those that only group other commands and have no details. */
 export function documentedCommands(program: CommandInfo): CommandInfo[] {
   return allCommands(program)
     .slice(1)
-    .filter(({ subcommands, flags }) => subcommands.length === 0 || flags.length > 0);
+    .filter(
+      ({ subcommands, flags, description }) =>
+        subcommands.length === 0 || flags.length > 0 || description.includes("\n\n"),
+    );
 }
 
 /** The arguments of a command, without the placeholder for flags if it has none of its own. */

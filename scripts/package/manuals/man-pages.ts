@@ -1,3 +1,4 @@
+import { join } from "node:path";
 import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { hasVariable, variableName } from "../../../conf/agent/env-overrides.ts";
 import { leafFields } from "../../../conf/schema/schema-fields.ts";
@@ -101,7 +102,7 @@ export function commandPage(name: CommandName, command: CommandInfo, release: Re
 export function configPage(release: Release): string {
   const config = agentOptions();
   const options = leafFields(agentConfigSchema).flatMap(({ path, description, defaultValue }) => [
-    ...terms([{ term: path.join("."), description }]),
+    ...terms([{ term: path.join("."), description: spellOutLinks(description) }]),
     ".br",
     text(
       `Type: ${typeText(path.at(-1) ?? "", optionAt(config, path.join(".")))}. ${defaultValue === undefined ? "" : `Default: \`${inlineYaml(defaultValue)}\`. `}${hasVariable(path) ? `Environment variable: ${variableName(path)}.` : ""}`,
@@ -124,10 +125,22 @@ export function configPage(release: Release): string {
   ]);
 }
 
+/** The Markdown links of a description are relative to the reference pages. */
+function spellOutLinks(description: string): string {
+  return description.replace(
+    /\[([^\]]+)\]\((\S+?\.md[^)]*)\)/g,
+    (_, label: string, link: string) => `${label} (${join("docs/reference", link)})`,
+  );
+}
+
 function commandLines(command: CommandInfo): string[] {
   const { words, description, operands, flags } = command;
   const title = [...words.slice(1), usageOf(command)].join(" ").trim();
-  return [`.SS "${text(title)}"`, text(sentence(description)), ...terms([...operands, ...flags])];
+  return [
+    `.SS "${text(title)}"`,
+    ...paragraphs(...sentence(description).split("\n\n")),
+    ...terms([...operands, ...flags]),
+  ];
 }
 
 function page(
