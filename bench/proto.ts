@@ -1,5 +1,5 @@
 // Measures decoding and encoding of the two most important messages with each candidate protobuf generator.
-// It produces the table in docs/adr/0001-protobuf-generator.md. Run: node bench/proto.ts
+// It produces the table in store/proto/adr-0001-protobuf-generator.md. Run: node bench/proto.ts
 import { execFileSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-// The private parts of Node's sockets that we use. docs/internals/libraries.md lists the fallbacks and their costs.
+// The private parts of Node's sockets that we use. base/libraries.md lists the fallbacks and their costs.
 import { constants } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Server, TlsOptions } from "node:tls";

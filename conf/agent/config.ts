@@ -142,9 +142,7 @@ const storeSchema = z.strictObject({
         ),
     })
     .prefault({})
-    .describe(
-      "A [login for each Kubernetes node](../guides/store/authentication.md#kubernetes-nodes), instead of `username`.",
-    ),
+    .describe("A [login for each Kubernetes node](store-access.md#kubernetes-nodes), instead of `username`."),
 });
 
 /** Applies after interpolating the configured variables. Kafka's limit of 32,767 bytes leaves room for built-ins. */
@@ -215,7 +213,7 @@ export const agentConfigSchema = z
       .max(10_000)
       .default(1_000)
       .describe(
-        "How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a steady load. The interval also widens the window in which a log's [first unannounced truncation](../concepts/rotation.md#unread-lines-at-a-truncation) loses lines.",
+        "How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the requests under a steady load. The interval also widens the window in which a log's [first unannounced truncation](../guides/collect-files.md#truncated-logs) loses lines.",
       ),
     dataDir: ownPath
       .default("/var/lib/logagent")
@@ -238,7 +236,7 @@ export const agentConfigSchema = z
     cloud: cloudSection
       .prefault({})
       .describe(
-        "The source of the [cloud variables](../guides/collect-files.md#cloud-variables), such as `${region}` and `${zone}`.",
+        "The source of the [cloud variables](config-syntax.md#cloud-variables), such as `${region}` and `${zone}`.",
       ),
     networkMounts: z
       .boolean()

@@ -209,7 +209,7 @@ export const recordFields = {
     ),
   partitioner: z.enum(["hash", "round-robin", "rack-aware"]).optional().meta({
     description:
-      "How records without a key get their partition. `hash` keeps each file in one partition, in order. [`rack-aware`](../guides/zones.md) does too, and chooses a partition whose preferred leader is in the agent's zone. `round-robin` moves on to the next partition after every 16 KiB of a file, or 64 journal or syslog messages, so consumers no longer see the lines in order.",
+      "How records without a key get their partition. `hash` keeps each file in one partition, in order. [`rack-aware`](../guides/connect-to-kafka.md#keep-traffic-in-the-zone) does too, and chooses a partition whose preferred leader is in the agent's zone. `round-robin` moves on to the next partition after every 16 KiB of a file, or 64 journal or syslog messages, so consumers no longer see the lines in order.",
     default: "hash",
   }),
   customHeaders: customHeadersField

@@ -183,21 +183,21 @@ const AGENT = {
   "store-login-failed": {
     severity: "warning",
     summary:
-      "The agent has no [login from the controller](../guides/store/authentication.md#kubernetes-nodes) that the store accepts. It keeps running its last good collect config.",
+      "The agent has no [login from the controller](store-access.md#kubernetes-nodes) that the store accepts. It keeps running its last good collect config.",
     message: ({ reason }: { reason: string }) => `Cannot get a working login for the store: ${reason}`,
     advice: "check the controller's log and its /readyz, and store.login in the agent config",
   },
   "groups-not-readable": {
     severity: "warning",
     summary:
-      "The agent's [store user](../guides/store/authentication.md#agents) has no permission to read groups, so the agent runs only the host's own collect config.",
+      "The agent's [store user](store-access.md#agents) has no permission to read groups, so the agent runs only the host's own collect config.",
     message: () => "The agent's store user has no permission to read the group keys",
     advice: "run logctl fleet enroll for this host again; the agent loads its groups within five minutes",
   },
   "config-went-back": {
     severity: "error",
     summary:
-      "The store has an earlier revision of the collect config than the agent has run, as after a [restore](../guides/store/backup.md).",
+      "The store has an earlier revision of the collect config than the agent has run, as after a [restore](store-recovery.md#restore).",
     message: ({ keys, lost }: { keys: string; lost: string }) =>
       `The collect config went back to an earlier revision${lost === "" ? "" : `, and lost ${lost}`}. Keys: ${keys}`,
     advice:
@@ -265,7 +265,7 @@ const AGENT = {
   "node-zone-unknown": {
     severity: "warning",
     summary:
-      "With `cloud.source: kubernetes`, the agent has not learned its node's zone. [Cloud variables](../guides/collect-files.md#cloud-variables) without a value are `unknown`. The agent keeps asking.",
+      "With `cloud.source: kubernetes`, the agent has not learned its node's zone. [Cloud variables](config-syntax.md#cloud-variables) without a value are `unknown`. The agent keeps asking.",
     message: ({ node, reason }: Reason & { node: string }) =>
       `Cannot get the zone of node ${node}: ${reason}`,
     advice: "check the node's labels, and that the agent's service account may get nodes",

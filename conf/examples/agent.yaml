@@ -31,7 +31,8 @@ store:
   # string [LOGAGENT_STORE_STATUS_KEY]
   statusKey: /logagent/%s/status
   # TTL of the status lease, in seconds: how long an agent that has failed still appears online. A rollout's bake time
-  # should be longer. Defaults to 30. On `logstore`, the default rises to at most 90 in fleets of more than 900 agents.
+  # should be longer. A load balancer must let connections idle for two thirds of it. Defaults to 30. On `logstore`, the
+  # default rises to at most 90 in fleets of more than 900 agents.
   # integer, 15 to 600 [LOGAGENT_STORE_LEASE_SECONDS]
   # leaseSeconds:
   # TLS settings for `https://` and `unixs://` endpoints.
@@ -54,7 +55,7 @@ store:
   # File that contains the password of `username`. It is read again for each authentication.
   # string [LOGAGENT_STORE_PASSWORD_FILE]
   # passwordFile:
-  # A [login for each Kubernetes node](../guides/store/authentication.md#kubernetes-nodes), instead of `username`.
+  # A [login for each Kubernetes node](store-access.md#kubernetes-nodes), instead of `username`.
   login:
     # URL of `logctl kubernetes controller`. The agent gets its user and password there, and saves them in `dataDir`. It
     # asks again only if the store rejects them.
@@ -82,27 +83,32 @@ store:
 # The output that receives the lines, unless an entry names others in `sinks`.
 sink:
   # Output type. `kafka` is the built-in Kafka producer, and `kafkajs` uses the KafkaJS library instead. `file` writes
-  # to the directory `path`, and `stdout` to standard output.
+  # to the directory `path`, and `stdout` to standard output. `kafkajs` has no Kerberos, exactly-once delivery,
+  # idempotent writes or cluster ID check, and doesn't adapt to a broker's limits.
   # kafka, kafkajs, file or stdout [LOGAGENT_SINK_TYPE]
   type: kafka
   # Bootstrap brokers, as `host:port`. The agent discovers the rest of the cluster from them.
   # list of 1 to 256 strings [LOGAGENT_SINK_BROKERS]
   brokers: [127.0.0.1:9092]
   # Kafka `client.id`. It may contain `${ip}`, `${hostname}`, cloud variables such as
-  # [`${zone}`](../guides/zones.md#warpstream-and-automq), and the names in `variables`. Agents with the same client ID
-  # share a quota; `logagent-${ip}` gives each agent its own.
+  # [`${zone}`](kafka-services.md#warpstream-and-automq), and the names in `variables`. Agents with the same client ID
+  # share a quota; `logagent-${ip}` gives each agent its own. A quota that is set only on a user is still shared.
   # string [LOGAGENT_SINK_CLIENT_ID]
   clientId: logagent
   # ID of the only Kafka cluster that the agent may write to (type `kafka` only). `auto` pins the first cluster that the
-  # agent connects to. `any` disables the check.
+  # agent connects to. `any` disables the check. To accept another cluster, delete `kafka-cluster.json` in `dataDir`, or
+  # replace all addresses in `brokers`.
   # string [LOGAGENT_SINK_CLUSTER_ID]
   clusterId: auto
-  # The `broker.rack` of the brokers in this host's zone, for the [`rack-aware` partitioner](../guides/zones.md). It may
-  # contain variables, as in `rack-${zone}`. By default, both `${zone}` and `${zone_id}` match.
+  # The `broker.rack` of the brokers in this host's zone, for the [`rack-aware`
+  # partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone). It may contain variables, as in
+  # `rack-${zone}`. By default, both `${zone}` and `${zone_id}` match. On AWS, name racks by zone ID, because zone names
+  # differ between accounts.
   # string [LOGAGENT_SINK_RACK]
   # rack:
   # Compression codec for record batches. Every Kafka client can read `gzip`. `zstd`, `lz4` and `snappy` use less CPU,
-  # but some consumers need an extra package for them.
+  # but some consumers need an extra package for them. If a broker rejects the codec, type `kafka` falls back to gzip,
+  # then to none, for an hour.
   # none, zstd, gzip, lz4 or snappy [LOGAGENT_SINK_COMPRESSION]
   compression: gzip
   # Level of the codec in `compression`: 1 to 9 for `gzip`, or 1 to 19 for `zstd`. Higher levels use more CPU. Defaults
@@ -114,11 +120,12 @@ sink:
   # integer, 32 KiB to 100 MiB [LOGAGENT_SINK_MAX_REQUEST_BYTES]
   maxRequestBytes: 8388608
   # How long to wait for a broker's response, in milliseconds, like Kafka's `request.timeout.ms`. The agent then
-  # reconnects and retries. Time in which a [slow link](../troubleshooting/kafka.md#slow-links) carries the request or
-  # the response does not count.
+  # reconnects and retries. Time in which a slow link carries the request or the response does not count. After a large
+  # request has timed out, type `kafka` doubles the timeout of such requests, up to 15 minutes.
   # integer, 1000 to 600000 [LOGAGENT_SINK_REQUEST_TIMEOUT_MS]
   requestTimeoutMs: 30000
   # Create topics that do not exist. Disabled by default, so that a typo in a collect config cannot create a topic.
+  # Topics get the brokers' defaults, or before Kafka 2.4 one partition with up to three replicas.
   # boolean [LOGAGENT_SINK_CREATE_TOPICS]
   createTopics: false
   # Use an idempotent producer (type `kafka` only). Brokers then discard duplicate batches, and several batches per
@@ -161,7 +168,8 @@ sink:
     # string [LOGAGENT_SINK_SASL_TOKEN_FILE]
     # tokenFile:
     # OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and
-    # `password`.
+    # `password`. It sends them with HTTP Basic authentication, and verifies the endpoint with the system's CAs, not
+    # `sink.tls.ca`.
     # string [LOGAGENT_SINK_SASL_TOKEN_URL]
     # tokenUrl:
     # OAuth scope to request from `tokenUrl`.
@@ -179,22 +187,24 @@ sink:
     # SASL password. With `tokenUrl`, the OAuth client secret. Use the environment variable to keep it out of the file.
     # string [LOGAGENT_SINK_SASL_PASSWORD]
     password: ""
-    # File that contains `password`. It is read again for each authentication.
+    # File that contains `password`. It is read again for each authentication. One trailing newline is ignored.
     # string [LOGAGENT_SINK_SASL_PASSWORD_FILE]
     # passwordFile:
     # AWS region for `aws-msk-iam`. Defaults to the region in the brokers' host names, then to `AWS_REGION`.
     # string [LOGAGENT_SINK_SASL_REGION]
     # region:
-    # IAM role to assume for `aws-msk-iam`.
+    # IAM role to assume for `aws-msk-iam`. The session name is `logagent`, unless `AWS_ROLE_SESSION_NAME` is set.
     # string [LOGAGENT_SINK_SASL_ROLE_ARN]
     # roleArn:
-    # Keytab file with the key of `principal`, for `gssapi`.
+    # Keytab file with the key of `principal`, for `gssapi`. You don't need `kinit`, and can replace the file without a
+    # restart.
     # string [LOGAGENT_SINK_SASL_KEYTAB]
     # keytab:
     # Kerberos principal of the agent, such as `logagent@EXAMPLE.COM`, for `gssapi`.
     # string [LOGAGENT_SINK_SASL_PRINCIPAL]
     # principal:
-    # First component of the brokers' Kerberos principals, for `gssapi`. Defaults to `kafka`.
+    # First component of the brokers' Kerberos principals, for `gssapi`. Defaults to `kafka`. The second is the broker's
+    # host name, which krb5 rewrites through DNS unless `dns_canonicalize_hostname` is false.
     # string [LOGAGENT_SINK_SASL_SERVICE_NAME]
     # serviceName:
   # Kafka transactions. These options apply only to entries with `delivery: exactly-once`.
@@ -204,7 +214,8 @@ sink:
     # integer, 0 to 60000 [LOGAGENT_SINK_TRANSACTIONS_LINGER_MS]
     # lingerMs:
     # Start a transaction as soon as this many uncompressed bytes are waiting. It also starts when their compressed size
-    # reaches a tenth of `memory.maxInFlightBytes`. Transactions are smaller at first, and on a slow link.
+    # reaches a tenth of `memory.maxInFlightBytes`. Transactions are smaller at first, and on a slow link. If a quota
+    # makes them time out, set this to about three seconds of the quota.
     # integer, 64 KiB to 1 GiB [LOGAGENT_SINK_TRANSACTIONS_BYTES]
     bytes: 33554432
     # Kafka `transaction.timeout.ms`: the brokers abort a transaction that stays open longer. If an agent fails, its
@@ -216,18 +227,23 @@ sink:
     # string [LOGAGENT_SINK_TRANSACTIONS_ID]
     # id:
     # Compacted topic in which the agent commits its file positions. Several agents can share one. Defaults to
-    # `logagent-positions-<agent-id>`.
+    # `logagent-positions-<agent-id>`. The agent creates it with at least three replicas if the cluster allows, even
+    # without `createTopics`. If you create it, set `cleanup.policy=compact` and no other policy. Entries cannot ship to
+    # it.
     # string [LOGAGENT_SINK_TRANSACTIONS_POSITIONS_TOPIC]
     # positionsTopic:
 
 # Further Kafka clusters, by name, for the `sinks` of an entry. Each has the Kafka options of `sink`. At most 8.
+# Environment variables don't apply to them. All sinks get equal shares of `memory.maxInFlightBytes`, `openFilesMax` and
+# `deletedFiles`. A line has a different `pos` in each. Two sinks for one cluster need different `transactions.id` and
+# `transactions.positionsTopic`. To rename a sink, stop the agent and also rename `sinks/NAME` in `dataDir`.
 # map
 sinks: {}
 
 # How long a line may wait to be read and sent together with others, in milliseconds. A full batch, and the first line
 # after the agent was idle, are sent at once. 0 gives the lowest latency, and costs several times the CPU and the
 # requests under a steady load. The interval also widens the window in which a log's [first unannounced
-# truncation](../concepts/rotation.md#unread-lines-at-a-truncation) loses lines.
+# truncation](../guides/collect-files.md#truncated-logs) loses lines.
 # integer, 0 to 10000 [LOGAGENT_FLUSH_INTERVAL_MS]
 flushIntervalMs: 1000
 
@@ -246,7 +262,7 @@ allow: [/var/log/**]
 # map [LOGAGENT_VARIABLES]
 variables: {}
 
-# The source of the [cloud variables](../guides/collect-files.md#cloud-variables), such as `${region}` and `${zone}`.
+# The source of the [cloud variables](config-syntax.md#cloud-variables), such as `${region}` and `${zone}`.
 cloud:
   # `cloud-init` reads `instanceDataFile` at startup, if it exists. `kubernetes` gets the agent's Node from the API
   # server. The agent never calls a metadata service.
@@ -309,11 +325,14 @@ redaction:
 
 # Streaming of lines to the web console.
 liveTail:
-  # Allow the console's live tail, which streams a task's lines to the console while a user is watching.
+  # Allow the console's live tail, which streams a task's lines to the console while a user is watching. Only the
+  # console checks the permission to tail, so anyone who can write the agent's `questions/` keys can have lines sent to
+  # any port on the permitted hosts.
   # boolean [LOGAGENT_LIVE_TAIL_ENABLED]
   enabled: true
   # Host names or IP addresses of the consoles that may receive a live tail, in addition to the hosts in
-  # `store.endpoints`.
+  # `store.endpoints`. The agent verifies a console with `store.tls.ca`, and uses plain HTTP only if its store
+  # connection does.
   # list of up to 64 strings [LOGAGENT_LIVE_TAIL_HOSTS]
   hosts: []
 
@@ -328,7 +347,7 @@ logLevel: info
 # Memory limits.
 memory:
   # Limit on the agent's resident memory, in bytes. The agent slows down reading to stay below it. Defaults to 85% of
-  # the cgroup's memory limit, if there is one.
+  # the cgroup's memory limit, if there is one. Reading slows down above 85% of this value, and pauses above 100%.
   # integer, at least 1 MiB [LOGAGENT_MEMORY_MAX]
   # max:
   # Memory, in bytes, for lines that have been read but not yet acknowledged, across all entries. Reading pauses at this
@@ -340,7 +359,8 @@ memory:
 deletedFiles:
   # Maximum size, in bytes, of the disk buffer, which keeps the unshipped lines of deleted files across a restart. It
   # never takes more than half of the free space of `dataDir`. Its lines are not redacted, and only the agent's user can
-  # read them. 0 turns it off.
+  # read them. 0 turns it off. Lowering it deletes nothing. Files on NFS are not copied, because they keep a hidden name
+  # while they are open.
   # integer, at least 0 [LOGAGENT_DELETED_FILES_MAX_BUFFER_BYTES]
   maxBufferBytes: 1073741824
   # Maximum disk space, in bytes, held by deleted files that the agent keeps open to finish shipping them. Above it, the

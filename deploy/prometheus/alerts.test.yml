@@ -218,7 +218,7 @@ tests:
               description: >-
                 Run "logctl agents". If they are online, the problem is between Prometheus and the agents. Otherwise,
                 check the log of one agent, and roll back the last change.
-              runbook: docs/troubleshooting/does-not-start.md#the-agent
+              runbook: docs/guides/troubleshooting.md#the-agent-does-not-start
 
   - name: one agent in ten that cannot deliver is a warning, and two are critical, including agent 0.1.0
     interval: 1m

@@ -26,7 +26,7 @@ groups:
           description: >-
             Data was deleted or truncated before the agent could ship it. Run "logagent audit" on the host to see the
             files, byte ranges and reasons. If rotation outpaced the agent, keep more rotated files.
-          runbook: docs/concepts/delivery.md#lost-with-a-loss-record
+          runbook: docs/guides/delivery.md#lost-with-a-loss-record
 
       - alert: LogagentSkippedLinesLost
         expr: |
@@ -69,7 +69,7 @@ groups:
           description: >-
             The destination has not acknowledged their lines for ten minutes. The lines are safe until the disk buffers
             are full. Run "logctl agents" for the reason, and check the brokers and topics.
-          runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
+          runbook: docs/guides/troubleshooting.md#delivery-is-blocked
 
       - alert: LogagentFleetDown
         expr: count by (job) (up{job=~".*logagent.*"} == 0) / count by (job) (up{job=~".*logagent.*"}) > 0.1
@@ -80,7 +80,7 @@ groups:
           description: >-
             Run "logctl agents". If they are online, the problem is between Prometheus and the agents. Otherwise, check
             the log of one agent, and roll back the last change.
-          runbook: docs/troubleshooting/does-not-start.md#the-agent
+          runbook: docs/guides/troubleshooting.md#the-agent-does-not-start
 
   - name: logagent-warning
     rules:
@@ -107,7 +107,7 @@ groups:
           description: >-
             A file was deleted or replaced before the agent read to its end, for example while the agent was offline.
             The amount lost is unknown, and may be zero. Run "logagent audit" on the host to see the files and reasons.
-          runbook: docs/concepts/delivery.md#lost-with-a-loss-record
+          runbook: docs/guides/delivery.md#lost-with-a-loss-record
 
       - alert: LogagentNotScraped
         expr: absent(up{job=~".*logagent.*"})
@@ -129,7 +129,7 @@ groups:
           description: >-
             Run "systemctl status logagent" on the host, and start the agent if it has stopped. It resumes from its
             checkpoints, unless rotation has deleted the files.
-          runbook: docs/troubleshooting/does-not-start.md#the-agent
+          runbook: docs/guides/troubleshooting.md#the-agent-does-not-start
 
       - alert: LogagentRestarting
         expr: changes(process_start_time_seconds{job=~".*logagent.*"}[30m]) > 3
@@ -139,7 +139,7 @@ groups:
           description: >-
             Each crash can duplicate the lines sent since the last checkpoint. Run "journalctl -u logagent" on the host.
             If the OOM killer stops the agent, set memory.max below the memory limit of its unit.
-          runbook: docs/troubleshooting/disk-and-memory.md#memory
+          runbook: docs/guides/troubleshooting.md#memory
 
       - alert: LogagentNotDelivering
         expr: |
@@ -151,7 +151,7 @@ groups:
           description: >-
             The lines are safe until the disk buffer is full. Run "logctl agents" with the agent ID to see the
             topic and the reason.
-          runbook: docs/troubleshooting/kafka.md#delivery-is-blocked
+          runbook: docs/guides/troubleshooting.md#delivery-is-blocked
 
       - alert: LogagentTopicLate
         # The gauge is 0 while the time is unknown, as after a start. That counts only once it has lasted 15 minutes.
@@ -168,7 +168,7 @@ groups:
           description: >-
             Lines that were written over 15 minutes ago may not have arrived. Run "logctl agents" with the agent ID to
             see what holds them back, and check the host's clock.
-          runbook: docs/guides/completeness.md
+          runbook: docs/guides/verify.md#is-this-hour-complete
 
       - alert: LogagentFallingBehind
         # Compare minimums, because the backlog of a bursty log fluctuates.
@@ -182,7 +182,7 @@ groups:
           description: >-
             Logs are written faster than the agent ships them. Find the entry on the agent dashboard. Then check its
             rate limit, the agent's CPU and memory, and the brokers.
-          runbook: docs/troubleshooting/lines-do-not-arrive.md
+          runbook: docs/guides/troubleshooting.md#lines-do-not-arrive
 
       - alert: LogagentNotReading
         expr: logagent_reading_share == 0
@@ -193,7 +193,7 @@ groups:
           description: >-
             The lines are safe until rotation deletes their files. Raise memory.max, or collect fewer files on this
             host.
-          runbook: docs/troubleshooting/disk-and-memory.md#memory
+          runbook: docs/guides/troubleshooting.md#memory
 
       - alert: LogagentDeadLetters
         expr: |
@@ -211,7 +211,7 @@ groups:
           description: >-
             The lines are saved in dead-letters/ in the agent's data directory. Raise the topic's max.message.bytes, or
             lower the entry's maxLineBytes.
-          runbook: docs/troubleshooting/kafka.md#lines-are-rejected
+          runbook: docs/guides/troubleshooting.md#lines-are-rejected
 
       - alert: LogagentTaskProblems
         # The second line is for agents that predate problem codes.
@@ -237,7 +237,7 @@ groups:
           description: >-
             The agents keep retrying, and these errors do not discard lines. Look up the error code in the runbook, and
             check the brokers.
-          runbook: docs/troubleshooting/kafka.md
+          runbook: docs/guides/troubleshooting.md#delivery-is-blocked
 
       - alert: LogagentConfigRefused
         # Don't use the applied revision: it decreases after a rollback, or when a collect config is deleted.
@@ -249,7 +249,7 @@ groups:
           description: >-
             They keep running their last good config, and apply no other change until this one is fixed. Run "logctl
             agents" to see the entry and field. Then fix the config, or roll back the change.
-          runbook: docs/troubleshooting/config.md
+          runbook: docs/guides/troubleshooting.md#a-config-is-rejected
 
       - alert: LogagentStoreUnreachable
         expr: count by (job) (logagent_store_unreachable_seconds > 300)
@@ -260,7 +260,7 @@ groups:
           description: >-
             They keep shipping with their last good config, but receive no changes. Run "logctl endpoint health". If the
             store is healthy, check /readyz on an affected agent for the reason.
-          runbook: docs/troubleshooting/store.md#check-the-cluster
+          runbook: docs/guides/store.md#check-the-cluster
 
       - alert: LogagentFlagged
         expr: |
@@ -296,7 +296,7 @@ groups:
           description: >-
             It used to have lines around the clock. Check that its program runs, and still writes to the same place.
             This alert ends after about seven hours, even if the source stays silent.
-          runbook: docs/troubleshooting/lines-do-not-arrive.md
+          runbook: docs/guides/troubleshooting.md#lines-do-not-arrive
 
   - name: logagent-info
     rules:
@@ -309,7 +309,7 @@ groups:
           description: >-
             The entry of the first group applies. Run "logctl agents" to see the path and both groups. Then make the
             entries identical, or remove one.
-          runbook: docs/guides/check-agents.md
+          runbook: docs/guides/monitoring.md#check-agents
 
       - alert: LogagentRolloutAbandoned
         expr: max by (job) (logstore_abandoned_rollouts) > 0

@@ -4,7 +4,7 @@ import { SINKS_FOLDER } from "../../conf/agent/sinks.ts";
 import { POD_VOLUMES_FOLDER } from "../../conf/collect/pod-volumes.ts";
 import { RACKS_FILE } from "../../kafka/cluster/broker-racks.ts";
 
-/** Everything the agent writes to its data folder. See docs/internals/file-formats.md. */
+/** Everything the agent writes to its data folder. See logagent/state/README.md. */
 export const DATA_FILES = {
   owner: "owner.json",
   identity: "identity.json",

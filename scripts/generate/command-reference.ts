@@ -9,18 +9,18 @@ const EXIT_CODES = "For exit codes, see [Exit codes](exit-codes.md).";
 const INTRODUCTIONS: Readonly<Record<CommandName, readonly string[]>> = {
   logagent: [
     `\`logagent\` runs the agent, and inspects it on its own host. It reads the [agent config](agent-config.md). To get started, see
-[Install](../getting-started/install.md) and [Doctor](../troubleshooting/doctor.md). ${EXIT_CODES}`,
+[Install](../guides/install.md) and [Doctor](diagnostics.md#doctor). ${EXIT_CODES}`,
     codeBlock("sh", ["logagent check --config agent.yaml", "logagent run --config agent.yaml"]),
   ],
   logctl: [
     `\`logctl\` manages a fleet of agents and their store. It also provides the commands of \`etcdctl\`, which work with both \`logstore\` and
-etcd. See [Check agents](../guides/check-agents.md), [Plan and apply](../guides/plan-and-apply.md), [Rollouts](../guides/rollouts.md) and
-[Store maintenance](../guides/store/maintenance.md). ${EXIT_CODES}`,
+etcd. See [Check agents](../guides/monitoring.md#check-agents), [Plan and apply](../guides/rollouts.md#plan-and-apply), [Rollouts](../guides/rollouts.md) and
+[Run a store cluster](../guides/store.md). ${EXIT_CODES}`,
     codeBlock("sh", ["logctl --endpoints 127.0.0.1:2379 agents", "logctl plan -f fleet.yaml"]),
   ],
   logstore: [
-    `\`logstore\` runs one member of the etcd-compatible store, or a proxy in front of it. See [Run a cluster](../guides/store/cluster.md),
-[Proxies](../guides/store/proxies.md) and [etcd compatibility](etcd-compatibility.md). ${EXIT_CODES}`,
+    `\`logstore\` runs one member of the etcd-compatible store, or a proxy in front of it. See [Run a cluster](../guides/store.md),
+[Proxies](etcd-compatibility.md#proxies) and [etcd compatibility](etcd-compatibility.md). ${EXIT_CODES}`,
     codeBlock("sh", ["logstore --data-dir data/store"]),
   ],
 };

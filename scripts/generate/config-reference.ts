@@ -32,7 +32,7 @@ sink:
 allow: [/var/log/**]
 \`\`\`
 
-- Validate the file with \`logagent check --config agent.yaml\`, or [in your editor](../guides/editor-support.md). Restart the
+- Validate the file with \`logagent check --config agent.yaml\`, or [in your editor](config-syntax.md#editor-support). Restart the
   agent to apply a change.
 - An environment variable overrides the file. In a variable, separate list items with commas.
 - Sizes and durations may have a unit, such as \`64MiB\` or \`10s\`. Relative paths are resolved from the file's directory. See
@@ -42,7 +42,7 @@ const COLLECT_INTRODUCTION = `# Collect config reference
 
 A collect config tells agents which logs to ship to which topics. It is a JSON list of up to ${ENTRIES_MAX.toLocaleString("en-US")} entries, kept in the
 store under \`/logagent/<agent-id>/collect_config\` for one host, or \`/logagent/groups/<group>/collect_config\` for a
-[group](../guides/groups.md). A [fleet file](fleet-file.md) contains the same entries in YAML.
+[group](../guides/rollouts.md#groups). A [fleet file](fleet-file.md) contains the same entries in YAML.
 
 \`\`\`json
 [
@@ -53,15 +53,15 @@ store under \`/logagent/<agent-id>/collect_config\` for one host, or \`/logagent
 ]
 \`\`\`
 
-An unknown field or an invalid value makes the agent reject that host's or [group's](../guides/groups.md#an-invalid-group) config and keep its last good value. Validate a
-config with \`logagent check --config agent.yaml --collect collect.json\`, or [in your editor](../guides/editor-support.md).
+An unknown field or an invalid value makes the agent reject that host's or group's config and keep its last good value. Validate a
+config with \`logagent check --config agent.yaml --collect collect.json\`, or [in your editor](config-syntax.md#editor-support).
 For the syntax of globs and regular expressions, see [Patterns](patterns.md).`;
 
 const FLEET_INTRODUCTION = `# Fleet file reference
 
 A fleet file, \`fleet.yaml\`, describes groups, their members and their collect configs, so that you can keep them in version
 control. \`logctl plan\` previews its changes, \`logctl apply\` makes them, and \`logctl export\` creates one from the store. See
-[Plan and apply](../guides/plan-and-apply.md) and [editor support](../guides/editor-support.md).
+[Plan and apply](../guides/rollouts.md#plan-and-apply) and [editor support](config-syntax.md#editor-support).
 
 \`\`\`yaml
 groups:
@@ -80,42 +80,42 @@ an alias of a list can be used as an item of another list. An unknown field is a
 
 /** Links to the guides, by dotted path. */
 const AGENT_GUIDES: Readonly<Record<string, string>> = {
-  ip: "[Agent identity](../concepts/identity.md)",
-  groups: "[Groups](../guides/groups.md)",
+  ip: "[Agent identity](identity.md)",
+  groups: "[Groups](../guides/rollouts.md#groups)",
   variables: "[Collect files](../guides/collect-files.md)",
-  store: "[Store authentication](../guides/store/authentication.md)",
-  "store.tls": "[Store TLS](../guides/store/tls.md)",
+  store: "[Store authentication](store-access.md)",
+  "store.tls": "[Store TLS](../guides/store.md#create-certificates)",
   sink: "[Connect to Kafka](../guides/connect-to-kafka.md)",
   "sink.tls": "[Connect to Kafka](../guides/connect-to-kafka.md)",
   "sink.sasl": "[Connect to Kafka](../guides/connect-to-kafka.md)",
-  "sink.transactions": "[Exactly-once delivery](../guides/exactly-once.md)",
-  "syslog.tls": "[Syslog](../guides/syslog.md)",
+  "sink.transactions": "[Exactly-once delivery](../guides/consume.md#exactly-once-delivery)",
+  "syslog.tls": "[Syslog](../guides/journal-and-syslog.md#tls)",
   kubernetes: "[Pod metadata](../guides/pod-metadata.md)",
   liveTail: "[Console](../guides/console.md)",
-  collect: "[Run without a store](../guides/standalone.md)",
-  collectFile: "[Run without a store](../guides/standalone.md)",
-  sinks: "[Several clusters](../guides/several-clusters.md)",
+  collect: "[Run without a store](../guides/ship-to-kafka.md#with-a-config-file)",
+  collectFile: "[Run without a store](../guides/ship-to-kafka.md#with-a-config-file)",
+  sinks: "[Several clusters](../guides/connect-to-kafka.md#ship-to-several-clusters)",
   http: "[HTTP endpoints](http-endpoints.md)",
-  memory: "[Disk and memory](../troubleshooting/disk-and-memory.md)",
-  deletedFiles: "[Disk and memory](../troubleshooting/disk-and-memory.md)",
+  memory: "[Memory](../guides/troubleshooting.md#memory)",
+  deletedFiles: "[When Kafka is down](../guides/kafka-outage.md)",
 };
 
 const ENTRY_GUIDES: Readonly<Record<string, string>> = {
   path: "[Collect files](../guides/collect-files.md)",
-  journal: "[Journal](../guides/journal.md)",
-  syslog: "[Syslog](../guides/syslog.md)",
-  off: "[Groups](../guides/groups.md)",
-  sinks: "[Several clusters](../guides/several-clusters.md)",
-  delivery: "[Exactly-once delivery](../guides/exactly-once.md)",
-  container: "[Container logs](../guides/container-logs.md)",
-  multiline: "[Multiline](../guides/multiline.md)",
+  journal: "[Journal](../guides/journal-and-syslog.md#the-systemd-journal)",
+  syslog: "[Syslog](../guides/journal-and-syslog.md#syslog)",
+  off: "[Groups](../guides/rollouts.md#groups)",
+  sinks: "[Several clusters](../guides/connect-to-kafka.md#ship-to-several-clusters)",
+  delivery: "[Exactly-once delivery](../guides/consume.md#exactly-once-delivery)",
+  container: "[Container logs](../guides/kubernetes.md#container-logs)",
+  multiline: "[Multiline](../guides/collect-files.md#stack-traces)",
   include: "[Filter and redact](../guides/filter-and-redact.md)",
   redact: "[Filter and redact](../guides/filter-and-redact.md)",
-  format: "[JSON records](../guides/json-records.md)",
+  format: "[JSON records](../guides/parse.md#shape-the-record)",
   parse: "[Parse lines](../guides/parse.md)",
-  includeWhen: "[Filter and route by field](../guides/route.md)",
-  keepFields: "[Reshape records](../guides/json-records.md#drop-keep-and-rename-fields)",
-  routes: "[Filter and route by field](../guides/route.md)",
+  includeWhen: "[Filter and route by field](../guides/parse.md#filter-and-route-by-field)",
+  keepFields: "[Reshape records](../guides/parse.md#shape-the-record)",
+  routes: "[Filter and route by field](../guides/parse.md#filter-and-route-by-field)",
   kubernetes: "[Pod metadata](../guides/pod-metadata.md)",
   docker: "[Pod metadata](../guides/pod-metadata.md#docker)",
   headers: "[Records](records.md)",

@@ -71,11 +71,11 @@ export async function metricReference(): Promise<string> {
       metricTable(byName([...ofHost([...health, ...config]), ...ofAgent])),
     ],
     "### Transactions",
-    "These series appear once an [exactly-once](../guides/exactly-once.md) entry has started.",
+    "These series appear once an [exactly-once](../guides/consume.md#exactly-once-delivery) entry has started.",
     metricTable(ofHost(transactions)),
     ...["## Store", STORE_NOTE, metricTable(byName(await storeMetrics()))],
     "## gRPC proxy",
-    "The [gRPC proxy](../guides/store/proxies.md) serves its own metrics at `/proxy/metrics`.",
+    "The [gRPC proxy](etcd-compatibility.md#proxies) serves its own metrics at `/proxy/metrics`.",
     metricTable(byName(proxyMetrics())),
   ]);
 }

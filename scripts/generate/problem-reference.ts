@@ -4,7 +4,7 @@ import { code, page, prose, table } from "./markdown.ts";
 const INTRODUCTION = `# Problem codes
 
 Every problem that an agent or \`logctl\` reports has a stable code. Use the code in scripts and alerts, because messages and
-advice can change in any version. To diagnose a problem, see [Check agents](../guides/check-agents.md).
+advice can change in any version. To diagnose a problem, see [Check agents](../guides/monitoring.md#check-agents).
 
 \`\`\`sh
 logctl agents --problem topic-not-found    # list the agents that have this problem
@@ -17,8 +17,6 @@ logctl agents --problem topic-not-found    # list the agents that have this prob
 | The status key, and the agent's \`/tasks\` endpoint | \`flags\`, and each task's \`problemDetails[i]\`, which has the \`code\`, \`severity\` and \`params\` of \`problems[i]\` |
 | [Metrics](metrics.md) | \`logagent_task_problems{code}\` and \`logagent_flag{flag}\` |
 | The agent's log | The \`code\` field, when an input reports a new problem |
-
-Agents before 0.3.0 report only messages, from which \`logctl\` and the console derive the code.
 
 | Severity | Meaning |
 |---|---|

@@ -14,7 +14,7 @@ const ENABLED_KEY = Buffer.from("authEnabled");
 const REVISION_KEY = Buffer.from("authRevision");
 
 /**
- * Stores users and roles in the buckets `auth`, `authUsers` and `authRoles` (docs/internals/backend-format.md), with an
+ * Stores users and roles in the buckets `auth`, `authUsers` and `authRoles` (store/backend/README.md), with an
  * in-memory copy for permission checks. The rules for changing them are in auth-changes.ts.
  */
 export class AuthStore implements AuthView {

@@ -3,7 +3,7 @@ import { CodedError } from "../../base/errors.ts";
 import type { Backend } from "./backend.ts";
 
 /**
- * The version of the bucket contents (docs/internals/backend-format.md). Older versions are readable, and newer ones are
+ * The version of the bucket contents (store/backend/README.md). Older versions are readable, and newer ones are
  * rejected. Version 1 is a single-member cluster without membership records.
  */
 const BACKEND_FORMAT_VERSION = 2;

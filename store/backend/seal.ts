@@ -6,7 +6,7 @@ export const SEAL_KEY = "seal";
 
 const CRC_BYTES = 4;
 
-/** The integrity record that every commit writes, with one checksum per bucket (docs/internals/backend-format.md). */
+/** The integrity record that every commit writes, with one checksum per bucket (store/backend/README.md). */
 export interface Seal {
   /** The LMDB transaction id. If the file has a later one, an older release wrote to it and `sums` is stale. */
   readonly txn: number;
@@ -44,7 +44,7 @@ const KEY_PRIME = 0x01000193;
 /** Cached view of the last small value's ArrayBuffer, which consecutive values usually share. */
 let view: DataView = new DataView(new ArrayBuffer(0));
 
-/** Checksums a record with a latin1 key (docs/internals/backend-format.md). Detects every single-bit flip. */
+/** Checksums a record with a latin1 key (store/backend/README.md). Detects every single-bit flip. */
 export function checksumOf(key: string, value: Uint8Array): number {
   let seed = KEY_BASIS;
   for (let at = 0; at < key.length; at += 1) seed = Math.imul(seed ^ (key.charCodeAt(at) & 0xff), KEY_PRIME);

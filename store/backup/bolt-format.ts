@@ -1,4 +1,4 @@
-/** The layout of a bbolt file (docs/internals/file-formats.md, "Backups"). Numbers are little-endian. */
+/** The layout of a bbolt file (logagent/state/README.md, "Backups"). Numbers are little-endian. */
 
 /** Page ID (8 bytes), kind (2), element count (2), overflow page count (4). */
 export const PAGE_HEADER_BYTES = 16;

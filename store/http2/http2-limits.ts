@@ -1,7 +1,7 @@
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Resource limits per client connection. docs/internals/limits.md describes what happens at each. */
+/** Resource limits per client connection. logagent/limits.md describes what happens at each. */
 export const HTTP2_LIMITS = {
   /** Concurrent streams, unless `--max-concurrent-streams` is set. */
   streams: 65_536,

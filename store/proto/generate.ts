@@ -1,5 +1,5 @@
 // Generates store/proto/gen from the .proto files (`npm run generate`). buf compiles them, so protoc is not needed.
-// ts-proto's output is then adapted to our reader and writer; see docs/adr/0001-protobuf-generator.md.
+// ts-proto's output is then adapted to our reader and writer; see store/proto/adr-0001-protobuf-generator.md.
 import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

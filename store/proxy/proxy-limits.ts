@@ -1,6 +1,6 @@
 const KIB = 1024;
 
-/** Limits of both proxies. docs/guides/store/proxies.md describes those that clients can notice. */
+/** Limits of both proxies. docs/reference/etcd-compatibility.md#proxies describes those that clients can notice. */
 export const PROXY_LIMITS = {
   /** Timeout for the TCP and TLS handshakes with a member. */
   dialMs: 5_000,

@@ -15,7 +15,7 @@ export interface WalBatch {
   readonly entries: readonly Entry[];
 }
 
-/** A frame's first 64 bytes (docs/internals/file-formats.md). */
+/** A frame's first 64 bytes (logagent/state/README.md). */
 export interface FrameHeader {
   /** CRC32C of the header, including `payloadCrc`. It seeds the next frame's payload CRC, which chains the frames. */
   readonly chain: number;

@@ -13,7 +13,7 @@ import {
   writeSafeUint64,
 } from "./format.ts";
 
-/** The first sector of a segment: the WAL's identity and the link to the previous segment (docs/internals/file-formats.md). */
+/** The first sector of a segment: the WAL's identity and the link to the previous segment (logagent/state/README.md). */
 export interface SegmentHeader {
   /** The segment's sequence number, from 0. */
   readonly sequence: number;

@@ -78,7 +78,7 @@ const NONE_KEPT: KeptEntries = { entries: 0, bytes: 0 };
 const EARLY_PREALLOCATE_BYTES = 256 * 1024;
 
 /**
- * The write-ahead log: Raft hard state and entries in segment files (docs/internals/file-formats.md). Each batch takes one write
+ * The write-ahead log: Raft hard state and entries in segment files (logagent/state/README.md). Each batch takes one write
  * and one sync, and appends must not overlap. After an error all writes fail, because the disk's state is unknown.
  */
 export class Wal implements AsyncDisposable {

@@ -7,6 +7,7 @@ import { NODE_NAME, replaced, shell, Topic, WAIT } from "./node.ts";
 import {
   AGENT_PODS,
   asOperator,
+  CHART_PAGE,
   GROUP_CONFIG,
   GUIDE,
   inAgent,
@@ -287,13 +288,13 @@ export function testChart(): void {
     const field = (key: string) =>
       shell(`${KUBECTL} get secret logagent-store-tls --output jsonpath='{.data.${key}\\.crt}'`);
     const [ca, certificate] = [await field("ca"), await field("tls")];
-    await shell(namedBlocks(GUIDE, "Certificates", ["renew"]).renew);
+    await shell(namedBlocks(CHART_PAGE, "Certificates", ["renew"]).renew);
     assert.equal(await field("ca"), ca);
     assert.notEqual(await field("tls"), certificate);
   });
 
   test("the guide's commands replace a store member that lost its volume", async () => {
-    const { replace } = namedBlocks(GUIDE, "Replace a store member", ["replace"]);
+    const { replace } = namedBlocks(CHART_PAGE, "Replace a store member", ["replace"]);
     const id = "$(logctl member list | grep logagent-store-2 | cut -d, -f1)";
     await shell(`${logctlFunction()}\n${replaced(replace, { "remove ID": `remove ${id}` })}`);
     await eventually(async () => {
@@ -303,7 +304,7 @@ export function testChart(): void {
   });
 
   test("after the guide's backup and restore, a newer redaction rule stays in force", async () => {
-    const { backup } = namedBlocks(GUIDE, "Back up the store", ["backup"]);
+    const { backup } = namedBlocks(CHART_PAGE, "Back up the store", ["backup"]);
     await shell(`cd /run; ${logctlFunction()}\n${backup} test -s backup.db`);
     const entry = {
       path: "/var/log/pods/default_restored*/*/*.log",

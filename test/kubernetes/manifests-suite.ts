@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { INSTALL, namedBlocks } from "../install/packages/doc-blocks.ts";
 import { NODE_NAME, shell, Topic } from "./node.ts";
-import { GUIDE } from "./release.ts";
+import { CHART_PAGE } from "./release.ts";
 import { allLines, assertMetadata, create, type Workload } from "./workloads.ts";
 
 export function testManifests(): void {
@@ -14,7 +14,7 @@ export function testManifests(): void {
   after(() => topic.close());
 
   test("the guide's commands install them, and a pod's lines arrive with the names from its log's path", async () => {
-    await inCopy(namedBlocks(GUIDE, "Install without Helm", ["install"]).install);
+    await inCopy(namedBlocks(CHART_PAGE, "Install without Helm", ["install"]).install);
     const workload: Workload = { name: "plain", kind: "Pod", script: "lines 1 100; idle" };
     await create(workload);
     for (const { host, namespace, pod, container } of await allLines(topic, workload, 100))

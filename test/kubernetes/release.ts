@@ -7,6 +7,7 @@ import { eventually } from "../support/process.ts";
 import { NODE_NAME, shell, WAIT } from "./node.ts";
 
 export const GUIDE = "docs/guides/kubernetes.md";
+export const CHART_PAGE = "docs/reference/helm-chart.md";
 export const KUBECTL = "kubectl --namespace logagent";
 export const AGENT_PODS = "pods --selector app.kubernetes.io/name=logagent";
 export const GROUP_CONFIG = "/logagent/groups/kubernetes/collect_config";
@@ -104,7 +105,7 @@ export async function rolledOut(): Promise<void> {
 
 /** Follows the guide's steps. */
 export async function restore(backup: string): Promise<void> {
-  const command = /logctl snapshot restore.*?--mark-compacted/s.exec(read(GUIDE))?.[0];
+  const command = /logctl snapshot restore.*?--mark-compacted/s.exec(read(CHART_PAGE))?.[0];
   await shell(`${KUBECTL} scale statefulset/logagent-store --replicas 0
     ${KUBECTL} wait --for delete pod/logagent-store-{0,1,2} --timeout 2m`);
   const restoreMember = async (member: string) => {

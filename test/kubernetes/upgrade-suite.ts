@@ -9,6 +9,7 @@ import {
   asAgent,
   asOperator,
   assertConfined,
+  CHART_PAGE,
   GROUP_CONFIG,
   GUIDE,
   inAgent,
@@ -24,7 +25,7 @@ const RELEASE_0_3_0 = "4f441aa5";
 
 export function testUpgrade(): void {
   const topic = new Topic();
-  const blocks = namedBlocks(GUIDE, "Upgrade from 0.3.0", ["upgrade", "rollback"]);
+  const blocks = namedBlocks(CHART_PAGE, "Upgrade from 0.3.0", ["upgrade", "rollback"]);
   const whileWriting = async (name: string, version: string, action: () => Promise<unknown>) => {
     const writer = await startWriter(topic, name);
     await action();

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { parseAllDocuments } from "yaml";
 import { read } from "../packaging/deploy/deployed-files.ts";
 import { shell } from "./node.ts";
-import { GUIDE } from "./release.ts";
+import { CHART_PAGE } from "./release.ts";
 
 const render = (flags: string, release = "logs") =>
   shell(
@@ -120,7 +120,7 @@ export function testValues(): void {
   });
 
   test("the guide's Argo CD and Flux examples have valid values", async () => {
-    const examples = [...read(GUIDE).matchAll(/^```yaml\n(.*?)^```$/gms)].map(
+    const examples = [...read(CHART_PAGE).matchAll(/^```yaml\n(.*?)^```$/gms)].map(
       ([, text = ""]) => parseAllDocuments(text)[0]?.toJS().spec,
     );
     assert.equal(examples.length, 2);

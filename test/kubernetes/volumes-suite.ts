@@ -8,7 +8,7 @@ import { replaced, shell, Topic, WAIT } from "./node.ts";
 import { GUIDE, lossRecords, rolledOut, uninstall } from "./release.ts";
 import { allLines, assertMetadata, create, recordsOf, type Workload } from "./workloads.ts";
 
-const VOLUMES_GUIDE = "docs/guides/pod-volumes.md";
+const VOLUMES_GUIDE = "docs/guides/pod-metadata.md";
 
 /** Writes 20 lines per second, and rotates every 100. On SIGTERM it rotates once more, and its last line ends with "last". */
 const SCRIPT = `umask 077; cd /app/logs; n=0; trap 'stop=1' TERM

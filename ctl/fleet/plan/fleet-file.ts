@@ -1,4 +1,4 @@
-/** Parses and validates `fleet.yaml`. See docs/guides/plan-and-apply.md. */
+/** Parses and validates `fleet.yaml`. See docs/guides/rollouts.md#plan-and-apply. */
 import { z } from "zod";
 import { printable } from "../../../base/text/printable.ts";
 import { groupNameField } from "../../../conf/fleet/group-names.ts";

@@ -76,9 +76,9 @@ agent:
   volumes: []
   volumeMounts: []
   # Takes ${cloud}, ${region}, ${zone}, ${zone_id} and ${instance} from each agent's node, and lets the agents get nodes.
-  # The rack-aware partitioner needs the zone. See docs/guides/zones.md.
+  # The rack-aware partitioner needs the zone. See docs/guides/connect-to-kafka.md#keep-traffic-in-the-zone.
   nodeLabels: false
-  # Log files in the pods' emptyDir volumes and PersistentVolumeClaims. See docs/guides/pod-volumes.md.
+  # Log files in the pods' emptyDir volumes and PersistentVolumeClaims. See docs/guides/pod-metadata.md#log-files-inside-pods.
   podVolumes:
     # Mounts the kubelet's pods directory, which also holds the Secrets of every pod on the node. Claims and in-memory
     # volumes in it are writable as far as their file permissions allow.

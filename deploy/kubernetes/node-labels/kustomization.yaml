@@ -1,4 +1,4 @@
-# Takes ${cloud}, ${region}, ${zone}, ${zone_id} and ${instance} from each agent's node. See docs/guides/zones.md.
+# Takes ${cloud}, ${region}, ${zone}, ${zone_id} and ${instance} from each agent's node. See docs/guides/connect-to-kafka.md#keep-traffic-in-the-zone.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [rbac.yaml]

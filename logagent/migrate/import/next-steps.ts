@@ -46,7 +46,7 @@ export function nextSteps(result: {
     );
   return [
     ...steps,
-    `Stop ${shipper} as docs/guides/cut-over.md describes, because a plain stop can lose lines. Before that, try the next command with --dry-run.`,
+    `Stop ${shipper} as docs/guides/import.md#stop-the-old-shipper describes, because a plain stop can lose lines. Before that, try the next command with --dry-run.`,
     // One command must get all states, or it would start the other states' files at the wrong offsets.
     logagent("take-over", shipper, ...conversion.states, ...(conversion.takeOverFlags ?? [])),
     logagent("run"),

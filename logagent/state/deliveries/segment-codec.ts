@@ -1,4 +1,4 @@
-/** The lines of the delivery log. See docs/internals/file-formats.md. */
+/** The lines of the delivery log. See logagent/state/README.md. */
 import { z } from "zod";
 import { tryParseJson } from "../../../base/text/json.ts";
 import { type Segment, withheldOf } from "../../../conf/fleet/segment.ts";

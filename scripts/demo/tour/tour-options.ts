@@ -38,7 +38,7 @@ export function readTourOptions(
     const missing = Object.keys(SOURCES).find((name) => values.installed && !onPath(name));
     if (missing !== undefined)
       return {
-        problem: `${missing} is not on the PATH. Install the packages: see docs/getting-started/install.md.`,
+        problem: `${missing} is not on the PATH. Install the packages: see docs/guides/install.md.`,
       };
     return {
       useKafka: values.kafka,

@@ -19,7 +19,7 @@ import { Event, KeyValue } from "./kv.ts";
  * test/integration/store/proto.test.ts holds bytes that the published Go package wrote, so a wrong number here fails a test.
  *
  * After a change, regenerate store/proto/gen with `npm run generate` and commit both. Why ts-proto:
- * docs/adr/0001-protobuf-generator.md.
+ * store/proto/adr-0001-protobuf-generator.md.
  *
  * `jstype = JS_NUMBER` marks what is a `number` in TypeScript: revisions, terms, indexes, counts, sizes in bytes,
  * seconds and watch ids. 64-bit ids (cluster, member, lease, request) stay `bigint`.

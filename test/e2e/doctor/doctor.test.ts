@@ -144,7 +144,7 @@ test("logagent doctor times out on silent servers, and skips the checks that nee
 test("logagent doctor exits with 2 on a usage error, and the manual lists each of its checks", async () => {
   assert.equal((await runBin("logagent", ["doctor", "--timeout", "soon"])).code, 2);
   const manual = readFileSync(
-    path.join(import.meta.dirname, "../../../docs/troubleshooting/doctor.md"),
+    path.join(import.meta.dirname, "../../../docs/reference/diagnostics.md"),
     "utf8",
   );
   for (const check of CHECKS) assert.ok(manual.includes(`| \`${check}\` |`), check);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { read } from "../../packaging/deploy/deployed-files.ts";
 
-export const INSTALL = "docs/getting-started/install.md";
-export const SYSTEMD = "docs/guides/systemd.md";
+export const INSTALL = "docs/guides/install.md";
+export const PACKAGES_PAGE = "docs/reference/packages.md";
 
 /** The `sh` code blocks under a heading of a document. */
 function blocksOf(file: string, heading: string): readonly string[] {

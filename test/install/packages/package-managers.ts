@@ -1,27 +1,26 @@
-import { INSTALL, namedBlocks } from "./doc-blocks.ts";
+import { INSTALL, namedBlocks, PACKAGES_PAGE } from "./doc-blocks.ts";
 import { System } from "./system.ts";
 
-export const DEBIAN_MANUAL = namedBlocks(INSTALL, "Debian and Ubuntu", [
-  "install",
-  "update",
-  "back",
-  "restoreConfig",
-  "remove",
-  "purge",
-]);
-export const RPM_MANUAL = namedBlocks(INSTALL, "RHEL, Fedora and SUSE", [
-  "install",
-  "dnf",
-  "zypper",
-  "update",
-  "back",
-  "remove",
-  "purge",
-]);
+const FIRST_INSTALL = namedBlocks(INSTALL, "Install the packages", ["apt", "dnf"]);
+export const DEBIAN_MANUAL = {
+  install: FIRST_INSTALL.apt,
+  ...namedBlocks(PACKAGES_PAGE, "Debian and Ubuntu", ["update", "back", "restoreConfig", "remove", "purge"]),
+};
+export const RPM_MANUAL = {
+  dnf: FIRST_INSTALL.dnf,
+  ...namedBlocks(PACKAGES_PAGE, "RHEL, Fedora and SUSE", [
+    "install",
+    "zypper",
+    "update",
+    "back",
+    "remove",
+    "purge",
+  ]),
+};
 
 export interface PackageManager {
   readonly format: "deb" | "rpm";
-  /** The commands from docs/getting-started/install.md. */
+  /** The commands from the manual. */
   readonly manual: Readonly<Record<"install" | "update" | "back" | "remove" | "purge", string>>;
   /** The command that removes one package as completely as the manager can. */
   readonly drop: string;

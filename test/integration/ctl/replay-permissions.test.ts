@@ -1,4 +1,4 @@
-/** Replays on a store with authentication, with the roles of docs/guides/store/authentication.md. */
+/** Replays on a store with authentication, with the roles of docs/reference/store-access.md. */
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -195,7 +195,7 @@ test("a rollout controller with the operator role finishes a detached rollout", 
 });
 
 test("the guide's role for a group's owner changes that group and nothing else", async () => {
-  const { role } = namedBlocks("docs/guides/store/authentication.md", "Group owners", ["role"]);
+  const { role } = namedBlocks("docs/reference/store-access.md", "Group owners", ["role"]);
   for (const command of role.trim().split("\n")) await root.ok(command.replace("logctl ", ""));
   const owner = await addUser("shop-team");
   await root.ok("user grant-role shop-team shop-owner");

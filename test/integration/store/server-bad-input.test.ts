@@ -10,7 +10,7 @@ import { RawClient } from "../../support/etcd/raw-client.ts";
 import { binOf, freePort, type RunResult, run, temporaryFolder } from "../../support/process.ts";
 
 const SECTOR_BYTES = 512;
-/** The offset of the format version in a segment's header (docs/internals/file-formats.md). */
+/** The offset of the format version in a segment's header (logagent/state/README.md). */
 const WAL_VERSION_OFFSET = 8;
 const BIN = binOf("logstore");
 

@@ -34,7 +34,7 @@ export interface Shipper {
   readonly formats: readonly Format[];
   /** The load. The shipper must keep up with it. */
   readonly linesPerSecond: number;
-  /** Its state may not tell which archive has the file, so lines may be repeated. See Limits in cut-over.md. */
+  /** Its state may not tell which archive has the file, so lines may be repeated. See docs/reference/migration.md. */
   readonly isAmbiguousInArchives?: true;
   /** A warning of `take-over` that its state cannot avoid. */
   readonly warning?: RegExp;

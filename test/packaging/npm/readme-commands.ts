@@ -10,8 +10,7 @@ const ALL_TIMEOUT_MS = 180_000;
 
 /** Runs the README's quick start verbatim. Checks that each step ships a line and that both daemons stop. */
 export async function typeReadmeCommands(shell: UserShell): Promise<void> {
-  const quickStart = read("README.md").split("\n## Quick start\n")[1]?.split("\n## ")[0] ?? "";
-  await using bash = await typeBlocks(shell, quickStart);
+  await using bash = await typeBlocks(shell, readSection("README.md", "Quick start"));
   const output = bash.output();
   assert.match(output, /^first line$/m);
   assert.match(output, /^first order$/m);
@@ -27,14 +26,15 @@ export async function typeReadmeCommands(shell: UserShell): Promise<void> {
 
 /** Runs the rollout tutorial verbatim. Checks that each line went to the topic of its step. */
 export async function typeFirstRollout(shell: UserShell): Promise<void> {
-  await using bash = await typeBlocks(shell, read("docs/getting-started/first-rollout.md"));
+  await using bash = await typeBlocks(shell, readSection("docs/guides/rollouts.md", "Try it on one machine"));
   assert.match(bash.output(), /applied.*rename the topic/);
   const shipped = (topic: string) => readFileSync(path.join(shell.folder, `web1/out/${topic}.log`), "utf8");
   assert.deepEqual([shipped("shop"), shipped("sales")], ["order 1\norder 3\n", "order 2\n"]);
 }
 
-function read(file: string): string {
-  return readFileSync(path.join(ROOT, file), "utf8");
+function readSection(file: string, heading: string): string {
+  const text = readFileSync(path.join(ROOT, file), "utf8");
+  return text.split(`\n## ${heading}\n`)[1]?.split("\n## ")[0] ?? "";
 }
 
 /** Types the `sh` blocks of `text` into one shell, which stops at the first failure. */

@@ -178,7 +178,7 @@ export class History implements FsWatcher {
     });
   }
 
-  /** Whether docs/concepts/rotation.md promises that the agent finds the content where it is now. */
+  /** Whether logagent/inputs/file/rotation/README.md promises that the agent finds the content where it is now. */
   isReachable(content: Content): boolean {
     if (this.isMatched(content)) return true;
     if (this.isOpen(content)) return content.inode.wasRelinked !== true || !this.#isRewrite(content);

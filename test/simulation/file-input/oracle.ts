@@ -1,4 +1,4 @@
-// The invariants of the file input: the promises of docs/concepts/delivery.md, docs/concepts/rotation.md and docs/guides/exactly-once.md.
+// The invariants of the file input: the promises of docs/guides/delivery.md, logagent/inputs/file/rotation/README.md and docs/guides/consume.md.
 // What the agent owes follows from the History. What it did is known only from its outputs, which arrive in the methods below.
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import { Violation } from "../../support/simulation/violation.ts";

@@ -99,13 +99,13 @@ suite("docs/reference/", () => {
   });
 });
 
-suite("docs/internals/file-formats.md", () => {
+suite("logagent/state/README.md", () => {
   test("has every file of an agent's data directory", () => {
     // These commands name the files of other shippers, and the configs that the importer writes.
     const sources = sourcesOf("logagent", ["migrate/"]);
     const names = [...sources.matchAll(/"([a-z-]+\.json|checkpoints(?:\.previous)?)"/g)];
     assert.ok(names.length >= 5, `${names.length} files`);
-    const text = read("docs/internals/file-formats.md");
+    const text = read("logagent/state/README.md");
     for (const [, name = ""] of names) assert.match(text, new RegExp(`[\`/]${name.replace(".", "\\.")}\``));
   });
 });

@@ -1,5 +1,5 @@
 // The checksums of a copy in the disk buffer. They have a file of their own, so the copy keeps its stream's offsets, and 0.4.0
-// can read it. Slot N of that file describes block N of the copy. See docs/internals/file-formats.md.
+// can read it. Slot N of that file describes block N of the copy. See logagent/state/README.md.
 //
 // A slot is written only after its bytes are synced, and has a checksum itself. So neither a crash nor a damaged slot makes
 // intact bytes look damaged. Bytes without a valid slot are unverified, and are shipped.

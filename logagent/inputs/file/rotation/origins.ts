@@ -119,7 +119,7 @@ interface ArchiveQuery extends Query {
 /**
  * Finds the stream that an archive or a copy holds. Equal bytes are no proof, because a job may print the same text every
  * night. So each stream has at most one copy, and the times must agree. If in doubt the file is new, and its lines may be
- * shipped twice. docs/concepts/delivery.md lists the cases that still can't be told apart.
+ * shipped twice. docs/guides/delivery.md lists the cases that still can't be told apart.
  */
 export class Origins {
   readonly #context: SourceContext;

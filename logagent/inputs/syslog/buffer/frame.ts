@@ -1,7 +1,7 @@
 import { crc32c } from "@node-rs/crc32";
 import type { Arrival, Peer } from "../../../pipeline/messages/syslog/message-splitter.ts";
 
-/** "SLB" and the format version. See docs/internals/file-formats.md for the layout. */
+/** "SLB" and the format version. See logagent/state/README.md for the layout. */
 const MAGIC = Buffer.from("SLB\x01", "latin1");
 const CHECKED_FROM = 8;
 const HEADER_BYTES = 29;

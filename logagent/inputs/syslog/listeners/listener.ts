@@ -69,7 +69,7 @@ function reasonOf({ protocol, host, port }: SyslogAddress, error: unknown): stri
       return `the port is in use. Choose another port, or stop the program that "ss -lnp${protocol === "udp" ? "u" : "t"} sport = :${port}" shows`;
     case "EACCES":
     case "EPERM":
-      return `permission denied. Use port 1024 or higher, or give the agent CAP_NET_BIND_SERVICE (docs/guides/syslog.md)`;
+      return `permission denied. Use port 1024 or higher, or give the agent CAP_NET_BIND_SERVICE (docs/guides/journal-and-syslog.md#syslog)`;
     case "EADDRNOTAVAIL":
     case "EAFNOSUPPORT":
       return `${host} is not an address of this host. Use one of its addresses, or 0.0.0.0`;

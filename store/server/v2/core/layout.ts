@@ -1,4 +1,4 @@
-// The mapping of the v2 tree to v3 keys (docs/reference/v2-api.md). This format is persisted and must stay readable.
+// The mapping of the v2 tree to v3 keys (../README.md). This format is persisted and must stay readable.
 import { Buffer } from "node:buffer";
 import type { KeyValue } from "../../../proto/gen/kv.ts";
 

@@ -4,7 +4,7 @@ import { cpSync, globSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import type { KafkaServer } from "../../../support/kafka/broker.ts";
-import { INSTALL, namedBlocks } from "../doc-blocks.ts";
+import { namedBlocks, PACKAGES_PAGE } from "../doc-blocks.ts";
 import { differences, fileTree, USERS } from "../file-tree.ts";
 import { download, packagesFolder } from "../packages.ts";
 import { restarts, startAsDocumented, startLoad } from "../shipping.ts";
@@ -13,7 +13,7 @@ import { HOME, System } from "../system.ts";
 /** Installs the agent with npm, which has no maintainer scripts. The store comes from its deb package. */
 export function npm(kafka: KafkaServer): void {
   test("npm: the agent ships, resumes after an update and a switch to the deb, and removal leaves only the user", async () => {
-    const manual = namedBlocks(INSTALL, "npm", ["install", "update", "remove", "purge"]);
+    const manual = namedBlocks(PACKAGES_PAGE, "npm", ["install", "update", "remove", "purge"]);
     await using system = await System.create();
     await installNode(system);
     await system.boot();

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, suite } from "node:test";
 import { packageVersion } from "../../../../base/version.ts";
 import type { KafkaServer } from "../../../support/kafka/broker.ts";
-import { INSTALL, namedBlocks } from "../doc-blocks.ts";
+import { namedBlocks, PACKAGES_PAGE } from "../doc-blocks.ts";
 import { differences, type FileTree, fileTree, USERS } from "../file-tree.ts";
 import { DEBIAN_MANUAL } from "../package-managers.ts";
 import { download, OLD } from "../packages.ts";
@@ -10,7 +10,7 @@ import { BOTH, processIds, restarts, startAsDocumented, startLoad, untilShown } 
 import { steps } from "../steps.ts";
 import { System } from "../system.ts";
 
-const manual = namedBlocks(INSTALL, "Tarball", ["install", "remove", "purge"]);
+const manual = namedBlocks(PACKAGES_PAGE, "Tarball", ["install", "remove", "purge"]);
 const SHARED_FOLDERS = [
   "lib/systemd",
   "share/bash-completion",

@@ -5,13 +5,13 @@ import { Certificates } from "../../../support/certificates.ts";
 import { type KafkaServer, uniqueTopic } from "../../../support/kafka/broker.ts";
 import { consumeAll } from "../../../support/kafka/consume.ts";
 import { eventually } from "../../../support/process.ts";
-import { namedBlocks, SYSTEMD } from "../doc-blocks.ts";
+import { namedBlocks, PACKAGES_PAGE } from "../doc-blocks.ts";
 import { DPKG } from "../package-managers.ts";
 import { download } from "../packages.ts";
 import { collect, startLoad, untilShown } from "../shipping.ts";
 import { LONG_WAIT, System } from "../system.ts";
 
-const DROP_INS = namedBlocks(SYSTEMD, "Drop-ins", ["lowPort", "writable", "noCapability"]);
+const DROP_INS = namedBlocks(PACKAGES_PAGE, "Drop-ins", ["lowPort", "writable", "noCapability"]);
 /** The only non-loopback address in this network namespace. */
 export const ADDRESS = "192.0.2.7";
 const WATCHDOG_SECONDS = 6;

@@ -48,7 +48,7 @@ export class ExactlyOnceAgents extends Agents {
     return super.canRespond && this.sink.hasSession;
   }
 
-  /** File id → offset. A second position of an id is listed as "<id> again". The format is in docs/internals/file-formats.md. */
+  /** File id → offset. A second position of an id is listed as "<id> again". The format is in logagent/state/README.md. */
   get positions(): Offsets {
     const offsets = new Map<string, number>();
     for (const value of this.sink.positions.values()) {

@@ -1,4 +1,4 @@
-// The invariants of records: the promises of docs/guides/filter-and-redact.md, route.md, volume.md and verify.md. oracle.ts shows that
+// The invariants of records: the promises of docs/guides/filter-and-redact.md, parse.md, volume.md and verify.md. oracle.ts shows that
 // every byte passes through a delivery or is reported. These show what became of each event in those deliveries.
 import { isDeepStrictEqual } from "node:util";
 import { getOrCompute } from "../../../../base/memoize.ts";

@@ -19,7 +19,7 @@ suite("parseFleetFile()", () => {
   });
 
   test("reads the fleet files in the manual", () => {
-    const page = ["reference/fleet-file.md", "guides/plan-and-apply.md"]
+    const page = ["reference/fleet-file.md", "guides/rollouts.md"]
       .map((name) => readFileSync(new URL(`../../../../../docs/${name}`, import.meta.url), "utf8"))
       .join("\n");
     const plans = [...page.matchAll(/```yaml\n(.*?)```/gs)].map(([, text = ""]) => planOf(text));

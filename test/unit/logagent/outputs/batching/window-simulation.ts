@@ -32,7 +32,7 @@ const NOT_ENOUGH_REPLICAS_AFTER_APPEND = 20;
 /** Every nth line is oversized while the topic's limit is at its lowest. */
 const HUGE_EVERY = 17;
 
-/** The anomalies that the faults so far permit. See docs/guides/remove-duplicates.md. */
+/** The anomalies that the faults so far permit. See docs/guides/consume.md. */
 export interface AllowedAnomalies {
   /** Lines may be duplicated. */
   mayRepeat: boolean;

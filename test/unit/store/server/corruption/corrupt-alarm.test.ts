@@ -6,7 +6,7 @@ import { logctl } from "../../../ctl/run-logctl.ts";
 import { type FixtureMember, MembersFixture } from "../members-fixture.ts";
 import { damage } from "./damage.ts";
 
-/** Runs logctl against these members, as docs/troubleshooting/store.md describes. */
+/** Runs logctl against these members, as docs/reference/store-recovery.md describes. */
 async function ctl(members: readonly FixtureMember[], ...args: string[]): Promise<string> {
   const endpoint = members.map((member) => member.endpoint).join(",");
   const { code, stdout, stderr } = await logctl(args, { endpoint });
@@ -20,7 +20,7 @@ function printedVariables(output: string): Record<string, string> {
   );
 }
 
-/** Follows the procedure "A member has lost its disk" in docs/troubleshooting/store.md. */
+/** Follows the procedure "A member has lost its disk" in docs/reference/store-recovery.md. */
 async function replace(fixture: MembersFixture, member: FixtureMember): Promise<void> {
   const id = idText(member.id);
   await member.stop();
