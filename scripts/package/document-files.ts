@@ -6,6 +6,7 @@ import { describeCommand } from "../generate/commands.ts";
 import { licencesOf } from "./licences.ts";
 import { bashCompletion } from "./manuals/completion.ts";
 import { commandPage, configPage } from "./manuals/man-pages.ts";
+import { forwardingPage, movedPages } from "./manuals/moved-pages.ts";
 import type { PackageFile } from "./package-file.ts";
 import { PROGRAMS } from "./programs.ts";
 import type { Target } from "./target.ts";
@@ -13,6 +14,7 @@ import type { Target } from "./target.ts";
 /** Installed in the same layout, so that relative links keep working. */
 const MANUAL = [
   "README.md",
+  "CHANGELOG.md",
   "docs/**/*.{md,png}",
   "conf/examples/*",
   "schemas/*",
@@ -53,7 +55,8 @@ function manPage(place: string, roff: string): PackageFile {
 export function manualFiles({ name }: Pick<Target, "name">): PackageFile[] {
   const top = `/usr/share/doc/${name}`;
   const files = globSync(MANUAL, { cwd: root }).filter((file) => statSync(path.join(root, file)).isFile());
-  const folders = files.flatMap((file) =>
+  const moved = movedPages();
+  const folders = [...files, ...moved.keys()].flatMap((file) =>
     file.split("/").map((_, depth, names) => path.join(top, ...names.slice(0, depth))),
   );
   return [
@@ -63,6 +66,14 @@ export function manualFiles({ name }: Pick<Target, "name">): PackageFile[] {
       const isScript = content.toString("latin1", 0, 2) === "#!";
       return { path: `${top}/${file}`, content, mode: isScript ? 0o755 : 0o644, kind: "doc" };
     }),
+    ...[...moved].map(
+      ([page, links]): PackageFile => ({
+        path: `${top}/${page}`,
+        content: forwardingPage(page, links),
+        mode: 0o644,
+        kind: "doc",
+      }),
+    ),
   ];
 }
 
