@@ -5,7 +5,7 @@ import { DirectoryWatcher, type WatcherOptions } from "./discovery/watcher.ts";
 
 /** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const TICK_MIN_MS = 20;
-/** The longest sleep, even if no task is due, unless all are idle. */
+/** The longest sleep, even if no task is due. */
 const SLEEP_MAX_MS = 1_000;
 /** While all tasks are idle, they are ticked only this often. The agent's other periodic checks have the same interval. */
 export const IDLE_TICK_MS = 5_000;
@@ -108,15 +108,24 @@ export class Scheduler {
 
   async #sleepUntilDue(): Promise<void> {
     const fromMs = this.#clock.monotonicMs();
+    let mayBeIdle = true;
     while (this.#tasks.size > 0) {
-      const dueMs = this.#firstDueMs();
-      const isBeforeIdleTick = this.#clock.monotonicMs() < nextMultiple(fromMs, IDLE_TICK_MS);
-      this.#isIdle = dueMs > fromMs && isBeforeIdleTick && this.#areAllIdle();
-      const endMs = this.#isIdle
-        ? nextMultiple(fromMs, IDLE_TICK_MS)
-        : Math.min(Math.max(dueMs, this.#pauseEndsMs), fromMs + SLEEP_MAX_MS);
+      const endMs = Math.min(Math.max(this.#firstDueMs(), this.#pauseEndsMs), fromMs + SLEEP_MAX_MS);
       if (endMs <= this.#clock.monotonicMs()) return;
-      await this.#sleepUntil(endMs);
+      if (mayBeIdle && endMs > this.#pauseEndsMs && this.#areAllIdle()) {
+        mayBeIdle = false;
+        await this.#sleepWhileIdle();
+      } else await this.#sleepUntil(endMs);
+    }
+  }
+
+  /** Ends at an event, a request, a replaced directory or the next idle tick. */
+  async #sleepWhileIdle(): Promise<void> {
+    const tickMs = nextMultiple(this.#clock.monotonicMs(), IDLE_TICK_MS);
+    this.#isIdle = true;
+    while (this.#isIdle) {
+      await this.#sleepUntil(nextMultiple(this.#clock.monotonicMs(), SLEEP_MAX_MS));
+      this.#isIdle &&= this.#clock.monotonicMs() < tickMs && this.hints.areFoldersInPlace();
     }
   }
 
@@ -156,6 +165,7 @@ export class Scheduler {
   }
 
   #wakeFor(dueMs: number): void {
+    this.#isIdle = false;
     if (Math.max(dueMs, this.#pauseEndsMs) < this.#sleepEndsMs) this.#sleep.abort(WOKEN);
   }
 

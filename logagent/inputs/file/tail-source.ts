@@ -124,7 +124,7 @@ export class TailSource {
       case "name": {
         const files = this.streams.filesAt(hint.path);
         const isPolled = pollNow([...files, ...this.#warnOfCopy(dirname(hint.path), nowMs)]);
-        // A program that starts may create a lock file or a link's target first, and a watch reports only its first event.
+        // A program that starts may create a lock file or a link's target first, and a name that starts no scan ends the watch.
         const mayBeLog =
           files.length > 0 ||
           this.#withoutFilesSinceMs !== undefined ||

@@ -57,6 +57,7 @@ export async function tuneHeap(
     }
     const isBurst = coreShare > BUSY_CORE_SHARE && heapBytes() > LARGE_HEAP_BYTES;
     steadySamples = coreShare >= LIGHT_CORE_SHARE && coreShare <= BUSY_CORE_SHARE ? steadySamples + 1 : 0;
+    // First, because leaving this mode resets a flag that a burst sets.
     setSteadyMode?.(steadySamples >= QUIET_SAMPLES);
     if (isBurst !== wasBurst) setBurstMode?.(isBurst);
     wasBurst = isBurst;

@@ -69,7 +69,7 @@ export class CheckpointWriter {
     return this.#failure;
   }
 
-  /** Schedules a write within a second, or later if the store is large. */
+  /** Schedules a write within about a second, or later if the store is large. */
   touch(): void {
     this.#version += 1;
     if (!this.#scheduled)
@@ -182,7 +182,10 @@ export class WriteRateLimiter {
     return this.#bytes < NEW_ID_FREE_BYTES;
   }
 
-  /** While new files keep appearing, each flush writes their IDs, and with them all progress. A second write gains little. */
+  /**
+   * While new files keep appearing, each flush first writes their IDs, and with them all progress. That replaces the write
+   * after the acknowledgments, so a crash then usually repeats the last flush.
+   */
   get expectsWriteForIds(): boolean {
     const nowMs = this.#clock.monotonicMs();
     return nowMs - this.#refusedAtMs < CHECKPOINT_INTERVAL_MS && nowMs - this.#wroteAtMs < ACKS_TAKE_MS;

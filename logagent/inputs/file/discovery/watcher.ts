@@ -104,6 +104,11 @@ export class DirectoryWatcher {
     return this.#endedFolders.size === 0 && this.#clock.monotonicMs() - this.#lastEventAtMs >= ms;
   }
 
+  /** No event reports that a symlink, a mount or a renamed parent has put another directory at a watched path. */
+  areFoldersInPlace(): boolean {
+    return this.silentSinceMs([...this.#folders.keys()]) !== undefined;
+  }
+
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
   watch(target: HintTarget, wanted: readonly string[]): void {
     const before = this.#wanted.get(target) ?? [];
@@ -173,8 +178,8 @@ export class DirectoryWatcher {
   #onFolderEvent(path: string, folder: Folder, event: Hint | undefined): boolean {
     // libuv reports the deletion or move of the directory itself as a change of its own name.
     const mayBeGone = event?.kind === "name" && basename(event.path) === basename(path);
-    const isTickDue =
-      event !== undefined && this.#notify(folder, mayBeGone ? { kind: "names", path } : event);
+    let isTickDue = event !== undefined && this.#notify(folder, event);
+    if (mayBeGone && this.#notify(folder, { kind: "names", path })) isTickDue = true;
     if (event?.kind === "content" && this.#standsIn(path)) return true;
     if (event?.kind === "name" && isTickDue && !mayBeGone && ++this.#namesSinceTick < CHANGED_NAMES_MAX)
       return true;

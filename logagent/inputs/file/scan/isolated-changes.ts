@@ -51,10 +51,13 @@ async function isIsolatedNewFile(
   const neighbors = await matchedFilesIn(folders, findings, streams);
   if (neighbors === undefined) return false;
   // A log's rotated files may also be in a subdirectory.
-  const logs = [...folders, ...folders.values().map(dirname)]
-    .flatMap((folder) => [...deps.checkpoints.ofFolder(folder)])
-    .flatMap((other) => (other.entry === entry.path ? other.path : []));
-  if (logs.length > NEIGHBORS_MAX) return false;
+  const near = [...folders, ...folders.values().map(dirname)]
+    .values()
+    .flatMap((folder) => deps.checkpoints.ofFolder(folder))
+    .take(NEIGHBORS_MAX + 1)
+    .toArray();
+  if (near.length > NEIGHBORS_MAX) return false;
+  const logs = near.flatMap((other) => (other.entry === entry.path ? other.path : []));
   const others = [...neighbors.filter((path) => !names.has(path)), ...logs];
   const isRelated = (other: string, name: string) =>
     other === name || isNamedAfter(name, { log: other }) || isNamedAfter(other, { log: name });

@@ -64,7 +64,7 @@ export class GlobMatcher {
     return matchesAny(this.#globs, path);
   }
 
-  /** With `within`, problems elsewhere are cleared too. Rejects with the signal's reason. */
+  /** Pass `within` only if the task has no problems, because those of other paths would be cleared. Rejects with the signal's reason. */
   async match(options: Abortable & { readonly within?: Subtrees }): Promise<GlobMatches> {
     const { patterns, deps } = this.#context;
     const { mounts } = deps.scans;

@@ -144,6 +144,11 @@ export class ScanPlanner {
     const { deps, problems } = this.#context;
     // Only a full scan can tell that a problem is gone.
     if (this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0) return undefined;
+    const { inside = [], outside = [] } = Object.groupBy(this.#matchedPaths, (path) =>
+      within.has(path) ? "inside" : "outside",
+    );
+    // A full scan may still have to follow, so this one must be much smaller.
+    if (inside.length > Math.min(outside.length, PARTIAL_FILES_MAX)) return undefined;
     const atMs = deps.clock.wallMs();
     const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({ ...options, within });
     if (!isComplete || present.size > PARTIAL_FILES_MAX) return undefined;
@@ -154,9 +159,6 @@ export class ScanPlanner {
       if (!isNewOrOpen || result.place.kind !== "live") return undefined;
       findings.scanResults.set(key, result);
     }
-    const { inside = [], outside = [] } = Object.groupBy(this.#matchedPaths, (path) =>
-      within.has(path) ? "inside" : "outside",
-    );
     const covered = inside.flatMap((path) => streams.path(path)?.streams ?? []);
     if (await needsSearch(findings, covered, streams)) return undefined;
     this.#sameNames.remember(undefined);
