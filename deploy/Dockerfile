@@ -8,12 +8,7 @@ RUN npm ci --ignore-scripts --no-audit --no-fund
 COPY . .
 # Build the same programs as in the packages. .git is not in the build context, so set the file timestamps here.
 RUN SOURCE_DATE_EPOCH=$(date +%s) node scripts/package/main.ts --format tar --fast --arch "$(node -p process.arch)" --out tarballs
-# Both tarballs bundle the same Node, so keep one copy. Health checks need it on the PATH.
-RUN mkdir local \
- && for tarball in tarballs/*.tar.gz; do tar -xzf "$tarball" -C local --strip-components=1 --no-same-owner || exit; done \
- && rm -r local/install local/etc local/lib/systemd \
- && ln -sf ../logagent/node local/lib/logstore/node \
- && ln -s ../lib/logagent/node local/bin/node
+RUN sh scripts/package/image-files.sh local tarballs/*.tar.gz
 
 FROM debian:bookworm-slim
 # Existing volumes are owned by UID 999, so it must not change.

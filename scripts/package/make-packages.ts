@@ -1,11 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
-import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync } from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import PQueue from "p-queue";
 import { DependencyError, root } from "../build/dependency-cache.js";
 import { type Bundle, bundleCommand } from "./bundle.ts";
+import { writeChecksums } from "./checksums.ts";
 import { ensureLocked, ensureNode, ensurePackers } from "./dependencies.ts";
 import { documentFiles } from "./document-files.ts";
 import { type ElfRequirements, elfRequirements } from "./elf-requirements.ts";
@@ -35,8 +35,10 @@ export async function makePackages(options: PackageOptions): Promise<string[]> {
   const tarballs = new TarballWriter();
   const queue = new PQueue({ concurrency: Math.min(os.availableParallelism(), PACKERS_MAX) });
   const made = await queue.addAll(jobs.map((job) => () => pack(job, options.out, tarballs)));
-  const sums = made.toSorted().map((file) => `${sha256Of(file)}  ${path.basename(file)}\n`);
-  writeFileSync(path.join(options.out, "SHA256SUMS"), sums.join(""));
+  writeChecksums(
+    options.out,
+    made.map((file) => path.basename(file)),
+  );
   return made;
 }
 
@@ -105,8 +107,4 @@ function commitTimeFromGit(): string {
       "Cannot get the commit time from git. Set SOURCE_DATE_EPOCH to a Unix timestamp in seconds.",
     );
   }
-}
-
-function sha256Of(file: string): string {
-  return createHash("sha256").update(readFileSync(file)).digest("hex");
 }
