@@ -14,6 +14,7 @@ import type { PackageOptions } from "./options.ts";
 import type { PackageFile } from "./package-file.ts";
 import { type Binaries, nativesOf, programFiles } from "./program-files.ts";
 import { PROGRAMS } from "./programs.ts";
+import { sbomOf } from "./sbom.ts";
 import { serviceFiles } from "./service-files.ts";
 import { TarballWriter } from "./tarball.ts";
 import { fileNameOf, type Target } from "./target.ts";
@@ -52,17 +53,24 @@ async function planJobs({ names, arches, formats, version, source, isFast }: Pac
     for (const arch of arches) {
       const nodeFolder = await ensureNode(arch);
       const libraries = [nodeFolder, ...bundles.flatMap((bundle) => bundle.libraries)];
+      const addonFolders: string[] = [];
       const binaries: Binaries = {
         node: path.join(nodeFolder, "bin", "node"),
-        natives: await nativesOf(bundles, arch, (locked) => ensureLocked(locked, source)),
+        natives: await nativesOf(bundles, arch, async (locked) => {
+          const folder = await ensureLocked(locked, source);
+          addonFolders.push(folder);
+          return folder;
+        }),
       };
       const requirements = elfRequirements([binaries.node, ...binaries.natives.values()]);
+      const sbom = sbomOf({ name, version }, [...libraries, ...addonFolders]);
       for (const format of formats) {
         const target = { name, arch, format, version, timeSeconds, isFast };
         const files = [
           ...programFiles(name, bundles, { ...binaries, isRelocatable: format === "tar" }),
           ...serviceFiles(name, { source }),
           ...(await documentFiles(target, libraries)),
+          { path: `/usr/lib/${name}/sbom.cdx.json`, content: sbom, mode: 0o644 },
         ];
         jobs.push({ target, files, requirements });
       }
