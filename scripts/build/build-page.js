@@ -49,7 +49,7 @@ export function inlinePage(root, sources = []) {
  * @param {string} root the checkout
  * @returns {Promise<BuiltPage>}
  */
-async function buildPage(root) {
+export async function buildPage(root) {
   const { build } = await import("rolldown");
   const read = (/** @type {string} */ file) => readFileSync(path.resolve(root, file), "utf8");
   /** @type {string[]} */

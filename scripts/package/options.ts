@@ -19,20 +19,18 @@ const VERSION = /^\d+\.\d+\.\d+(-[0-9A-Za-z]+(\.[0-9A-Za-z]+)*)?$/;
 
 /** Exits the process after `--help`, and with code 2 after a usage error. */
 export function readOptions(argv: readonly string[]): PackageOptions {
-  // npm runs scripts in the project root. INIT_CWD is the user's working directory.
-  const folder = (name: string) => path.resolve(process.env.INIT_CWD ?? ".", name);
   const flags = new Command("npm run package --")
     .description("Build the agent and store packages, and print their paths")
     .addOption(new Option("--arch <name...>", "build only for these architectures").choices(ARCHES))
     .addOption(new Option("--format <name...>", "build only these formats").choices(FORMATS))
     .addOption(new Option("--program <name...>", "build only these programs").choices(PROGRAM_NAMES))
-    .option("--out <dir>", "output directory (default: dist/packages)", folder)
+    .option("--out <dir>", "output directory (default: dist/packages)", userPath)
     .option("--fast", "use fast compression, for tests; tarballs become .tar.gz")
     .option("--version <version>", "package version (default: the version in package.json)", checkedVersion)
     .option(
       "--source <dir>",
       "bundle the programs from another checkout, which must have its node_modules; all other files come from this one",
-      folder,
+      userPath,
     )
     .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
     .parse(argv, { from: "user" })
@@ -47,6 +45,11 @@ export function readOptions(argv: readonly string[]): PackageOptions {
     version: flags.version ?? JSON.parse(readFileSync(path.join(source, "package.json"), "utf8")).version,
     source,
   };
+}
+
+/** npm runs scripts in the project root. INIT_CWD is the user's working directory. */
+export function userPath(name: string): string {
+  return path.resolve(process.env.INIT_CWD ?? ".", name);
 }
 
 function checkedVersion(version: string): string {
