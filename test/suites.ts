@@ -90,9 +90,29 @@ export const SUITES = {
     ],
   },
   install: {
-    tools: ["root", "java", "mvn", "go", "apt-get", "ip", "pgrep", "setfacl", "git history"],
+    tools: [
+      "root",
+      "java",
+      "mvn",
+      "go",
+      "apt-get",
+      "ip",
+      "pgrep",
+      "setfacl",
+      "git history",
+      "podman",
+      "helm",
+      "syft",
+      "gpg",
+      "rpmsign",
+      "binfmt namespaces",
+    ],
     downloads: [],
-    programs: ["test/install/packages/run.ts", "test/install/doctor-fixes/run.ts"],
+    programs: [
+      "test/install/packages/run.ts",
+      "test/install/doctor-fixes/run.ts",
+      "test/install/release/run.ts",
+    ],
   },
   kubernetes: {
     tools: [

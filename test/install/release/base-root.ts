@@ -21,6 +21,8 @@ export async function ensureBaseRoot(arch: "amd64" | "arm64"): Promise<string> {
       `--architectures=${arch}`,
       // That check needs the package arch-test.
       "--skip=check/qemu",
+      // podman cannot create device files in a user namespace.
+      "--skip=output/dev",
       `--include=${packages.join(",")}`,
       '--aptopt=APT::Sandbox::User "root"',
       "bookworm",

@@ -22,6 +22,11 @@ const program = (name: string, packages: string): Requirement => ({
   fix: `sudo apt-get install ${packages}`,
 });
 
+const condaProgram = (name: string, packageName: string): Requirement => ({
+  isPresent: () => onPath(name),
+  fix: `micromamba create -y -p /opt/${name} -c conda-forge ${packageName}; PATH=$PATH:/opt/${name}/bin`,
+});
+
 const TOOLS = {
   "git clone": {
     isPresent: () => succeeds("git", "rev-parse", "--is-inside-work-tree"),
@@ -44,6 +49,15 @@ const TOOLS = {
   runc: program("runc", "runc"),
   debootstrap: program("debootstrap", "debootstrap"),
   kcat: program("kcat", "kcat"),
+  gpg: program("gpg", "gnupg gpgv"),
+  rpmsign: program("rpmsign", "rpm"),
+  helm: condaProgram("helm", "kubernetes-helm"),
+  syft: condaProgram("syft", "syft"),
+  "binfmt namespaces": {
+    isPresent: () =>
+      succeeds("unshare", "--map-root-user", "--mount", "mount", "-t", "binfmt_misc", "none", "/mnt"),
+    fix: "boot Linux 6.7 or newer, with user namespaces",
+  },
   busybox: {
     // It runs in an image that has no libc.
     isPresent: () => existsSync("/bin/busybox") && !succeeds("ldd", "/bin/busybox"),
