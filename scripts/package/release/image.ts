@@ -51,6 +51,7 @@ export async function buildImage(
     `--tag=${tag}`,
     root,
   ]);
+  // Not compressed, because `podman load` 4.3 fails on a gzipped archive.
   await runWithProgress(`${title}: saving it`, "podman", ["save", `--output=${stem}.tar`, tag]);
   const scan = [
     `docker-archive:${stem}.tar`,
@@ -63,7 +64,6 @@ export async function buildImage(
   ];
   const env = { ...process.env, SYFT_CHECK_FOR_APP_UPDATE: "false" };
   await runWithProgress(`${title}: writing its SBOM`, "syft", ["scan", ...scan], { env });
-  await runWithProgress(`${title}: compressing it`, "gzip", ["--no-name", `${stem}.tar`]);
 }
 
 /** The lines of the Dockerfile's last stage. Its build stage would only build the release's tarballs again. */

@@ -88,7 +88,7 @@ export function testInstalls(
         ];
         writeFileSync(path.join(cwd, "Dockerfile"), steps.join("\n"));
         const script = `${privatePodman()}
-          podman load --quiet --input '${release}/logagent-${version}-image-${arch}.tar.gz'
+          podman load --quiet --input '${release}/logagent-${version}-image-${arch}.tar'
           test "$(podman image inspect --format '{{.Architecture}}' localhost/logagent:${version}-${arch})" = ${arch.replace("x64", "amd64")}
           podman build --pull=never --isolation chroot --network host --arch ${arch.replace("x64", "amd64")} .`;
         return shWithArm64(script, { cwd });

@@ -6,6 +6,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import path from "node:path";
 import { parseArgs } from "node:util";
+import { packageVersion } from "../../../base/version.ts";
 import { DependencyError, root } from "../../../scripts/build/dependency-cache.js";
 import { SUITES } from "../../suites.ts";
 import { ensureKafka } from "../../support/deps/programs.js";
@@ -57,9 +58,9 @@ async function buildRelease(out: string): Promise<void> {
     podman import --quiet --arch amd64 '${await ensureBaseRoot("amd64")}' localhost/base:amd64
     podman import --quiet --arch arm64 '${await ensureBaseRoot("arm64")}' localhost/base:arm64
     podman manifest create localhost/base:both containers-storage:localhost/base:{amd64,arm64}
-    npm run release -- --key test@example.com --base-image localhost/base:both "$@"`;
+    SIGNING_KEY=$(gpg --armor --export-secret-keys) .ci/release v${packageVersion()} --base-image localhost/base:both "$@"`;
   const flags = ["--out", out, ...(values.fast ? ["--fast"] : [])];
-  const args = [await ensureTools(), "bash", "-ec", script, "bash", ...flags];
+  const args = [await ensureTools(), "bash", "--norc", "-ec", script, "bash", ...flags];
   const { status } = spawnSync(WITH_ARM64, args, { cwd: root, stdio: "inherit" });
   if (status !== 0) throw new DependencyError(`Cannot build the release: exit code ${status}.`);
 }

@@ -11,7 +11,7 @@ import { privatePodman, sh, shWithArm64 } from "./shell.ts";
 
 /** A string in each library's code. The agent and the store bundle different libraries, and neither has the last. */
 const MARKERS = {
-  kafkajs: "KafkaJSNumberOfRetriesExceeded extends",
+  kafkajs: "KafkaJSNumberOfRetriesExceeded",
   lmdb: "Can not read from a closed database",
   uplot: "u-legend",
   zod: "$ZodCheckLessThan",
@@ -54,7 +54,7 @@ export function testSboms(release: string): void {
 
     test(`the image for ${arch}: lists its Debian packages and the contents of both programs`, async () => {
       const debian = await shWithArm64(`${privatePodman()}
-        podman load --quiet --input '${release}/logagent-${version}-image-${arch}.tar.gz' >&2
+        podman load --quiet --input '${release}/logagent-${version}-image-${arch}.tar' >&2
         dpkg-query --admindir "$(podman image mount localhost/logagent:${version}-${arch})/var/lib/dpkg" \
           --show --showformat '\${Package} \${Version}\\n'`);
       const programs = await Promise.all(
@@ -73,15 +73,12 @@ export function testSboms(release: string): void {
     const scanned = await syft(
       `scan dir:${cwd}/node_modules --override-default-catalogers javascript-package-cataloger`,
     );
-    // The bundler starts each module with a comment. The console's page is minified, and has no such comments.
-    const bundled = textOf(`${cwd}/dist/**/*js`).match(
-      /(?<=^\/\/#region ).*node_modules\/(@[^/]+\/)?[^/]+/gm,
-    );
-    assert.ok(bundled);
-    const folders = [...bundled, "node_modules/preact", "node_modules/uplot"];
+    // The console's libraries are only in the bundles.
+    assert.ok(textOf(`${cwd}/dist/**/*.cjs`).includes(MARKERS.uplot));
+    const folders = ["node_modules/preact", "node_modules/uplot"];
     assert.deepEqual(
       new Set(await listedIn(`logagent-${version}-npm`)),
-      new Set([...scanned, ...folders.map(installed)]),
+      new Set([`logagent ${version}`, ...scanned, ...folders.map(installed)]),
     );
   });
 }

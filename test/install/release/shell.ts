@@ -5,7 +5,7 @@ import { type RunOptions, run, temporaryFolder } from "../../support/process.ts"
 import { ensureTools, WITH_ARM64 } from "./base-root.ts";
 
 const TIMEOUT_MS = 600_000;
-const BASH = ["-euo", "pipefail", "-c"];
+const BASH = ["--norc", "-euo", "pipefail", "-c"];
 
 /** Runs a bash script, and returns its stdout. Rejects with all output at the first command that fails. */
 export function sh(script: string, options: RunOptions = {}): Promise<string> {
