@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync, globSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { mustRun } from "../../support/namespace.ts";
 import {
   eventually,
   type RunningProcess,
@@ -28,7 +29,14 @@ const CLEAN = [
   "DEBIAN_FRONTEND=noninteractive",
 ];
 
-/** A fresh copy of the Debian root. It is a chroot until booted, and shares this process's network. */
+/** Gives a system its own network namespace, with one interface on a bridge of this process. */
+interface Network {
+  readonly bridge: string;
+  /** In CIDR notation. */
+  readonly address: string;
+}
+
+/** A fresh copy of the Debian root. It is a chroot until booted, and shares this process's network by default. */
 export class System implements AsyncDisposable {
   readonly root: string;
   #booted: { readonly nspawn: RunningProcess; readonly initPid: string } | undefined;
@@ -49,7 +57,7 @@ export class System implements AsyncDisposable {
   }
 
   /** Boots with the system's own systemd-nspawn, so that this machine does not need one. */
-  async boot(): Promise<void> {
+  async boot(network?: Network): Promise<void> {
     const [loader = ""] = globSync(path.join(this.root, "usr/lib/*-linux-gnu/ld-linux-*"));
     const libraries = [path.dirname(loader), path.join(path.dirname(loader), "systemd")].join(":");
     for (const folder of this.#cgroups) mkdirSync(folder);
@@ -61,15 +69,18 @@ export class System implements AsyncDisposable {
         ...[loader, "--library-path", libraries, path.join(this.root, "usr/bin/systemd-nspawn")],
         ...["--boot", `--directory=${this.root}`, `--machine=${this.#name}`, "--keep-unit", "--register=no"],
         ...["--console=passive", "--link-journal=no", "--resolv-conf=off", "--timezone=off"],
+        ...(network === undefined ? [] : ["--private-network"]),
       ],
       { stopTimeoutMs: LONG_WAIT.timeoutMs },
     );
-    await eventually(async () => {
+    const pid = await eventually(async () => {
       const initPid = (await run("pgrep", ["--parent", `${nspawn.pid}`, "--exact", "systemd"])).stdout.trim();
       assert.notEqual(initPid, "", `The system has not booted: ${nspawn.output()}`);
       this.#booted = { nspawn, initPid };
       assert.match((await this.try("systemctl is-system-running --wait")).stdout, /running|degraded/);
+      return initPid;
     }, LONG_WAIT);
+    if (network !== undefined) connect(pid, network);
   }
 
   async shutDown(): Promise<void> {
@@ -86,14 +97,14 @@ export class System implements AsyncDisposable {
   }
 
   /** Runs a script as root in HOME, stopping at the first failed command. */
-  try(script: string): Promise<RunResult> {
+  try(script: string, wait: { readonly timeoutMs: number } = LONG_WAIT): Promise<RunResult> {
     const bash = [...CLEAN, "bash", "-e", "-o", "pipefail", "-c", `cd\n${script}`];
     if (this.#booted !== undefined)
-      return run("nsenter", ["--all", `--target=${this.#booted.initPid}`, ...bash], LONG_WAIT);
+      return run("nsenter", ["--all", `--target=${this.#booted.initPid}`, ...bash], wait);
     return run(
       "unshare",
       ["--mount", "--pid", "--fork", "--mount-proc", `--root=${this.root}`, ...bash],
-      LONG_WAIT,
+      wait,
     );
   }
 
@@ -131,4 +142,12 @@ export class System implements AsyncDisposable {
   get #cgroups(): readonly string[] {
     return CGROUPS.map((folder) => path.join(folder, this.#name));
   }
+}
+
+function connect(initPid: string, { bridge, address }: Network): void {
+  const peer = ["peer", "name", "eth0", "netns", initPid];
+  mustRun("ip", "link", "add", `veth${initPid}`, "up", "master", bridge, "type", "veth", ...peer);
+  const ip = ["--net", `--target=${initPid}`, "ip"];
+  mustRun("nsenter", ...ip, "address", "add", address, "dev", "eth0");
+  mustRun("nsenter", ...ip, "link", "set", "eth0", "up");
 }

@@ -3,14 +3,14 @@ import { copyFileSync, cpSync, globSync } from "node:fs";
 import path from "node:path";
 import { after, before, suite } from "node:test";
 import { root } from "../../../../scripts/build/dependency-cache.js";
-import { read } from "../../../packaging/deploy/deployed-files.ts";
 import type { KafkaServer } from "../../../support/kafka/broker.ts";
 import { consumeAll } from "../../../support/kafka/consume.ts";
+import { namedBlocks } from "../doc-blocks.ts";
 import { packagesFolder } from "../packages.ts";
 import { steps } from "../steps.ts";
 import { HOME, LONG_WAIT, System } from "../system.ts";
 
-const [, DOCUMENTED] = /^```sh\n(.*)\n```$/m.exec(read("docs/guides/ansible.md")) ?? [];
+const DOCUMENTED = namedBlocks("docs/guides/ansible.md", "Deploy only the agents", ["play"]).play.trim();
 const HOST = "web1.example.com";
 /** From the example inventory. */
 const TOPIC = "app";
