@@ -5,6 +5,8 @@
 #   store-auth.sh users     enables authentication, and reads lines of NAME ROLE PASSWORD
 #   store-auth.sh agents    reads one agent ID per line
 set -eu
+# A run makes hundreds of calls, and one slow response should not fail it.
+export ETCDCTL_DIAL_TIMEOUT=10s ETCDCTL_COMMAND_TIMEOUT=30s
 
 set_up_users() {
   users=$(logctl user list)
