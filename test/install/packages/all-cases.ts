@@ -17,7 +17,7 @@ mustRun("ip", "link", "add", "card0", "up", "type", "veth", "peer", "name", "car
 mustRun("ip", "link", "set", "card1", "up");
 mustRun("ip", "address", "add", `${ADDRESS}/24`, "dev", "card0");
 
-/** docs/getting-started/install.md refers to this broker as kafka1:9092. */
+/** docs/guides/install.md refers to this broker as kafka1:9092. */
 const kafka = await startKafka({ own: true, port: 9092 });
 after(() => kafka.stop());
 
