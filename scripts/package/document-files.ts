@@ -19,7 +19,10 @@ const MANUAL = [
   "conf/examples/*",
   "schemas/*",
   "deploy/certificates",
-  "deploy/{ansible,grafana,prometheus,systemd}/*",
+  // By name, because a run of the playbooks leaves secrets in this folder.
+  "deploy/ansible/{enroll,inventory,playbook,site,site-inventory,store,store-member.tasks}.yml",
+  "deploy/ansible/{.gitignore,logstore.env.j2,store-auth.sh}",
+  "deploy/{grafana,prometheus,systemd}/*",
 ];
 /** A system may lack these folders. rpm removes a folder only if the package owns it and no other package does. */
 const SHARED_FOLDERS = [
