@@ -13,10 +13,10 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    # The suites are written for Debian 12. They create namespaces and mount file systems.
+    # The suites are written for Debian 12. They create namespaces and mount file systems, for which /tmp must not be an overlay.
     container:
       image: node:24-bookworm
-      options: --privileged --init
+      options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,3 +29,5 @@ jobs:
           cache-dependency-path: "**/go.sum"
       - run: .ci/install-packages run
       - run: .ci/run
+      - if: github.ref_type == 'tag'
+        run: .ci/nightly simulation packaging

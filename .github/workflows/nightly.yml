@@ -14,6 +14,9 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
       - id: list
         run: |
           parts=$(.ci/nightly --list)
@@ -24,12 +27,14 @@ jobs:
       fail-fast: false
       matrix:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
+        exclude:
+          - part: ${{ vars.HAS_CGROUP_V1_RUNNER && 'none' || 'kubernetes' }}
     # The kubernetes suite needs cgroup v1, and so a self-hosted runner with this label.
     runs-on: ${{ matrix.part == 'kubernetes' && 'cgroup-v1' || 'ubuntu-24.04' }}
     timeout-minutes: 240
     container:
       image: node:24-bookworm
-      options: --privileged --init --cgroupns host
+      options: --privileged --init --volume /tmp --cgroupns host
     steps:
       - uses: actions/checkout@v5
         with:

@@ -31,6 +31,8 @@ jobs:
           environment-name: tools
           create-args: syft=1.44 kubernetes-helm=4.2
       - run: sudo .ci/install-packages release
+      # Dependencies run their install scripts in a step without the key.
+      - run: npm run setup
       - run: PATH=/tmp/mamba/envs/tools/bin:$PATH .ci/release "$GITHUB_REF_NAME"
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
