@@ -16,19 +16,47 @@
       run_once: true
       changed_when: false
 
+    # The loop is over the names, because Ansible prints each item.
+    - name: Validate the users
+      vars:
+        users: "{{ logstore_users | default({}) }}"
+      run_once: true
+      ansible.builtin.assert:
+        that:
+          - item is match('[A-Za-z0-9][A-Za-z0-9._@-]*$') and item is not match('root$|logagent-|logstore-')
+          - users[item].role in ['operator', 'viewer']
+          - users[item].password is string and users[item].password.split() == [users[item].password]
+        fail_msg: >-
+          Cannot create the user {{ item }}: expected a person's name, the role operator or viewer,
+          and a password that is a string without whitespace
+        quiet: true
+      loop: "{{ users | list }}"
+
     - name: Read the member's CA
       ansible.builtin.shell: test ! -e /etc/logstore/ca.pem || cat /etc/logstore/ca.pem
       register: member_ca
       check_mode: false
       changed_when: false
 
+    - name: Check that the member was not set up by hand
+      ansible.builtin.shell: |
+        if systemctl --quiet is-active logstore || [ -n "$(find /var/lib/logstore/ -type f 2>/dev/null)" ]; then
+          echo "Cannot take over a store that this playbook did not set up: a new CA would lock out its agents." >&2
+          exit 1
+        fi
+      check_mode: false
+      changed_when: false
+      when: member_ca.stdout == ''
+
     # A new CA would lock out every agent. While a CA is being replaced, one bundle contains the other.
     - name: Check that the control node has the member's CA
       vars:
         local_ca: "{{ lookup('ansible.builtin.file', logstore_certificates ~ '/ca.pem', errors='ignore') or 'missing' }}"
       ansible.builtin.assert:
-        that: member_ca.stdout in local_ca or local_ca in member_ca.stdout
-        fail_msg: "{{ logstore_certificates }} does not have this store's CA. Restore the directory from your backup."
+        that: member_ca.stdout in local_ca or (logstore_remove_ca | default(false) | bool and local_ca in member_ca.stdout)
+        fail_msg: >-
+          {{ logstore_certificates }} does not have this store's CA. Restore the directory from your backup.
+          To remove one CA from a bundle, set logstore_remove_ca.
         quiet: true
       when: member_ca.stdout != ''
 
@@ -130,19 +158,6 @@
     users: "{{ logstore_users | default({}) }}"
 
   tasks:
-    # The loop is over the names, because Ansible prints each item.
-    - name: Validate the users
-      ansible.builtin.assert:
-        that:
-          - item is match('[A-Za-z0-9][A-Za-z0-9._@-]*$') and item is not match('root$|logagent-|logstore-')
-          - users[item].role in ['operator', 'viewer']
-          - users[item].password is string and users[item].password.split() == [users[item].password]
-        fail_msg: >-
-          Cannot create the user {{ item }}: expected a person's name, the role operator or viewer,
-          and a password that is a string without whitespace
-        quiet: true
-      loop: "{{ users | list }}"
-
     # The passwords go through standard input. Ansible would put `environment` on a command line.
     - name: Enable authentication, and create the roles and users
       ansible.builtin.command:

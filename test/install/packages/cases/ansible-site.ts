@@ -122,6 +122,14 @@ export function ansibleSite(kafka: KafkaServer): void {
       assert.equal(systems.store1.read("/etc/logstore/member.pem"), previous);
     });
 
+    step("a store that was set up by hand, or that trusts a further CA, is left alone", async () => {
+      await systems.store1.sh("mv /etc/logstore/ca.pem /etc/logstore/saved.pem");
+      await assert.rejects(play(control, STORE), /"stderr": "Cannot take over a store/);
+      await systems.store1.sh("cd /etc/logstore; cat saved.pem member.pem > ca.pem");
+      await assert.rejects(play(control, STORE), /does not have this store's CA/);
+      await systems.store1.sh("mv /etc/logstore/saved.pem /etc/logstore/ca.pem");
+    });
+
     step("an invalid config stops the run at the first member", async () => {
       const [, ...others] = await ofMembers("InvocationID");
       const variables = { logstore_env: { ETCD_SNAPSHOT_COUNT: "many" } };
@@ -175,6 +183,13 @@ export function ansibleSite(kafka: KafkaServer): void {
       await play(control, STORE);
       const users = await asRoot(`ETCDCTL_ENDPOINTS=https://${ADDRESSES.store2}:2379 logctl user list`);
       assert.match(users, /^logagent-web201\.example\.com$/m);
+    });
+
+    step("another version of the package restarts the members one at a time", async () => {
+      await asRoot(`dpkg-deb --raw-extract logstore.deb other
+        sed -i 's/^Version: .*/&+1/' other/DEBIAN/control
+        dpkg-deb -Znone --build other`);
+      await restartsOneAtATime({ logstore_package: "other.deb" });
     });
 
     step("one run enrolls all hosts, if their IDs are unique", async () => {
