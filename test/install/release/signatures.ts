@@ -3,10 +3,10 @@ import { copyFileSync, globSync, readdirSync, readFileSync, writeFileSync } from
 import path from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "../../support/process.ts";
-import { namedBlocks } from "../packages/doc-blocks.ts";
+import { INSTALL, namedBlocks } from "../packages/doc-blocks.ts";
 import { newKey, sh } from "./shell.ts";
 
-const { verify } = namedBlocks("scripts/package/README.md", "Verify a release", ["verify"]);
+const { verify } = namedBlocks(INSTALL, "Verify a download", ["verify"]);
 const SIGNATURE_FILES = ["SHA256SUMS", "SHA256SUMS.asc", "logagent-key.asc"];
 /** 12 packages, 2 images, the chart, the npm package and 7 SBOMs. */
 const ARTIFACT_COUNT = 23;
