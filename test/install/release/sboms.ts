@@ -71,7 +71,7 @@ export function testSboms(release: string): void {
     const cwd = temporaryFolder("npm");
     await sh(`tar -xf '${release}/logagent-${version}.tgz' --strip-components=1`, { cwd });
     const scanned = await syft(
-      `scan dir:${cwd}/node_modules --override-default-catalogers javascript-package-cataloger`,
+      `scan dir:${cwd}/node_modules --override-default-catalogers javascript-package-cataloger --exclude '**/test/fixtures'`,
     );
     // The console's libraries are only in the bundles.
     assert.ok(textOf(`${cwd}/dist/**/*.cjs`).includes(MARKERS.uplot));

@@ -14,7 +14,8 @@ done
 
 for name in logagent logstore; do install -d -m 700 -o $name -g $name /var/lib/$name; done
 as_user logstore --data-dir /var/lib/logstore &
-until logctl put /logagent/groups/all/collect_config "[{\"path\": \"/var/log/app.log\", \"topic\": \"$2\"}]"; do
+# Emulation is too slow for the default timeouts.
+until logctl --dial-timeout 2m --command-timeout 2m put /logagent/groups/all/collect_config "[{\"path\": \"/var/log/app.log\", \"topic\": \"$2\"}]"; do
   kill -0 $!
   sleep 1
 done
