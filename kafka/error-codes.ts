@@ -40,7 +40,7 @@ const UNEXPECTED: Handling = {
   hint: "a producer expects no answer of this kind: check the log of the broker, or of any proxy in front of it",
 };
 
-/** Every code of `org.apache.kafka.common.protocol.Errors` in Kafka 4.1. */
+/** Every code of `org.apache.kafka.common.protocol.Errors` in Kafka 4.4. */
 const TABLE = [
   [-1, "UNKNOWN_SERVER_ERROR", RETRY_MAYBE_WRITTEN, "see the broker's log"],
   [0, "NONE", DONE],
@@ -187,6 +187,9 @@ const TABLE = [
   [131, "STREAMS_INVALID_TOPOLOGY_EPOCH", UNEXPECTED],
   [132, "STREAMS_TOPOLOGY_FENCED", UNEXPECTED],
   [133, "SHARE_SESSION_LIMIT_REACHED", UNEXPECTED],
+  [134, "GROUP_DELETION_FAILED", UNEXPECTED],
+  [135, "STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", UNEXPECTED],
+  [136, "CONTROLLER_ID_NOT_REGISTERED", UNEXPECTED],
 ] as const;
 
 export type ErrorName = (typeof TABLE)[number][1];

@@ -17,7 +17,7 @@ import {
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { librariesIn, unpackPackages } from "./debian-packages.js";
 
-const KAFKA_VERSION = "4.1.0";
+const KAFKA_VERSION = "4.4.0";
 const OLDEST_KAFKA_VERSION = "2.1.1";
 const ETCD_VERSION = "3.7.3";
 /** The version of go.etcd.io/raft/v3 that ETCD_VERSION is built with. */

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { KafkaDistribution } from "../deps/programs.js";
 import { type RunningProcess, run, startProcess } from "../process.ts";
@@ -12,6 +12,7 @@ export const CLUSTER_ID_DEFAULT = "bG9nYWdlbnQtdGVzdHMtMQ";
 export const QUICK_JVM: readonly string[] = ["-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
 const STOP_TIMEOUT_MS = 15_000;
 const SERVER_CLASS = "kafka.Kafka";
+const BOOTSTRAP_SNAPSHOT = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint";
 
 /** Kafka configuration properties. */
 export type Settings = Readonly<Record<string, string>>;
@@ -70,16 +71,17 @@ interface NamedNode extends KafkaNode {
 }
 
 /**
- * Kafka's storage tool writes the node's identity, and the cluster's first metadata records. Those depend only on the
+ * Kafka's storage tool writes the node's identity, and a controller's first metadata records. Those depend only on the
  * release, so they are kept next to its jars, which saves later nodes a JVM start.
  */
 async function format(node: NamedNode, { file, data }: { file: string; data: string }): Promise<void> {
   const clusterId = node.clusterId ?? CLUSTER_ID_DEFAULT;
-  const bootstrap = path.join(data, "bootstrap.checkpoint");
+  const bootstrap = path.join(data, BOOTSTRAP_SNAPSHOT);
+  const isController = node.settings["process.roles"] !== "broker";
   const kept = node.distribution.kind === "jars" ? `${node.distribution.folder}.bootstrap` : undefined;
   if (kept !== undefined && existsSync(kept)) {
     mkdirSync(data, { recursive: true });
-    copyFileSync(kept, bootstrap);
+    if (isController) cpSync(kept, bootstrap);
     // The node adds its `directory.id` when it starts.
     const identity = { version: "1", "cluster.id": clusterId, "node.id": node.settings["node.id"] ?? "" };
     writeProperties(path.join(data, "meta.properties"), identity);
@@ -90,7 +92,7 @@ async function format(node: NamedNode, { file, data }: { file: string; data: str
     timeoutMs: READY_TIMEOUT_MS,
   });
   if (code !== 0) throw new Error(`Kafka's storage cannot be formatted: code ${code}\n${stdout}${stderr}`);
-  if (kept === undefined) return;
+  if (kept === undefined || !isController) return;
   const temporary = `${kept}.making-${randomUUID()}`;
   copyFileSync(bootstrap, temporary);
   renameSync(temporary, kept);
