@@ -260,7 +260,7 @@ async function play(
     .replace("--ask-vault-pass", `--vault-password-file ${HOME}/vault-password`)
     .replace("site.yml", playbook);
   const { code, stdout } = await control.try(
-    `cd ${FOLDER}; LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=true ${command} -vvv --diff --extra-vars @variables.json ${flags} 2>&1`,
+    `cd ${FOLDER}; LC_ALL=C.UTF-8 ANSIBLE_PIPELINING=true ANSIBLE_TIMEOUT=120 ${command} -vvv --diff --extra-vars @variables.json ${flags} 2>&1`,
     PLAY_WAIT,
   );
   const revealed = stdout + control.read(`${HOME}/arguments`);
