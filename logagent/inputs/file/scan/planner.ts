@@ -115,9 +115,9 @@ export class ScanPlanner {
     const isPeriodic = this.#isSearchDue && timing.nextSearchMs > 0;
     const hasSearched = this.#isSearchDue || (await needsSearch(findings, [...streams.all], streams));
     if (hasSearched) {
-      // The directory that an open file was rotated to may have newer rotated files.
+      // The directory that an open file was rotated to may have newer rotated files. That of a symlink's target may be renamed.
       for (const file of streams.files.values())
-        if (findings.scanResults.get(file.key)?.place.kind !== "live")
+        if (file.checkpoint.folder !== undefined || findings.scanResults.get(file.key)?.place.kind !== "live")
           streams.noteDirectory(file.checkpoint, file.path);
       await this.#search(findings, {
         atMs,
