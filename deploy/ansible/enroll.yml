@@ -32,7 +32,15 @@
 
     - name: Create the missing certificates
       ansible.builtin.command:
-        argv: [sh, "{{ playbook_dir }}/../certificates", --out, "{{ logstore_certificates }}", --agents, /dev/stdin]
+        argv:
+          [
+            sh,
+            "{{ playbook_dir }}/../certificates",
+            --out,
+            "{{ logstore_certificates }}",
+            --agents,
+            /dev/stdin,
+          ]
         stdin: "{{ agent_ids | join('\n') }}"
       delegate_to: localhost
       register: created

@@ -2,16 +2,16 @@
 logstore:
   hosts:
     # logstore_address is the IPv4 address on which the member listens.
-    store1.example.com: {logstore_address: 10.0.1.10}
-    store2.example.com: {logstore_address: 10.0.1.11}
-    store3.example.com: {logstore_address: 10.0.1.12}
+    store1.example.com: { logstore_address: 10.0.1.10 }
+    store2.example.com: { logstore_address: 10.0.1.11 }
+    store3.example.com: { logstore_address: 10.0.1.12 }
   vars:
     # The .deb on the control node, relative to site.yml.
     logstore_package: logstore.deb
 
     # People who log in to the console, as an operator or a viewer.
     logstore_users:
-      ann: {role: operator, password: "{{ vault_ann_password }}"}
+      ann: { role: operator, password: "{{ vault_ann_password }}" }
 
     # More flags for the members, as ETCD_* variables.
     # logstore_env:
@@ -33,7 +33,7 @@ logagent:
         # sasl: {mechanism: scram-sha-512, username: logagent, passwordFile: kafka-password}
       store:
         endpoints: "{{ logstore_endpoints }}"
-        tls: {ca: ca.pem, cert: "{{ logagent_id }}.pem", key: "{{ logagent_id }}.key"}
+        tls: { ca: ca.pem, cert: "{{ logagent_id }}.pem", key: "{{ logagent_id }}.key" }
     logagent_id: "{{ inventory_hostname }}"
 
     # Secrets to write to /etc/logagent, by file name.

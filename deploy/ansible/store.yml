@@ -90,9 +90,9 @@
         group: logstore
         mode: "0640"
       loop:
-        - {src: ca.pem, dest: ca.pem}
-        - {src: "members/{{ inventory_hostname }}.pem", dest: member.pem}
-        - {src: "members/{{ inventory_hostname }}.key", dest: member.key}
+        - { src: ca.pem, dest: ca.pem }
+        - { src: "members/{{ inventory_hostname }}.pem", dest: member.pem }
+        - { src: "members/{{ inventory_hostname }}.key", dest: member.key }
       diff: false
 
     - name: Read the state of the service
