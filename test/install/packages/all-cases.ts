@@ -1,21 +1,18 @@
 // Started by run.ts in an empty network namespace.
 import { after } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
-import { mustRun } from "../../support/namespace.ts";
 import { ansible } from "./cases/ansible.ts";
 import { ansibleSite } from "./cases/ansible-site.ts";
 import { npm } from "./cases/npm.ts";
 import { packageLifecycle } from "./cases/package-lifecycle.ts";
 import { rpmFrontEnds } from "./cases/rpm-front-ends.ts";
 import { tarball } from "./cases/tarball.ts";
-import { ADDRESS, units } from "./cases/units.ts";
+import { units } from "./cases/units.ts";
 import { unusualSystems } from "./cases/unusual-systems.ts";
+import { setUpNetwork } from "./network.ts";
 import { DPKG, RPM } from "./package-managers.ts";
 
-mustRun("ip", "link", "set", "lo", "up");
-mustRun("ip", "link", "add", "card0", "up", "type", "veth", "peer", "name", "card1");
-mustRun("ip", "link", "set", "card1", "up");
-mustRun("ip", "address", "add", `${ADDRESS}/24`, "dev", "card0");
+setUpNetwork();
 
 /** docs/guides/install.md refers to this broker as kafka1:9092. */
 const kafka = await startKafka({ own: true, port: 9092 });

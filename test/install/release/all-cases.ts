@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, suite } from "node:test";
 import { startKafka } from "../../support/kafka/broker.ts";
-import { mustRun } from "../../support/namespace.ts";
+import { setUpNetwork } from "../packages/network.ts";
 import { testEarlyFailures } from "./early-failures.ts";
 import { testInstalls } from "./installs.ts";
 import { testSboms } from "./sboms.ts";
@@ -10,7 +10,7 @@ import { testSignatures } from "./signatures.ts";
 
 const [release, npmPrefix] = process.argv.slice(2);
 assert.ok(release && npmPrefix, "These tests are started by node test/install/release/run.ts");
-mustRun("ip", "link", "set", "lo", "up");
+setUpNetwork();
 
 /** The install page refers to this broker as kafka1:9092. */
 const kafka = await startKafka({ own: true, port: 9092 });
