@@ -208,7 +208,7 @@ async function scrapeOfFailingAgent(): Promise<Scrape> {
 }
 
 async function promtool(...args: string[]): Promise<void> {
-  const { code, stdout, stderr } = await run(await promtoolProgram(), args);
+  const { code, stdout, stderr } = await run(await promtoolProgram(), args, { timeoutMs: 240_000 });
   assert.equal(code, 0, stdout + stderr);
 }
 
