@@ -408,17 +408,22 @@ inNamespace(import.meta.filename, () => {
       });
       const deleted = host.node.run("deleted", { kind: "memory", app: "shop" });
       const staying = host.node.run("staying", { kind: "memory", app: "shop" });
-      for (const pod of [deleted, staying]) pod.write(5);
-      await host.reports(/and 1 more wait for the metadata/);
+      const busy = host.node.run("busy", { kind: "memory", app: "shop" });
+      for (const pod of [deleted, staying, busy]) pod.write(5);
+      await host.reports(/and 2 more wait for the metadata/);
       host.node.isDown = true;
-      await deleted.delete();
+      {
+        // Some of these lines come between the copy to the disk buffer and the close.
+        using _writer = setInterval(() => busy.write(1), 5);
+        await deleted.delete();
+      }
       staying.write(5);
       host.node.isDown = false;
       await host.put({ ...host.entry, missingMetadata: "ship" });
-      await host.hasLinesOf([deleted, staying]);
+      await host.hasLinesOf([deleted, staying, busy]);
       assert.deepEqual(
-        host.losses().map(({ to }) => to),
-        ["unknown", "unknown"],
+        host.losses().map(({ to, reason }) => [to, reason]),
+        Array(3).fill(["unknown", "unmounted, and not in the disk buffer"]),
       );
     });
 

@@ -61,13 +61,13 @@ export function evict(file: OpenFile, streams: Streams): void {
 export function closeEvicted(file: OpenFile, streams: Streams): void {
   const { registry, clock } = streams.context.deps;
   pollOnceMore(file, streams);
-  const { checkpoint, cursor, eviction } = file;
+  const { checkpoint, cursor, eviction, sizeWhenDue } = file;
   streams.close(file);
   const savedTo = Math.max(cursor.offset, registry.buffer.copies.endOf(checkpoint));
   streams.dispatch(
     checkpoint,
     eviction?.kind === "unmount"
-      ? { kind: "unmounted", savedTo, mayReturn: eviction.mayReturn }
+      ? { kind: "unmounted", savedTo, mayReturn: eviction.mayReturn, sizeWhenDue }
       : { kind: "closed", atPathMs: undefined, isDeletedAndShipped: false },
   );
   registry.release(file);

@@ -18,6 +18,7 @@
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
 //   metadataExpired       unlinked, archived    done       the rest
+//   unmounted             any                   missing    bytes that are neither sent nor in the disk buffer
 //   closed                unlinked, archived    missing    none yet; done if nothing is left to ship
 //   expired               any                   removed    the rest, if any bytes were not shipped
 //   streamsMissed         any                   the same   of unknown size
@@ -192,8 +193,13 @@ export type StreamEvent =
   | { readonly kind: "unowned" }
   /** The stream's log is long deleted, and the metadata that decides about its lines is still unknown. */
   | { readonly kind: "metadataExpired" }
-  /** The stream's volume is unmounted. The bytes up to `savedTo` are sent or in the disk buffer. */
-  | { readonly kind: "unmounted"; readonly savedTo: number; readonly mayReturn: boolean }
+  /** The stream's volume is unmounted. The bytes up to `savedTo` are sent or in the disk buffer. For `sizeWhenDue`, see `OpenFile`. */
+  | {
+      readonly kind: "unmounted";
+      readonly savedTo: number;
+      readonly mayReturn: boolean;
+      readonly sizeWhenDue?: number | undefined;
+    }
   /** No task has seen its file for the retention period, and the file is gone. */
   | { readonly kind: "expired" }
   /** The stream has nothing to ship, or another checkpoint accounts for its bytes. */
@@ -528,6 +534,8 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "unmounted":
+      // Later bytes stay in the volume, like those that are written after the file is closed.
+      if (event.mayReturn) lowerSeen(changes, Math.max(event.savedTo, event.sizeWhenDue ?? changes.seen));
       if (changes.seen > event.savedTo)
         lose(next, {
           from: event.savedTo,

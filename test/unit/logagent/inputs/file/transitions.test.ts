@@ -93,6 +93,14 @@ suite("transition()", () => {
     assert.deepEqual([losses, checkpoint.id, checkpoint.offset], [[], "a", 120]);
   });
 
+  test("an unmount loses the bytes that came after it was due only if the volume is destroyed", () => {
+    const losses = (savedTo: number, mayReturn: boolean) =>
+      run({ kind: "unmounted", savedTo, sizeWhenDue: 70, mayReturn }).losses;
+    assert.deepEqual(losses(80, true), []);
+    assert.deepEqual(losses(50, true), [[50, 70]]);
+    assert.deepEqual(losses(80, false), [[80, 100]]);
+  });
+
   test("reports the seen bytes that a copy lacks, and that more may have followed", () => {
     assert.deepEqual(run(truncated(), copyFound(70)).losses, [
       [100, "unknown"],
