@@ -49,7 +49,7 @@ export class FileOperations {
     const rotated = this.#rotated(("file" in op ? op.file : undefined) ?? 0);
     switch (op.op) {
       case "create":
-        if (live === undefined) this.#create(path);
+        if (live === undefined) this.#create(path, op.targetFolder);
         break;
       case "append":
         this.#append(live ?? this.#create(path), op);
@@ -122,7 +122,7 @@ export class FileOperations {
         break;
       case "copytruncate":
         if (old.size === 0) break;
-        world.copy(inode, this.#freeRotatedName(path));
+        world.copy(inode, this.#freeRotatedName((op.ofTarget && world.links.get(path)) || path));
         if (op.gap === true) this.#append(inode, {});
         world.truncate(inode, 0);
         if (op.repeat === true) this.#repeat(old, inode);
@@ -164,10 +164,10 @@ export class FileOperations {
     return rotated.at(-1 - (index % rotated.length));
   }
 
-  #create(path: string): Inode {
+  #create(path: string, targetFolder = "app"): Inode {
     const world = this.#world;
     if (!isSymlink(path)) return world.create(path);
-    const target = world.path(`app/${world.contents.length}.txt`);
+    const target = world.path(`${targetFolder}/${world.contents.length}.txt`);
     const inode = world.create(target, path);
     world.switchLink(path, target);
     return inode;

@@ -205,7 +205,9 @@ export class History implements FsWatcher {
     const { inode, log, original, source } = content;
     const hasUsableTimes = inode.btimeNs !== 0n && !this.hasClockJumped;
     if (!hasUsableTimes || original.inode.wasRelinked === true || inode.wasRelinked === true) return false;
-    if (![...inode.paths].some((path) => isRotatedName(path, log))) return false;
+    const target = this.world.links.get(log) ?? log;
+    if (![...inode.paths].some((path) => isRotatedName(path, log) || isRotatedName(path, target)))
+      return false;
     if (this.#isRewrite(content)) return false;
     // A compressed file is found if its original would have been.
     const { createdAt } = this.of(content);

@@ -490,6 +490,20 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
         { op: "rotate", log: "current" },
       ],
     }));
+  test("resumes in each copy of a symlink's target", () => {
+    const write = { op: "append", log: "current" } as const;
+    const round = [
+      write,
+      { op: "copytruncate", log: "current", ofTarget: true } as const,
+      write,
+      poll,
+      poll,
+      poll,
+      ackAll,
+    ];
+    const create = { op: "create", log: "current", targetFolder: "app/logs" } as const;
+    return assertHolds({ glob: "current", ops: [create, write, poll, ackAll, ...round, ...round, ...round] });
+  });
   test("resumes in the copy of a file that was truncated and deleted while it was closed", () =>
     assertHolds({ ops: [append, poll, { op: "remove entry" }, copytruncate, { op: "delete" }] }));
   test("resumes in the copy of a file that was truncated and rotated while it was closed, without creation times", () =>

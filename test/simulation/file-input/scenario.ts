@@ -112,7 +112,8 @@ export interface Text {
 }
 
 export type FileOperation =
-  | Op<"create", AtLog>
+  /** `targetFolder` is the directory of a symlink's target. */
+  | Op<"create", AtLog & { targetFolder: string }>
   /** Creates the file if it is missing. */
   | Op<"append", AtLog & Text>
   /** As on NFS, the first half of the new bytes reads as zeros until the next `write back`. Seeds generate neither. */
@@ -123,8 +124,8 @@ export type FileOperation =
   | Op<"append to rotated", AtRotated & Text>
   /** `repeat` writes the old file's lines to the new one again. */
   | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean }>
-  /** `gap` writes a line between the copy and the truncation. */
-  | Op<"copytruncate", AtLog & { gap: boolean; repeat: boolean }>
+  /** `gap` writes a line between the copy and the truncation. `ofTarget` names the copy after a symlink's target. */
+  | Op<"copytruncate", AtLog & { gap: boolean; ofTarget: boolean; repeat: boolean }>
   /** `keep` is the share of the bytes that remain. `refill` then appends lines up to that multiple of the old size. `repeat` is `job > a.log`. */
   | Op<"truncate", AtLog & { keep: number; refill: number; repeat: boolean }>
   | Op<"delete", AtLog & { staysOpen: boolean }>

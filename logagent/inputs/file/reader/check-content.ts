@@ -97,6 +97,8 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
   const hasLeftPath = isRotated(file);
   if (usage === "idle") streams.dispatch(before, { kind: "ended", isCyclic: true });
   const successor = createSuccessor(before, { fd: file.fd, identity: before }, context);
+  const { path } = file;
+  for (const checkpoint of [before, successor]) streams.noteDirectory(checkpoint, path);
 
   if (isOverwrite)
     streams.dispatch(successor, { kind: "skipped", tail: successor.seen === file.size ? noise : NO_BYTES });
@@ -108,7 +110,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
       "rotated file was overwritten; its new content is not shipped",
     );
 
-  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context, file.path);
+  const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context, path);
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
   file.usage = isOverwrite ? "overwritten" : "in use";

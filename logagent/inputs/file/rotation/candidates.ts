@@ -182,8 +182,7 @@ export class CandidateSearch {
     const known: Named[] = [];
     const unknown: Unknown[] = [];
     if (await view.mayMissFile(facts)) findings.racedPaths.add(path);
-    const names = wasTruncated ? this.#otherNames(facts) : [];
-    for (const match of await view.namedAfter(facts, names)) {
+    for (const match of await view.namedAfter(facts, this.otherNames(facts))) {
       const { identity, name } = match;
       const scanResult = findings.scanResults.get(fileKeyOf(identity));
       if (this.#isActiveThroughLink(scanResult, match, facts)) continue;
@@ -200,14 +199,18 @@ export class CandidateSearch {
     return { known, unknown: unknown.sort(byAge) };
   }
 
-  /** The paths of other logs that the truncated files of this one were renamed to. */
-  #otherNames({ path, checkpoints }: PathFacts): readonly string[] {
-    const truncated = this.origins.orphansAt(path).map(stableKeyOf);
-    return checkpoints.flatMap((checkpoint) => {
-      const nowAt = truncated.includes(stableKeyOf(checkpoint))
-        ? pathOfPlace(this.places.get(checkpoint))
-        : undefined;
-      return nowAt !== undefined && isOtherLog(nowAt, checkpoint, this.context) ? nowAt : [];
+  /** The paths of other logs that the truncated files of this one were renamed to, with symlinks resolved. */
+  otherNames({ path }: PathFacts): readonly string[] {
+    const { context, findings } = this;
+    const truncated = this.origins.orphansAt(path).filter(({ truncatedBy }) => truncatedBy !== undefined);
+    // A successor has the file's current device number.
+    const successors = truncated.flatMap((orphan) => context.deps.checkpoints.find(orphan));
+    return successors.flatMap((successor) => {
+      const nowAt = pathOfPlace(
+        findings.scanResults.get(fileKeyOf(successor))?.place ?? this.places.get(successor),
+      );
+      if (nowAt === undefined || !isOtherLog(nowAt, { path }, context)) return [];
+      return context.deps.scans.mounts.linkTarget(nowAt) ?? nowAt;
     });
   }
 
@@ -376,7 +379,8 @@ export class CandidateSearch {
     checkpoints,
     active,
   }: PathFacts): Partial<Record<"intact" | "skipped" | "truncated" | "unreadable", Checkpoint[]>> {
-    return Object.groupBy(checkpoints, (checkpoint) => {
+    // The checkpoint of a file that was renamed to this path has another path.
+    return Object.groupBy(new Set(checkpoints.concat(active?.checkpoint ?? [])), (checkpoint) => {
       const isActive = checkpoint === active?.checkpoint;
       const place = isActive ? active.place : this.places.get(checkpoint);
       if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "skipped";

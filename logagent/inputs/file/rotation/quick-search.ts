@@ -42,7 +42,7 @@ export function mayHaveCopy(
     mayBeCopyByTime(file.stats, withComparableTimes(checkpoint, deps.clock.wallMs())) &&
     (isCompressedName(file.path) ||
       checkpointsOf(file).every((known) => known !== checkpoint && isWrittenAgain(known, file.stats)));
-  return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts) !== false;
+  return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts, nowAt) !== false;
 }
 
 /**
@@ -90,15 +90,16 @@ export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): 
 }
 
 /**
- * Whether a file that is named after the checkpoint's path passes the test. Undefined if a directory is too large to read
- * here.
+ * Whether a file that is named after the checkpoint's path, or after `nowAt`, passes the test. Undefined if a directory is too
+ * large to read here.
  */
 function someRotatedFile(
   checkpoint: Checkpoint,
   test: (file: NamedFile) => boolean,
   mounts: MountTable,
+  nowAt = checkpoint.path,
 ): boolean | undefined {
-  const logs = [checkpoint.path, mounts.linkTarget(checkpoint.path) ?? []].flat();
+  const logs = [...new Set([checkpoint.path, nowAt, mounts.linkTarget(checkpoint.path) ?? nowAt])];
   let isComplete = true;
   const passes = (path: string) => {
     if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
@@ -121,7 +122,11 @@ function someRotatedFile(
 }
 
 /** Whether the entry matches a path, and it is not the name of a rotated file of the checkpoint's log. */
-export function isOtherLog(path: string, { path: log }: Checkpoint, context: SourceContext): boolean {
+export function isOtherLog(
+  path: string,
+  { path: log }: Pick<Checkpoint, "path">,
+  context: SourceContext,
+): boolean {
   return path !== log && context.matches(path) && !isNamedAfter(path, { log });
 }
 

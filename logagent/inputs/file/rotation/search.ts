@@ -1,5 +1,6 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   isCompressedName,
   isNamedAfter,
@@ -67,7 +68,11 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     if (isInWindow !== undefined || missesFile || hasNewCandidate) wanted.push({ facts, isInWindow });
   }
   // Shorter paths choose first. `app.0.log` may be a log of its own, but `app.1.log` is more likely a rotated `app.log`.
-  wanted.sort((a, b) => a.facts.path.length - b.facts.path.length);
+  // A log that was renamed and then truncated comes before all others, or its new path would take its copy for an unseen file.
+  const rank = memoize((facts: PathFacts) =>
+    candidates.otherNames(facts).length > 0 ? 0 : facts.path.length,
+  );
+  wanted.sort((a, b) => rank(a.facts) - rank(b.facts));
   for (const { facts, isInWindow = () => false } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
     await candidates.findNamedAfter(facts, isInWindow);
