@@ -60,14 +60,15 @@ export function evict(file: OpenFile, streams: Streams): void {
 /** Closes an evicted file that has no shipment. The next search finds it again, or its copy in the disk buffer. */
 export function closeEvicted(file: OpenFile, streams: Streams): void {
   const { registry, clock } = streams.context.deps;
+  const sizeWhenDue = file.sizeWhenDue ?? file.size;
   pollOnceMore(file, streams);
-  const { checkpoint, cursor, eviction, sizeWhenDue } = file;
+  const { checkpoint, cursor, eviction } = file;
   streams.close(file);
   const savedTo = Math.max(cursor.offset, registry.buffer.copies.endOf(checkpoint));
   streams.dispatch(
     checkpoint,
     eviction?.kind === "unmount"
-      ? { kind: "unmounted", savedTo, mayReturn: eviction.mayReturn, sizeWhenDue }
+      ? { ...eviction, kind: "unmounted", savedTo, sizeWhenDue }
       : { kind: "closed", atPathMs: undefined, isDeletedAndShipped: false },
   );
   registry.release(file);

@@ -9,6 +9,7 @@ import { WrittenEnd } from "../../../files/zero-padding.ts";
 import { type Flush, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { Cursor, Stream } from "../stream/stream.ts";
+import type { Unmount } from "../stream/transitions.ts";
 import type { BufferedCopy } from "./buffered-copy.ts";
 import type { CloseCost, DescriptorHolder } from "./descriptor-limit.ts";
 import type { PollSchedule } from "./poll-schedule.ts";
@@ -54,8 +55,8 @@ export type Usage =
 export type Eviction =
   /** The file has another way to it now, so a scan opens it again. */
   | { readonly kind: "reopen" }
-  /** The pod has exited. Lines that are not acknowledged at `dueMs` go to the disk buffer. `mayReturn`: the file stays in its volume. */
-  | { readonly kind: "unmount"; readonly dueMs: number; readonly mayReturn: boolean };
+  /** The pod has exited. Lines that are not acknowledged at `dueMs` go to the disk buffer. */
+  | ({ readonly kind: "unmount"; readonly dueMs: number } & Unmount);
 
 /** A descriptor, and the state of its file at the last poll. Times are monotonic milliseconds, except the file's own. */
 export class OpenFile implements DescriptorHolder {

@@ -18,7 +18,7 @@
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
 //   metadataExpired       unlinked, archived    done       the rest
-//   unmounted             any                   missing    bytes that are neither sent nor in the disk buffer
+//   unmounted             any                   missing    unsaved bytes, of unknown size if written late; done if none are left
 //   closed                unlinked, archived    missing    none yet; done if nothing is left to ship
 //   expired               any                   removed    the rest, if any bytes were not shipped
 //   streamsMissed         any                   the same   of unknown size
@@ -83,6 +83,13 @@ interface CopyEnd {
 }
 
 type Owner = Pick<Checkpoint, "entry" | "topic">;
+
+export interface Unmount {
+  /** The files stay in the volume. */
+  readonly mayReturn: boolean;
+  /** Later writes have already been reported as a possible loss. */
+  readonly isReported?: boolean;
+}
 
 /** Times are milliseconds since the Unix epoch. `sentTo` is the end of the bytes that are acknowledged or in flight. */
 export type StreamEvent =
@@ -194,12 +201,7 @@ export type StreamEvent =
   /** The stream's log is long deleted, and the metadata that decides about its lines is still unknown. */
   | { readonly kind: "metadataExpired" }
   /** The stream's volume is unmounted. The bytes up to `savedTo` are sent or in the disk buffer. For `sizeWhenDue`, see `OpenFile`. */
-  | {
-      readonly kind: "unmounted";
-      readonly savedTo: number;
-      readonly mayReturn: boolean;
-      readonly sizeWhenDue?: number | undefined;
-    }
+  | ({ readonly kind: "unmounted"; readonly savedTo: number; readonly sizeWhenDue?: number } & Unmount)
   /** No task has seen its file for the retention period, and the file is gone. */
   | { readonly kind: "expired" }
   /** The stream has nothing to ship, or another checkpoint accounts for its bytes. */
@@ -533,19 +535,21 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       next.location = "done";
       return;
 
-    case "unmounted":
-      // Later bytes stay in the volume, like those that are written after the file is closed.
-      if (event.mayReturn) lowerSeen(changes, Math.max(event.savedTo, event.sizeWhenDue ?? changes.seen));
-      if (changes.seen > event.savedTo)
-        lose(next, {
-          from: event.savedTo,
-          to: changes.seen,
-          reason: "unmounted, and not in the disk buffer",
-        });
+    case "unmounted": {
+      const { savedTo, mayReturn, sizeWhenDue = changes.seen } = event;
+      const reason = "unmounted, and not in the disk buffer";
+      const dueTo = Math.max(savedTo, sizeWhenDue);
+      // A running pod has written the bytes after that. They are shipped if the volume returns, so their loss is only possible.
+      if (mayReturn && changes.seen > dueTo) {
+        lowerSeen(changes, dueTo);
+        if (event.isReported !== true) lose(next, { from: dueTo, to: "unknown", reason });
+      }
+      if (changes.seen > savedTo) lose(next, { from: savedTo, to: changes.seen, reason });
       endWrites(changes);
-      changes.presence = event.mayReturn ? "missing" : "deleted";
+      changes.presence = mayReturn ? "missing" : "deleted";
       next.location = isDone(changes) ? "done" : "missing";
       return;
+    }
 
     case "expired":
       if (Math.max(changes.seen, changes.doubted ?? 0) > changes.offset)

@@ -286,7 +286,6 @@ export class PodVolumes implements LinkedVolumes {
     closeIdleFiles(link, this.#deps);
     if (this.#users === 0 || !awaitsMetadata(link, this.#deps)) return;
     this.#suspended.add(link.mount.folder);
-    if (link.mount.kind !== "claim") reportUnwatched(link, this.#deps);
     this.#startRelease(link, false);
   }
 
@@ -348,6 +347,8 @@ export class PodVolumes implements LinkedVolumes {
   #startRelease(link: VolumeLink, isRelinked: boolean): void {
     const { mount } = link;
     const mayReturn = mount.kind === "claim" || !this.#hasExited(this.#cache.get(mount.cached.pod.logId));
+    const isReported = this.#suspended.has(mount.folder) && mount.kind !== "claim";
+    if (isReported) reportUnwatched(link, this.#deps);
     const release = async () => {
       if (!isRelinked) {
         await scanOnceMore(() => this.#deps.owners.volumeEntries.map(({ path }) => path), this.#deps);
@@ -355,7 +356,7 @@ export class PodVolumes implements LinkedVolumes {
       }
       link.isPinned = false;
       for (const { logPath, close } of [...this.#holds]) if (link.has(logPath)) close();
-      await closeFiles(link, { isRelinked, mayReturn }, this.#deps);
+      await closeFiles(link, { isRelinked, mayReturn, isReported }, this.#deps);
       if (!isRelinked) {
         this.#noteEnds(link);
         this.#links.delete(mount.folder ?? "");

@@ -2,6 +2,7 @@
 // the pod is deleted only then.
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { FileRegistry } from "../registry/registry.ts";
+import type { Unmount } from "../stream/transitions.ts";
 import type { Streams } from "../task/streams.ts";
 import type { VolumeLink } from "./link.ts";
 
@@ -60,15 +61,15 @@ export async function scanOnceMore(
 
 /**
  * Resolves when no file in the volume is open. Call this once the link is gone, or with `isRelinked` once it leads to another
- * pod's mount. `mayReturn`: the files stay in the volume.
+ * pod's mount.
  */
 export async function closeFiles(
   link: VolumeLink,
-  { isRelinked, mayReturn }: Readonly<Record<"isRelinked" | "mayReturn", boolean>>,
+  { isRelinked, ...facts }: Unmount & { readonly isRelinked: boolean },
   { readers, registry, clock }: ReleaseDeps,
 ): Promise<void> {
   const startMs = clock.monotonicMs();
-  const unmount = { kind: "unmount", dueMs: startMs + SHIP_MS, mayReturn } as const;
+  const unmount = { kind: "unmount", dueMs: startMs + SHIP_MS, ...facts } as const;
   for (; ; await clock.sleep(STEP_MS)) {
     const open = [...registry.files].filter(
       ({ stream, fd }) => link.has(stream.logPath) && link.isMountOf(fd),
@@ -85,7 +86,7 @@ export async function closeFiles(
         const isClosed =
           state === "closed" && (location === "active" || location === "rotated" || location === "archived");
         if (!isRelinked && isClosed && checkpoint !== undefined && checkpoint.seen <= stream.sentTo)
-          streams.dispatch(checkpoint, { kind: "unmounted", savedTo: checkpoint.seen, mayReturn });
+          streams.dispatch(checkpoint, { kind: "unmounted", savedTo: checkpoint.seen, ...facts });
       }
       streams.context.flush.hurry();
       if (holdsArchive) streams.context.timing.searchSoon();

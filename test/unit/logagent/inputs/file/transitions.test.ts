@@ -93,12 +93,12 @@ suite("transition()", () => {
     assert.deepEqual([losses, checkpoint.id, checkpoint.offset], [[], "a", 120]);
   });
 
-  test("an unmount loses the bytes that came after it was due only if the volume is destroyed", () => {
-    const losses = (savedTo: number, mayReturn: boolean) =>
-      run({ kind: "unmounted", savedTo, sizeWhenDue: 70, mayReturn }).losses;
-    assert.deepEqual(losses(80, true), []);
-    assert.deepEqual(losses(50, true), [[50, 70]]);
-    assert.deepEqual(losses(80, false), [[80, 100]]);
+  test("reports the bytes written during an unmount as one possible loss, unless the volume is destroyed", () => {
+    const unmounted = { kind: "unmounted", savedTo: 80, sizeWhenDue: 70, mayReturn: true } as const;
+    assert.deepEqual(run(unmounted).losses, [[80, "unknown"]]);
+    assert.deepEqual(run({ ...unmounted, isReported: true }).losses, []);
+    assert.deepEqual(run({ ...unmounted, isReported: true, savedTo: 50 }).losses, [[50, 70]]);
+    assert.deepEqual(run({ ...unmounted, mayReturn: false }).losses, [[80, 100]]);
   });
 
   test("reports the seen bytes that a copy lacks, and that more may have followed", () => {
