@@ -54,14 +54,19 @@ export function streamLocator(
   };
 }
 
-/** Looks for an inode in these directories. `unknown`: it may be in one of the checkpoint's directories, which is unreadable. */
+/**
+ * Looks for an inode in these directories, and directly below the one that last had the file. `unknown`: it may be in one of the
+ * checkpoint's directories, which is unreadable.
+ */
 export async function findInode(
   checkpoint: Pick<Checkpoint, "path" | "folder">,
   { ino, hasBtime }: { readonly ino: bigint; readonly hasBtime: (birthtimeNs: bigint) => boolean },
   { list, folders }: Folders & { readonly folders: Iterable<string> },
 ): Promise<ListedFile | "gone" | "unknown"> {
   let isComplete = true;
-  for (const folder of folders) {
+  const { folder: last } = checkpoint;
+  const nearLast = last === undefined ? [] : foldersToSearch(last, await list(last));
+  for (const folder of new Set([...folders, ...nearLast])) {
     const listing = await list(folder);
     const file = listing.files.get(ino);
     if (file !== undefined && hasBtime(file.birthtimeNs)) return toListedFile([ino, file]);

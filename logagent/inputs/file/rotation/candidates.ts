@@ -1,6 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import {
   isCompressedName,
+  isNamedAfter,
   parseRotatedName,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
@@ -34,7 +35,7 @@ import {
   type ScanResult,
   type SearchOptions,
 } from "./findings.ts";
-import { needsArchive, type PlaceOrFd, pathOfPlace, readPlace } from "./match-copy.ts";
+import { needsArchive, type PlaceOrFd, readPlace } from "./match-copy.ts";
 import {
   CHANGING,
   COPY_WAIT_MS,
@@ -45,7 +46,7 @@ import {
   Origins,
   originOfActiveCopy,
 } from "./origins.ts";
-import { isOtherLog, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+import { isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
 const NO_BTIME: Classification = {
   kind: "ambiguous",
@@ -182,7 +183,7 @@ export class CandidateSearch {
     const known: Named[] = [];
     const unknown: Unknown[] = [];
     if (await view.mayMissFile(facts)) findings.racedPaths.add(path);
-    for (const match of await view.namedAfter(facts, this.otherNames(facts))) {
+    for (const match of await view.namedAfter(facts, this.#otherNames(facts))) {
       const { identity, name } = match;
       const scanResult = findings.scanResults.get(fileKeyOf(identity));
       if (this.#isActiveThroughLink(scanResult, match, facts)) continue;
@@ -199,19 +200,26 @@ export class CandidateSearch {
     return { known, unknown: unknown.sort(byAge) };
   }
 
-  /** The paths of other logs that the truncated files of this one were renamed to, with symlinks resolved. */
-  otherNames({ path }: PathFacts): readonly string[] {
-    const { context, findings } = this;
-    const truncated = this.origins.orphansAt(path).filter(({ truncatedBy }) => truncatedBy !== undefined);
+  /** The files of a log that were truncated, and now have another path that the entry matches. Copies are named after that. */
+  renamedFiles({ path, checkpoints }: PathFacts): readonly NamedFile[] {
+    const { context, findings, origins, paths } = this;
+    const matchOf = (checkpoint: Checkpoint) => {
+      const { place, isMatched } = findings.scanResults.get(fileKeyOf(checkpoint)) ?? {};
+      return isMatched && place !== undefined && "stats" in place && place.path !== path ? place : [];
+    };
+    const truncated = origins.orphansAt(path).filter(({ truncatedBy }) => truncatedBy !== undefined);
     // A successor has the file's current device number.
-    const successors = truncated.flatMap((orphan) => context.deps.checkpoints.find(orphan));
-    return successors.flatMap((successor) => {
-      const nowAt = pathOfPlace(
-        findings.scanResults.get(fileKeyOf(successor))?.place ?? this.places.get(successor),
-      );
-      if (nowAt === undefined || !isOtherLog(nowAt, { path }, context)) return [];
-      return context.deps.scans.mounts.linkTarget(nowAt) ?? nowAt;
-    });
+    const successors = truncated.flatMap((orphan) => context.deps.checkpoints.find(orphan)).flatMap(matchOf);
+    // An empty stream's truncation leaves no orphan. If the new path is a log of its own, its search finds the copy.
+    const earlier = checkpoints.filter((one) => one.followsTruncation).flatMap(matchOf);
+    return [...new Set([...successors, ...earlier.filter((file) => !paths.has(file.path))])];
+  }
+
+  #otherNames(facts: PathFacts): readonly string[] {
+    const { mounts } = this.context.deps.scans;
+    return this.renamedFiles(facts)
+      .flatMap(({ path }) => [path].concat(mounts.linkTarget(path) ?? []))
+      .filter((name) => !isNamedAfter(name, { log: facts.path }));
   }
 
   /** Whether the file is the active file of a log whose path links to it. */
@@ -297,17 +305,20 @@ export class CandidateSearch {
     const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isCompressed;
     if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, active?.place)))
       return DUPLICATE;
-    if (origin.kind !== "new" || active?.checkpoint === undefined) return origin;
+    if (origin.kind !== "new") return origin;
+    const logs = [...(active?.checkpoint === undefined ? [] : [active.place]), ...this.renamedFiles(facts)];
+    if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
     if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
     const appearedAtMs = msOf(file.name.isAppended ? file.stats.ctimeNs : createdNs(file.stats));
     const isRecent = context.deps.clock.wallMs() - appearedAtMs < COPY_WAIT_MS;
     const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isRecent : mayBeNew;
-    if (!mayWait || !isCopyOfActive(file, active.place, context)) return origin;
+    const source = logs.find((log) => mayWait && isCopyOfActive(file, log, context));
+    if (source === undefined) return origin;
     // `cp -p` sets an mtime from before the copy.
     const { size, mtimeNs, birthtimeNs } = file.stats;
     const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
-    return originOfActiveCopy({ size: Number(size), madeNs }, active.place, context);
+    return originOfActiveCopy({ size: Number(size), madeNs }, source, context);
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */

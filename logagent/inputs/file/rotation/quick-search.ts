@@ -99,7 +99,9 @@ function someRotatedFile(
   mounts: MountTable,
   nowAt = checkpoint.path,
 ): boolean | undefined {
-  const logs = [...new Set([checkpoint.path, nowAt, mounts.linkTarget(checkpoint.path) ?? nowAt])];
+  const logs = [...new Set([checkpoint.path, nowAt])].flatMap((path) =>
+    [path].concat(mounts.linkTarget(path) ?? []),
+  );
   let isComplete = true;
   const passes = (path: string) => {
     if (!logs.some((log) => isNamedAfter(path, { log }))) return false;
@@ -122,11 +124,7 @@ function someRotatedFile(
 }
 
 /** Whether the entry matches a path, and it is not the name of a rotated file of the checkpoint's log. */
-export function isOtherLog(
-  path: string,
-  { path: log }: Pick<Checkpoint, "path">,
-  context: SourceContext,
-): boolean {
+function isOtherLog(path: string, { path: log }: Checkpoint, context: SourceContext): boolean {
   return path !== log && context.matches(path) && !isNamedAfter(path, { log });
 }
 

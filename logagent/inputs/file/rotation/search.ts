@@ -1,6 +1,5 @@
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { memoize } from "../../../../base/memoize.ts";
 import {
   isCompressedName,
   isNamedAfter,
@@ -49,7 +48,11 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
-  const wanted: { readonly facts: PathFacts; readonly isInWindow: IsInWindow | undefined }[] = [];
+  const wanted: {
+    readonly facts: PathFacts;
+    readonly isInWindow: IsInWindow | undefined;
+    readonly rank: number;
+  }[] = [];
   for (const facts of paths.values()) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (context.isForeign(facts.path) || (facts.active === undefined && (await view.hasNoFolder(facts))))
@@ -65,14 +68,16 @@ export async function search(findings: Findings, streams: Streams, options: Sear
       facts.checkpoints.length > 0 &&
       newNames.size > 0 &&
       keysOfLog(facts.path).some((key) => newNames.has(key));
-    if (isInWindow !== undefined || missesFile || hasNewCandidate) wanted.push({ facts, isInWindow });
+    if (isInWindow === undefined && !missesFile && !hasNewCandidate) continue;
+    // Renamed logs choose first. Otherwise the search of the new path ships the copy again, as an unseen file.
+    // Then come shorter paths. `app.0.log` may be a log of its own, but `app.1.log` is more likely a rotated `app.log`.
+    wanted.push({
+      facts,
+      isInWindow,
+      rank: candidates.renamedFiles(facts).length > 0 ? 0 : facts.path.length,
+    });
   }
-  // Shorter paths choose first. `app.0.log` may be a log of its own, but `app.1.log` is more likely a rotated `app.log`.
-  // A log that was renamed and then truncated comes before all others, or its new path would take its copy for an unseen file.
-  const rank = memoize((facts: PathFacts) =>
-    candidates.otherNames(facts).length > 0 ? 0 : facts.path.length,
-  );
-  wanted.sort((a, b) => rank(a.facts) - rank(b.facts));
+  wanted.sort((a, b) => a.rank - b.rank);
   for (const { facts, isInWindow = () => false } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
     await candidates.findNamedAfter(facts, isInWindow);
