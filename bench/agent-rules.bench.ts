@@ -4,7 +4,7 @@ import type { Entry } from "../conf/collect/entry.ts";
 import { REDACTION_PRESETS } from "../conf/collect/redaction.ts";
 import type { Benchmark, Row } from "./runner/benchmark.ts";
 import { brokerLog } from "./shipping/broker-log.ts";
-import { startContest } from "./shipping/contest.ts";
+import { floorOf, startContest } from "./shipping/contest.ts";
 import { type FluentBitWork, fluentBit } from "./shipping/fluent-bit.ts";
 import { writeLog } from "./shipping/log-text.ts";
 import type { Shipper } from "./shipping/measure.ts";
@@ -134,8 +134,10 @@ export const benchmark: Benchmark = async (context) => {
       ...(peer && { peer: { name: "Fluent Bit", value: peer[metric] } }),
     });
     const goal = peer && work.ratio ? { goal: { ratio: work.ratio } } : {};
+    const bare = await floorOf(log, { compression: "zstd", headers: work.ours.headers === true });
+    const floor = { ...bare, value: log.lines / 1e6 / bare.value };
     rows.push(
-      { work: work.name, unit: "CPU seconds", better: "less", ...versus("cpuSeconds"), ...goal },
+      { work: work.name, unit: "CPU seconds", better: "less", ...versus("cpuSeconds"), ...goal, floor },
       {
         work: `${work.name}: peak memory`,
         unit: "MB",
