@@ -490,6 +490,24 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
         { op: "rotate", log: "current" },
       ],
     }));
+  test("raises no alarm for an empty rotated file that the glob matches, after a truncation", () =>
+    assertHolds({
+      glob: "*.log*",
+      ops: [
+        append,
+        poll,
+        { op: "truncate" },
+        { op: "poll", ms: 2500 },
+        { op: "crash" },
+        append,
+        start,
+        poll,
+        poll,
+        poll,
+        rotate,
+        rotate,
+      ],
+    }));
   test("resumes in each copy of a symlink's target", () => {
     const write = { op: "append", log: "current" } as const;
     const round = [

@@ -183,7 +183,8 @@ export class CandidateSearch {
     const known: Named[] = [];
     const unknown: Unknown[] = [];
     if (await view.mayMissFile(facts)) findings.racedPaths.add(path);
-    for (const match of await view.namedAfter(facts, this.#otherNames(facts))) {
+    const names = this.renamedFiles(facts).flatMap((file) => this.#otherNames(file, path));
+    for (const match of await view.namedAfter(facts, names)) {
       const { identity, name } = match;
       const scanResult = findings.scanResults.get(fileKeyOf(identity));
       if (this.#isActiveThroughLink(scanResult, match, facts)) continue;
@@ -212,14 +213,14 @@ export class CandidateSearch {
     const successors = truncated.flatMap((orphan) => context.deps.checkpoints.find(orphan)).flatMap(matchOf);
     // An empty stream's truncation leaves no orphan. If the new path is a log of its own, its search finds the copy.
     const earlier = checkpoints.filter((one) => one.followsTruncation).flatMap(matchOf);
-    return [...new Set([...successors, ...earlier.filter((file) => !paths.has(file.path))])];
+    const files = new Set([...successors, ...earlier.filter((file) => !paths.has(file.path))]);
+    return [...files].filter((file) => this.#otherNames(file, path).length > 0);
   }
 
-  #otherNames(facts: PathFacts): readonly string[] {
-    const { mounts } = this.context.deps.scans;
-    return this.renamedFiles(facts)
-      .flatMap(({ path }) => [path].concat(mounts.linkTarget(path) ?? []))
-      .filter((name) => !isNamedAfter(name, { log: facts.path }));
+  /** A file's path and its symlink target, except for rotated names of the log. */
+  #otherNames({ path }: NamedFile, log: string): readonly string[] {
+    const target = this.context.deps.scans.mounts.linkTarget(path);
+    return [path].concat(target ?? []).filter((name) => !isNamedAfter(name, { log }));
   }
 
   /** Whether the file is the active file of a log whose path links to it. */
