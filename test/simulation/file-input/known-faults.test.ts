@@ -428,6 +428,21 @@ suite("not yet true: seen bytes are shipped or in a loss record", () => {
 
 suite("not yet true: a copytruncate loses no line", () => {
   knownFault(
+    "if a symlink's target is deleted right after it",
+    "a file that can be found is shipped",
+    "The copy is named after the target, and the checkpoint has only the target's directory.",
+    {
+      glob: "current",
+      ops: [
+        { op: "append", log: "current" },
+        poll,
+        { op: "append", log: "current" },
+        { op: "copytruncate", log: "current", ofTarget: true },
+        { op: "delete", log: "current" },
+      ],
+    },
+  );
+  knownFault(
     "if a program appends to the copy",
     "a file that can be found is shipped",
     "It takes a copy for complete, because no rotation tool leaves a writer on one.",

@@ -508,6 +508,11 @@ suite("with copies, unseen files and reused inode numbers, the agent", () => {
         rotate,
       ],
     }));
+  test("ships an unseen copy beside a symlink's target, in a subdirectory of the link's", () =>
+    assertHolds({
+      glob: "current",
+      ops: [poll, { op: "append", log: "current" }, { op: "copytruncate", log: "current", ofTarget: true }],
+    }));
   test("resumes in each copy of a symlink's target", () => {
     const write = { op: "append", log: "current" } as const;
     const round = [

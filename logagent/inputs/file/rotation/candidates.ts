@@ -1,4 +1,5 @@
 import { basename, dirname, join } from "node:path";
+import { memoize } from "../../../../base/memoize.ts";
 import {
   isCompressedName,
   isNamedAfter,
@@ -77,6 +78,7 @@ export class CandidateSearch {
   readonly origins: Origins;
   /** By {@link stableKeyOf}: the archives that checkpoints refer to, and the files that this search has accounted for. */
   readonly #explained: Set<string>;
+  readonly #linkTarget = memoize((path: string) => this.context.deps.scans.mounts.linkTarget(path));
 
   constructor(
     parts: Pick<CandidateSearch, "context" | "findings" | "view" | "places" | "paths">,
@@ -219,7 +221,7 @@ export class CandidateSearch {
 
   /** A file's path and its symlink target, except for rotated names of the log. */
   #otherNames({ path }: NamedFile, log: string): readonly string[] {
-    const target = this.context.deps.scans.mounts.linkTarget(path);
+    const target = this.#linkTarget(path);
     return [path].concat(target ?? []).filter((name) => !isNamedAfter(name, { log }));
   }
 
@@ -227,7 +229,7 @@ export class CandidateSearch {
   #isActiveThroughLink(scanResult: ScanResult | undefined, file: Named, log: PathFacts): boolean {
     if (scanResult?.place.kind !== "live" || scanResult.logPath === file.path) return false;
     const { logPath } = scanResult;
-    return logPath === log.path || this.context.deps.scans.mounts.linkTarget(logPath) !== undefined;
+    return logPath === log.path || this.#linkTarget(logPath) !== undefined;
   }
 
   /** `cp app.log app.log.1` overwrites the previous copy. Without creation times, a copy may also reuse a deleted file's inode. */
@@ -284,7 +286,7 @@ export class CandidateSearch {
     const mustRead = isCompressed
       ? mayBeNew || hasNewArchive || orphans.length > 0
       : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
-    const place = (named: Named) => placedName(named, logPath);
+    const place = (named: Named) => this.#placedName(named, logPath);
     const origin = mustRead
       ? await origins.of({
           ...file,
@@ -332,14 +334,14 @@ export class CandidateSearch {
     const isCyclicWriter = this.#isCyclicWriter(facts);
     const candidates = files.map((file) => ({
       stats: file.stats,
-      name: placedName(file, logPath),
+      name: this.#placedName(file, logPath),
       isMatched: this.findings.scanResults.get(fileKeyOf(file.stats))?.isMatched === true,
       isCompressed: isCompressedName(file.path),
       startsAlike: file.origin.kind === "new" && file.origin.startsAlike === true,
       isUnrelatedToActive: this.#isUnrelatedToActive(file, facts),
     }));
     return classify(candidates, {
-      knownNames: known.map((file) => placedName(file, logPath)),
+      knownNames: known.map((file) => this.#placedName(file, logPath)),
       besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
       activeCreatedNs: active?.place.stats.birthtimeNs || undefined,
       isActiveKnown: active?.checkpoint !== undefined,
@@ -425,9 +427,12 @@ export class CandidateSearch {
       this.paths.get(`${path}.1`)?.checkpoints.filter(wasAtPath).some(isLater) === true
     );
   }
-}
 
-function placedName({ path, name }: Named, logPath: string): PlacedName {
-  const folder = dirname(path);
-  return { ...name, subfolder: dirname(folder) === dirname(logPath) ? basename(folder) : undefined };
+  /** A file beside the symlink target that it is named after counts as being in the log's own directory. */
+  #placedName({ path, name }: Named, logPath: string): PlacedName {
+    const folder = dirname(path);
+    const isBelow =
+      dirname(folder) === dirname(logPath) && join(folder, name.original) !== this.#linkTarget(logPath);
+    return { ...name, subfolder: isBelow ? basename(folder) : undefined };
+  }
 }
