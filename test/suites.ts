@@ -20,6 +20,11 @@ export interface Suite {
   readonly tools: readonly Tool[];
   /** Downloads that are slow, or that several test files share. Each is cached in .cache/. */
   readonly downloads: readonly (() => Promise<unknown>)[];
+  /**
+   * The files that `npm test` runs, as globs without `.test.ts`. It leaves out their tests that have `[slow]` in the
+   * title. CI runs those tests and all other files afterwards.
+   */
+  readonly quick?: readonly string[];
   /** Whether to start the Kafka broker that `sharedKafka()` returns. */
   readonly hasSharedKafka?: true;
   /** Programs that run one at a time after the `*.test.ts` files. */
@@ -39,7 +44,20 @@ const ONLY_NPM: Suite = { tools: [], downloads: [] };
 
 /** In the order in which their files start: the slow ones first, so that no core idles at the end. */
 export const SUITES = {
-  simulation: ONLY_NPM,
+  simulation: {
+    ...ONLY_NPM,
+    quick: [
+      "file-input/seeds",
+      "file-input/races/races",
+      "fleet/identities/fleet",
+      "fleet/rollouts/rollouts",
+      "fuzz/{wal,protobuf}",
+      "pod-metadata/outages",
+      "raft/sim",
+      "take-over/seeds",
+      "transactions/transactions",
+    ],
+  },
   packaging: {
     tools: ["git clone", "go", "java", "mvn", "python3", "apt-get", "ip", "namespaces", "subuid"],
     downloads: [ensureKafka, builtWithGo(ensureKustomize), promtoolProgram],
@@ -73,8 +91,8 @@ export const SUITES = {
     tools: ["python3", "cc", "openssl", "script", "apt-get", "ip", "namespaces"],
     downloads: [ensureJournalTools],
   },
-  unit: ONLY_NPM,
-  integration: ONLY_NPM,
+  unit: { ...ONLY_NPM, quick: ["**/*"] },
+  integration: { ...ONLY_NPM, quick: ["main-job", "logagent/store-offline", "upgrade/version"] },
   interop: {
     tools: ["java", "mvn", "go", "cargo", "python3", "openssl", "apt-get", "git history"],
     downloads: [],

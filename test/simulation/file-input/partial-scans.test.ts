@@ -7,7 +7,7 @@ import { isFileOperation, type Operation, type Scenario } from "./scenario.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
-const SEEDS = seedCount({ quick: 20, all: 100 });
+const SEEDS = seedCount({ ci: 20, all: 100 });
 const OPS_PER_FOLDER = 5;
 
 /** Spreads the file operations over a series of new directories, as on a node with short-lived pods. */

@@ -7,8 +7,8 @@ import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
 const SEEDS = {
-  "at-least-once": seedCount({ quick: 100, all: 600 }),
-  "exactly-once": seedCount({ quick: 100, all: 300 }),
+  "at-least-once": seedCount({ ci: 100, all: 600 }),
+  "exactly-once": seedCount({ ci: 100, all: 300 }),
 };
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
@@ -27,7 +27,7 @@ const firstSeed = Number(process.env.MODEL_SEED ?? 1);
 for (const delivery of ["at-least-once", "exactly-once"] as const) {
   suite(`the file input, ${delivery}`, () => {
     for (let from = firstSeed; from < firstSeed + SEEDS[delivery]; from += SEEDS_PER_TEST) {
-      test(`keeps its invariants for the seeds ${from} to ${from + SEEDS_PER_TEST - 1}`, async () => {
+      test(`keeps its invariants for the seeds ${from} to ${from + SEEDS_PER_TEST - 1} [slow]`, async () => {
         const outcomes = [];
         for (let seed = from; seed < from + SEEDS_PER_TEST; seed += 1) {
           const outcome = await simulate(scenarioOf(seed, delivery));
@@ -45,7 +45,7 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
       });
     }
 
-    test(`raises no false alarm in ${SEEDS_PER_TEST} ordinary histories`, async () => {
+    test(`raises no false alarm in ${SEEDS_PER_TEST} ordinary histories [slow]`, async () => {
       for (let seed = firstSeed; seed < firstSeed + SEEDS_PER_TEST; seed += 1) {
         const outcome = await simulate(ordinaryScenarioOf(seed, delivery));
         if (outcome.violation !== undefined)
@@ -53,14 +53,12 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
       }
     });
 
-    test("replays a seed", async () => {
+    test("keeps its invariants for a few seeds, and replays them", async () => {
       for (const seed of [3, 7, 11]) {
         const scenario = scenarioOf(seed, delivery);
-        assert.deepEqual(
-          (await simulate(scenario)).transcript,
-          (await simulate(scenario)).transcript,
-          `seed ${seed}`,
-        );
+        const outcome = await simulate(scenario);
+        if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+        assert.deepEqual((await simulate(scenario)).transcript, outcome.transcript, `seed ${seed}`);
       }
     });
   });

@@ -18,7 +18,7 @@ import {
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
-const SEEDS = seedCount({ quick: 10, all: 30 });
+const SEEDS = seedCount({ ci: 10, all: 30 });
 const halfLine = { op: "append", part: 0.5 } as const;
 const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "a file that no scan has seen": { flushIntervalMs: 1_000, ops: [...shipped, { ...append, log: "b.log" }] },

@@ -19,7 +19,7 @@ import {
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
-const SEEDS = seedCount({ quick: 20, all: 100 });
+const SEEDS = seedCount({ ci: 20, all: 100 });
 const INVARIANT = "the watermark passes only lines that are accounted for";
 /** The seeds that meet a fault of known-faults.test.ts. A line that is lost without a record can't hold the watermark. */
 const KNOWN_FAULTS = { "at-least-once": [], "exactly-once": [96] } as Record<string, readonly number[]>;

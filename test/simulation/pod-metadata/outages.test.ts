@@ -1,15 +1,16 @@
 // Pods start, write, rotate and are deleted, while the API server fails and the agent restarts.
 // The checks know only what the pods wrote, the records in the sink, and the loss records.
 import assert from "node:assert/strict";
-import process from "node:process";
 import { test } from "node:test";
 import { criLines } from "../../support/fakes/api-pod.ts";
 import { TEST_SEED } from "../../support/seed.ts";
+import { seedCount } from "../../support/seed-count.ts";
 import { Rng } from "../shared/rng.ts";
 import { API_STATES } from "./api-server.ts";
 import { startNode } from "./node.ts";
 
-const SEEDS = process.env.TEST_ALL_SEEDS ? 12 : 6;
+const SEEDS = seedCount({ ci: 6, all: 12 });
+const QUICK_SEEDS = 2;
 const STEPS = 30;
 const HOUR_MS = 3_600_000;
 const SECRET = "hunter2";
@@ -45,7 +46,7 @@ interface Pod {
 
 for (let index = 0; index < SEEDS; index++) {
   const seed = TEST_SEED * 1000 + index;
-  test(`without pod metadata, nothing private leaves and no line is lost silently (seed ${seed})`, async () => {
+  test(`without pod metadata, nothing private leaves and no line is lost silently (seed ${seed})${index < QUICK_SEEDS ? "" : " [slow]"}`, async () => {
     const rng = new Rng(seed);
     const entry = ENTRIES[index % ENTRIES.length] ?? assert.fail();
     await using node = await startNode(entry, {

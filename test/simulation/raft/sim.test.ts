@@ -6,15 +6,15 @@ import { type Outcome, report, runSeed } from "./run-seed.ts";
 import { outsideOfMicrotasks } from "./runtime/microtasks.ts";
 
 /** Every bug in mutations.ts is detected within the first 30 seeds. `npm run soak -- raft` runs many more. */
-const SEEDS = seedCount({ quick: 30, all: 100 });
+const SEEDS = seedCount({ ci: 30, all: 100 });
 /** The seeds are split across tests so that none times out on a busy machine. */
 const SEEDS_PER_TEST = Math.min(SEEDS, 50);
-const CORE_SEEDS = seedCount({ quick: 25, all: 100 });
+const CORE_SEEDS = seedCount({ ci: 25, all: 100 });
 
 suite("a simulated cluster", () => {
   for (let first = 1; first <= SEEDS; first += SEEDS_PER_TEST) {
     const last = first + SEEDS_PER_TEST - 1;
-    test(`keeps all invariants for seeds ${first} to ${last}`, async () => {
+    test(`keeps all invariants for seeds ${first} to ${last} [slow]`, async () => {
       const total = { acknowledged: 0, unknown: 0, leaders: 0, watched: 0, renewals: 0, applyYields: 0 };
       for (let seed = first; seed <= last; seed += 1) {
         const outcome = await simulate(seed);
@@ -29,17 +29,20 @@ suite("a simulated cluster", () => {
     });
   }
 
-  test("replays the same run from the same seed", async () => {
+  test("keeps all invariants for a few seeds, and replays them", async () => {
+    const traces = new Set<Outcome["traceHash"]>();
     for (const seed of [3, 7, 11]) {
       const [one, again] = [await simulate(seed), await simulate(seed)];
+      assert.ok(one.violation === undefined, report(one));
       assert.deepEqual(again, one, `seed ${seed}`);
+      traces.add(one.traceHash);
     }
-    assert.notEqual((await simulate(3)).traceHash, (await simulate(7)).traceHash);
+    assert.equal(traces.size, 3);
   });
 });
 
 suite("bare Raft cores", () => {
-  test(`keep Raft's invariants for ${CORE_SEEDS} seeds`, async () => {
+  test(`keep Raft's invariants for ${CORE_SEEDS} seeds [slow]`, async () => {
     for (let seed = 1; seed <= CORE_SEEDS; seed += 1) {
       const { violation, log, acknowledged } = await outsideOfMicrotasks(() => runCoreSeed(seed));
       assert.ok(violation === undefined, [`core seed ${seed}`, ...log, violation?.stack].join("\n"));

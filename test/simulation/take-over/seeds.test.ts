@@ -4,7 +4,7 @@ import { seedCount } from "../../support/seed-count.ts";
 import { type Outcome, simulate } from "./simulation.ts";
 import { describeSkip, isSilentSkip, sharesOf } from "./tally.ts";
 
-const SEEDS = seedCount({ quick: 200, all: 1_000 });
+const SEEDS = seedCount({ ci: 200, all: 1_000 });
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
 /** Otherwise a take-over could pass by starting every file at 0, or by always warning. */
@@ -13,7 +13,7 @@ const SHARES_MAX = { warned: 0.4, excused: 0.06, repeated: 0.25, discarded: 0.6 
 suite("take-over", () => {
   const outcomes: Outcome[] = [];
   for (let from = 1; from <= SEEDS; from += SEEDS_PER_TEST)
-    test(`skips no line without a warning for the seeds ${from} to ${from + SEEDS_PER_TEST - 1}`, async () => {
+    test(`skips no line without a warning for the seeds ${from} to ${from + SEEDS_PER_TEST - 1} [slow]`, async () => {
       for (let seed = from; seed < from + SEEDS_PER_TEST; seed += 1) {
         const outcome = await simulate(seed).catch((cause: unknown) => {
           throw new Error(`seed ${seed} has thrown`, { cause });
@@ -24,13 +24,17 @@ suite("take-over", () => {
       }
     });
 
-  test("seldom warns, and repeats few lines", () => {
+  test("seldom warns, and repeats few lines [slow]", () => {
     const shares = sharesOf(outcomes);
     for (const key of ["warned", "excused", "repeated", "discarded"] as const)
       assert.ok(shares[key] <= SHARES_MAX[key], `${key}: ${shares[key]}`);
   });
 
-  test("replays a seed", async () => {
-    for (const seed of [3, 7, 11]) assert.deepEqual(await simulate(seed), await simulate(seed));
+  test("skips no line without a warning for a few seeds, and replays them", async () => {
+    for (const seed of [3, 7, 11]) {
+      const outcome = await simulate(seed);
+      if (isSilentSkip(outcome)) assert.fail(describeSkip(seed, outcome));
+      assert.deepEqual(await simulate(seed), outcome);
+    }
   });
 });

@@ -84,7 +84,10 @@ export function runScenario(
       ...(settings.isMultiline && { multiline: { continuation: "^ " } }),
     });
     const result = await cutOver(history, { entry, later, rng });
-    const transcript = history.transcript.map((line) => line.replaceAll(`${folder}/`, ""));
+    // The folder differs between runs, and its length sets the width of the table's first column.
+    const transcript = history.transcript.map((line) =>
+      line.replaceAll(`${folder}/`, "").replace(/FILE +/, "FILE  "),
+    );
     return { ...result, format, discarded: 0, transcript };
   });
 }

@@ -24,7 +24,7 @@ const NEEDED = [
 ];
 
 suite("the transactional sink against a model of the brokers", () => {
-  test(`keeps its invariants in ${SEQUENCES} sequences`, async () => {
+  test(`keeps its invariants in ${SEQUENCES} sequences [slow]`, async () => {
     const seen = new Set<string>();
     for (const seed of seedsFrom(1, SEQUENCES))
       for (const what of (await assertNoViolation(seed)).counts.keys()) seen.add(what);
@@ -34,7 +34,7 @@ suite("the transactional sink against a model of the brokers", () => {
     );
   });
 
-  test("delivers over a link that is too slow for its timeouts, and restores the transaction timeout afterwards", async () => {
+  test("delivers over a link that is too slow for its timeouts, and restores the transaction timeout afterwards [slow]", async () => {
     let restored = 0;
     for (const seed of seedsFrom(1, 8)) {
       const { violation, counts } = await runSequence(seed, { hasSlowLink: true });
@@ -44,17 +44,19 @@ suite("the transactional sink against a model of the brokers", () => {
     assert.ok(restored > 0);
   });
 
-  test("replays the same sequence from the same seed", async () => {
-    const [one, again] = [
-      await runSequence(7, { keepsScenario: true }),
-      await runSequence(7, { keepsScenario: true }),
-    ];
-    assert.deepEqual(again, one);
-    assert.deepEqual((await runSequence(7)).counts, one.counts);
+  test("keeps its invariants for a few seeds, and replays them", async () => {
+    for (const seed of [7, 8, 9]) {
+      const [one, again] = [
+        await runSequence(seed, { keepsScenario: true }),
+        await runSequence(seed, { keepsScenario: true }),
+      ];
+      assert.deepEqual(again, one);
+      assert.deepEqual((await assertNoViolation(seed)).counts, one.counts);
+    }
   });
 });
 
-suite("the transaction simulation detects", () => {
+suite("the transaction simulation detects [slow]", () => {
   for (const [name, mutation] of Object.entries(MUTATIONS)) {
     test(name, async (t) => {
       mutation.install(t.mock);

@@ -1,6 +1,6 @@
 // Runs the tests that depend on TEST_SEED, with a new seed in each round. It stops at the first round that fails.
 //
-//   npm run soak -- tests --rounds 20                those of `npm test`
+//   npm run soak -- tests --rounds 20                those that need only npm
 //   npm run soak -- tests --seed 17 test/e2e         those in these folders or files, from this seed on
 import { spawnSync } from "node:child_process";
 import { randomInt } from "node:crypto";

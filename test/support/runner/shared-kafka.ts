@@ -2,7 +2,7 @@ import { ensureClassArchive, type KafkaServer, publishSharedKafka, startKafka } 
 
 let kafka: KafkaServer | undefined;
 
-/** Runs once before the test files of `npm test`, in the process that starts them. */
+/** Runs once before the test files, in the process that starts them. */
 export async function globalSetup(): Promise<void> {
   await ensureClassArchive();
   // No test kills this broker. With the short session of the others, a stall would fence it under all running tests.

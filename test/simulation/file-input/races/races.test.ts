@@ -5,10 +5,10 @@ import { Violation } from "../../../support/simulation/violation.ts";
 import { changeEvents } from "../faults.ts";
 import { runRace } from "./run-race.ts";
 
-const RACES = seedCount({ quick: 75, all: 150 });
+const RACES = seedCount({ ci: 75, all: 150 });
 
 suite("an agent that races logrotate", () => {
-  test(`ships each line once and in order in ${RACES} races`, async () => {
+  test(`ships each line once and in order in ${RACES} races [slow]`, async () => {
     let lines = 0;
     for (let seed = 1; seed <= RACES; seed += 1) {
       const outcome = await runRace(seed);
@@ -28,7 +28,7 @@ suite("an agent that races logrotate", () => {
     assert.equal((await runRace(138)).violation, undefined);
   });
 
-  test("is caught if it forgets which content a copy has", async (t) => {
+  test("is caught if it forgets which content a copy has [slow]", async (t) => {
     changeEvents(t.mock, (event) => (event.kind === "copyFound" ? { kind: "ended" } : event));
     for (let seed = 1; seed <= RACES; seed += 1)
       if ((await runRace(seed)).violation instanceof Violation) return;

@@ -10,10 +10,10 @@ import { runningOf } from "./invariants.ts";
 import { runFleet } from "./run-fleet.ts";
 import { Server } from "./server.ts";
 
-const SEEDS = seedCount({ quick: 75, all: 300 });
+const SEEDS = seedCount({ ci: 75, all: 300 });
 
 suite("a simulated fleet", () => {
-  test(`keeps its invariants for ${SEEDS} seeds`, async () => {
+  test(`keeps its invariants for ${SEEDS} seeds [slow]`, async () => {
     let lines = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const { failure, scenario, linesShipped } = await runFleet(seed);
@@ -23,8 +23,16 @@ suite("a simulated fleet", () => {
     assert.ok(lines > 3 * SEEDS, `${lines} lines`);
   });
 
-  test("replays the same scenario from the same seed", async () => {
-    assert.deepEqual(await runFleet(7), await runFleet(7));
+  test("keeps its invariants for a few seeds, and replays them", async () => {
+    for (const seed of [7, 8, 9]) {
+      const outcome = await runFleet(seed);
+      assert.equal(
+        outcome.failure,
+        undefined,
+        [`seed ${seed}: ${outcome.failure}`, ...outcome.scenario].join("\n"),
+      );
+      assert.deepEqual(await runFleet(seed), outcome);
+    }
   });
 
   test("a machine behind a proxy stops when its own config is deleted, and does not fall back to the shared one", async () => {
@@ -62,17 +70,17 @@ suite("a simulated fleet", () => {
     assert.equal(fleet.linesShipped, 5);
   });
 
-  test("detects an agent that trusts a stale watch stream held open by a proxy", async (t) => {
+  test("detects an agent that trusts a stale watch stream held open by a proxy [slow]", async (t) => {
     t.mock.method(KeyFollower.prototype, "resync", () => undefined);
     assert.notEqual(await firstFailure(), "none");
   });
 
-  test("detects file ids that are renewed while a task is running", async (t) => {
+  test("detects file ids that are renewed while a task is running [slow]", async (t) => {
     t.mock.method(Supervisor.prototype, "settled", async () => undefined);
     assert.match(await firstFailure(), /no task runs while/);
   });
 
-  test("detects a clone that keeps its file ids", async (t) => {
+  test("detects a clone that keeps its file ids [slow]", async (t) => {
     t.mock.method(CheckpointStore.prototype, "renewIds", () => undefined);
     assert.match(await firstFailure(), /a pos has one owner/);
   });

@@ -12,7 +12,7 @@ import { Fleet } from "./fleet.ts";
 import { DATA_DIR, Server } from "./server.ts";
 import type { SimAgent } from "./sim-agent.ts";
 
-const SEEDS = seedCount({ quick: 10, all: 30 });
+const SEEDS = seedCount({ ci: 10, all: 30 });
 const KEY = epochsKey({ queries: "/logagent/named/questions/" });
 /** An epoch follows a line within a minute and one poll of the status. */
 const EPOCH_SECONDS = 66;

@@ -6,7 +6,7 @@ import { compilePattern, patternProblem, rangeOf } from "../../../../base/patter
 import { seedCount } from "../../../support/seed-count.ts";
 import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
-const RUNS = seedCount({ quick: 1000, all: 3000 }) * Number(process.env.FUZZ_TIMES ?? 1);
+const RUNS = seedCount({ ci: 1000, all: 3000 }) * Number(process.env.FUZZ_TIMES ?? 1);
 const ATOMS = [
   "a",
   "b",

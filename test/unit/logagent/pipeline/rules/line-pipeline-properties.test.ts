@@ -101,7 +101,7 @@ suite("LinePipeline, for any file and entry", () => {
       const flush = isFinal ? { flush: FINAL_FLUSH } : {};
       assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
     });
-    fc.assert(property, { numRuns: seedCount({ quick: 1000, all: 3000 }) });
+    fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 
   test("finds the same records in a container's log if its time slice ends after each record", () => {
@@ -122,7 +122,7 @@ suite("LinePipeline, for any file and entry", () => {
         assert.deepEqual(ship(rules, bytes, { ...overBudget, ...flush }), ship(rules, bytes, flush));
       },
     );
-    fc.assert(property, { numRuns: seedCount({ quick: 600, all: 2000 }) });
+    fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
   });
 
   test("finds the same records however the reads are split", () => {
@@ -139,7 +139,7 @@ suite("LinePipeline, for any file and entry", () => {
         if (isFinal) assert.equal(whole.to, bytes.length);
       },
     );
-    fc.assert(property, { numRuns: seedCount({ quick: 1000, all: 3000 }) });
+    fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 
   test("finds the same records when restarted at any record", () => {
@@ -276,7 +276,7 @@ suite("LinePipeline, for any file and entry", () => {
         assert.deepEqual(lines, expected);
       },
     );
-    fc.assert(property, { numRuns: seedCount({ quick: 1000, all: 3000 }) });
+    fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 });
 
@@ -322,7 +322,7 @@ suite("LinePipeline, multiline", () => {
         assert.deepEqual(values(shipped), expected);
       },
     );
-    fc.assert(property, { numRuns: seedCount({ quick: 600, all: 2000 }) });
+    fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
   });
 
   function group(
