@@ -36,6 +36,11 @@ export async function launch({ command, folder, linuxOnly = [] }) {
   process.exitCode = await main(process.argv.slice(2));
 }
 
+/** @returns {string} the operating system, as its users call it */
+export function systemName() {
+  return SYSTEM_NAMES[process.platform] ?? process.platform;
+}
+
 /**
  * @param {string} command
  * @param {string[]} linuxOnly
@@ -44,8 +49,7 @@ function wrongSystem(command, linuxOnly) {
   const [subcommand = "", ...args] = process.argv.slice(2);
   const isHelpOrVersion = args.some((arg) => ["--help", "-h", "--version", "-V"].includes(arg));
   if (process.platform === "linux" || !linuxOnly.includes(subcommand) || isHelpOrVersion) return undefined;
-  const system = SYSTEM_NAMES[process.platform] ?? process.platform;
-  return `${command} ${subcommand} requires Linux, but this is ${system}. Run it in a Linux container or virtual machine.`;
+  return `${command} ${subcommand} requires Linux, but this is ${systemName()}. Run it in a Linux container or virtual machine.`;
 }
 
 /** @param {string} version */
