@@ -4,6 +4,8 @@ RUN apt-get update \
  && apt-get install -y --no-install-recommends \
       acl ca-certificates gcc git iproute2 kcat libc6-dev maven openjdk-17-jdk-headless openssl procps \
       python3 python3-pip uidmap xz-utils
+# systemd's tools write no journal without a machine ID.
+RUN tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
 # The container runs as root, and the clone belongs to the host's user.
 RUN git config --system --add safe.directory '*'
 COPY --from=golang:1.26-bookworm /usr/local/go /usr/local/go

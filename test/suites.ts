@@ -63,7 +63,7 @@ export const SUITES = {
     downloads: [ensureKafka, builtWithGo(ensureKustomize), promtoolProgram],
   },
   e2e: {
-    tools: ["java", "mvn", "go", "cc", "python3", "openssl", "apt-get", "ip", "namespaces"],
+    tools: ["java", "mvn", "go", "cc", "python3", "openssl", "apt-get", "ip", "namespaces", "machine ID"],
     downloads: [
       builtWithGo(ensureEtcd),
       ensureBroker,
@@ -75,7 +75,7 @@ export const SUITES = {
     hasSharedKafka: true,
   },
   compat: {
-    tools: ["go", "java", "mvn", "python3", "cc", "openssl", "apt-get", "git history"],
+    tools: ["go", "java", "mvn", "python3", "cc", "openssl", "apt-get", "git history", "machine ID"],
     downloads: [
       builtWithGo(ensureEtcd),
       builtWithGo(ensureH2spec),
@@ -88,7 +88,7 @@ export const SUITES = {
     ],
   },
   system: {
-    tools: ["python3", "cc", "openssl", "script", "apt-get", "ip", "namespaces"],
+    tools: ["python3", "cc", "openssl", "script", "apt-get", "ip", "namespaces", "machine ID"],
     downloads: [ensureJournalTools],
   },
   unit: { ...ONLY_NPM, quick: ["**/*"] },

@@ -83,6 +83,11 @@ const TOOLS = {
     fix: "curl -L https://go.dev/dl/go1.26.8.linux-amd64.tar.gz | sudo tar -xzC /usr/local; PATH=/usr/local/go/bin:$PATH",
   },
   "apt-get": { isPresent: () => onPath("apt-get"), fix: "use Debian 12, or the container in .devcontainer/" },
+  "machine ID": {
+    // systemd's tools write no journal without it.
+    isPresent: () => succeeds("grep", "-qxE", "[0-9a-f]{32}", "/etc/machine-id"),
+    fix: "tr -d - </proc/sys/kernel/random/uuid | sudo tee /etc/machine-id",
+  },
   namespaces: {
     isPresent: () => succeeds("unshare", "--map-root-user", "--mount", "--net", "true"),
     fix: "sudo sysctl --ignore kernel.unprivileged_userns_clone=1 kernel.apparmor_restrict_unprivileged_userns=0",
