@@ -1,5 +1,4 @@
 import { hostname, totalmem } from "node:os";
-import { rejectWhenAborted } from "../base/async/abort.ts";
 import { systemClock as clock, untilGridMs } from "../base/async/clock.ts";
 import { errorCode } from "../base/errors.ts";
 import { nodeDisk as disk } from "../base/fs/node-disk.ts";
@@ -16,6 +15,7 @@ import type { Variables } from "../conf/collect/variables.ts";
 import { problem } from "../conf/diagnostics/problems.ts";
 import { readWatermarkQuery } from "../conf/fleet/watermark.ts";
 import { clientIdOf } from "../kafka/options.ts";
+import { Collector } from "./control/collector.ts";
 import { listRules, variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
 import { FleetMember } from "./control/identity/fleet-member.ts";
@@ -23,7 +23,7 @@ import { linuxMachine } from "./control/identity/linux-machine.ts";
 import type { QueryDeps } from "./control/queries/handle-query.ts";
 import type { QueryHandler } from "./control/queries/responder.ts";
 import type { RunOutcome } from "./control/run-outcome.ts";
-import { type Progress, Shutdown } from "./control/shutdown.ts";
+import type { Progress } from "./control/shutdown.ts";
 import type { AgentView } from "./control/status/agent-view.ts";
 import { buildStatus } from "./control/status/build-status.ts";
 import { NO_CONFIG } from "./control/status/config-state.ts";
@@ -34,8 +34,7 @@ import { SilenceDetector } from "./control/status/silence-detector.ts";
 import { SlowSink } from "./control/status/slow-sink.ts";
 import { Throttling } from "./control/status/throttling.ts";
 import { openStoreClient } from "./control/store-client.ts";
-import { WatermarkWriter } from "./control/watermark/watermark-writer.ts";
-import type { Watermarks } from "./control/watermark/watermarks.ts";
+import type { WatermarkWriter } from "./control/watermark/watermark-writer.ts";
 import type { EstimateDeps } from "./history/estimate/respond.ts";
 import { fitSlotsTo } from "./pipeline/encode/slots.ts";
 import { loadHashKey } from "./runtime/hash-key.ts";
@@ -44,7 +43,8 @@ import { processHeap } from "./runtime/memory/heap.ts";
 import { tuneHeap } from "./runtime/memory/heap-tuner.ts";
 import { fullBudgetBytes, MemoryLimit, memoryLimitBytes } from "./runtime/memory/memory-limit.ts";
 import { WrittenFiles } from "./runtime/own-files/written-files.ts";
-import { SinkRuntimes } from "./runtime/sink-runtimes.ts";
+import { systemPlatform } from "./runtime/platform.ts";
+import type { SinkRuntimes } from "./runtime/sink-runtimes.ts";
 import { Taps } from "./runtime/taps.ts";
 import { dataPath } from "./state/data-files.ts";
 import { DataFolder } from "./state/data-folder.ts";
@@ -90,15 +90,14 @@ export async function runAgent(
     openStoreClient(config.store, (state) => member.connectionChanged(state), login),
   );
   const own = WrittenFiles.open(config, { isAgent: true, log });
-  const sinkGone = new AbortController();
   const variables = (): Variables => variablesOf(config, member.session?.ip);
   const throttling = new Throttling(clock);
   let throttled = config.sink;
   const taps = new Taps();
-  let watermarks: Watermarks | undefined;
   const isAlone = (): boolean => member.session?.isAlone === true;
-  const sinks: SinkRuntimes = resources.use(
-    await SinkRuntimes.open(config, {
+  const instance = { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid };
+  const collector: Collector = resources.use(
+    await Collector.open(config, {
       observerOf: (sink) => ({
         onThrottle: (throttleTimeMs) => {
           throttled = configOfSink(config, sink).sink;
@@ -107,12 +106,12 @@ export async function runAgent(
         onError: ({ topic, code }) =>
           metrics.countSinkError({ topic: qualifiedTopic({ sink, topic }), code }),
         onProduced: (event) => metrics.countProduced(event),
-        onGone: (error) => sinkGone.abort(error),
-        onOpenFile: (topic) => own.addTopics([topic]),
       }),
       isAlone,
-      onMissing: (sink, lines) => watermarks?.noteMissing(sink, lines),
-      stopGoal: () => shutdown.goal,
+      configState: () => view.config(),
+      instance: instance.id,
+      store,
+      platform: systemPlatform,
       variables,
       taps,
       own,
@@ -120,23 +119,10 @@ export async function runAgent(
       log,
     }),
   );
+  const { sinks, watermarkWriter } = collector;
+  const { watermarks } = watermarkWriter;
   resources.use(onReload?.(({ deletedFiles }) => sinks.setDeletedFiles(deletedFiles)));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { sinks, log }));
-  const instance = { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid };
-  const watermarkWriter: WatermarkWriter = await WatermarkWriter.open({
-    sinks: sinks.all,
-    config: () => view.config(),
-    instance: instance.id,
-    linesAcked: () => sinks.linesAcked,
-    isAlone,
-    store,
-    dataDir: config.dataDir,
-    disk,
-    clock,
-    random,
-    log,
-  });
-  watermarks = watermarkWriter.watermarks;
   const member: FleetMember = await FleetMember.open({
     config,
     store,
@@ -199,46 +185,28 @@ export async function runAgent(
     log.info({ ip, version: view.version, sink: config.sink.type, ...source }, "agent started"),
   );
 
-  const shutdown: Shutdown = new Shutdown({ options: config.shutdown, sinks, view, clock, log });
-  const ended = new AbortController();
-  const signal = AbortSignal.any([sinkGone.signal, ended.signal]);
-  /** The loops go on meanwhile, because a stop may come before the agent has its identity and its config. */
-  async function untilCaughtUp(): Promise<void> {
-    const stop = AbortSignal.any([signals.stop, signal]);
-    if (once === undefined) await rejectWhenAborted({ signal: stop }).catch(() => undefined);
-    else await shutdown.catchUpOnce(stop, once.onProgress);
-    systemd?.stopping();
-    watermarkWriter.watermarks.hurry();
-    if (signals.stop.aborted) await shutdown.catchUpForStop(AbortSignal.any([signals.force, signal]));
-  }
-  const loops = [
-    member.run(signal),
-    login?.run(store, signal),
-    watermarkWriter.run(signal),
-    folder.guard(signal),
-    http?.retry(signal),
-    watchSkippedLines(sinks, view, signal),
-    sharesProcess ||
-      tuneHeap(
-        {
-          ...processHeap,
-          clock,
-          ...(memory !== undefined && { setBurstMode: undefined, setSteadyMode: undefined }),
-        },
-        signal,
-      ),
-  ];
+  const heap = {
+    ...processHeap,
+    clock,
+    ...(memory !== undefined && { setBurstMode: undefined, setSteadyMode: undefined }),
+  };
+  const running = collector.run([
+    (signal) => member.run(signal),
+    (signal) => login?.run(store, signal),
+    (signal) => folder.guard(signal),
+    (signal) => http?.retry(signal),
+    (signal) => watchSkippedLines(sinks, view, signal),
+    (signal) => (sharesProcess ? undefined : tuneHeap(heap, signal)),
+  ]);
   systemd?.ready(() => statusLine(view));
   let outcome: RunOutcome;
   try {
-    await Promise.race([Promise.all(loops), untilCaughtUp()]);
-    sinkGone.signal.throwIfAborted();
+    await Promise.race([
+      running,
+      collector.untilCaughtUp(signals, { once, onStopping: () => systemd?.stopping() }),
+    ]);
   } finally {
-    ended.abort(new Error("the agent is stopping"));
-    watermarks.freeze();
-    outcome = await shutdown.drain(AbortSignal.any([signals.force, sinkGone.signal]));
-    await Promise.allSettled(loops);
-    await watermarkWriter.close({ isFinished: outcome.isFinished, signal: signals.force });
+    outcome = await collector.drain(signals.force);
     await member.close(signals.force, watermarkWriter.expiry);
   }
   log.info({ ip: view.ip }, "agent stopped");

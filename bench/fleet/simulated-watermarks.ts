@@ -46,7 +46,13 @@ export async function startWatermarks(
   const stored = Promise.withResolvers<void>();
   const writer = await WatermarkWriter.open({
     sinks: [
-      { name: "default", supervisor, checkpoints: { newestLosses: [] }, bufferedWithoutTask: () => [] },
+      {
+        name: "default",
+        supervisor,
+        checkpoints: { newestLosses: [] },
+        onMissing: () => undefined,
+        bufferedWithoutTask: () => [],
+      },
     ],
     config: () => config,
     instance,

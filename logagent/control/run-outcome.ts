@@ -9,6 +9,8 @@ export interface RunOutcome {
   readonly failures: readonly string[];
   /** The run ended with a final stop or `--once`, and has left no line behind. Some may be lost. */
   readonly isFinished: boolean;
+  /** What each entry has left behind. */
+  readonly backlogs: readonly EntryBacklog[];
   /** The file entries that have found nothing. */
   readonly withoutFiles: readonly string[];
 }
@@ -29,6 +31,7 @@ export function outcomeOf(end: EndOfRun): RunOutcome {
   );
   return {
     counts: end.counts,
+    backlogs: end.backlogs,
     isFinished: isFinished(end),
     failures: whyIncomplete(end),
     withoutFiles: idle.map(({ path }) => path),

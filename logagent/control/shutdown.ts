@@ -23,7 +23,7 @@ export interface Progress {
 
 export interface ShutdownDeps {
   readonly options: AgentConfig["shutdown"];
-  readonly sinks: Pick<SinkRuntimes, "catchUp" | "drain">;
+  readonly sinks: Pick<SinkRuntimes, "pursue" | "catchUp" | "drain">;
   readonly view: Pick<AgentView, "config" | "tasks" | "countsWithoutTask" | "checkpointFailure">;
   readonly clock: Clock;
   readonly log: Logger;
@@ -38,10 +38,6 @@ export class Shutdown {
 
   constructor(deps: ShutdownDeps) {
     this.#deps = deps;
-  }
-
-  get goal(): StopGoal | undefined {
-    return this.#goal;
   }
 
   /** For `--once`. Resolves when the tasks have caught up or have stalled, or when the signal is aborted. */
@@ -132,6 +128,7 @@ export class Shutdown {
   ): Promise<void> {
     const { sinks, view, clock } = this.#deps;
     this.#goal = goal;
+    sinks.pursue(goal);
     while (!signal.aborted) {
       const beganAtMs = clock.monotonicMs();
       const backlogs = sinks.catchUp();

@@ -3,7 +3,7 @@
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import type { JournaledLoss } from "../state/losses/loss-codec.ts";
-import type { Scheduler } from "./file/scheduler.ts";
+import type { TaskScheduler } from "./file/scheduler.ts";
 import type { DetachedWork, InputTask, Sender, TailDeps, TaskDeps, TaskStatus } from "./task.ts";
 
 /** `E` is the kind's entry type. */
@@ -23,7 +23,7 @@ export interface Input<E> {
 
 /** Shared by all inputs of an agent. */
 export interface InputDeps extends Omit<TaskDeps, keyof Sender> {
-  readonly scheduler: Scheduler;
+  readonly scheduler: TaskScheduler;
   /** Loads the code for exactly-once delivery. */
   readonly loadExactlyOnce: () => Promise<StartExactlyOnce>;
   /** The process's file descriptor limit. */

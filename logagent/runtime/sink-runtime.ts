@@ -1,22 +1,16 @@
-import { systemClock as clock } from "../../base/async/clock.ts";
-import { nodeDisk as disk } from "../../base/fs/node-disk.ts";
 import type { Logger } from "../../base/log/logger.ts";
-import { systemRandom as random } from "../../base/random.ts";
-import { allowCompilers } from "../../base/runtime/v8.ts";
 import { type AgentConfig, isStandalone } from "../../conf/agent/config.ts";
 import { isFileEntry } from "../../conf/collect/entry.ts";
 import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-names.ts";
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import type { Folders } from "../files/directory-cache.ts";
-import { MountTable } from "../files/mounts.ts";
 import { compileAllowList } from "../files/open.ts";
 import { type MissingLines, missingLinesOf } from "../inputs/barrier.ts";
 import {
   FileRegistry,
   followPaths,
   PathOwners,
-  ScanQueue,
-  Scheduler,
+  type ScanQueue,
   type SourceContext,
   startPruning,
 } from "../inputs/file/public.ts";
@@ -24,19 +18,17 @@ import type { InputDeps } from "../inputs/input.ts";
 import { openInputs } from "../inputs/kinds.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "../inputs/shared/chunk-pool.ts";
 import { VolumeMeter } from "../inputs/shared/volume-meter.ts";
+import type { StopGoal } from "../inputs/stop-goal.ts";
 import type { TailDeps } from "../inputs/task.ts";
-import type { BatchedSink } from "../outputs/batching/batched-sink.ts";
 import { FlushSchedule } from "../outputs/flush-schedule.ts";
-import { openSink } from "../outputs/open-sink.ts";
 import type { SinkDeps, SinkOptions } from "../outputs/options.ts";
 import type { TopicStatus } from "../outputs/output.ts";
-import { RuleWorkers } from "../pipeline/scheduling/rule-workers.ts";
-import { startRuleWorker } from "../pipeline/scheduling/start-rule-worker.ts";
 import { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { dataPath } from "../state/data-files.ts";
 import { DeliveryLog } from "../state/deliveries/delivery-log.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
 import type { WrittenFiles } from "./own-files/written-files.ts";
+import type { Output, Platform } from "./platform.ts";
 import { Supervisor } from "./supervisor.ts";
 import type { Taps } from "./taps.ts";
 
@@ -48,17 +40,22 @@ export interface SinkRuntime extends AsyncDisposable {
   readonly name: string;
   /** The config of an agent with only this sink. */
   readonly config: AgentConfig;
-  readonly sink: BatchedSink;
+  readonly sink: Output["sink"];
   readonly exactlyOnce: LazyExactlyOnce;
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;
   readonly deliveries: DeliveryLog | undefined;
+  readonly registry: FileRegistry;
   readonly meter: VolumeMeter;
   readonly folders: Folders;
   /** See `TailDeps`. */
   readonly scanned: ReadonlyMap<string, SourceContext>;
   /** Transaction errors are shown only for topics of exactly-once tasks. */
   topic(name: string): TopicStatus;
+  /** Subscribes to the lines that are lost or rejected. */
+  onMissing(listener: (lines: MissingLines) => void): void;
+  /** From now on, `catchUp()` works toward this goal. */
+  pursue(goal: StopGoal): void;
   /** Changes the memory for lines that are read and not yet acknowledged. */
   limitInFlight(bytes: number): void;
   setDeletedFiles(options: AgentConfig["deletedFiles"]): void;
@@ -73,23 +70,27 @@ export interface SinkRuntime extends AsyncDisposable {
 
 export interface SinkRuntimeDeps
   extends Pick<SinkDeps, "observer" | "variables">,
-    Pick<TailDeps, "hashKey" | "stopGoal">,
+    Pick<TailDeps, "hashKey">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
-  readonly onMissing?: (sink: string, lines: MissingLines) => void;
+  readonly platform: Platform;
   readonly taps: Taps;
   readonly own: WrittenFiles;
   readonly log: Logger;
 }
 
-/** `config` describes an agent with only this sink. Throws as {@link openSink} and {@link CheckpointStore.open} do. */
+/** `config` describes an agent with only this sink. Throws as {@link Platform.openOutput} and {@link CheckpointStore.open} do. */
 export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps): Promise<SinkRuntime> {
-  const { name, observer, variables, isAlone, taps, own, hashKey, stopGoal, log } = deps;
+  const { name, observer, variables, isAlone, taps, own, hashKey, platform, log } = deps;
+  const { disk, clock, random } = platform;
   await using resources = new AsyncDisposableStack();
   const common = { clock, random, logger: log };
-  const scans = new ScanQueue(new MountTable({ clock, allowsNetwork: config.networkMounts }));
+  const scans = platform.newScanQueue(config);
   const folder = dataPath(config.dataDir, "checkpoints");
-  const onMissing = (lines: MissingLines) => deps.onMissing?.(name, lines);
+  const missingListeners: ((lines: MissingLines) => void)[] = [];
+  const onMissing = (lines: MissingLines) => {
+    for (const listener of missingListeners) listener(lines);
+  };
   const checkpoints = resources.use(
     await CheckpointStore.open({
       ...common,
@@ -102,20 +103,17 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   const deliveries = isStandalone(config) ? undefined : await DeliveryLog.beside(checkpoints, common);
   const scanned = new Map<string, SourceContext>();
   const meter = new VolumeMeter(clock);
-  const options = sinkOptionsOf(config);
   const flush = new FlushSchedule(clock, config.flushIntervalMs);
-  const sink = resources.use(openSink(options, { ...common, observer, variables, flush }));
+  const output = platform.openOutput(sinkOptionsOf(config), { ...common, observer, variables, flush });
+  const sink = resources.use(output.sink);
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const owners = new PathOwners(name, dataPath(config.dataDir, "podVolumes"));
-  // The transactional sink shares the memory budget and the dead letters of the at-least-once sink.
-  const loadSink = async () => {
-    const { openTransactions } = await import("../outputs/transactions/open-transactions.ts");
-    return (identity: string) => openTransactions(options, { host: sink, identity });
-  };
+  const loadSink = () => output.loadTransactions();
   const exactlyOnce = new LazyExactlyOnce({ ...common, checkpoints, owners, isAlone, disk, loadSink });
-  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, stopGoal, log };
+  const parts = { name, exactlyOnce, taps, owners, checkpoints, chunks, scans, own, hashKey, platform, log };
   const registry = openRegistry(config, parts);
   registry.buffer.copies.load();
+  let stopGoal: StopGoal | undefined;
   const supervisor = openSupervisor(config, {
     ...parts,
     registry,
@@ -125,6 +123,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     meter,
     scanned,
     onMissing,
+    stopGoal: () => stopGoal,
   });
   const opened = resources.move();
   return {
@@ -138,6 +137,11 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     exactlyOnce,
     supervisor,
     checkpoints,
+    registry,
+    onMissing: (listener) => missingListeners.push(listener),
+    pursue(goal) {
+      stopGoal = goal;
+    },
     topic(topic) {
       const status = sink.topic(topic);
       return status.kind === "unknown" && exactlyOnce.shipsTo(topic)
@@ -182,10 +186,12 @@ export function openSupervisor(
     readonly chunks: ChunkPool;
     readonly scans: ScanQueue;
     readonly own: WrittenFiles;
+    readonly platform: Platform;
     readonly log: Logger;
   } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal" | "onMissing">,
 ): Supervisor {
-  const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, ...rest } = parts;
+  const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, ...rest } = parts;
+  const { clock, wideFilesMin } = platform;
   const { checkpoints, scans } = parts;
   // A live tail shows the lines of an entry's first sink, so that it shows each line once.
   let untapped: ReadonlySet<string> = new Set();
@@ -193,14 +199,11 @@ export function openSupervisor(
   const descriptors = descriptorsOfProcess();
   const registry = parts.registry ?? openRegistry(config, parts);
   startPruning({ checkpoints, folders: scans.folders, clock, logger });
-  const workers = new RuleWorkers({
-    startWorker: startRuleWorker,
-    startCompilers: () => allowCompilers(true),
-  });
   const deps = {
     ...rest,
     sink: tapped(parts.sink),
-    workers,
+    workers: platform.newRuleWorkers(),
+    ...(wideFilesMin !== undefined && { wideFilesMin }),
     machineName: config.machineName,
     registry,
     allow: compileAllowList(config.allow, config.kubernetes.kubeletDir),
@@ -214,13 +217,13 @@ export function openSupervisor(
     return (entry, sender, start) =>
       loaded.startTask(entry, sender, (sink) => start({ sink: tapped(sink), flush }));
   };
-  const scheduler = new Scheduler(deps);
+  const scheduler = platform.newScheduler(logger);
   const supervisor: Supervisor = new Supervisor({
     ...openInputs({ ...deps, config, scheduler, descriptors, loadExactlyOnce }),
     select: (entries) => entries.filter((entry) => shipsTo(entry, name)),
     onConfig: (entries, selected) => {
       untapped = new Set(selected.filter((one) => sinksOfEntry(one)[0] !== name).map(({ path }) => path));
-      registry.buffer.start();
+      platform.scheduleBufferPasses(registry.buffer);
       parts.own.setEntries(entries);
       exactlyOnce.setEntries(selected, () => supervisor.settled());
       void followPaths(entries.filter(isFileEntry), deps);
@@ -235,9 +238,9 @@ export function openSupervisor(
 
 function openRegistry(
   config: AgentConfig,
-  parts: Pick<TailDeps, "checkpoints" | "owners" | "scans"> & { readonly log: Logger },
+  parts: Pick<TailDeps, "checkpoints" | "owners" | "scans"> & Pick<SinkRuntimeDeps, "platform" | "log">,
 ): FileRegistry {
-  const { checkpoints, owners, scans, log: logger } = parts;
+  const { checkpoints, owners, scans, platform, log: logger } = parts;
   return new FileRegistry({
     checkpoints,
     owners,
@@ -248,7 +251,7 @@ function openRegistry(
       bytesMax: config.deletedFiles.maxBufferBytes,
       folders: scans.folders,
     },
-    clock,
+    clock: platform.clock,
     logger,
   });
 }

@@ -5,7 +5,7 @@ import { DEFAULT_SINK, qualifiedTopic, splitQualifiedTopic } from "../../conf/co
 
 import { type Condition, problem } from "../../conf/diagnostics/problems.ts";
 import type { NamespaceBytes } from "../inputs/shared/volume-meter.ts";
-import type { EntryBacklog } from "../inputs/stop-goal.ts";
+import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
 import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus } from "../inputs/task.ts";
 import type { SinkObserver } from "../outputs/options.ts";
 import type { TopicStatus, TransactionCounts } from "../outputs/output.ts";
@@ -17,7 +17,7 @@ import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-
 import type { Supervisor } from "./supervisor.ts";
 
 export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer"> {
-  readonly observerOf: (name: string) => SinkObserver;
+  readonly observerOf: (name: string) => Omit<SinkObserver, "onGone" | "onOpenFile">;
 }
 
 /** What a fleet member controls. */
@@ -71,10 +71,13 @@ type TaskView = Omit<InputTask, "stop" | "catchUp">;
  * that statuses and metrics tell the clusters apart.
  */
 export class SinkRuntimes implements AsyncDisposable {
+  /** Aborted with a DeliveryError if a sink is stdout and its reader goes away. */
+  readonly gone: AbortSignal;
   readonly #all: readonly SinkRuntime[];
   readonly #resources: AsyncDisposableStack;
 
-  private constructor(all: readonly SinkRuntime[], resources: AsyncDisposableStack) {
+  private constructor(all: readonly SinkRuntime[], gone: AbortSignal, resources: AsyncDisposableStack) {
+    this.gone = gone;
     this.#all = all;
     this.#resources = resources;
   }
@@ -84,13 +87,19 @@ export class SinkRuntimes implements AsyncDisposable {
     await using resources = new AsyncDisposableStack();
     const names = sinkNames(config);
     const shared = withDividedLimits(config, names.length, deps.log);
+    const gone = new AbortController();
     const all: SinkRuntime[] = [];
     for (const name of names) {
       const log = name === DEFAULT_SINK ? deps.log : deps.log.child({ sink: name });
-      const parts = { ...deps, name, log, observer: observerOf(name) };
+      const observer: SinkObserver = {
+        ...observerOf(name),
+        onGone: (error) => gone.abort(error),
+        onOpenFile: (topic) => deps.own.addTopics([topic]),
+      };
+      const parts = { ...deps, name, log, observer };
       all.push(resources.use(await openSinkRuntime(configOfSink(shared, name), parts)));
     }
-    return new SinkRuntimes(all, resources.move());
+    return new SinkRuntimes(all, gone.signal, resources.move());
   }
 
   get all(): readonly SinkRuntime[] {
@@ -199,6 +208,11 @@ export class SinkRuntimes implements AsyncDisposable {
   /** Divides the memory for in-flight lines equally. */
   limitInFlight(bytes: number): void {
     for (const runtime of this.#all) runtime.limitInFlight(Math.ceil(bytes / this.#all.length));
+  }
+
+  /** From now on, `catchUp()` works toward this goal. */
+  pursue(goal: StopGoal): void {
+    for (const runtime of this.#all) runtime.pursue(goal);
   }
 
   /** See `InputTask`. */

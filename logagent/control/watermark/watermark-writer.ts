@@ -48,7 +48,7 @@ const fileSchema = hostWatermarksSchema.extend({
 });
 type Saved = z.output<typeof fileSchema>;
 
-export interface WatermarkWriterDeps extends Pick<WatermarksDeps, "sinks" | "clock"> {
+export interface WatermarkWriterDeps extends Pick<WatermarksDeps, "sinks" | "barrierEveryMs" | "clock"> {
   readonly config: () => ConfigState;
   readonly instance: string;
   readonly linesAcked: () => number;

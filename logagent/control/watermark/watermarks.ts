@@ -27,7 +27,7 @@ const CLOCK_JITTER_MS = 1_000;
 const REMOVED_ENTRIES_MAX = 100;
 const REASON_CHARACTERS_MAX = 200;
 
-interface Sink extends Pick<SinkRuntime, "name" | "bufferedWithoutTask"> {
+interface Sink extends Pick<SinkRuntime, "name" | "onMissing" | "bufferedWithoutTask"> {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
   readonly checkpoints: Pick<SinkRuntime["checkpoints"], "newestLosses">;
 }
@@ -36,6 +36,8 @@ export interface WatermarksDeps {
   readonly sinks: readonly Sink[];
   readonly config: () => Pick<ConfigState, "applied" | "failed" | "storeAway">;
   readonly onGap: () => void;
+  /** Default: BARRIER_EVERY_MS. The simulation lowers it, because most of its scenarios are shorter. */
+  readonly barrierEveryMs?: number | undefined;
   readonly clock: Clock;
 }
 
@@ -78,6 +80,7 @@ export class Watermarks {
     this.#entries = new Map(entries);
     this.#gaps = gaps;
     this.#barrier = this.#newBarrier(false);
+    for (const sink of deps.sinks) sink.onMissing((lines) => this.noteMissing(sink.name, lines));
   }
 
   /** As of the last measurement. */
@@ -119,8 +122,8 @@ export class Watermarks {
   /** Call this regularly. It also starts the next barrier when that is due. */
   measure(): readonly SourceWatermark[] {
     if (this.#frozen !== undefined) return this.#frozen;
-    const { sinks, clock } = this.#deps;
-    if (clock.monotonicMs() - this.#barrier.monotonicMs >= BARRIER_EVERY_MS)
+    const { sinks, clock, barrierEveryMs = BARRIER_EVERY_MS } = this.#deps;
+    if (clock.monotonicMs() - this.#barrier.monotonicMs >= barrierEveryMs)
       this.#barrier = this.#newBarrier(false);
     const ofHost = this.#ofHost();
     const all = [...ofHost, ...sinks.flatMap((sink) => this.#ofSink(sink))];

@@ -10,7 +10,7 @@ import type { Backlog } from "../stop-goal.ts";
 import type { InputTask, Sender, TaskStatus } from "../task.ts";
 import type { Hint, HintTarget } from "./discovery/watcher.ts";
 import type { PodCache } from "./metadata/pod-cache.ts";
-import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "./scheduler.ts";
+import { type ScheduledTask, Scheduler, type TaskScheduler, TICK_MIN_MS } from "./scheduler.ts";
 import { progressOf, rotatedOf, tailStatus } from "./status.ts";
 import { TailSource } from "./tail-source.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
@@ -63,33 +63,33 @@ export function startTailTask(
   entry: FileEntry,
   deps: TailDeps & Partial<VolumeDeps>,
   /** Shared by all file tasks of an agent. */
-  scheduler: Scheduler = new Scheduler(deps),
+  scheduler: TaskScheduler = new Scheduler(deps),
 ): InputTask {
-  return new RunningTailTask(entry, deps, scheduler);
+  return new TailTask(entry, deps, scheduler);
 }
 
-class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
+/** Polls a {@link TailSource} whenever the scheduler ticks. */
+export class TailTask implements InputTask, ScheduledTask, HintTarget {
   readonly entry: FileEntry;
+  readonly source: TailSource;
   readonly #context: SourceContext;
-  readonly #source: TailSource;
-  readonly #scheduler: Scheduler;
+  readonly #scheduler: TaskScheduler;
   readonly #leave: (() => void) | undefined;
   #lastTick: Promise<number> | undefined;
   #refresh: Promise<void> | undefined;
   #isStarting = true;
   #stopped: Promise<void> | undefined;
 
-  constructor(entry: FileEntry, deps: TailDeps & Partial<VolumeDeps>, scheduler: Scheduler) {
+  constructor(entry: FileEntry, deps: TailDeps & Partial<VolumeDeps>, scheduler: TaskScheduler) {
     this.entry = entry;
     deps.owners.add(entry);
     this.#context = new SourceContext(entry, deps);
-    this.#source = new TailSource(this.#context, scheduler.hints, {
-      watches: scheduler.hints.files,
-      onWrite: (path) => this.hint({ kind: "content", path }),
-    });
+    const { hints } = scheduler;
+    const onWrite = (path: string) => this.hint({ kind: "content", path });
+    this.source = new TailSource(this.#context, hints, hints && { watches: hints.files, onWrite });
     this.#scheduler = scheduler;
     this.#leave = deps.join?.({
-      streams: this.#source.streams,
+      streams: this.source.streams,
       wake: () => scheduler.requestTick(this),
       isStopping: () => this.#stopped !== undefined,
     });
@@ -98,25 +98,25 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
 
   get status(): TaskStatus {
     const state = this.#stopped !== undefined ? "stopped" : this.#isStarting ? "starting" : "running";
-    return tailStatus(state, this.#context, this.#source);
+    return tailStatus(state, this.#context, this.source);
   }
 
   files(): readonly FileProgress[] {
-    return progressOf(this.#source.streams);
+    return progressOf(this.source.streams);
   }
 
   rotatedFiles(): readonly RotatedFile[] {
-    return rotatedOf(this.#source.streams);
+    return rotatedOf(this.source.streams);
   }
 
   catchUp(): Backlog {
-    const backlog = this.#source.catchUp();
+    const backlog = this.source.catchUp();
     if (backlog.isPending) this.#scheduler.requestTick(this);
     return backlog;
   }
 
   watermark(newest: Barrier): TaskWatermark {
-    const watermark = this.#source.watermark(newest);
+    const watermark = this.source.watermark(newest);
     if (newest.isUrgent && watermark.scanned !== newest) this.#scheduler.requestTick(this);
     return watermark;
   }
@@ -132,16 +132,17 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
   }
 
   onSlowTick(): void {
-    void this.#source.pollDuringScan();
+    void this.source.pollDuringScan();
   }
 
   isIdle(): boolean {
-    return this.#source.isIdle(this.#scheduler.hints);
+    const { hints } = this.#scheduler;
+    return hints !== undefined && this.source.isIdle(hints);
   }
 
   hint(hint: Hint): boolean {
-    const isDue = this.#source.hint(hint);
-    if (isDue) this.#scheduler.requestTick(this, this.#source.expectsMoreAfter(hint) ? TICK_MIN_MS : 0);
+    const isDue = this.source.hint(hint);
+    if (isDue) this.#scheduler.requestTick(this, this.source.expectsMoreAfter(hint) ? TICK_MIN_MS : 0);
     return isDue;
   }
 
@@ -151,45 +152,50 @@ class RunningTailTask implements InputTask, ScheduledTask, HintTarget {
 
   async #poll(): Promise<number> {
     try {
-      await this.#source.poll();
+      await this.source.poll();
       this.#context.problems.clear("task");
     } catch (error) {
       this.#context.scanFailed("task", error);
     }
     this.#isStarting = false;
     if (this.#stopped === undefined) {
-      const { watched } = this.#source.streams;
-      this.#scheduler.hints.watch(this, this.#source.folders);
-      if (watched.isRefreshDue(this.#context.deps.clock.monotonicMs()))
-        this.#refresh ??= this.#watchCopyFolders();
+      this.#watchFolders();
       this.#context.deps.scanned?.set(this.entry.path, this.#context);
     }
-    return this.#source.dueMs;
+    return this.source.dueMs;
+  }
+
+  #watchFolders(): void {
+    const { hints } = this.#scheduler;
+    if (hints === undefined) return;
+    hints.watch(this, this.source.folders);
+    if (this.source.streams.watched.isRefreshDue(this.#context.deps.clock.monotonicMs()))
+      this.#refresh ??= this.#watchCopyFolders();
   }
 
   async #watchCopyFolders(): Promise<void> {
-    await this.#source.refreshCopyFolders();
+    await this.source.refreshCopyFolders();
     this.#refresh = undefined;
-    if (this.#stopped === undefined) this.#scheduler.hints.watch(this, this.#source.folders);
+    if (this.#stopped === undefined) this.#scheduler.hints?.watch(this, this.source.folders);
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.#scheduler.remove(this);
-    this.#scheduler.hints.forget(this);
+    this.#scheduler.hints?.forget(this);
     const { logger, deps } = this.#context;
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
-    if (options.drain) await this.#source.readWaitingLines(options);
-    await this.#source.stop();
+    if (options.drain) await this.source.readWaitingLines(options);
+    await this.source.stop();
     await this.#lastTick;
     await this.#refresh;
     await this.#context.metadata?.close?.();
     try {
-      if (options.drain) await this.#source.settled(options);
+      if (options.drain) await this.source.settled(options);
     } catch (error) {
       if (!options.signal.aborted) throw error;
       logger.warn("task stopped before everything was acknowledged; unacknowledged lines will be resent");
     }
-    this.#source.close();
+    this.source.close();
     this.#leave?.();
     await deps.checkpoints.persisted();
   }

@@ -12,7 +12,7 @@ export { commit, commitWithoutTask } from "./registry/commit.ts";
 export { startPruning } from "./registry/pruner.ts";
 export { FileRegistry } from "./registry/registry.ts";
 export { ambiguousProblem, howToShip } from "./scan/ambiguous-files.ts";
-export { Scheduler } from "./scheduler.ts";
+export { Scheduler, type TaskScheduler } from "./scheduler.ts";
 export { AckTracker } from "./stream/acks.ts";
 export { byAge } from "./stream/age.ts";
 export { neverAtPathMs, wasAtPath } from "./stream/blind-window.ts";

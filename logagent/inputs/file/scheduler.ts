@@ -23,6 +23,12 @@ export interface ScheduledTask {
   isIdle?(): boolean;
 }
 
+/** Decides when file tasks poll. */
+export interface TaskScheduler extends Pick<Scheduler, "add" | "remove" | "requestTick"> {
+  /** Without inotify watches, only polls notice a change. */
+  readonly hints?: DirectoryWatcher;
+}
+
 interface TickState {
   dueMs: number;
   isTicking: boolean;

@@ -4,6 +4,7 @@ import { pino } from "pino";
 import { outcomeOf } from "../../../../logagent/control/run-outcome.ts";
 import { Shutdown, STALL } from "../../../../logagent/control/shutdown.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
+import type { StopGoal } from "../../../../logagent/inputs/stop-goal.ts";
 import { NO_COUNTS, type TaskStatus } from "../../../../logagent/inputs/task.ts";
 import { taskStatus } from "./status/task-status.ts";
 
@@ -27,9 +28,10 @@ function fixture(
     const { path, bytesBehind: bytes } = status();
     return [{ path, bytes, isPending: bytes > 0, errors: [] }];
   };
+  const goals: StopGoal[] = [];
   const shutdown = new Shutdown({
     options: { drainMs: 10_000, final },
-    sinks: { catchUp, drain: async () => catchUp() },
+    sinks: { pursue: (goal) => goals.push(goal), catchUp, drain: async () => catchUp() },
     view: {
       config: () => ({
         ...NO_CONFIG,
@@ -42,7 +44,7 @@ function fixture(
     clock,
     log: pino({ level: "silent" }),
   });
-  return { shutdown, clock };
+  return { shutdown, clock, goals };
 }
 
 test("a stop keeps time for acknowledgments, and then for the disk buffer", async () => {
@@ -54,11 +56,11 @@ test("a stop keeps time for acknowledgments, and then for the disk buffer", asyn
 });
 
 test("a final stop waits for a sink that recovers in time", async () => {
-  const { shutdown } = fixture((ms) => (ms < 5_000 ? { state: "waiting", bytesBehind: 5 } : {}), {
+  const { shutdown, goals } = fixture((ms) => (ms < 5_000 ? { state: "waiting", bytesBehind: 5 } : {}), {
     final: true,
   });
   await shutdown.catchUpForStop(NEVER);
-  assert.deepEqual(shutdown.goal, { kind: "final", untilMs: 7_000 });
+  assert.deepEqual(goals.at(-1), { kind: "final", untilMs: 7_000 });
   assert.deepEqual((await shutdown.drain(NEVER)).failures, []);
 });
 

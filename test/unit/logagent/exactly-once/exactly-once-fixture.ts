@@ -19,6 +19,7 @@ import { ScanQueue } from "../../../../logagent/inputs/file/discovery/scan-sched
 import { ChunkPool } from "../../../../logagent/inputs/shared/chunk-pool.ts";
 import { TransactionSink } from "../../../../logagent/outputs/transactions/transaction-sink.ts";
 import { WrittenFiles } from "../../../../logagent/runtime/own-files/written-files.ts";
+import { systemPlatform } from "../../../../logagent/runtime/platform.ts";
 import { openSupervisor } from "../../../../logagent/runtime/sink-runtime.ts";
 import { Taps } from "../../../../logagent/runtime/taps.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
@@ -111,7 +112,16 @@ export class ExactlyOnceFixture implements AsyncDisposable {
         new TransactionSink({ identity, destination: this.broker.connect(), limits, deps }),
     });
     const own = WrittenFiles.open(config, { isAgent: true });
-    const parts = { exactlyOnce, taps, owners, checkpoints, scans, own, log: logger };
+    const parts = {
+      exactlyOnce,
+      taps,
+      owners,
+      checkpoints,
+      scans,
+      own,
+      platform: systemPlatform,
+      log: logger,
+    };
     const supervisor = openSupervisor(config, { ...parts, sink: this.plain, chunks: new ChunkPool() });
     const apply = (...entries: readonly Partial<FileEntry>[]) => {
       const usual = { path: this.path(), topic: "t", delivery: "exactly-once" };

@@ -13,6 +13,7 @@ import { SyslogSources } from "../../../../logagent/inputs/syslog/syslog-sources
 import type { SyslogDeps } from "../../../../logagent/inputs/syslog/types.ts";
 import { manifestPath, readManifest } from "../../../../logagent/runtime/own-files/output-manifest.ts";
 import { WrittenFiles } from "../../../../logagent/runtime/own-files/written-files.ts";
+import { systemPlatform } from "../../../../logagent/runtime/platform.ts";
 import { SinkRuntimes } from "../../../../logagent/runtime/sink-runtimes.ts";
 import { Taps } from "../../../../logagent/runtime/taps.ts";
 import { ManualClock } from "../../../support/fakes/manual-clock.ts";
@@ -32,6 +33,7 @@ function openSinks(config: ReturnType<typeof configWith>): Promise<SinkRuntimes>
     isAlone: () => true,
     taps: new Taps(),
     own: WrittenFiles.open(config, { isAgent: false }),
+    platform: systemPlatform,
     log: logger,
   });
 }

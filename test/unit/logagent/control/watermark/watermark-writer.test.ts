@@ -57,6 +57,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
         {
           name: "default",
           supervisor,
+          onMissing: () => undefined,
           bufferedWithoutTask: () => [],
           checkpoints: { newestLosses: host.losses as never },
         },
