@@ -1,42 +1,39 @@
-import { readdirSync } from "node:fs";
+import { mkdirSync, readdirSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Clock } from "../../../base/async/clock.ts";
-import type { Disk } from "../../../base/fs/disk.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import type { Random } from "../../../base/random.ts";
+import { type AgentConfig, agentConfigSchema } from "../../../conf/agent/config.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
-import { MountTable } from "../../../logagent/files/mounts.ts";
-import { compileAllowList } from "../../../logagent/files/open.ts";
-import { PathOwners } from "../../../logagent/inputs/file/discovery/owners.ts";
-import { FileRegistry } from "../../../logagent/inputs/file/registry/registry.ts";
-import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
-import { SourceContext, type TailDeps } from "../../../logagent/inputs/file/task/context.ts";
-import { ChunkPool } from "../../../logagent/inputs/shared/chunk-pool.ts";
+import { Collector } from "../../../logagent/control/collector.ts";
+import type { RunOutcome } from "../../../logagent/control/run-outcome.ts";
+import { type ConfigState, NO_CONFIG } from "../../../logagent/control/status/config-state.ts";
+import type { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
-import { FlushSchedule } from "../../../logagent/outputs/flush-schedule.ts";
-import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
-import { DeliveryLog } from "../../../logagent/state/deliveries/delivery-log.ts";
-import { CountedScans } from "./counted-scans.ts";
-import { DyingDisk } from "./dying-disk.ts";
+import type { Sender } from "../../../logagent/inputs/task.ts";
+import { WrittenFiles } from "../../../logagent/runtime/own-files/written-files.ts";
+import type { SinkRuntime } from "../../../logagent/runtime/sink-runtime.ts";
+import { Taps } from "../../../logagent/runtime/taps.ts";
+import type { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
+import { dataPath } from "../../../logagent/state/data-files.ts";
+import type { DyingDisk } from "./dying-disk.ts";
+import { ModelPlatform, type PlatformOptions } from "./model-platform.ts";
+import { ModelStore } from "./model-store.ts";
 
 /** The agent is idle after this many turns of the event loop without activity. */
 const QUIET_TURNS = 6;
 const TURNS_MAX = 100_000;
-const BUFFER_BYTES_MAX = 1024 ** 3;
+const BARRIER_EVERY_MS = 100;
+const DEFAULT_CONFIG = agentConfigSchema.parse({ sink: { type: "kafka", clusterId: "any" } });
+const FIRST_SENDER: Sender = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
+const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 
-export interface LifeOptions {
-  readonly disk: Disk;
-  readonly clock: Clock;
-  readonly random: Random;
+export interface LifeOptions extends PlatformOptions {
   readonly logger: Logger;
-  readonly sink: TailDeps["sink"];
-  readonly logs: string;
-  /** A real folder, because the agent reads its copies as it reads logs. */
-  readonly bufferFolder: string;
+  /** Without it, the tasks get no barrier until the agent stops. */
+  readonly store?: ModelStore | undefined;
+  readonly dataDir: string;
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
-  readonly isWide: boolean;
   readonly flushIntervalMs: number;
   /** Open files are polled in this many turns of the event loop from the start of each scan. */
   readonly pollsDuringScan: number;
@@ -44,111 +41,92 @@ export interface LifeOptions {
   readonly activity: () => number;
 }
 
-/** One agent process: the real checkpoint store and delivery log, and the real file input while there is an entry. */
+interface Parts {
+  readonly collector: Collector;
+  readonly platform: ModelPlatform;
+  readonly config: AgentConfig;
+  readonly host: { state: ConfigState };
+}
+
+/** One agent process: the real {@link Collector} on a simulated platform. This class stands in for the config watch and the signals. */
 export class AgentLife {
+  readonly collector: Collector;
+  readonly runtime: SinkRuntime;
   readonly checkpoints: CheckpointStore;
-  readonly deliveries: DeliveryLog;
   readonly disk: DyingDisk;
-  source: TailSource | undefined;
-  context: SourceContext | undefined;
-  /** Whether the source has finished a poll. */
-  hasPolled = false;
-  stopGoal: StopGoal | undefined;
-  readonly owners = new PathOwners();
   readonly #options: LifeOptions;
-  readonly #scans: CountedScans;
-  readonly #deps: TailDeps;
+  readonly #parts: Parts;
+  readonly #stop = new AbortController();
+  readonly #force = new AbortController();
+  #caughtUp: Promise<void> | undefined;
+  /** Whether a stop has begun, and the agent still reads. */
+  isCatchingUp = false;
   #names: ReadonlySet<string> = new Set();
   #reports = 0;
-  readonly registry: FileRegistry;
 
-  private constructor(
-    options: LifeOptions,
-    { disk, checkpoints, deliveries }: Pick<AgentLife, "disk" | "checkpoints" | "deliveries">,
-  ) {
+  private constructor(options: LifeOptions, parts: Parts) {
     this.#options = options;
-    this.disk = disk;
-    this.checkpoints = checkpoints;
-    this.deliveries = deliveries;
-    const { sink, clock, logger, logs } = options;
-    this.#scans = new CountedScans(
-      new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${options.isWide ? "ext4" : "overlay"} disk rw` }),
-    );
-    const { owners } = this;
-    this.registry = new FileRegistry({
-      checkpoints,
-      owners,
-      openFilesMax: options.openFilesMax,
-      buffer: { folder: options.bufferFolder, bytesMax: BUFFER_BYTES_MAX, folders: this.#scans.folders },
-      clock,
-      logger,
-    });
-    this.#deps = {
-      ip: "10.0.0.1",
-      ...(options.isWide && { wideFilesMin: 1 }),
-      sink,
-      flush: new FlushSchedule(clock, options.flushIntervalMs),
-      checkpoints,
-      deliveries,
-      stopGoal: () => this.stopGoal,
-      owners,
-      chunks: new ChunkPool(options.chunkPoolBytes),
-      registry: this.registry,
-      scans: this.#scans,
-      allow: compileAllowList([`${logs}/**`]),
-      clock,
-      logger,
-    };
+    this.#parts = parts;
+    this.collector = parts.collector;
+    this.runtime = parts.collector.sinks.all[0] as SinkRuntime;
+    this.checkpoints = this.runtime.checkpoints;
+    this.disk = parts.platform.disk;
   }
 
   static async begin(options: LifeOptions): Promise<AgentLife> {
-    const disk = new DyingDisk(options.disk);
-    const { clock, random, logger } = options;
-    const checkpoints = await CheckpointStore.open({
-      folder: `${options.logs}.c`,
-      disk,
-      clock,
-      random,
-      logger,
+    const { store = new ModelStore(), logger: log } = options;
+    const config = agentConfigOf(options);
+    // Archives are decompressed into the real folder.
+    mkdirSync(dataPath(config.dataDir, "checkpoints"), { recursive: true });
+    const platform = new ModelPlatform(options);
+    const host = { state: NO_CONFIG };
+    const collector = await Collector.open(config, {
+      platform,
+      store,
+      instance: store.newInstance(),
+      barrierEveryMs: BARRIER_EVERY_MS,
+      configState: () => host.state,
+      isAlone: () => true,
+      observerOf: () => ({ onError: () => undefined, onThrottle: () => undefined }),
+      taps: new Taps(),
+      own: WrittenFiles.open(config, { isAgent: false }),
+      log,
     });
-    const deliveries = await DeliveryLog.beside(checkpoints, { clock, logger });
-    const life = new AgentLife(options, { disk, checkpoints, deliveries });
-    life.registry.buffer.copies.load();
-    return life;
+    if (options.store !== undefined) platform.noteFailure(collector.run([]));
+    return new AgentLife(options, { collector, platform, config, host });
   }
 
-  addEntry(entry: FileEntry): void {
-    if (this.source === undefined) this.startSource(entry, this.#deps.sink);
+  /** Undefined while no tail task runs. */
+  get source(): TailSource | undefined {
+    return this.#parts.platform.task?.source;
   }
 
-  startSource(entry: FileEntry, sink: TailDeps["sink"]): TailSource {
-    this.context = new SourceContext(entry, { ...this.#deps, sink });
-    this.owners.setOrder([entry.path]);
-    this.hasPolled = false;
-    this.source = new TailSource(this.context);
-    return this.source;
+  /** Whether the tail task has finished a poll. */
+  get hasPolled(): boolean {
+    return this.runtime.scanned.size > 0;
   }
 
-  /** Stops the task without waiting for acknowledgments. */
-  async removeEntry(): Promise<void> {
-    const { source } = this;
-    if (source === undefined) return;
-    await this.finish(source.stop());
-    source.close();
-    await this.finish(this.checkpoints.persisted());
-    this.source = undefined;
-    this.context = undefined;
+  /** A new collect config. The task of a removed entry stops without waiting for acknowledgments. */
+  async apply(entries: readonly FileEntry[], sender = FIRST_SENDER): Promise<void> {
+    const { host } = this.#parts;
+    const { sinks, watermarkWriter } = this.collector;
+    const { supervisor } = sinks.controls;
+    const revision = (host.state.applied?.revision ?? 0) + 1;
+    supervisor.apply(entries, sender);
+    host.state = {
+      ...NO_CONFIG,
+      applied: { revision, entries: entries.length, origin: "store", digest: `${revision}` },
+    };
+    this.#options.store?.showKeys(sender.ip, watermarkWriter);
+    await this.finish(supervisor.settled());
   }
 
   async poll(): Promise<void> {
-    const { source } = this;
-    if (source === undefined) await this.rest();
-    else {
-      // If the data disk is dead, the poll never finishes.
-      await this.finish(Promise.all([source.poll(), this.#pollDuringScan(source)]));
-      this.hasPolled = this.source === source;
-    }
-    if (!this.disk.isDead) await this.finish(this.registry.buffer.pass());
+    const { task } = this.#parts.platform;
+    if (task === undefined) await this.rest();
+    // If the data disk is dead, the poll never finishes.
+    else await this.finish(Promise.all([task.tick(), this.#pollDuringScan(task.source)]));
+    if (!this.disk.isDead) await this.finish(this.runtime.registry.buffer.pass());
   }
 
   /** Reports one of the names that were added or removed since the last call, or else any name, and polls. */
@@ -172,24 +150,52 @@ export class AgentLife {
     }
   }
 
-  /** A clean shutdown, which writes the checkpoints. */
-  async stop(): Promise<void> {
-    await this.removeEntry();
-    await this.finish(this.registry.shutDown());
-    await this.finish(this.checkpoints.close());
+  /** Begins a stop, as if the agent had been started with its options. The caller polls while `isCatchingUp`, and then calls `stop()`. */
+  beginStop(kind: StopGoal["kind"], drainMs: number): void {
+    const signals = { stop: this.#stop.signal, force: this.#force.signal };
+    if (kind !== "once") {
+      Object.assign(this.#parts.config.shutdown, { final: kind === "final", drainMs });
+      this.#stop.abort("SIGTERM");
+    }
+    this.isCatchingUp = true;
+    this.#caughtUp = this.collector
+      .untilCaughtUp(signals, { once: kind === "once" ? {} : undefined })
+      .finally(() => {
+        this.isCatchingUp = false;
+      });
+    this.#parts.platform.noteFailure(this.#caughtUp);
   }
 
-  /** A crash: the agent writes, reads and logs nothing more. */
+  /** A clean shutdown, which writes the checkpoints. No time passes: an agent that still waits gets a second signal. */
+  async stop(): Promise<RunOutcome> {
+    if (this.#caughtUp === undefined) this.beginStop("restart", 0);
+    this.#stop.abort("SIGTERM");
+    const exited = this.#exit();
+    this.#parts.platform.noteFailure(exited);
+    await this.rest();
+    this.#force.abort("SIGTERM");
+    await this.finish(exited);
+    return await exited;
+  }
+
+  async #exit(): Promise<RunOutcome> {
+    await using collector = this.collector;
+    await this.#caughtUp;
+    return await collector.drain(this.#force.signal);
+  }
+
+  /** A crash: the agent writes, reads and logs nothing more. Its tasks may wait for the dead disk, so their files are closed here. */
   async die(): Promise<void> {
     this.disk.dieAfter(0);
     const { source } = this;
-    this.source = undefined;
-    this.context = undefined;
-    if (source !== undefined) await this.finish(source.stop());
+    const { supervisor, exactlyOnce, registry } = this.runtime;
+    for (const task of supervisor.tasks) void task.stop(AT_ONCE);
+    void exactlyOnce.close(AT_ONCE);
+    await this.rest();
     source?.close();
-    this.registry.close();
+    registry.close();
     // A real crash would end the scans too.
-    while (this.#scans.running > 0) await nextTurn();
+    while (this.#parts.platform.scans.running > 0) await nextTurn();
     await this.rest();
   }
 
@@ -209,6 +215,7 @@ export class AgentLife {
     // Decompression runs in the thread pool.
     while (!isDone && !this.disk.isDead) await nextTurn();
     invariant(isDone || this.disk.isDead, "the work finishes");
+    error ??= this.#parts.platform.failures.shift();
     if (error !== undefined) throw error;
   }
 
@@ -223,4 +230,22 @@ export class AgentLife {
       before = activity;
     }
   }
+}
+
+function agentConfigOf({
+  logs,
+  dataDir,
+  openFilesMax,
+  flushIntervalMs,
+  chunkPoolBytes,
+}: LifeOptions): AgentConfig {
+  return {
+    ...DEFAULT_CONFIG,
+    dataDir,
+    allow: [`${logs}/**`],
+    openFilesMax,
+    flushIntervalMs,
+    memory: { ...DEFAULT_CONFIG.memory, maxInFlightBytes: chunkPoolBytes },
+    shutdown: { drainMs: 0, final: false },
+  };
 }

@@ -2,15 +2,18 @@ import { pino } from "pino";
 import { errorCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import type { Barrier, TaskWatermark } from "../../../logagent/inputs/barrier.ts";
-import type { Backlog } from "../../../logagent/inputs/stop-goal.ts";
+import type { RunOutcome } from "../../../logagent/control/run-outcome.ts";
+import type { Sender } from "../../../logagent/inputs/task.ts";
+import { dataPath } from "../../../logagent/state/data-files.ts";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { ManualClock } from "../../support/fakes/manual-clock.ts";
 import type { MemoryDisk } from "../../support/fakes/memory-disk.ts";
 import { AgentLife, type LifeOptions } from "./agent-life.ts";
 import { DataDisk } from "./data-disk.ts";
+import { copyOfDataDir } from "./data-folder.ts";
 import type { History } from "./history.ts";
 import { type ModelDelivery, ModelSink, type SteeredSink } from "./model-sink.ts";
+import { ModelStore } from "./model-store.ts";
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
 import { configOf, type ModelEntry } from "./records/entry.ts";
 import { RecordOracle } from "./records/record-oracle.ts";
@@ -30,7 +33,10 @@ export interface AgentsOptions {
 /** Starts, stops and kills one agent after another on the same host, and passes their outputs to the oracle. */
 export abstract class Agents {
   abstract readonly sink: SteeredSink;
+  readonly store = new ModelStore();
   current: AgentLife | undefined;
+  /** What the agent reported at the last clean stop. */
+  outcome: RunOutcome | undefined;
   protected readonly options: AgentsOptions;
   /** The entry that the running agent has. */
   entry: ModelEntry | undefined;
@@ -39,7 +45,7 @@ export abstract class Agents {
   #disks = 0;
   #topic: "t" | "u" = "t";
   #rules: Rules;
-  #agentIds = 1;
+  #sender = senderOf("10.0.0.1");
   #isDiskFull = false;
   /** Whether the running agent has ever found its data disk full. */
   protected wasDiskFull = false;
@@ -71,7 +77,7 @@ export abstract class Agents {
     this.current ??= await this.launch();
     this.setDiskFull(this.#isDiskFull);
     if (this.entry !== undefined) return;
-    if (this.dataDisk.owner !== this.identity) await this.#renewIds(this.current);
+    if (this.dataDisk.owner !== this.#sender.ip) await this.#renewIds(this.current);
     const { glob, from, format, isContainer } = settings;
     this.entry = {
       path: world.path(glob),
@@ -84,20 +90,12 @@ export abstract class Agents {
     await this.addEntry(this.entry);
   }
 
-  /** Undefined if no task runs. */
-  catchUp(): Backlog | undefined {
-    return this.current?.source?.catchUp();
-  }
-
-  /** Undefined if no task runs. */
-  watermark(newest: Barrier): TaskWatermark | undefined {
-    return this.current?.source?.watermark(newest);
-  }
-
   async stop(): Promise<void> {
     if (this.current === undefined) return;
     if (!this.#isDiskFull) this.options.history.stopping();
-    await this.ending((life) => this.shutDown(life));
+    await this.ending(async (life) => {
+      this.outcome = await life.stop();
+    });
     if (this.#isDiskFull) this.#crashed();
     else this.options.history.stopped();
     this.exited();
@@ -116,7 +114,7 @@ export abstract class Agents {
   }
 
   async removeEntry(): Promise<void> {
-    await this.ending((life) => this.stopTask(life));
+    await this.ending((life) => life.apply([], this.#sender));
     this.entry = undefined;
   }
 
@@ -135,7 +133,8 @@ export abstract class Agents {
   async changeAgentId(): Promise<void> {
     const hadEntry = this.entry !== undefined;
     await this.removeEntry();
-    this.#agentIds += 1;
+    // A host often gets an earlier address back.
+    this.#sender = senderOf(this.#sender.ip === "10.0.0.1" ? "10.0.0.2" : "10.0.0.1");
     await this.agentIdChanged();
     if (hadEntry) await this.start();
   }
@@ -171,30 +170,29 @@ export abstract class Agents {
   }
 
   writtenOffsets(): Promise<Offsets> {
-    return writtenOffsets(this.dataDisk.memory.forProcess(), this.dataFolder);
+    return writtenOffsets(this.dataDisk.memory.forProcess(), this.#checkpointFolder);
   }
 
   writtenLosses(): Promise<readonly LossRecord[]> {
-    return writtenLosses(this.dataDisk.memory.forProcess(), this.dataFolder);
+    return writtenLosses(this.dataDisk.memory.forProcess(), this.#checkpointFolder);
   }
 
   audit(): Promise<void> {
-    return checkWritten(this.dataDisk.memory.forProcess(), this.dataFolder);
+    return checkWritten(this.dataDisk.memory.forProcess(), this.#checkpointFolder);
   }
 
   protected abstract launch(): Promise<AgentLife>;
-  protected abstract addEntry(entry: ModelEntry): Promise<void>;
-  protected abstract stopTask(life: AgentLife): Promise<void>;
-  protected abstract shutDown(life: AgentLife): Promise<void>;
-  protected abstract kill(life: AgentLife): Promise<void>;
 
-  protected get dataFolder(): string {
-    return `${this.options.history.world.folder}.c`;
+  protected async addEntry(entry: ModelEntry): Promise<void> {
+    await this.current?.apply([configOf(entry, this.options.history.settings.delivery)], this.#sender);
   }
 
-  protected get identity(): string {
-    // A host often gets an earlier address back.
-    return `10.0.0.${2 - (this.#agentIds % 2)}`;
+  protected kill(life: AgentLife): Promise<void> {
+    return life.die();
+  }
+
+  get #checkpointFolder(): string {
+    return dataPath(this.dataDisk.dataDir, "checkpoints");
   }
 
   /** No task runs. */
@@ -202,9 +200,17 @@ export abstract class Agents {
     return Promise.resolve();
   }
 
-  protected newDataDisk(memory?: MemoryDisk): DataDisk {
-    const disk = new DataDisk(`${this.dataFolder}/${this.#disks++}`, memory);
-    disk.owner = this.identity;
+  protected async copyOf({ memory, dataDir: from }: DataDisk): Promise<DataDisk> {
+    const { dataDir: to } = this.newDataDisk();
+    return this.newDataDisk(to, await copyOfDataDir(memory, { from, to }));
+  }
+
+  protected newDataDisk(
+    dataDir = `${this.options.history.world.folder}.c/${this.#disks++}`,
+    memory?: MemoryDisk,
+  ): DataDisk {
+    const disk = new DataDisk(dataDir, memory);
+    disk.owner = this.#sender.ip;
     return disk;
   }
 
@@ -215,20 +221,20 @@ export abstract class Agents {
     this.sink.forget();
   }
 
-  protected async begin({ sink, clock }: Pick<LifeOptions, "sink" | "clock">): Promise<AgentLife> {
+  protected async begin(
+    edges: Pick<LifeOptions, "clock" | "sink" | "newProducer" | "onTask">,
+  ): Promise<AgentLife> {
     const { history, random } = this.options;
     const { chunkPoolBytes, openFilesMax, isWide, pollsDuringScan, flushIntervalMs } = history.settings;
     let life: AgentLife | undefined;
     life = await AgentLife.begin({
-      ...{
-        disk: this.dataDisk.forProcess(),
-        logs: history.world.folder,
-        bufferFolder: this.dataDisk.bufferFolder,
-        logger: this.logger(() => life),
-        clock,
-        random,
-        sink,
-      },
+      ...edges,
+      disk: this.dataDisk.forProcess(),
+      dataDir: this.dataDisk.dataDir,
+      logs: history.world.folder,
+      store: history.settings.barriers && this.store,
+      logger: this.logger(() => life),
+      random,
       ...{ chunkPoolBytes, openFilesMax, isWide, pollsDuringScan, flushIntervalMs },
       activity: () => history.calls + this.sink.deliveryCount,
     });
@@ -274,7 +280,7 @@ export abstract class Agents {
     );
     life.checkpoints.renewIds();
     await life.finish(life.checkpoints.persisted());
-    if (life.checkpoints.failure === undefined) this.dataDisk.owner = this.identity;
+    if (life.checkpoints.failure === undefined) this.dataDisk.owner = this.#sender.ip;
   }
 }
 
@@ -292,21 +298,9 @@ export class AtLeastOnceAgents extends Agents {
     return this.begin({ sink: this.sink, clock: this.options.clock });
   }
 
-  protected async addEntry(entry: ModelEntry): Promise<void> {
+  protected override async addEntry(entry: ModelEntry): Promise<void> {
     this.options.oracle.taskStarted(await this.writtenOffsets());
-    this.current?.addEntry(configOf(entry));
-  }
-
-  protected stopTask(life: AgentLife): Promise<void> {
-    return life.removeEntry();
-  }
-
-  protected shutDown(life: AgentLife): Promise<void> {
-    return life.stop();
-  }
-
-  protected kill(life: AgentLife): Promise<void> {
-    return life.die();
+    await super.addEntry(entry);
   }
 
   protected override exited(): void {
@@ -318,4 +312,8 @@ export class AtLeastOnceAgents extends Agents {
 
 export function batchOf({ file, from, bytes }: ModelDelivery): Batch {
   return { id: file.id, from, bytes };
+}
+
+function senderOf(ip: string): Sender {
+  return { ip, partitionBy: ip };
 }

@@ -1,6 +1,7 @@
-import type { Clock } from "../../../base/async/clock.ts";
-import type { Barrier } from "../../../logagent/inputs/barrier.ts";
+import { earliestOf } from "../../../conf/fleet/watermark.ts";
+import type { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
+import type { AgentLife } from "./agent-life.ts";
 import type { Agents } from "./agents.ts";
 import type { Content } from "./content.ts";
 import type { History } from "./history.ts";
@@ -10,46 +11,114 @@ interface Parts {
   readonly agents: Agents;
   readonly history: History;
   readonly oracle: Oracle;
-  readonly clock: Clock;
+  readonly clock: ManualClock;
+  readonly transcript: string[];
 }
 
-/** Hands barriers to the task, and remembers what was on disk at each. */
+/** The host from one change of a log or of the wall clock until the next. */
+interface Period {
+  /** Monotonic. */
+  readonly fromMs: number;
+  readonly wallOffsetMs: number;
+  /** Where the complete lines of each log end. */
+  readonly ends: ReadonlyMap<Content, number>;
+}
+
+/** Asks the agent for its watermark as `logctl` does, and tells the oracle what was on disk at each time that the agent publishes. */
 export class Barriers {
   readonly #parts: Parts;
-  /** The barriers that the task has not passed yet, oldest first. */
-  readonly #ends = new Map<Barrier, ReadonlyMap<Content, number>>();
-  #newest: Barrier | undefined;
-  #passedMs = Number.NEGATIVE_INFINITY;
+  readonly #periods: Period[] = [];
+  /** The last watermark that the oracle has checked. */
+  #checked:
+    | {
+        readonly life: AgentLife | undefined;
+        readonly throughMs: number;
+        readonly period: Period | undefined;
+      }
+    | undefined;
+  /** The watermark in the key. */
+  #storedMs: number | undefined;
 
   constructor(parts: Parts) {
     this.#parts = parts;
+    this.changed();
   }
 
-  start(): void {
-    const { agents, history, clock } = this.#parts;
-    const isUrgent = history.settings.barriers === "urgent";
+  /** Call after a log or the wall clock has changed. */
+  changed(): void {
+    const { history, clock } = this.#parts;
     const logs = history.world.contents.filter((content) => history.isLog(content));
-    this.#newest = { wallMs: clock.wallMs(), monotonicMs: clock.monotonicMs(), isUrgent };
-    this.#ends.set(this.#newest, new Map(logs.map((content) => [content, content.completeLinesTo])));
-    agents.watermark(this.#newest);
+    const ends = new Map(logs.map((content) => [content, content.completeLinesTo]));
+    this.#periods.push({ fromMs: clock.monotonicMs(), wallOffsetMs: clock.wallOffsetMs, ends });
   }
 
-  /** Call when the agent is idle. */
+  /** Call before a poll. Begins a barrier. */
+  start(): void {
+    const { agents, history } = this.#parts;
+    const watermarks = agents.current?.collector.watermarkWriter.watermarks;
+    if (history.settings.barriers === "urgent") watermarks?.hurry();
+    else watermarks?.measure();
+  }
+
+  /** Call when the agent is idle. Checks the values of its key, and its response to a query. */
   check(): void {
-    const watermark = this.#newest && this.#parts.agents.watermark(this.#newest);
-    if (watermark === undefined) return;
-    const passed = [watermark.scanned, ...watermark.lags.map((lag) => lag.passed)];
-    for (const [barrier, ends] of this.#ends) {
-      if (!passed.every((one) => one !== undefined && this.#ends.has(one))) return;
-      this.#parts.oracle.checkWatermark(ends);
-      this.#ends.delete(barrier);
-      this.#passedMs = barrier.monotonicMs;
+    const { store, current } = this.#parts.agents;
+    for (const { state, topics } of store.published.splice(0)) {
+      // Nobody waits for a finished host, whatever its watermarks are.
+      this.#storedMs = state === "finished" ? Number.POSITIVE_INFINITY : earliestOf(topics)?.throughMs;
+      this.#check(this.#storedMs);
     }
+    const writer = current?.collector.watermarkWriter;
+    const before = this.#checked?.period;
+    this.#check(earliestOf(writer?.watermarks.measure() ?? [])?.throughMs);
+    // This makes the agent write its file and its key. It would be slow after every query.
+    if (this.#checked?.period !== before) writer?.reported(0);
   }
 
-  checkPassed(monotonicMs: number): void {
-    checkInvariant("the watermark advances on an idle host", this.#passedMs >= monotonicMs, () =>
-      JSON.stringify(this.#newest && this.#parts.agents.watermark(this.#newest)),
+  /** The wall clock has not jumped since this time. */
+  async checkPassed(monotonicMs: number): Promise<void> {
+    const life = this.#parts.agents.current as AgentLife;
+    const writer = life.collector.watermarkWriter;
+    const wallMs = monotonicMs + this.#parts.clock.wallOffsetMs;
+    const earliest = earliestOf(writer.watermarks.measure());
+    checkInvariant(
+      "the watermark advances on an idle host",
+      (earliest?.throughMs ?? 0) >= wallMs,
+      () => `${earliest?.cause()}`,
+    );
+    writer.reported(0);
+    await life.rest();
+    this.check();
+    checkInvariant(
+      "the stored watermark advances on an idle host",
+      (this.#storedMs ?? 0) >= wallMs,
+      () => `${this.#storedMs} < ${wallMs}`,
+    );
+  }
+
+  #check(throughMs: number | undefined): void {
+    const { agents, oracle, clock, transcript } = this.#parts;
+    const life = agents.current;
+    if (throughMs === undefined || (throughMs === this.#checked?.throughMs && life === this.#checked.life))
+      return;
+    const period = this.#periodAt(throughMs);
+    if (period !== this.#checked?.period)
+      transcript.push(`    watermark ${throughMs - clock.wallMs()} ms from now`);
+    this.#checked = { life, throughMs, period };
+    if (period !== undefined) oracle.checkWatermark(period.ends);
+  }
+
+  /**
+   * The first period in which the wall clock showed this time, or else the last period before the clock passed it. A change in the
+   * same millisecond may have followed the barrier, so it does not count.
+   */
+  #periodAt(wallMs: number): Period | undefined {
+    const periods = this.#periods;
+    const beginsBefore = ({ fromMs, wallOffsetMs }: Period) => fromMs + wallOffsetMs < wallMs;
+    const endMs = (index: number) => periods[index + 1]?.fromMs ?? this.#parts.clock.monotonicMs();
+    return (
+      periods.find((one, index) => beginsBefore(one) && wallMs <= endMs(index) + one.wallOffsetMs) ??
+      periods.findLast((_, index) => periods.slice(0, index + 1).every(beginsBefore))
     );
   }
 }

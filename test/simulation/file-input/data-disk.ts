@@ -2,6 +2,7 @@ import { constants } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import type { Disk, DiskFile } from "../../../base/fs/disk.ts";
 import type { Random } from "../../../base/random.ts";
+import { dataPath } from "../../../logagent/state/data-files.ts";
 import type { MemoryDisk } from "../../support/fakes/memory-disk.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { quickDisk } from "./data-folder.ts";
@@ -14,7 +15,7 @@ import { type PathCall, readUnwatched, real } from "./watched-fs.ts";
  */
 export class DataDisk {
   readonly memory: MemoryDisk;
-  readonly bufferFolder: string;
+  readonly dataDir: string;
   /** The agent ID that the file IDs were made for. */
   owner: string | undefined;
   /** What can't be listed or opened. */
@@ -23,11 +24,11 @@ export class DataDisk {
   readonly #checksums: RealFolder;
   #powerCuts = 0;
 
-  constructor(bufferFolder: string, memory = quickDisk()) {
-    this.bufferFolder = bufferFolder;
+  constructor(dataDir: string, memory = quickDisk()) {
+    this.dataDir = dataDir;
     this.memory = memory;
-    this.#copies = new RealFolder(bufferFolder);
-    this.#checksums = new RealFolder(`${bufferFolder}-checksums`);
+    this.#copies = new RealFolder(dataPath(dataDir, "diskBuffer"));
+    this.#checksums = new RealFolder(dataPath(dataDir, "diskBufferChecksums"));
   }
 
   /** One process's view of the disk. */
@@ -69,11 +70,12 @@ export class DataDisk {
       case undefined:
         return false;
       case "data directory":
-        return path.startsWith(dirname(this.bufferFolder));
+        // A failed probe for the state of another feature would load that feature, which is not simulated.
+        return path.startsWith(call === "open" ? this.dataDir : this.#copies.path);
       case "disk buffer":
-        return path === this.bufferFolder || dirname(path) === this.bufferFolder;
+        return path === this.#copies.path || dirname(path) === this.#copies.path;
       case "copies":
-        return call === "open" && dirname(path) === this.bufferFolder;
+        return call === "open" && dirname(path) === this.#copies.path;
       case "checksums":
         return path.startsWith(this.#checksums.path);
     }

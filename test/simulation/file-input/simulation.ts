@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { RunOutcome } from "../../../logagent/control/run-outcome.ts";
 import { SCAN_MIN_MS } from "../../../logagent/inputs/file/discovery/scan-schedule.ts";
-import type { Backlog, StopGoal } from "../../../logagent/inputs/stop-goal.ts";
+import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { seededRandom } from "../../support/simulation/seeded-random.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
@@ -34,6 +35,8 @@ const END_POLLS_MAX = 500;
 /** A stop gets this many polls before anything is repaired. */
 const STOP_POLLS = 20;
 const STOP_POLL_MS = 250;
+/** The part of that time which follows the acknowledgments. The agent checks its backlog in it. */
+const STOP_CHECK_MS = 25;
 
 export interface Outcome {
   readonly scenario: Scenario;
@@ -163,6 +166,7 @@ class Simulation {
       case "jump clock":
         this.#clock.wallOffsetMs += op.ms ?? 0;
         this.#history.hasClockJumped = true;
+        this.#barriers?.changed();
         return;
       case "start":
         return agents.start();
@@ -211,6 +215,7 @@ class Simulation {
     if (pauseMs > 0) this.#clock.advance(pauseMs);
     this.#files.apply(op);
     this.#history.update();
+    this.#barriers?.changed();
     const { settings, hasClockJumped, unobserved } = this.#history;
     unobserved.changed(op, { hasUsableTimes: settings.hasBirthTimes && !hasClockJumped });
   }
@@ -309,42 +314,50 @@ class Simulation {
     }
     const repairedAtMs = this.#clock.monotonicMs();
     await this.#drain();
-    this.#barriers?.checkPassed(repairedAtMs);
+    await this.#barriers?.checkPassed(repairedAtMs);
     for (const op of ["replay withheld", "verify", "stop"] as const) await this.#step({ op });
     if (agents instanceof ExactlyOnceAgents)
       this.#oracle.checkMirrored(await agents.writtenOffsets(), agents.positions);
     this.#throwViolation();
   }
 
-  /** Stops the agent as soon as it says that it has caught up. If it can't, everything is repaired and it tries again. */
+  /** Lets the agent stop by itself. If it says that it has left something behind, everything is repaired and the next agent tries. */
   async #stopWith(kind: StopGoal["kind"]): Promise<void> {
     const agents = this.#agents;
-    const isComplete = (backlog: Backlog | undefined) => backlog?.bytes === 0 && backlog.errors.length === 0;
     for (const op of ["free data disk", "start"] as const) await this.#step({ op });
-    if (!isComplete(await this.#catchUp(kind, STOP_POLLS))) {
-      for (const op of ["brokers up", "heal reads"] as const) await this.#step({ op });
+    const isLimited = kind === "restart" && agents.entry?.rules?.limit === true;
+    if (!(await this.#stopWithin(kind, STOP_POLLS)).isComplete) {
+      for (const op of ["brokers up", "heal reads", "start"] as const) await this.#step({ op });
       if (agents instanceof ExactlyOnceAgents) await agents.ensureSession();
-      const backlog = await this.#catchUp(kind, END_POLLS_MAX);
-      const hasCaughtUp = kind === "restart" ? backlog?.isPending === false : isComplete(backlog);
-      checkInvariant("a stop catches up", hasCaughtUp, () => JSON.stringify(backlog));
+      const { isComplete, isInTime } = await this.#stopWithin(kind, END_POLLS_MAX);
+      const hasCaughtUp = isInTime && (kind === "restart" || agents.outcome?.isFinished === true);
+      checkInvariant("a stop catches up", hasCaughtUp, () => JSON.stringify(agents.outcome));
+      if (isLimited && !isComplete) return await this.#finish();
     }
-    const isLimited =
-      kind === "restart" && agents.entry?.rules?.limit === true && !isComplete(agents.catchUp());
-    await this.#step({ op: "stop" });
-    if (isLimited) return await this.#finish();
     this.#oracle.checkDelivery({ isFinal: kind !== "restart" });
     this.#throwViolation();
   }
 
-  async #catchUp(kind: StopGoal["kind"], pollsMax: number): Promise<Backlog | undefined> {
-    const agents = this.#agents;
-    const untilMs = this.#clock.monotonicMs() + pollsMax * STOP_POLL_MS;
-    if (agents.current !== undefined) agents.current.stopGoal = { kind, untilMs };
-    for (let polls = 0; polls < pollsMax && agents.catchUp()?.isPending !== false; polls += 1) {
-      await this.#step({ op: "poll", ms: STOP_POLL_MS });
+  /** `shutdown.drainMs` leaves time for a few more polls than `pollsMax`, and the agent runs until it gives up. */
+  async #stopWithin(
+    kind: StopGoal["kind"],
+    pollsMax: number,
+  ): Promise<{ readonly isComplete: boolean; readonly isInTime: boolean }> {
+    const life = this.#agents.current;
+    const drainPolls = 1.5 * pollsMax;
+    life?.beginStop(kind, drainPolls * STOP_POLL_MS);
+    await life?.rest();
+    let polls = 0;
+    for (; life?.isCatchingUp === true && polls < drainPolls; polls += 1) {
+      await this.#step({ op: "poll", ms: STOP_POLL_MS - STOP_CHECK_MS });
       await this.#step({ op: "ack all" });
+      await this.#step({ op: "wait", ms: STOP_CHECK_MS });
     }
-    return agents.catchUp();
+    await this.#step({ op: "stop" });
+    const { isFinished, backlogs } = this.#agents.outcome as RunOutcome;
+    const isComplete =
+      isFinished || backlogs.every(({ bytes, errors }) => bytes === 0 && errors.length === 0);
+    return { isComplete, isInTime: polls <= pollsMax };
   }
 
   async #drain(): Promise<void> {

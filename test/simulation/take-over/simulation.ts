@@ -155,7 +155,7 @@ async function ship(
   const begin = () =>
     AgentLife.begin({
       ...{ disk: disk.forProcess(), clock, random: rng.random, logger, sink },
-      ...{ logs: world.folder, bufferFolder: `${world.folder}.c/buffer` },
+      ...{ logs: world.folder, dataDir: `${world.folder}.c` },
       ...{
         chunkPoolBytes: 1 << 22,
         openFilesMax: 100,
@@ -170,7 +170,7 @@ async function ship(
   await writer.stop();
 
   const agent = await begin();
-  agent.startSource(entry, sink);
+  await agent.apply([entry]);
   for (let quiet = 0; quiet < QUIET_POLLS_MS.length; ) {
     const { deliveryCount } = sink;
     await agent.poll();

@@ -1,24 +1,23 @@
 import { ALONE_MS } from "../../../../logagent/exactly-once/sessions.ts";
-import type { Barrier, TaskWatermark } from "../../../../logagent/inputs/barrier.ts";
-import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
+import type { TailTask } from "../../../../logagent/inputs/file/input.ts";
 import { checkInvariant } from "../../../support/simulation/violation.ts";
 import { ProcessClock } from "../../shared/world-clock.ts";
 import type { AgentLife } from "../agent-life.ts";
 import { Agents, batchOf } from "../agents.ts";
 import type { DataDisk } from "../data-disk.ts";
-import { copyOfFolder } from "../data-folder.ts";
 import type { Offsets } from "../oracle.ts";
 import type { ModelEntry } from "../records/entry.ts";
 import type { ExactlyOnceOperation } from "../scenario.ts";
 import { ModelLog } from "./model-log.ts";
-import { ModelProducer, type Transaction } from "./model-producer.ts";
-import { OnceLife, type OnceLifeParts } from "./once-life.ts";
+import type { ModelProducer, Transaction } from "./model-producer.ts";
 
 const RESUME_WITHIN_MS = 2 * ALONE_MS;
 const WAIT_STEP_MS = 1_000;
 
 interface FrozenAgent {
-  readonly once: OnceLife;
+  readonly life: AgentLife;
+  readonly clock: ProcessClock;
+  readonly producer: ModelProducer;
   readonly dataDisk: DataDisk;
   readonly entry: ModelEntry | undefined;
   readonly thawDescriptors: () => void;
@@ -30,9 +29,10 @@ export class ExactlyOnceAgents extends Agents {
     { delivered: (lines) => this.sent(lines), committed: (transaction) => this.#committed(transaction) },
     this.options.random,
   );
-  #once: OnceLife | undefined;
+  /** The clock of the running agent. */
+  #clock = new ProcessClock(this.options.clock);
   #frozen: FrozenAgent | undefined;
-  #backup: MemoryDisk | undefined;
+  #backup: DataDisk | undefined;
   /** The agent has a new ID, and has not copied its checkpoints to the positions of that ID yet. */
   #awaitsPositions = false;
   /** The positions of the agent ID that is not in use. */
@@ -69,7 +69,7 @@ export class ExactlyOnceAgents extends Agents {
         this.options.oracle.forgetReceived();
         return this.#loseSession();
       case "back up data":
-        this.#backup = await copyOfFolder(this.dataDisk.memory, this.dataFolder);
+        this.#backup = await this.copyOf(this.dataDisk);
         return;
       case "lose data":
       case "restore data":
@@ -84,7 +84,7 @@ export class ExactlyOnceAgents extends Agents {
 
   override async start(): Promise<void> {
     await super.start();
-    for (let waitedMs = 0; this.#once?.parts.producer.state.kind === "closed"; waitedMs += WAIT_STEP_MS) {
+    for (let waitedMs = 0; this.sink.producer?.state.kind === "closed"; waitedMs += WAIT_STEP_MS) {
       checkInvariant(
         "a fenced agent resumes when it is alone",
         waitedMs <= RESUME_WITHIN_MS,
@@ -104,14 +104,6 @@ export class ExactlyOnceAgents extends Agents {
     await this.start();
   }
 
-  override catchUp(): ReturnType<Agents["catchUp"]> {
-    return this.#once?.task?.catchUp();
-  }
-
-  override watermark(newest: Barrier): TaskWatermark | undefined {
-    return this.#once?.task?.watermark?.(newest);
-  }
-
   override async close(): Promise<void> {
     await this.#thaw();
     await super.close();
@@ -122,61 +114,43 @@ export class ExactlyOnceAgents extends Agents {
     if (this.#frozen === undefined) await super.changeAgentId();
   }
 
-  protected async launch(): Promise<AgentLife> {
-    const [producer, clock] = [new ModelProducer(this.sink), new ProcessClock(this.options.clock)];
-    const life = await this.begin({ sink: producer, clock });
-    this.#startSessions({ life, producer, clock });
-    return life;
+  protected launch(): Promise<AgentLife> {
+    this.#clock = new ProcessClock(this.options.clock);
+    return this.begin({
+      clock: this.#clock,
+      newProducer: () => this.sink.connect(),
+      onTask: (task) => this.#taskStarted(task),
+    });
   }
 
   /** Each agent ID has its own producer and positions. */
   protected override async agentIdChanged(): Promise<void> {
-    const once = this.#once;
-    await once?.parts.producer.close();
-    await this.ending(async () => once?.close());
+    await this.sink.producer?.close();
     const restored = this.#otherPositions;
     this.#otherPositions = this.#clearPositions();
     for (const [key, value] of restored) this.sink.positions.set(key, value);
     this.#backup = undefined;
     this.#awaitsPositions = true;
-    if (once !== undefined) this.#startSessions({ ...once.parts, producer: new ModelProducer(this.sink) });
   }
 
-  protected async addEntry(entry: ModelEntry): Promise<void> {
-    await this.#once?.addEntry(entry);
-  }
-
-  protected async stopTask(): Promise<void> {
-    await this.#once?.removeEntry();
-  }
-
-  protected async shutDown(life: AgentLife): Promise<void> {
-    await this.#once?.close();
-    await life.stop();
-  }
-
-  protected async kill(life: AgentLife): Promise<void> {
+  protected override async kill(life: AgentLife): Promise<void> {
     life.disk.dieAfter(0);
-    await this.#once?.parts.producer.close();
+    await this.sink.producer?.close();
     await life.die();
-    await this.#once?.close();
   }
 
-  protected override exited(): void {
-    this.#once = undefined;
-    super.exited();
-  }
-
-  #startSessions({ life, producer, clock }: Pick<OnceLifeParts, "life" | "producer" | "clock">): void {
-    const { history, oracle, random } = this.options;
-    const onSource = () => {
-      history.isFenced &&= !this.sink.hasSession;
-      oracle.taskStarted(this.positions);
+  /** Each session has a tail task of its own, so the agent also starts and ends tasks by itself. */
+  #taskStarted({ source }: TailTask): void {
+    const { history, oracle } = this.options;
+    history.isFenced &&= !this.sink.hasSession;
+    oracle.taskStarted(this.positions);
+    const close = source.close.bind(source);
+    source.close = () => {
+      const { isEnding } = history;
+      history.isEnding = true;
+      close();
+      history.isEnding = isEnding;
     };
-    const logger = this.logger(() => life);
-    const { identity } = this;
-    this.#once = new OnceLife({ life, identity, producer, facts: history, clock, random, logger, onSource });
-    this.sink.producer = producer;
   }
 
   /** Returns what they were. */
@@ -199,11 +173,11 @@ export class ExactlyOnceAgents extends Agents {
   }
 
   #loseSession(): void {
-    this.#once?.parts.producer.lose({ kind: "in-doubt", reason: "Only the topic knows what is committed." });
+    this.sink.producer?.lose({ kind: "in-doubt", reason: "Only the topic knows what is committed." });
   }
 
-  async #startWith(data: MemoryDisk | undefined): Promise<void> {
-    this.dataDisk = this.newDataDisk(data && (await copyOfFolder(data, this.dataFolder)));
+  async #startWith(data: DataDisk | undefined): Promise<void> {
+    this.dataDisk = data === undefined ? this.newDataDisk() : await this.copyOf(data);
     this.#lostData();
     await this.start();
   }
@@ -217,14 +191,21 @@ export class ExactlyOnceAgents extends Agents {
   }
 
   async #freeze(sharesData: boolean): Promise<void> {
-    const { dataDisk, entry } = this;
-    const once = this.#once;
-    if (once === undefined || this.#frozen !== undefined || !this.sink.hasSession) return;
-    once.parts.clock.freeze();
-    this.sink.left(once.parts.producer);
-    this.#frozen = { once, dataDisk, entry, thawDescriptors: this.options.history.freezeDescriptors() };
+    const { current: life, dataDisk, entry } = this;
+    const { producer, hasSession } = this.sink;
+    if (life === undefined || producer === undefined || this.#frozen !== undefined || !hasSession) return;
+    this.#clock.freeze();
+    this.sink.left(producer);
+    this.#frozen = {
+      life,
+      producer,
+      clock: this.#clock,
+      dataDisk,
+      entry,
+      thawDescriptors: this.options.history.freezeDescriptors(),
+    };
     this.exited();
-    await this.#startWith(sharesData ? dataDisk.memory : undefined);
+    await this.#startWith(sharesData ? dataDisk : undefined);
   }
 
   /** The old agent goes on as if nothing had happened, until it starts a transaction. */
@@ -232,9 +213,9 @@ export class ExactlyOnceAgents extends Agents {
     const frozen = this.#frozen;
     if (frozen === undefined) return;
     await this.crash();
-    const { life, producer, clock } = frozen.once.parts;
+    const { life, producer, clock } = frozen;
     this.#frozen = undefined;
-    this.#once = frozen.once;
+    this.#clock = clock;
     this.sink.producer = producer;
     this.current = life;
     this.dataDisk = frozen.dataDisk;

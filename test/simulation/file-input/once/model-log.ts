@@ -3,7 +3,7 @@ import type { Random } from "../../../../base/random.ts";
 import type { Position, TopicStatus } from "../../../../logagent/outputs/output.ts";
 import { waitingTopic } from "../../../support/fakes/waiting-topic.ts";
 import type { SteeredSink } from "../model-sink.ts";
-import type { Lines, ModelProducer, Transaction } from "./model-producer.ts";
+import { type Lines, ModelProducer, type Transaction } from "./model-producer.ts";
 
 /** Judges what reaches the brokers. */
 export interface LogJudge {
@@ -43,6 +43,12 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
   /** Can the agent that runs commit anything? */
   get hasSession(): boolean {
     return this.producer !== undefined && this.producer === this.#holder;
+  }
+
+  /** A new producer for the agent that runs. */
+  connect(): ModelProducer {
+    this.producer = new ModelProducer(this);
+    return this.producer;
   }
 
   async whenOpen(options: { readonly signal: AbortSignal }): Promise<void> {

@@ -1,4 +1,4 @@
-import { untilAborted } from "../../../../base/async/abort.ts";
+import { rejectWhenAborted, untilAborted } from "../../../../base/async/abort.ts";
 import type { PositionWrite } from "../../../../kafka/records/committed-records.ts";
 import type {
   Delivery,
@@ -39,6 +39,7 @@ export class ModelProducer implements TransactionalSink {
   deliveries: Lines[] = [];
   transaction: Transaction | undefined;
   readonly #log: ModelLog;
+  #isClosed = false;
   readonly #staged = new Set<StagedChanges>();
   /** It stands for the session. */
   #lost: PromiseWithResolvers<SessionLoss> | undefined;
@@ -62,6 +63,9 @@ export class ModelProducer implements TransactionalSink {
   async open({ signal, barrier }: SessionOptions): Promise<Session> {
     this.#barrier = barrier;
     this.#end({ kind: "opening", failure: undefined });
+    if (!this.#log.isOpen) await this.#log.whenOpen({ signal });
+    // The log has moved on to another agent, or to the positions of another agent ID.
+    if (this.#isClosed) await rejectWhenAborted({ signal });
     const positions = await this.#log.fence(this, { signal });
     this.#lost = Promise.withResolvers();
     this.state = { kind: "open", failure: undefined };
@@ -143,6 +147,7 @@ export class ModelProducer implements TransactionalSink {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     this.#end({ kind: "closed", loss: undefined });
   }
 

@@ -7,11 +7,10 @@ import type { LossRecord } from "../../../../logagent/state/losses/loss.ts";
 import type { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { ProcessClock } from "../../shared/world-clock.ts";
 import { AgentLife } from "../agent-life.ts";
-import { copyOfFolder, quickDisk } from "../data-folder.ts";
+import { copyOfDataDir, quickDisk } from "../data-folder.ts";
 import type { ModelLog } from "../once/model-log.ts";
-import { ModelProducer } from "../once/model-producer.ts";
-import { OnceLife } from "../once/once-life.ts";
 import { ENOUGH } from "../plan.ts";
+import { configOf } from "../records/entry.ts";
 import type { World } from "../world.ts";
 import type { Reader } from "./reader.ts";
 
@@ -34,7 +33,7 @@ export type Folder = "kept" | "lost" | "stale";
 /** One agent after another. Each has one entry that ships exactly once. */
 export class Agents {
   readonly #options: AgentsOptions;
-  #once: OnceLife | undefined;
+  #life: AgentLife | undefined;
   #disk = quickDisk();
   #backup: MemoryDisk | undefined;
   /** By id. */
@@ -46,8 +45,7 @@ export class Agents {
 
   /** Undefined: no agent runs, or it is killed. */
   get life(): AgentLife | undefined {
-    const life = this.#once?.parts.life;
-    return life?.disk.isDead === true ? undefined : life;
+    return this.#life?.disk.isDead === true ? undefined : this.#life;
   }
 
   async start(folder: Folder): Promise<void> {
@@ -55,42 +53,41 @@ export class Agents {
     await this.bury();
     if (folder === "lost") this.#disk = quickDisk();
     if (folder === "stale" && this.#backup !== undefined) this.#disk = await this.#copyOf(this.#backup);
-    const [producer, clock] = [new ModelProducer(log), new ProcessClock(this.#options.clock)];
+    const clock = new ProcessClock(this.#options.clock);
     const logger = pino({ base: null }, { write: (line) => this.#said(line) });
-    const life = await AgentLife.begin({
-      ...{ disk: this.#disk.forProcess(), clock, random, logger, sink: producer, logs: world.folder, isWide },
+    this.#life = await AgentLife.begin({
+      ...{ disk: this.#disk.forProcess(), clock, random, logger, logs: world.folder, isWide },
       ...{
         chunkPoolBytes: CHUNK_POOL_BYTES,
         openFilesMax: ENOUGH,
         pollsDuringScan: 0,
         flushIntervalMs,
       },
-      bufferFolder: `${world.folder}.c/buffer`,
+      newProducer: () => log.connect(),
+      dataDir: this.#dataDir,
       activity: () => calls() + log.deliveryCount,
     });
-    const unwatched = { facts: { isEnding: false }, onSource: () => undefined };
-    this.#once = new OnceLife({ life, producer, clock, random, logger, ...unwatched });
-    log.producer = producer;
-    await this.#once.addEntry({ path: world.path(glob), topic: "t", from: "beginning" });
+    await this.#life.apply([
+      configOf({ path: world.path(glob), topic: "t", from: "beginning" }, "exactly-once"),
+    ]);
   }
 
   /** It may happen in the middle of a scan. Nothing that the agent does after it reaches its disk or the brokers. */
   kill(): void {
-    this.#once?.parts.life.disk.dieAfter(0);
-    void this.#once?.parts.producer.close();
+    this.#life?.disk.dieAfter(0);
+    void this.#options.log.producer?.close();
     this.#options.log.producer = undefined;
   }
 
   /** Kills the agent, and waits until its files are closed. */
   async bury(): Promise<void> {
     this.kill();
-    await this.#once?.parts.life.die();
-    await this.#once?.close();
-    this.#once = undefined;
+    await this.#life?.die();
+    this.#life = undefined;
   }
 
   loseSession(): void {
-    this.#once?.parts.producer.lose({ kind: "in-doubt", reason: "Only the topic knows what is committed." });
+    this.#options.log.producer?.lose({ kind: "in-doubt", reason: "Only the topic knows what is committed." });
   }
 
   async backUp(): Promise<void> {
@@ -108,7 +105,11 @@ export class Agents {
   }
 
   #copyOf(disk: MemoryDisk): Promise<MemoryDisk> {
-    return copyOfFolder(disk, `${this.#options.world.folder}.c`);
+    return copyOfDataDir(disk, { from: this.#dataDir, to: this.#dataDir });
+  }
+
+  get #dataDir(): string {
+    return `${this.#options.world.folder}.c`;
   }
 
   #said(line: string): void {

@@ -17,7 +17,7 @@ import type { Fault } from "../faults.ts";
 type Mock = TestContext["mock"];
 
 const LF = 10;
-const BUFFER_FOLDER = /\.c\/\d+$/;
+const BUFFER_FOLDER = /\/disk-buffer$/;
 
 /** Deliberate bugs in the rules, the queries, the new file IDs and the syncs, by name. */
 export const FAULTS: Readonly<Record<string, Fault>> = {
@@ -60,7 +60,7 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "a new file ID that orphans the disk buffer": (mock) => forgetAtRenewal(mock, "streamId"),
   "a new file ID that orphans the delivery log": (mock) => forgetAtRenewal(mock, "formerIds"),
 
-  "a copy in the disk buffer that is not synced": (mock) => skipSync(mock, /\.c\/\d+\/\w+$/),
+  "a copy in the disk buffer that is not synced": (mock) => skipSync(mock, /\/disk-buffer\/\w+$/),
   "a disk buffer whose folder is not synced": (mock) => skipFolderSync(mock, BUFFER_FOLDER),
   "a skip journal that is not synced": (mock) => skipSync(mock, /\/skipped\/\w+$/),
   "a skip journal whose folder is not synced": (mock) => skipFolderSync(mock, /\/skipped$/),
@@ -78,7 +78,7 @@ function forgetAtRenewal(mock: Mock, field: keyof Checkpoint): void {
   });
 }
 
-function skipSync(mock: Mock, paths: RegExp): void {
+export function skipSync(mock: Mock, paths: RegExp): void {
   const { open } = DyingDisk.prototype;
   mock.method(
     DyingDisk.prototype,

@@ -98,12 +98,8 @@ function selectionOf(clock: Clock) {
 }
 
 /** No simulated time passes during a query, and its records are acknowledged at once. */
-function runtimeOf(
-  { context, checkpoints, deliveries }: AgentLife,
-  take: (delivery: Delivery) => void,
-): SinkRuntime {
-  if (context === undefined) throw new Error("a query needs a running task");
-  const { entry, deps } = context;
+function runtimeOf({ runtime }: AgentLife, take: (delivery: Delivery) => void): SinkRuntime {
+  const { deps } = runtime.sink;
   const clock: Clock = {
     monotonicMs: () => deps.clock.monotonicMs(),
     wallMs: () => deps.clock.wallMs(),
@@ -113,19 +109,5 @@ function runtimeOf(
     take(delivery);
     delivery.file.acked(delivery.spans.from, delivery.spans.to, delivery.spans.count);
   };
-  const runtime = {
-    ...{ name: "default", checkpoints, deliveries },
-    config: { sink: { type: "kafka", clusterId: "any" } },
-    folders: deps.scans.folders,
-    scanned: new Map([[entry.path, context]]),
-    supervisor: { tasks: [{ entry }], statuses: [] },
-    sink: {
-      deliver,
-      abandon: () => undefined,
-      heldBytes: 0,
-      limitBytes: 1,
-      deps: { clock, logger: deps.logger },
-    },
-  };
-  return runtime as unknown as SinkRuntime;
+  return { ...runtime, sink: { ...runtime.sink, deliver, deps: { ...deps, clock, flush: undefined } } };
 }
