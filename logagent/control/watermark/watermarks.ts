@@ -147,7 +147,7 @@ export class Watermarks {
     const entry = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.entryAt(path);
     const isExact =
       entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
-    const fromMs = this.#previousMs(sink, path);
+    const fromMs = Math.min(this.#entries.get(entryKey(sink, path)) ?? 0, this.#deps.clock.wallMs());
     for (const one of isExact ? [topic] : topicsOfEntry(entry))
       this.addGap({ topic: qualifiedPattern(sink, one), fromMs, toMs: noticedAtMs, reason });
   }
@@ -163,7 +163,7 @@ export class Watermarks {
     if (cause === undefined) return [];
     const ofTopics = this.topics.map(({ topic, throughMs }) => ({
       topic,
-      throughMs: Math.min(throughMs, this.#deps.clock.wallMs()),
+      throughMs: this.#unlessInFuture(throughMs),
     }));
     const latestMs = ofTopics.reduce((latest, { throughMs }) => Math.max(latest, throughMs), 0);
     return [...ofTopics, { topic: ANY_TOPIC, throughMs: latestMs }].map((one) => ({
@@ -205,7 +205,8 @@ export class Watermarks {
     const ofEntry = { sink, path: entry.path, kind: isFileEntry(entry) ? "glob" : "messages" } as const;
     const all: SourceWatermark[] = [];
     const add = (names: readonly string[], { passed, path, createdAtMs = 0 }: Lag, usualCause: string) => {
-      const throughMs = passed === undefined ? previousMs || createdAtMs : this.#wallMsOf(passed);
+      const throughMs =
+        passed === undefined ? previousMs || this.#unlessInFuture(createdAtMs) : this.#wallMsOf(passed);
       const source = path === undefined ? ofEntry : ({ sink, path, kind: "file" } as const);
       const cause = () => `${source.path}: ${whyBehind(task.status) ?? usualCause}`;
       for (const name of new Set(names))
@@ -230,7 +231,13 @@ export class Watermarks {
 
   /** 0 for a new entry. */
   #previousMs(sink: string, entryPath: string): number {
-    return Math.min(this.#entries.get(entryKey(sink, entryPath)) ?? 0, this.#deps.clock.wallMs());
+    return this.#unlessInFuture(this.#entries.get(entryKey(sink, entryPath)) ?? 0);
+  }
+
+  /** A time in the future was taken before the clock was set back by an unknown amount, so it vouches for no line. */
+  #unlessInFuture(wallMs: number): number {
+    const nowMs = this.#deps.clock.wallMs();
+    return wallMs > nowMs + CLOCK_JITTER_MS ? 0 : Math.min(wallMs, nowMs);
   }
 
   /** If the clock was set back since the barrier, its time moves back too. A step forward looks like a suspended machine, and is ignored. */

@@ -196,6 +196,17 @@ test("a clock that is set back takes a stuck watermark with it", async (t) => {
   assert.equal((await ask()).earliest.throughMs, passed.wallMs - 60 * MINUTE);
 });
 
+for (const [name, state] of Object.entries({ "a backlog": {}, "a missing config": { applied: undefined } }))
+  test(`${name} is not passed after a restart with a clock that was set back`, async (t) => {
+    const host = hostFixture(t);
+    (await host.start()).kill();
+    const wallMs = host.clock.wallMs.bind(host.clock);
+    host.lags = [{ passed: undefined, createdAtMs: wallMs() }];
+    host.config = { ...host.config, ...state };
+    host.clock.wallMs = () => wallMs() - 60 * MINUTE;
+    assert.equal((await (await host.start()).ask()).earliest.throughMs, 0);
+  });
+
 test("a host whose clock is slightly ahead passes only when the client's time has", async (t) => {
   const host = hostFixture(t);
   const { writer, ask } = await host.start();
