@@ -11,7 +11,7 @@ resources:
 images:
   - name: logagent
     newName: registry.example.com/logagent
-    newTag: 0.5.0
+    newTag: 0.6.0
 
 # Agents read their config only at startup. The generated name includes a hash, so a change replaces the pods.
 configMapGenerator:

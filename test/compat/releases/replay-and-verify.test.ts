@@ -11,7 +11,7 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
   await using stack = new AsyncDisposableStack();
   const [fleet, folders] = await Promise.all([startFleet(), Promise.all(RELEASES.map(checkOut))]);
   const { brokers, store, ctl, json } = stack.use(fleet);
-  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "old3", "old4", "today"]];
+  const [topic, ids] = [await fleet.topic(), ["old1", "old2", "old3", "old4", "old5", "today"]];
   const servers = await Promise.all(
     ids.map(async (ip, index) => {
       const server = stack.use(new Server({ ip, store: { endpoints: [store.endpoint] }, sink: { brokers } }));
@@ -56,7 +56,7 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
     assert.deepEqual([code, hostCount], [3, ids.length]);
     assert.deepEqual(
       hosts.map(({ agent, result, cause }: Record<string, string>) => [agent, result, cause]),
-      ids.slice(0, -1).map((agent) => [agent, "unknown", "its agent is too old: upgrade it"]),
+      ids.slice(0, 4).map((agent) => [agent, "unknown", "its agent is too old: upgrade it"]),
     );
   }, PATIENT);
   await ship("between");
@@ -74,11 +74,11 @@ test("replay and verify work from 0.3.0 on and report earlier agents as too old,
   const withheld = await json("replay", "--withheld", ...selection, "--wait");
   assert.deepEqual(
     withheld.hosts.map(({ state }: { state: string }) => state),
-    ["done", "done", "too old", "too old", "too old"],
+    ["done", "done", "done", "too old", "too old", "too old"],
   );
   assert.partialDeepStrictEqual(await json("top"), {
     code: 0,
-    hosts: { responded: 2, tooOld: ids.slice(0, 3) },
+    hosts: { responded: 3, tooOld: ids.slice(0, 3) },
   });
 
   const keys = (await ctl("get", "/logagent/", "--prefix", "--keys-only")).stdout;

@@ -18,12 +18,13 @@ import path from "node:path";
 import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { temporaryFolder } from "../../support/process.ts";
 
-export const RELEASES = ["70310e8", "733b4158", "4f441aa5", "ed8ead8b"] as const;
+export const RELEASES = ["70310e8", "733b4158", "4f441aa5", "ed8ead8b", "c2aeb5a5"] as const;
 export const VERSIONS: Readonly<Record<Release, string>> = {
   "70310e8": "0.1.0",
   "733b4158": "0.2.0",
   "4f441aa5": "0.3.0",
   ed8ead8b: "0.4.0",
+  c2aeb5a5: "0.5.0",
 };
 export type Release = (typeof RELEASES)[number];
 export type FixtureName =
@@ -35,7 +36,8 @@ export type FixtureName =
   | "history"
   | "disk-buffer"
   | "withheld"
-  | "login";
+  | "login"
+  | "watermarks";
 
 /** `first` and the releases after it. */
 export function releasesFrom(first: Release): readonly Release[] {

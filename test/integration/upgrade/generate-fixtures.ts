@@ -56,6 +56,15 @@ const PATIENT = { timeoutMs: 120_000 } as const;
 /** Long enough for an agent to find a new file, or new lines. */
 const NOTICE_MS = 3_000;
 
+const MODULES_SINCE_0_4: Modules = {
+  ClusterPin: ["kafka/cluster/cluster-pin.ts"],
+  DeliveryError: ["kafka/delivery-error.ts"],
+  ExactlyOnceFixture: ["test/unit/logagent/exactly-once/exactly-once-fixture.ts"],
+  startReplay: ["ctl/fleet/replay/replay-store.ts"],
+  Cluster: ["test/support/ctl/kubernetes-cluster.ts"],
+  MANAGED: ["test/support/ctl/kubernetes-cluster.ts"],
+};
+
 /** The modules that the generator calls, by release. 0.1.0 has none of them. */
 const MODULES: Readonly<Partial<Record<Release, Modules>>> = {
   "733b4158": {
@@ -69,14 +78,8 @@ const MODULES: Readonly<Partial<Record<Release, Modules>>> = {
     ExactlyOnceFixture: ["test/unit/logagent/state/positions/exactly-once-fixture.ts"],
     startReplay: ["ctl/fleet/replay/replay-store.ts"],
   },
-  ed8ead8b: {
-    ClusterPin: ["kafka/cluster/cluster-pin.ts"],
-    DeliveryError: ["kafka/delivery-error.ts"],
-    ExactlyOnceFixture: ["test/unit/logagent/exactly-once/exactly-once-fixture.ts"],
-    startReplay: ["ctl/fleet/replay/replay-store.ts"],
-    Cluster: ["test/support/ctl/kubernetes-cluster.ts"],
-    MANAGED: ["test/support/ctl/kubernetes-cluster.ts"],
-  },
+  ed8ead8b: MODULES_SINCE_0_4,
+  c2aeb5a5: MODULES_SINCE_0_4,
 };
 
 /** By today's name: the release's file, and its export if that had another name. */
@@ -114,6 +117,7 @@ if (process.env[IN_NAMESPACE] === undefined) {
     await generateDiskBuffer(checkout);
     await generateWithheld(checkout);
     await generateLogin(checkout);
+    if (releasesFrom("c2aeb5a5").includes(release)) await generateWatermarks(checkout);
   }
 }
 
@@ -424,18 +428,14 @@ async function generateHistory(checkout: Checkout): Promise<void> {
       files: new Map([[HOST.address, [{ id: fileId, path: app, topic: "repair", ranges }]]]),
     },
   );
-  const { kvs } = await client.range("/", { ...CALL, prefix: true });
-  const rows = kvs
-    .toSorted((a, b) => a.createRevision - b.createRevision)
-    .map(({ key, value }) => `${key}\t${value}\n`);
-  writeFileSync(path.join(root, "keys.tsv"), rows.join(""));
+  await saveKeys(root);
   saveFixture(checkout.release, "history", root);
 }
 
 /**
  * Leaves an agent that was stopped while Kafka was down. Kafka has lines 1 to 2,000 of app.log. Two generations of the
  * log were deleted: the disk buffer has lines 2,001 to 3,000 of the first, behind a hole, and all of the second, which
- * are lines 3,001 to 4,000. The live file has lines 4,001 to 4,100.
+ * are lines 3,001 to 4,000. The live file has lines 4,001 to 4,100. From c2aeb5a5 on, the copies have checksums.
  */
 async function generateDiskBuffer(checkout: Checkout): Promise<void> {
   const root = emptyFolder("disk-buffer");
@@ -520,6 +520,45 @@ async function generateLogin(checkout: Checkout): Promise<void> {
   await running.stop();
   cpSync(path.dirname(agent.loginFile), path.join(root, "data"), { recursive: true });
   saveFixture(checkout.release, "login", root);
+}
+
+/**
+ * Leaves a stopped agent whose topic `app` has a watermark and one gap, because app.log was replaced between two runs.
+ * keys.tsv has its config and its watermark key.
+ */
+async function generateWatermarks(checkout: Checkout): Promise<void> {
+  const root = emptyFolder("watermarks");
+  mkdirSync(path.join(root, "logs"));
+  const app = path.join(root, "logs", "app.log");
+  await using kafka = await startKafka({ own: true });
+  const { brokers } = kafka;
+  await kafka.createTopic("app");
+  await using _store = await startStore(checkout, emptyFolder("watermarks-store"));
+  await collect([{ path: app, topic: "app" }]);
+  const startAgent = agentStarter(checkout, { root, sink: { brokers } });
+  for (const run of [0, 1]) {
+    rmSync(app, { force: true });
+    writeFileSync(app, lines("app", 3 * run + 1, 3 * run + 3));
+    await using _agent = await startAgent();
+    await drained(checkout);
+    await eventually(() => {
+      const { topics, gaps } = JSON.parse(readFileSync(path.join(root, "data", "watermarks.json"), "utf8"));
+      assert.deepEqual([topics.length, gaps.length], [1, run]);
+    }, PATIENT);
+    await sleep(NOTICE_MS);
+  }
+  await saveKeys(root);
+  saveFixture(checkout.release, "watermarks", root);
+}
+
+/** Writes the store's keys and values to keys.tsv, oldest first. */
+async function saveKeys(root: string): Promise<void> {
+  using client = connect(ENDPOINT);
+  const { kvs } = await client.range("/", { ...CALL, prefix: true });
+  const rows = kvs
+    .toSorted((a, b) => a.createRevision - b.createRevision)
+    .map(({ key, value }) => `${key}\t${value}\n`);
+  writeFileSync(path.join(root, "keys.tsv"), rows.join(""));
 }
 
 async function collect(entries: readonly object[]): Promise<void> {

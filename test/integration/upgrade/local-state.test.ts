@@ -1,7 +1,7 @@
-// Today's commands on the disk buffer, the withheld lines and the store login of the releases. These tests import
-// nothing from the agent, so that they hold however it reads its data directory.
+// Today's commands on the disk buffer, the withheld lines, the store login and the watermarks of the releases. These
+// tests import nothing from the agent, so that they hold however it reads its data directory.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { openClient, startLogstore } from "../../support/harness.ts";
@@ -12,6 +12,7 @@ import { CALL, connect, ROOT } from "./store-state.ts";
 
 const PATIENT = { timeoutMs: 60_000 } as const;
 const RELEASE_REVISION_MAX = 20;
+const WATERMARK_KEY = `/logagent/${HOST.address}/questions/watermark`;
 const ERROR_LINE = /"level":[56]0/;
 
 for (const release of releasesFrom("ed8ead8b")) {
@@ -99,8 +100,82 @@ for (const release of releasesFrom("ed8ead8b")) {
   });
 }
 
+for (const release of releasesFrom("c2aeb5a5")) {
+  test(`the agent finds damage in the disk buffer with the checksums of ${release}, and ships the other blocks`, async () => {
+    await using host = await upgradedHost(release, "disk-buffer");
+    // Each line is in the middle of its copy, where only a block's checksum covers it.
+    const damaged = ["app 2500", "app 3500"];
+    for (const name of readdirSync(host.file("data/disk-buffer"))) {
+      const copy = host.file(`data/disk-buffer/${name}`);
+      const { atime, mtime } = statSync(copy);
+      writeFileSync(copy, readFileSync(copy, "utf8").replace(new RegExp(damaged.join("|")), "bad line"));
+      utimesSync(copy, atime, mtime);
+    }
+    await using _agent = await host.start();
+    await eventually(() => assert.equal(host.received().at(-1), "app 4100"), PATIENT);
+    const intact = [lines("app", 2_001, 2_398), lines("app", 2_855, 3_455), lines("app", 3_912, 4_100)];
+    assert.deepEqual(host.received(), linesOf(intact.join("")));
+    assert.equal(linesOf(host.read("data/checkpoints/losses.jsonl")).length, damaged.length);
+  });
+
+  suite(`the watermarks of ${release}`, () => {
+    test("logctl watermark reports an offline host's watermark and gap from its key", async () => {
+      const keys = keysIn(path.join(extractFixture(release, "watermarks"), "keys.tsv"));
+      await using store = await startLogstore();
+      using client = openClient(store.endpoint);
+      for (const [key, value] of keys) await client.put(key, value, CALL);
+      assert.deepEqual(await watermarkReport(store.endpoint), [lateHost(keys.get(WATERMARK_KEY)!)]);
+      // If the key's digest didn't match the config, the host might ship to any topic by now.
+      assert.deepEqual(await watermarkReport(store.endpoint, "other"), []);
+    });
+
+    // A key that the agent takes for another data directory's would add a gap.
+    for (const hasKey of [false, true])
+      test(`the agent keeps the watermark and gap of watermarks.json, ${hasKey ? "with" : "without"} its key`, async () => {
+        await using host = await upgradedHost(release, "watermarks");
+        const expected = lateHost(host.read("data/watermarks.json"));
+        using client = openClient(host.endpoint);
+        if (hasKey) await client.put(WATERMARK_KEY, keysIn(host.file("keys.tsv")).get(WATERMARK_KEY)!, CALL);
+        const keyRevision = async () => (await client.get(WATERMARK_KEY, CALL)).kv?.modRevision;
+        const releasedRevision = await keyRevision();
+        // A line that can't be delivered keeps the watermark where the release left it.
+        await host.kafka[Symbol.asyncDispose]();
+        appendFileSync(host.file("logs/app.log"), "app 7\n");
+        await using agent = await host.start();
+        await eventually(async () => assert.notEqual(await keyRevision(), releasedRevision), PATIENT);
+        assert.deepEqual(await watermarkReport(host.endpoint), [expected]);
+        await agent.kill();
+      });
+  });
+}
+
+/** What `logctl watermark` says about each host that is not complete. */
+async function watermarkReport(endpoint: string, topic = "app"): Promise<object[]> {
+  const flags = ["--endpoints", endpoint, "-w", "json", "--topic", topic, "--since", "2020-01-01T00:00:00Z"];
+  const { stdout, stderr } = await runBin("logctl", ["watermark", ...flags]);
+  assert.notEqual(stdout, "", stderr);
+  const hosts: Record<string, unknown>[] = JSON.parse(stdout).hosts;
+  return hosts.map(({ result, completeThrough, gaps }) => ({ result, completeThrough, gaps }));
+}
+
+/** The report for a host that is still at the watermark and the gap that a release has saved. */
+function lateHost(saved: string): object {
+  const { topics, gaps } = JSON.parse(saved);
+  const [{ fromMs, toMs, reason }] = gaps;
+  const time = (ms: number) => new Date(ms).toISOString();
+  return {
+    result: "late",
+    completeThrough: time(topics[0].throughMs),
+    gaps: [{ topic: "app", from: time(fromMs), to: time(toMs), reason }],
+  };
+}
+
+function keysIn(file: string): Map<string, string> {
+  return new Map(linesOf(readFileSync(file, "utf8")).map((row) => row.split("\t") as [string, string]));
+}
+
 /** A host on which a release ran, with a store that has one entry without rules, and an empty topic `app`. */
-async function upgradedHost(release: Release, name: "disk-buffer" | "withheld") {
+async function upgradedHost(release: Release, name: "disk-buffer" | "withheld" | "watermarks") {
   const root = extractFixture(release, name);
   relocate(root);
   const file = (name: string) => path.join(root, name);
@@ -135,6 +210,8 @@ async function upgradedHost(release: Release, name: "disk-buffer" | "withheld") 
     file,
     read,
     logctl,
+    endpoint: store.endpoint,
+    kafka,
     start: () =>
       spawnBin("logagent", ["run", "--config", file("agent.yaml")], { env, readyLine: "agent is ready" }),
     drained: () => eventually(() => logctl("verify", "--drained"), PATIENT),
