@@ -18,7 +18,7 @@ import { clientIdOf } from "../kafka/options.ts";
 import { Collector } from "./control/collector.ts";
 import { listRules, variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
-import { FleetMember } from "./control/identity/fleet-member.ts";
+import { ConfigWatcher } from "./control/config-watcher.ts";
 import { linuxMachine } from "./control/identity/linux-machine.ts";
 import type { QueryDeps } from "./control/queries/handle-query.ts";
 import type { QueryHandler } from "./control/queries/responder.ts";
@@ -87,14 +87,14 @@ export async function runAgent(
   await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
   const login = await openLogin(config, log);
   const store = resources.use(
-    openStoreClient(config.store, (state) => member.connectionChanged(state), login),
+    openStoreClient(config.store, (state) => watcher.connectionChanged(state), login),
   );
   const own = WrittenFiles.open(config, { isAgent: true, log });
-  const variables = (): Variables => variablesOf(config, member.session?.ip);
+  const variables = (): Variables => variablesOf(config, watcher.session?.ip);
   const throttling = new Throttling(clock);
   let throttled = config.sink;
   const taps = new Taps();
-  const isAlone = (): boolean => member.session?.isAlone === true;
+  const isAlone = (): boolean => watcher.session?.isAlone === true;
   const instance = { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid };
   const collector: Collector = resources.use(
     await Collector.open(config, {
@@ -123,7 +123,7 @@ export async function runAgent(
   const { watermarks } = watermarkWriter;
   resources.use(onReload?.(({ deletedFiles }) => sinks.setDeletedFiles(deletedFiles)));
   const memory = sharesProcess ? undefined : resources.use(limitMemory(config, { sinks, log }));
-  const member: FleetMember = await FleetMember.open({
+  const watcher: ConfigWatcher = await ConfigWatcher.open({
     config,
     store,
     machine: linuxMachine,
@@ -160,7 +160,7 @@ export async function runAgent(
     ),
   );
   const conditions: AgentView["conditions"] = (tasks) => [
-    ...[member, login, folder, http, sinks].flatMap((part) => part?.conditions ?? []),
+    ...[watcher, login, folder, http, sinks].flatMap((part) => part?.conditions ?? []),
     ...(throttling.isActive
       ? [problem("kafka-throttled", { clientId: clientIdOf(throttled, { variables }) })]
       : []),
@@ -172,7 +172,7 @@ export async function runAgent(
     }),
   ];
   const sinkErrors = (): number => metrics.sinkErrors;
-  const view = viewOf(config, { member, sinks, memory, conditions, sinkErrors, instance, watermarks });
+  const view = viewOf(config, { watcher, sinks, memory, conditions, sinkErrors, instance, watermarks });
   const metrics: AgentMetrics = createMetrics(view, throttling);
   const http =
     config.http === "off"
@@ -181,7 +181,7 @@ export async function runAgent(
   const source = isStandalone(config)
     ? { collectFile: config.collectFile }
     : { endpoints: config.store.endpoints };
-  void member.firstIp.then((ip = config.ip) =>
+  void watcher.firstIp.then((ip = config.ip) =>
     log.info({ ip, version: view.version, sink: config.sink.type, ...source }, "agent started"),
   );
 
@@ -191,7 +191,7 @@ export async function runAgent(
     ...(memory !== undefined && { setBurstMode: undefined, setSteadyMode: undefined }),
   };
   const running = collector.run([
-    (signal) => member.run(signal),
+    (signal) => watcher.run(signal),
     (signal) => login?.run(store, signal),
     (signal) => folder.guard(signal),
     (signal) => http?.retry(signal),
@@ -207,7 +207,7 @@ export async function runAgent(
     ]);
   } finally {
     outcome = await collector.drain(signals.force);
-    await member.close(signals.force, watermarkWriter.expiry);
+    await watcher.close(signals.force, watermarkWriter.expiry);
   }
   log.info({ ip: view.ip }, "agent stopped");
   return outcome;
@@ -216,29 +216,29 @@ export async function runAgent(
 function viewOf(
   config: AgentConfig,
   parts: {
-    readonly member: FleetMember;
+    readonly watcher: ConfigWatcher;
     readonly sinks: SinkRuntimes;
     readonly memory: MemoryLimit | undefined;
   } & Pick<AgentView, "conditions" | "sinkErrors" | "instance" | "watermarks">,
 ): AgentView {
-  const { member, sinks, memory, ...rest } = parts;
-  const ip = () => member.session?.ip ?? (config.ip === "auto" ? "" : config.ip);
+  const { watcher, sinks, memory, ...rest } = parts;
+  const ip = () => watcher.session?.ip ?? (config.ip === "auto" ? "" : config.ip);
   return {
     version: packageVersion(),
     get ip() {
       return ip();
     },
     get address() {
-      return member.otherAddress;
+      return watcher.otherAddress;
     },
     startedAtMs: clock.wallMs(),
     nowMs: () => clock.wallMs(),
-    config: () => member.session?.config.state ?? NO_CONFIG,
+    config: () => watcher.session?.config.state ?? NO_CONFIG,
     listRules: () => listRules(config, { ip: ip() }),
     ...sinks.view,
     ...rest,
     memory: () => memory?.state,
-    hasIdentityConflict: () => member.session?.hasConflict === true,
+    hasIdentityConflict: () => watcher.session?.hasConflict === true,
   };
 }
 

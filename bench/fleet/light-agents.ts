@@ -7,8 +7,8 @@ import { agentConfigSchema } from "../../conf/agent/config.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
 import { listRules } from "../../logagent/control/config/entry-checks.ts";
 import { linuxMachine as machine } from "../../logagent/control/identity/linux-machine.ts";
-import type { MemberDeps } from "../../logagent/control/identity/member-deps.ts";
-import { Session } from "../../logagent/control/identity/session.ts";
+import { Session } from "../../logagent/control/session.ts";
+import type { SessionDeps } from "../../logagent/control/session-deps.ts";
 import { buildStatus } from "../../logagent/control/status/build-status.ts";
 import { openStoreClient } from "../../logagent/control/store-client.ts";
 import { UNKNOWN_BACKLOG } from "../../logagent/inputs/stop-goal.ts";
@@ -55,7 +55,7 @@ async function start(host: Host, log: Logger): Promise<void> {
     tasks: () => supervisor.tasks.map((task) => task.status),
     conditions: () => session.conditions,
   });
-  const deps: MemberDeps = {
+  const deps: SessionDeps = {
     config,
     store: openStoreClient(config.store, (state) => session.connectionChanged(state)),
     machine,

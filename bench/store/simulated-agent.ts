@@ -38,7 +38,7 @@ const PREFIX = "/logagent";
 /** Every agent watches this key. */
 export const SHARED_KEY = groupListKey(PREFIX, ALL);
 const LEASE_SECONDS = 30;
-/** The intervals of status-writer.ts, identity/session.ts and store-client.ts in logagent/control. */
+/** The intervals of status-writer.ts, session.ts and store-client.ts in logagent/control. */
 const INTERVALS = {
   statusMs: 600_000,
   readAgainMs: 300_000,
@@ -53,7 +53,7 @@ const STATUS = Buffer.alloc(1_200, "s");
 type Range = ReturnType<typeof keyRange>;
 
 /**
- * Sends the store the same traffic as logagent/control/identity/session.ts, without the rest of an agent. On one
+ * Sends the store the same traffic as logagent/control/session.ts, without the rest of an agent. On one
  * connection it watches and reads its own keys and those of the group `all`, does the same for rivals, keeps a lease
  * alive, and writes a status under it. It does not reread after an event: `fleet-apply` measures that with the agent's
  * own code.

@@ -23,8 +23,8 @@ import {
 } from "../../control/identity/choose-identity.ts";
 import { linuxMachine } from "../../control/identity/linux-machine.ts";
 import { findAddresses } from "../../control/identity/machine.ts";
-import { hostOf } from "../../control/identity/member-deps.ts";
 import { identityFile } from "../../control/identity/stored-identity.ts";
+import { hostOf } from "../../control/session-deps.ts";
 import { PreviousLease } from "../../control/status/previous-lease.ts";
 import { readOnlyDisk as disk } from "../../state/checkpoints/null-disk.ts";
 import { dataPath } from "../../state/data-files.ts";

@@ -273,7 +273,7 @@ export abstract class Agents {
     this.options.history.crashed();
   }
 
-  /** As in fleet-member.ts, the new owner is stored only after the new file IDs. */
+  /** As in config-watcher.ts, the new owner is stored only after the new file IDs. */
   async #renewIds(life: AgentLife): Promise<void> {
     this.options.oracle.renewedIds(
       new Map(Array.from(life.checkpoints.all(), ({ id, offset }) => [id, offset])),

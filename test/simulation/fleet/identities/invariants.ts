@@ -13,8 +13,8 @@ export interface Running {
   readonly topic: string | undefined;
 }
 
-export function runningOf({ member, tasks }: SimAgent): Running {
-  return { ip: member.session?.ip, topic: tasks[0]?.entry.topic };
+export function runningOf({ watcher, tasks }: SimAgent): Running {
+  return { ip: watcher.session?.ip, topic: tasks[0]?.entry.topic };
 }
 
 /** Checks the invariants that hold once the events have stopped and the fleet has converged. */
@@ -32,14 +32,14 @@ export function checkSettled(fleet: Fleet): void {
 }
 
 function checkIdentity(agent: SimAgent, fleet: Fleet): void {
-  const { server, member } = agent;
+  const { server, watcher } = agent;
   const { ip = "" } = runningOf(agent);
   const describe = () => `${server.name} at ${server.address} goes by ${ip}`;
   if (server.ip !== "auto") {
     checkInvariant("a written identity stays", ip === server.ip, describe);
     return;
   }
-  const hasConfig = topicIn(fleet, ip) !== undefined || member.session?.config.state.storeIsOlder === true;
+  const hasConfig = topicIn(fleet, ip) !== undefined || watcher.session?.config.state.storeIsOlder === true;
   checkInvariant(
     "only a config keeps a machine from its address",
     ip === server.address || hasConfig,
@@ -64,7 +64,7 @@ function checkIdentity(agent: SimAgent, fleet: Fleet): void {
 
 function checkList(agent: SimAgent, fleet: Fleet): void {
   const { ip = "", topic } = runningOf(agent);
-  const { storeIsOlder, failed } = agent.member.session?.config.state ?? NO_CONFIG;
+  const { storeIsOlder, failed } = agent.watcher.session?.config.state ?? NO_CONFIG;
   const named = topicIn(fleet, ip);
   const describe = () => `${agent.server.name} as ${ip} runs ${topic}, the store has ${named}`;
   checkInvariant("a refusal is told", (named === "refused") === (failed !== undefined), describe);

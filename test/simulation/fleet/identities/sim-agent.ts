@@ -2,7 +2,7 @@ import { pino } from "pino";
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
-import { FleetMember } from "../../../../logagent/control/identity/fleet-member.ts";
+import { ConfigWatcher } from "../../../../logagent/control/config-watcher.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
 import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
@@ -38,7 +38,7 @@ export interface Environment {
 /** An agent process with the real identity, config, status, supervisor and checkpoint code. Tasks only count lines. */
 export class SimAgent {
   readonly server: Server;
-  readonly member: FleetMember;
+  readonly watcher: ConfigWatcher;
   readonly link: StoreLink;
   readonly #parts: Parts;
   readonly #stop = new AbortController();
@@ -46,8 +46,8 @@ export class SimAgent {
 
   private constructor(parts: Parts) {
     this.#parts = parts;
-    ({ server: this.server, member: this.member, link: this.link } = parts);
-    this.#running = parts.member.run(this.#stop.signal).catch((error) => parts.fleet.failed(error));
+    ({ server: this.server, watcher: this.watcher, link: this.link } = parts);
+    this.#running = parts.watcher.run(this.#stop.signal).catch((error) => parts.fleet.failed(error));
   }
 
   static async start(server: Server, fleet: Environment): Promise<SimAgent> {
@@ -81,7 +81,7 @@ export class SimAgent {
       delayMs: () => (random.next() < SLOW_SHARE && !server.hasFastLink ? 1_000 : 0),
       reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
       hidesChange: () => server.hasProxy,
-      onConnected: () => member.connectionChanged({ kind: "connected", endpoint: "store" }),
+      onConnected: () => watcher.connectionChanged({ kind: "connected", endpoint: "store" }),
       clock,
       random,
     });
@@ -92,7 +92,7 @@ export class SimAgent {
       statusKey: "/logagent/%s/status",
       leaseSeconds: 30,
     };
-    const member: FleetMember = await FleetMember.open({
+    const watcher: ConfigWatcher = await ConfigWatcher.open({
       config: { ip: server.ip, groups: [], dataDir: DATA_DIR, allow: ["/**"], variables: {}, store },
       store: link,
       machine: server,
@@ -101,14 +101,14 @@ export class SimAgent {
       buildStatus: () =>
         buildStatus(
           agentView({
-            ip: member.session?.ip ?? "",
-            address: member.otherAddress,
+            ip: watcher.session?.ip ?? "",
+            address: watcher.otherAddress,
             instance,
             tasks: () => [taskStatus({ linesAcked: process.linesAcked })],
             nowMs: clock.wallMs,
-            config: () => member.session?.config.state ?? NO_CONFIG,
-            hasIdentityConflict: () => member.session?.hasConflict === true,
-            conditions: () => member.conditions,
+            config: () => watcher.session?.config.state ?? NO_CONFIG,
+            hasIdentityConflict: () => watcher.session?.hasConflict === true,
+            conditions: () => watcher.conditions,
           }),
         ),
       disk,
@@ -117,7 +117,7 @@ export class SimAgent {
       log,
     });
     link.check();
-    return new SimAgent({ server, fleet, member, link, supervisor, checkpoints, tasks, process });
+    return new SimAgent({ server, fleet, watcher, link, supervisor, checkpoints, tasks, process });
   }
 
   get tasks(): readonly Task[] {
@@ -171,7 +171,7 @@ export class SimAgent {
     this.#stop.abort(new Error("stopped"));
     await this.#parts.supervisor.close({ signal });
     await this.#running;
-    await this.member.close(signal);
+    await this.watcher.close(signal);
     await this.#parts.checkpoints.close();
   }
 }
@@ -184,7 +184,7 @@ interface Task {
 interface Parts {
   readonly server: Server;
   readonly fleet: Environment;
-  readonly member: FleetMember;
+  readonly watcher: ConfigWatcher;
   readonly link: StoreLink;
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;

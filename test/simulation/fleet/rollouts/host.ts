@@ -3,8 +3,8 @@ import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
-import type { MemberDeps } from "../../../../logagent/control/identity/member-deps.ts";
-import { Session } from "../../../../logagent/control/identity/session.ts";
+import { Session } from "../../../../logagent/control/session.ts";
+import type { SessionDeps } from "../../../../logagent/control/session-deps.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import type { InputTask } from "../../../../logagent/inputs/task.ts";
@@ -140,7 +140,7 @@ export class Host implements HostSpec {
     // Without `%s` in the key, the agent ignores groups and follows only that key, like the released version.
     const key = this.isLegacy ? ownKey(ip) : ownKey("%s");
     const store = { endpoints: ["store"], key, statusKey: `${PREFIX}/%s/status`, leaseSeconds: 30 };
-    const deps: MemberDeps = {
+    const deps: SessionDeps = {
       config: { ip, groups: [...groups], dataDir: DATA_DIR, allow: ["/var/log/**"], variables: {}, store },
       store: link,
       machine: MACHINE,

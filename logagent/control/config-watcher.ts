@@ -1,34 +1,34 @@
 import { hostname } from "node:os";
-import { untilAborted } from "../../../base/async/abort.ts";
-import { untilGridMs } from "../../../base/async/clock.ts";
-import { Wakeable } from "../../../base/async/wakeable.ts";
-import { errorMessage } from "../../../base/errors.ts";
-import { saveCloudVariables } from "../../../conf/agent/cloud-variables.ts";
-import { isStandalone } from "../../../conf/agent/config.ts";
-import type { Entry } from "../../../conf/collect/entry.ts";
-import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
-import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
-import { epochsKey } from "../../../conf/fleet/keys.ts";
-import type { ConnectionState } from "../../../store/client/types.ts";
-import { type Checkpoint, newFileId } from "../../state/checkpoints/checkpoint.ts";
-import { dataPath } from "../../state/data-files.ts";
-import { type LastGood, lastGoodFile } from "../config/last-good.ts";
-import { STORE_GRACE_MS } from "../config/remote-config.ts";
-import { Candidates } from "./candidates.ts";
-import { chooseIdentity, type IdentityFacts, identityConditions } from "./choose-identity.ts";
-import { isOtherOwner, ownerOfLastGood } from "./id-owner.ts";
+import { untilAborted } from "../../base/async/abort.ts";
+import { untilGridMs } from "../../base/async/clock.ts";
+import { Wakeable } from "../../base/async/wakeable.ts";
+import { errorMessage } from "../../base/errors.ts";
+import { saveCloudVariables } from "../../conf/agent/cloud-variables.ts";
+import { isStandalone } from "../../conf/agent/config.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
+import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
+import { type Condition, problem } from "../../conf/diagnostics/problems.ts";
+import { epochsKey } from "../../conf/fleet/keys.ts";
+import type { ConnectionState } from "../../store/client/types.ts";
+import { type Checkpoint, newFileId } from "../state/checkpoints/checkpoint.ts";
+import { dataPath } from "../state/data-files.ts";
+import { type LastGood, lastGoodFile } from "./config/last-good.ts";
+import { STORE_GRACE_MS } from "./config/remote-config.ts";
+import { Candidates } from "./identity/candidates.ts";
+import { chooseIdentity, type IdentityFacts, identityConditions } from "./identity/choose-identity.ts";
+import { isOtherOwner, ownerOfLastGood } from "./identity/id-owner.ts";
 import {
   type Addresses,
   findAddresses,
   isOtherMachine,
   isSharedAddress,
   mergeFingerprints,
-} from "./machine.ts";
-import { hostOf, type MemberDeps } from "./member-deps.ts";
-import { RestoreDetector } from "./restore-detector.ts";
+} from "./identity/machine.ts";
+import { RestoreDetector } from "./identity/restore-detector.ts";
+import { StoredIdentity, type Timeline } from "./identity/stored-identity.ts";
 import { Session } from "./session.ts";
+import { hostOf, type SessionDeps } from "./session-deps.ts";
 import { StandaloneSession } from "./standalone-session.ts";
-import { StoredIdentity, type Timeline } from "./stored-identity.ts";
 
 /** How often the machine's fingerprint and addresses are checked. */
 const MACHINE_POLL_MS = 5_000;
@@ -36,8 +36,8 @@ const MACHINE_POLL_MS = 5_000;
 const ROUTES_AGE_MAX_MS = 60_000;
 
 /** Keeps the agent's identity in line with the machine and the store, and runs a session under it. */
-export class FleetMember {
-  readonly #deps: MemberDeps;
+export class ConfigWatcher {
+  readonly #deps: SessionDeps;
   readonly #stored: StoredIdentity;
   readonly #candidates: Candidates;
   readonly #addresses: AddressCache | undefined;
@@ -50,7 +50,7 @@ export class FleetMember {
   #areIdsDurable = true;
   #logged: readonly string[] = [];
 
-  private constructor(deps: MemberDeps, stored: StoredIdentity) {
+  private constructor(deps: SessionDeps, stored: StoredIdentity) {
     this.#deps = deps;
     this.#stored = stored;
     this.#loop = new Wakeable(deps.clock);
@@ -59,12 +59,12 @@ export class FleetMember {
   }
 
   /** Throws CodedError "EVERSION" if a newer agent wrote the identity file. */
-  static async open(deps: MemberDeps): Promise<FleetMember> {
+  static async open(deps: SessionDeps): Promise<ConfigWatcher> {
     const stored = await StoredIdentity.open({ disk: deps.disk, dataDir: deps.config.dataDir }, deps.log);
     const { ip, owner = (await ownerOfLastGood(deps)) ?? (ip === undefined ? undefined : { ip }) } =
       stored.content;
     stored.content = { ...stored.content, owner };
-    return new FleetMember({ ...deps, nodeLabels: await openNodeLabels(deps) }, stored);
+    return new ConfigWatcher({ ...deps, nodeLabels: await openNodeLabels(deps) }, stored);
   }
 
   /** The first identity that `run()` chose, or undefined if the machine had no address then. */
@@ -302,7 +302,7 @@ export class FleetMember {
 }
 
 /** Undefined unless `cloud.source` is `kubernetes`. cloud-init's variables are final, and are only saved. */
-async function openNodeLabels({ config, ...deps }: MemberDeps): Promise<MemberDeps["nodeLabels"]> {
+async function openNodeLabels({ config, ...deps }: SessionDeps): Promise<SessionDeps["nodeLabels"]> {
   const { cloud, cloudVariables: variables, kubernetes } = config;
   if (variables === undefined || kubernetes === undefined) return undefined;
   if (cloud?.source !== "kubernetes") {
@@ -311,16 +311,16 @@ async function openNodeLabels({ config, ...deps }: MemberDeps): Promise<MemberDe
     );
     return undefined;
   }
-  const { NodeLabels } = await import("../config/node-labels.ts");
+  const { NodeLabels } = await import("./config/node-labels.ts");
   return new NodeLabels({ ...deps, config: { ...config, kubernetes }, variables });
 }
 
 /** Caches the machine's addresses, and looks up routes again when they may have changed. */
 class AddressCache {
-  readonly #deps: MemberDeps;
+  readonly #deps: SessionDeps;
   #last: { readonly found: Addresses; readonly interfaces: string; readonly atMs: number } | undefined;
 
-  constructor(deps: MemberDeps) {
+  constructor(deps: SessionDeps) {
     this.#deps = deps;
   }
 

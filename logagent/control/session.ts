@@ -1,21 +1,21 @@
-import { sleepUnlessAborted } from "../../../base/async/clock.ts";
-import { errorMessage } from "../../../base/errors.ts";
-import type { Entry } from "../../../conf/collect/entry.ts";
-import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
-import { replayRequestsPrefix } from "../../../conf/fleet/keys.ts";
-import { untilAlignedMs } from "../../../store/client/align.ts";
-import { LeaseKeeper } from "../../../store/client/lease-keeper.ts";
-import type { ConnectionState, KeyValue } from "../../../store/client/types.ts";
-import type { Sender } from "../../inputs/task.ts";
-import { dataPath } from "../../state/data-files.ts";
-import { KeyFollower } from "../config/key-follower.ts";
-import { RemoteConfig } from "../config/remote-config.ts";
-import { QueryResponder } from "../queries/responder.ts";
-import type { KeyState } from "../status/config-state.ts";
-import { PreviousLease } from "../status/previous-lease.ts";
-import { StatusWriter } from "../status/status-writer.ts";
-import { configDeps, hostOf, type MemberDeps, type ReplayRunner } from "./member-deps.ts";
-import type { RestoreDetector } from "./restore-detector.ts";
+import { sleepUnlessAborted } from "../../base/async/clock.ts";
+import { errorMessage } from "../../base/errors.ts";
+import type { Entry } from "../../conf/collect/entry.ts";
+import { type Condition, problem } from "../../conf/diagnostics/problems.ts";
+import { replayRequestsPrefix } from "../../conf/fleet/keys.ts";
+import { untilAlignedMs } from "../../store/client/align.ts";
+import { LeaseKeeper } from "../../store/client/lease-keeper.ts";
+import type { ConnectionState, KeyValue } from "../../store/client/types.ts";
+import type { Sender } from "../inputs/task.ts";
+import { dataPath } from "../state/data-files.ts";
+import { KeyFollower } from "./config/key-follower.ts";
+import { RemoteConfig } from "./config/remote-config.ts";
+import type { RestoreDetector } from "./identity/restore-detector.ts";
+import { QueryResponder } from "./queries/responder.ts";
+import { configDeps, hostOf, type ReplayRunner, type SessionDeps } from "./session-deps.ts";
+import type { KeyState } from "./status/config-state.ts";
+import { PreviousLease } from "./status/previous-lease.ts";
+import { StatusWriter } from "./status/status-writer.ts";
 
 /** The default TTL. `store.leaseSeconds` or the store may override it. */
 const LEASE_SECONDS = 30;
@@ -41,7 +41,7 @@ export class Session {
   readonly ip: string;
   readonly config: RemoteConfig;
   readonly status: StatusWriter;
-  readonly #deps: MemberDeps;
+  readonly #deps: SessionDeps;
   readonly #hooks: SessionHooks;
   readonly #lease: LeaseKeeper;
   readonly #rivals: KeyFollower;
@@ -54,7 +54,7 @@ export class Session {
   #hasRivals = false;
   #isConnected = true;
 
-  constructor(sender: Sender, deps: MemberDeps, hooks: SessionHooks) {
+  constructor(sender: Sender, deps: SessionDeps, hooks: SessionHooks) {
     const { store, config, disk, clock, random, log } = deps;
     const statusKey = config.store.statusKey.replace("%s", sender.ip);
     this.ip = sender.ip;

@@ -1,26 +1,26 @@
-import type { Clock } from "../../../base/async/clock.ts";
-import type { Disk } from "../../../base/fs/disk.ts";
-import type { Logger } from "../../../base/log/logger.ts";
-import type { Random } from "../../../base/random.ts";
-import type { AgentConfig } from "../../../conf/agent/config.ts";
-import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
-import { type HostKeys, hostKeys, prefixOfTemplate } from "../../../conf/fleet/keys.ts";
-import type { StoreClient } from "../../../store/client/client.ts";
-import type { KeyValue } from "../../../store/client/types.ts";
-import type { Sender } from "../../inputs/task.ts";
-import type { SinkControls } from "../../runtime/sink-runtimes.ts";
+import type { Clock } from "../../base/async/clock.ts";
+import type { Disk } from "../../base/fs/disk.ts";
+import type { Logger } from "../../base/log/logger.ts";
+import type { Random } from "../../base/random.ts";
+import type { AgentConfig } from "../../conf/agent/config.ts";
+import type { AgentStatus } from "../../conf/diagnostics/agent-status.ts";
+import { type HostKeys, hostKeys, prefixOfTemplate } from "../../conf/fleet/keys.ts";
+import type { StoreClient } from "../../store/client/client.ts";
+import type { KeyValue } from "../../store/client/types.ts";
+import type { Sender } from "../inputs/task.ts";
+import type { SinkControls } from "../runtime/sink-runtimes.ts";
 
-import { dataPath } from "../../state/data-files.ts";
-import { readLists } from "../config/entry-checks.ts";
-import type { FollowedHost } from "../config/host-follower.ts";
-import { lastGoodFile } from "../config/last-good.ts";
-import type { NodeLabels } from "../config/node-labels.ts";
-import type { RemoteConfigDeps } from "../config/remote-config.ts";
-import type { QueryHandler } from "../queries/responder.ts";
-import type { Machine } from "./machine.ts";
+import { dataPath } from "../state/data-files.ts";
+import { readLists } from "./config/entry-checks.ts";
+import type { FollowedHost } from "./config/host-follower.ts";
+import { lastGoodFile } from "./config/last-good.ts";
+import type { NodeLabels } from "./config/node-labels.ts";
+import type { RemoteConfigDeps } from "./config/remote-config.ts";
+import type { Machine } from "./identity/machine.ts";
+import type { QueryHandler } from "./queries/responder.ts";
 
 /** Everything a fleet member depends on. All of it is injected, so that tests can simulate a fleet. */
-export interface MemberDeps extends SinkControls {
+export interface SessionDeps extends SinkControls {
   readonly config: Pick<
     AgentConfig,
     "ip" | "groups" | "dataDir" | "allow" | "variables" | "machineName" | "collect" | "collectFile"
@@ -28,7 +28,7 @@ export interface MemberDeps extends SinkControls {
     readonly store: Pick<AgentConfig["store"], "endpoints" | "key" | "statusKey" | "leaseSeconds"> &
       Partial<Pick<AgentConfig["store"], "login">>;
   } & Partial<Pick<AgentConfig, "cloud" | "cloudVariables" | "kubernetes">>;
-  /** `FleetMember` adds this for `cloud.source: kubernetes`. */
+  /** `ConfigWatcher` adds this for `cloud.source: kubernetes`. */
   readonly nodeLabels?: NodeLabels | undefined;
   readonly store: Pick<
     StoreClient,
@@ -58,7 +58,7 @@ export interface ReplayRunner {
 /** What a session needs to validate, apply and save its collect config, wherever that comes from. */
 export function configDeps(
   sender: Sender,
-  deps: MemberDeps,
+  deps: SessionDeps,
 ): Pick<RemoteConfigDeps, "host" | "parse" | "lastGood" | "apply" | "clock" | "log"> {
   const { config, supervisor, nodeLabels, disk, clock, log } = deps;
   const { ip } = sender;
@@ -83,7 +83,7 @@ export function configDeps(
 }
 
 /** The keys and groups that the agent would follow under this identity. */
-export function hostOf(ip: string, { config: { store, groups } }: Pick<MemberDeps, "config">): FollowedHost {
+export function hostOf(ip: string, { config: { store, groups } }: Pick<SessionDeps, "config">): FollowedHost {
   const prefix = prefixOfTemplate(store.key);
   const keys = hostKeys(prefix ?? "", ip, store.key.replace("%s", ip));
   return {

@@ -1,7 +1,7 @@
-import type { Condition } from "../../../conf/diagnostics/problems.ts";
-import type { Sender } from "../../inputs/task.ts";
-import { LocalConfig } from "../config/local-config.ts";
-import { configDeps, type MemberDeps } from "./member-deps.ts";
+import type { Condition } from "../../conf/diagnostics/problems.ts";
+import type { Sender } from "../inputs/task.ts";
+import { LocalConfig } from "./config/local-config.ts";
+import { configDeps, type SessionDeps } from "./session-deps.ts";
 
 /** The counterpart of `Session` for an agent without a store. It has no lease, status key or queries. */
 export class StandaloneSession {
@@ -14,7 +14,7 @@ export class StandaloneSession {
   readonly #closing = new AbortController();
   #running: Promise<void> | undefined;
 
-  constructor(sender: Sender, deps: MemberDeps) {
+  constructor(sender: Sender, deps: SessionDeps) {
     this.ip = sender.ip;
     this.config = new LocalConfig({ ...configDeps(sender, deps), source: deps.config });
   }
