@@ -6,7 +6,7 @@ import type { Entry } from "../../conf/collect/entry.ts";
 import { readLists } from "../control/config/entry-checks.ts";
 import type { FollowedHost } from "../control/config/host-follower.ts";
 import { localLists, readLocalConfig } from "../control/config/local-config.ts";
-import { hostOf } from "../control/session-deps.ts";
+import { hostOf } from "../control/control-deps.ts";
 import { failed, ok, skipped, warning } from "./checks/finding.ts";
 import { edit } from "./checks/fixes.ts";
 import { checkClock } from "./checks/time.ts";

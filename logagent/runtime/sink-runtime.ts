@@ -218,10 +218,10 @@ export function openSupervisor(
       loaded.startTask(entry, sender, (sink) => start({ sink: tapped(sink), flush }));
   };
   const scheduler = platform.newScheduler(logger);
-  const supervisor: Supervisor = new Supervisor({
+  return new Supervisor({
     ...openInputs({ ...deps, config, scheduler, descriptors, loadExactlyOnce }),
     select: (entries) => entries.filter((entry) => shipsTo(entry, name)),
-    onConfig: (entries, selected) => {
+    onConfig: (entries, selected, supervisor) => {
       untapped = new Set(selected.filter((one) => sinksOfEntry(one)[0] !== name).map(({ path }) => path));
       platform.scheduleBufferPasses(registry.buffer);
       parts.own.setEntries(entries);
@@ -233,7 +233,6 @@ export function openSupervisor(
     clock,
     log: logger,
   });
-  return supervisor;
 }
 
 function openRegistry(

@@ -20,7 +20,7 @@ export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observ
   readonly observerOf: (name: string) => Omit<SinkObserver, "onGone" | "onOpenFile">;
 }
 
-/** What a fleet member controls. */
+/** What the config watch controls. */
 export interface SinkControls {
   readonly supervisor: Pick<Supervisor, "apply" | "stopAll" | "renewIds" | "settled">;
   readonly checkpoints: Pick<CheckpointStore, "renewIds" | "persisted" | "failure">;

@@ -22,7 +22,11 @@ export interface SupervisorDeps {
   /** The entries that this supervisor runs. By default, all. */
   readonly select?: (entries: readonly Entry[]) => readonly Entry[];
   /** Called with the full list before any task starts or stops. */
-  readonly onConfig: (entries: readonly Entry[], selected: readonly Entry[]) => void;
+  readonly onConfig: (
+    entries: readonly Entry[],
+    selected: readonly Entry[],
+    supervisor: Pick<Supervisor, "settled">,
+  ) => void;
   /** Called at shutdown, after all tasks have stopped. */
   readonly onClosed?: () => Promise<void>;
   readonly detachedWork?: readonly DetachedWork[];
@@ -107,7 +111,7 @@ export class Supervisor {
     this.#sender = sender;
     const desired = [...this.#slots.values()].flatMap((slot) => slot.desired ?? []);
     const diff = diffEntries(desired, entries);
-    this.#deps.onConfig(all, entries);
+    this.#deps.onConfig(all, entries, this);
     for (const work of this.#detached) work.setEntries(entries, sender);
     for (const entry of diff.stop) this.#setDesired(entry.path, undefined);
     for (const { to } of diff.replace) this.#setDesired(to.path, to);

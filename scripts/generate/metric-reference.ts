@@ -1,8 +1,11 @@
 /** Generates docs/reference/metrics.md from the registries and metric tables that the programs serve. */
+
 import type { Registry } from "prom-client";
+import { systemClock } from "../../base/async/clock.ts";
 import { HOST_METRICS, hostMetricKind } from "../../logagent/control/status/host-metrics.ts";
 import { createRegistry } from "../../logagent/control/status/metrics-registry.ts";
 import { NAMESPACE_METRICS } from "../../logagent/control/status/namespace-metrics.ts";
+import { SinkStats } from "../../logagent/control/status/sink-stats.ts";
 import { REDACTIONS_METRIC, TASK_METRICS } from "../../logagent/control/status/task-metrics.ts";
 import { inputStatsOf } from "../../logagent/inputs/journal/journal-task.ts";
 import {
@@ -55,7 +58,7 @@ export async function metricReference(): Promise<string> {
   const ofHost = (metrics: readonly Omit<Metric, "kind">[]) =>
     metrics.map((metric) => ({ ...metric, kind: hostMetricKind(metric.name) }));
   const { sums, health, config, transactions } = HOST_METRICS;
-  const ofAgent = metricsOf(createRegistry(stub({}), () => [], { totalMs: 0 }, {}));
+  const ofAgent = metricsOf(createRegistry(stub({}), new SinkStats(systemClock)));
   return page("the metric definitions", [
     INTRODUCTION,
     "## Agent",

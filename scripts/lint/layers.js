@@ -8,7 +8,7 @@ const ALL_FOLDERS = `${SOURCE_FOLDERS}|scripts|test|bench|examples`;
 const SOURCE = `^(${SOURCE_FOLDERS})/`;
 /** Every top-level entry of logagent/ is one layer, lowest first. */
 const AGENT_STACK =
-  "pipeline outputs state files inputs exactly-once runtime control history agent.ts doctor migrate cli main.ts bin.js";
+  "pipeline outputs state files inputs exactly-once runtime control history on-demand.ts agent.ts doctor migrate cli main.ts bin.js";
 
 /** @type {import("dependency-cruiser").IConfiguration} */
 export default {

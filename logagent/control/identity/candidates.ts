@@ -3,7 +3,7 @@ import { type HostLists, hostLists } from "../../../conf/fleet/host-lists.ts";
 import { readLists } from "../config/entry-checks.ts";
 import { type FollowedHost, HostFollower, type HostRead } from "../config/host-follower.ts";
 import { lastGoodOf } from "../config/last-good.ts";
-import { hostOf, type SessionDeps } from "../session-deps.ts";
+import { type ControlDeps, hostOf } from "../control-deps.ts";
 import type { Candidate } from "./choose-identity.ts";
 
 interface Followed {
@@ -14,12 +14,12 @@ interface Followed {
 
 /** Follows the config keys of the identities that the agent could switch to. Usually there are none. */
 export class Candidates {
-  readonly #deps: SessionDeps;
+  readonly #deps: ControlDeps;
   readonly #onChange: () => void;
   readonly #followed = new Map<string, Followed>();
   readonly #known = new Map<string, Candidate>();
 
-  constructor(deps: SessionDeps, onChange: () => void) {
+  constructor(deps: ControlDeps, onChange: () => void) {
     this.#deps = deps;
     this.#onChange = onChange;
   }

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { isUnreadable } from "../../../base/fs/versioned-file.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { lastGoodFile } from "../config/last-good.ts";
-import type { SessionDeps } from "../session-deps.ts";
+import type { ControlDeps } from "../control-deps.ts";
 
 export const idOwnerSchema = z.object({
   /** The agent ID. */
@@ -23,7 +23,7 @@ export function isOtherOwner(stored: IdOwner, now: IdOwner): boolean {
 export async function ownerOfLastGood({
   disk,
   config,
-}: Pick<SessionDeps, "disk" | "config">): Promise<IdOwner | undefined> {
+}: Pick<ControlDeps, "disk" | "config">): Promise<IdOwner | undefined> {
   const lastGood = await lastGoodFile(disk, dataPath(config.dataDir, "lastGood"))
     .read()
     .catch((error: unknown) => {

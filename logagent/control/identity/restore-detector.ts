@@ -12,7 +12,7 @@ import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
-import type { SessionDeps } from "../session-deps.ts";
+import type { ControlDeps } from "../control-deps.ts";
 import type { Timeline } from "./stored-identity.ts";
 
 /** Minimum interval between epochs. For 10,000 busy agents that is 167 small puts/s. */
@@ -29,7 +29,7 @@ interface Published extends Readonly<z.output<typeof publishedSchema>> {
   readonly modRevision: number;
 }
 
-interface RestoreDetectorDeps extends Pick<SessionDeps, "store" | "clock" | "log"> {
+interface RestoreDetectorDeps extends Pick<ControlDeps, "store" | "clock" | "log"> {
   readonly key: string;
   readonly timeline: Timeline;
   /** Resolves to whether the timeline is durable. */

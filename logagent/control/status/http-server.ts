@@ -144,15 +144,8 @@ export class RetryingStatusServer {
   #server: StatusServer | undefined;
   #failure: string | undefined;
 
-  private constructor(options: Options) {
+  constructor(options: Options) {
     this.#options = options;
-  }
-
-  /** Makes the first attempt. */
-  static async open(options: Options): Promise<RetryingStatusServer> {
-    const server = new RetryingStatusServer(options);
-    await server.#listen();
-    return server;
   }
 
   get conditions(): readonly Condition[] {
@@ -164,7 +157,7 @@ export class RetryingStatusServer {
     while (this.#server === undefined) {
       await sleepUnlessAborted(this.#options.clock, RETRY_MS, { signal });
       if (signal.aborted) return;
-      await this.#listen();
+      await this.listen();
     }
   }
 
@@ -172,7 +165,8 @@ export class RetryingStatusServer {
     await this.#server?.close();
   }
 
-  async #listen(): Promise<void> {
+  /** Makes one attempt. */
+  async listen(): Promise<void> {
     const { log } = this.#options;
     try {
       this.#server = await startStatusServer(this.#options);

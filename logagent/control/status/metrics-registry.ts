@@ -1,22 +1,13 @@
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { AgentView } from "./agent-view.ts";
+import type { SinkStats } from "./sink-stats.ts";
 
 /** Event loop sampling interval. prom-client's default of 10 ms would dominate an idle agent's CPU time. */
 const LOOP_SAMPLE_MS = 250;
 
-/** The number of failed deliveries for one topic and error code. */
-export interface SinkErrors {
-  readonly labels: { readonly topic: string; readonly code: string };
-  readonly count: number;
-}
-
 /** The process and agent-wide metrics. Their values are collected at scrape time. */
-export function createRegistry(
-  view: AgentView,
-  sinkErrors: () => Iterable<SinkErrors>,
-  throttling: { readonly totalMs: number },
-  producedBytes: Readonly<Record<string, number>>,
-): Registry {
+export function createRegistry(view: AgentView, stats: SinkStats): Registry {
+  const { throttling, producedBytes } = stats;
   const registry = new Registry();
   addProcessMetrics(registry);
   addGauge(registry, {
@@ -69,7 +60,7 @@ export function createRegistry(
     registers: [registry],
     collect() {
       this.reset();
-      for (const { labels, count } of sinkErrors()) this.inc(labels, count);
+      for (const { labels, count } of stats.errors) this.inc(labels, count);
     },
   });
   new Counter({

@@ -16,6 +16,7 @@ import type { KeyValue, WatchedRange } from "../../../store/client/types.ts";
 import { readLists } from "../../control/config/entry-checks.ts";
 import type { FollowedHost } from "../../control/config/host-follower.ts";
 import { lastGoodFile, lastGoodOf, savedLists } from "../../control/config/last-good.ts";
+import { hostOf } from "../../control/control-deps.ts";
 import {
   type Candidate,
   chooseIdentity,
@@ -24,7 +25,6 @@ import {
 import { linuxMachine } from "../../control/identity/linux-machine.ts";
 import { findAddresses } from "../../control/identity/machine.ts";
 import { identityFile } from "../../control/identity/stored-identity.ts";
-import { hostOf } from "../../control/session-deps.ts";
 import { PreviousLease } from "../../control/status/previous-lease.ts";
 import { readOnlyDisk as disk } from "../../state/checkpoints/null-disk.ts";
 import { dataPath } from "../../state/data-files.ts";

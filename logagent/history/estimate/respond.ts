@@ -12,8 +12,8 @@ import {
 import { PAGE_BYTES, WORKING } from "../../../conf/fleet/history-query.ts";
 import { draftKey } from "../../../conf/fleet/keys.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
+import { hostOf } from "../../control/control-deps.ts";
 import type { QueryResponse } from "../../control/queries/responder.ts";
-import { hostOf } from "../../control/session-deps.ts";
 import type { DraftDeps } from "./draft-config.ts";
 import { estimateEntries } from "./estimate-entries.ts";
 

@@ -3,10 +3,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
-import { createMetrics } from "../../../logagent/control/status/metrics.ts";
 import { inputStatsOf } from "../../../logagent/inputs/journal/journal-task.ts";
 import { GENERATED_FILES } from "../../../scripts/generate/generated-files.ts";
-import { agentView, taskStatus } from "../logagent/control/status/task-status.ts";
+import { agentView, metricsOf, taskStatus } from "../logagent/control/status/task-status.ts";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 const read = (file: string) => readFileSync(path.join(root, file), "utf8");
@@ -50,7 +49,7 @@ suite("docs/reference/", () => {
       ...taskStatus(),
       inputStats: inputStatsOf({ entriesBehind: 0, entriesLost: 0, losses: [] }),
     };
-    const metrics = createMetrics(
+    const metrics = metricsOf(
       agentView({
         tasks: () => [ofJournal],
         namespaces: () => [
@@ -77,10 +76,10 @@ suite("docs/reference/", () => {
   });
 
   test("lists the labels of every series that an agent serves", async () => {
-    const metrics = createMetrics(
+    const metrics = metricsOf(
       agentView({ tasks: () => [taskStatus({ problems: [] })], hasLostCheckpoints: true }),
+      { topic: "t", code: "ECONNREFUSED" },
     );
-    metrics.countSinkError({ topic: "t", code: "ECONNREFUSED" });
     const page = read("docs/reference/metrics.md");
     const series = [...(await metrics.text()).matchAll(/^(logagent_\w+)\{(?!entry=)(.*)\}/gm)];
     assert.ok(series.length >= 5, `${series.length} series`);

@@ -1,10 +1,12 @@
+import { EventEmitter } from "node:events";
 import { pino } from "pino";
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import { ConfigWatcher } from "../../../../logagent/control/config-watcher.ts";
+import type { SessionHandlers } from "../../../../logagent/control/session-deps.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
-import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
+import type { ConnectionEvents } from "../../../../logagent/control/store-client.ts";
 import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import type { Sender } from "../../../../logagent/inputs/task.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
@@ -47,7 +49,9 @@ export class SimAgent {
   private constructor(parts: Parts) {
     this.#parts = parts;
     ({ server: this.server, watcher: this.watcher, link: this.link } = parts);
-    this.#running = parts.watcher.run(this.#stop.signal).catch((error) => parts.fleet.failed(error));
+    this.#running = parts.watcher
+      .watch(parts.handlers, this.#stop.signal)
+      .catch((error) => parts.fleet.failed(error));
   }
 
   static async start(server: Server, fleet: Environment): Promise<SimAgent> {
@@ -76,12 +80,13 @@ export class SimAgent {
       fleet.renewed(server);
       renewIds(isExempt);
     };
+    const connection: ConnectionEvents = new EventEmitter();
     const link = new StoreLink({
       name: server.name,
       delayMs: () => (random.next() < SLOW_SHARE && !server.hasFastLink ? 1_000 : 0),
       reach: () => (server.isCutOff || server.address === undefined ? undefined : fleet.store),
       hidesChange: () => server.hasProxy,
-      onConnected: () => watcher.connectionChanged({ kind: "connected", endpoint: "store" }),
+      onConnected: () => connection.emit("state", { kind: "connected", endpoint: "store" }),
       clock,
       random,
     });
@@ -92,10 +97,17 @@ export class SimAgent {
       statusKey: "/logagent/%s/status",
       leaseSeconds: 30,
     };
-    const watcher: ConfigWatcher = await ConfigWatcher.open({
+    const watcher = await ConfigWatcher.open({
       config: { ip: server.ip, groups: [], dataDir: DATA_DIR, allow: ["/**"], variables: {}, store },
       store: link,
       machine: server,
+      connection,
+      disk,
+      clock,
+      random,
+      log,
+    });
+    const handlers = {
       supervisor,
       checkpoints,
       buildStatus: () =>
@@ -106,18 +118,14 @@ export class SimAgent {
             instance,
             tasks: () => [taskStatus({ linesAcked: process.linesAcked })],
             nowMs: clock.wallMs,
-            config: () => watcher.session?.config.state ?? NO_CONFIG,
+            config: () => watcher.state,
             hasIdentityConflict: () => watcher.session?.hasConflict === true,
             conditions: () => watcher.conditions,
           }),
         ),
-      disk,
-      clock,
-      random,
-      log,
-    });
+    };
     link.check();
-    return new SimAgent({ server, fleet, watcher, link, supervisor, checkpoints, tasks, process });
+    return new SimAgent({ handlers, server, fleet, watcher, link, supervisor, checkpoints, tasks, process });
   }
 
   get tasks(): readonly Task[] {
@@ -182,6 +190,7 @@ interface Task {
 }
 
 interface Parts {
+  readonly handlers: SessionHandlers;
   readonly server: Server;
   readonly fleet: Environment;
   readonly watcher: ConfigWatcher;

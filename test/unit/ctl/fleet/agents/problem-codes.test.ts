@@ -9,7 +9,6 @@ import { selectAgents } from "../../../../../ctl/fleet/agents/selection.ts";
 import { DeliveryError } from "../../../../../kafka/delivery-error.ts";
 import { connectionError, protocolError } from "../../../../../kafka/errors.ts";
 import { buildStatus, encodeStatus } from "../../../../../logagent/control/status/build-status.ts";
-import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
 import { fileErrorProblem } from "../../../../../logagent/files/problems.ts";
 import { missingTopic } from "../../../../../logagent/outputs/kafka/producer-settings.ts";
 import { authorizationError } from "../../../../../logagent/outputs/kafka/transactions/positions-topic.ts";
@@ -18,7 +17,7 @@ import {
   withRemedy,
 } from "../../../../../logagent/outputs/kafka/transactions/transaction-errors.ts";
 import { sinkProblem } from "../../../../../logagent/outputs/problems.ts";
-import { agentView, taskStatus } from "../../../logagent/control/status/task-status.ts";
+import { agentView, metricsOf, taskStatus } from "../../../logagent/control/status/task-status.ts";
 import { keyValue, NOW_MS, statusOf } from "../status-fixture.ts";
 
 const systemError = (code: string) => Object.assign(new Error(`${code}: it failed`), { code });
@@ -115,7 +114,7 @@ suite("problem codes", () => {
 
   test("logagent_task_problems counts the tasks of each code", async () => {
     const denied = (path: string) => fileErrorProblem("open", path, systemError("EACCES"));
-    const text = await createMetrics(viewWith([denied("/a"), denied("/b")], [denied("/c")], [])).text();
+    const text = await metricsOf(viewWith([denied("/a"), denied("/b")], [denied("/c")], [])).text();
     assert.deepEqual(text.match(/^logagent_task_problems\{.*/gm), [
       'logagent_task_problems{code="file-permission-denied",severity="error"} 2',
     ]);

@@ -2,18 +2,16 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { AgentView } from "../../../../../logagent/control/status/agent-view.ts";
 import { startStatusServer } from "../../../../../logagent/control/status/http-server.ts";
-import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
-import { APPLIED, agentView, taskStatus } from "./task-status.ts";
+import { APPLIED, agentView, metricsOf, taskStatus } from "./task-status.ts";
 
 async function withServer(
   view: AgentView,
   act: (get: (path: string, init?: RequestInit) => Promise<Response>, address: string) => Promise<void>,
 ): Promise<void> {
-  const metrics = createMetrics(view);
+  const metrics = metricsOf(view, { topic: "web", code: "ECONNREFUSED" });
   const { log } = recordedLog();
   await using server = await startStatusServer({ address: "127.0.0.1:0", view, metrics, log });
-  metrics.countSinkError({ topic: "web", code: "ECONNREFUSED" });
   await act((path, init) => fetch(`http://${server.address}${path}`, init), server.address);
 }
 
@@ -168,7 +166,7 @@ suite("startStatusServer()", () => {
     withServer(agentView(), async (_, address) => {
       const view = agentView();
       const { log } = recordedLog();
-      await assert.rejects(startStatusServer({ address, view, metrics: createMetrics(view), log }), {
+      await assert.rejects(startStatusServer({ address, view, metrics: metricsOf(view), log }), {
         code: "ELISTEN",
         message: `Cannot listen on http: ${address}: the port is already in use (is another agent running?)`,
       });
@@ -178,7 +176,7 @@ suite("startStatusServer()", () => {
     const view = agentView();
     const { log } = recordedLog();
     await assert.rejects(
-      startStatusServer({ address: "192.0.2.1:0", view, metrics: createMetrics(view), log }),
+      startStatusServer({ address: "192.0.2.1:0", view, metrics: metricsOf(view), log }),
       /^CodedError: Cannot listen on http: 192\.0\.2\.1:0: .*EADDRNOTAVAIL/,
     );
   });

@@ -1,6 +1,9 @@
 import type { AgentView } from "../../../../../logagent/control/status/agent-view.ts";
 import type { ConfigState } from "../../../../../logagent/control/status/config-state.ts";
+import { type AgentMetrics, createMetrics } from "../../../../../logagent/control/status/metrics.ts";
+import { SinkStats } from "../../../../../logagent/control/status/sink-stats.ts";
 import { NO_COUNTS, type TaskStatus } from "../../../../../logagent/inputs/task.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 
 /** The status of an idle task, with overrides. */
 export function taskStatus(fields: Partial<TaskStatus> = {}): TaskStatus {
@@ -71,4 +74,13 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     conditions: () => [],
     ...fields,
   };
+}
+
+export function metricsOf(
+  view: AgentView,
+  sinkError?: { readonly topic: string; readonly code: string },
+): AgentMetrics {
+  const stats = new SinkStats(new ManualClock());
+  if (sinkError !== undefined) stats.observerOf("default").onError(sinkError);
+  return createMetrics(view, stats);
 }

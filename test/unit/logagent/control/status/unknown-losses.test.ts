@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { copyFileSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { createMetrics } from "../../../../../logagent/control/status/metrics.ts";
 import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
-import { agentView } from "./task-status.ts";
+import { agentView, metricsOf } from "./task-status.ts";
 
 test("the alerting counter counts a truncation without a copy, but not a copytruncate rotation", async () => {
   await using fixture = await SourceFixture.open();
@@ -12,7 +11,7 @@ test("the alerting counter counts a truncation without a copy, but not a copytru
   const log = fixture.path("app.log");
   writeFileSync(log, "first\n");
   const running = fixture.start({ path: log });
-  const metrics = createMetrics(
+  const metrics = metricsOf(
     agentView({ tasks: () => [tailStatus("running", running.context, running.source)] }),
   );
   const counters = async () => {
