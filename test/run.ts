@@ -154,10 +154,10 @@ function withShards({ title, files }: Group): Group {
   return { title, files: files.every((file) => file.startsWith("test/unit/")) ? shards(files) : files };
 }
 
-/** Unit test files share a few processes, because starting a process takes longer than most of them do. */
+/** Unit test files share a few processes, because each process spends seconds on loading the same modules. */
 function shards(files: readonly string[]): string[] {
   const folder = temporaryFolder("unit");
-  const groups = Map.groupBy(files, (_file, index) => index % (3 * CONCURRENCY));
+  const groups = Map.groupBy(files, (_file, index) => index % CONCURRENCY);
   return [...groups].map(([index, group]) => {
     const shard = path.join(folder, `unit-${index + 1}.mjs`);
     const urls = group.map((file) => pathToFileURL(path.join(root, file)));

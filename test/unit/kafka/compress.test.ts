@@ -47,7 +47,7 @@ test("each delivery uses the compression of its entry, even within one partition
 });
 
 for (const name of ["gzip", "zstd"] as const) {
-  test(`CodecContexts makes a self-contained ${name} frame of each batch, regardless of size and earlier batches`, async () => {
+  test(`CodecContexts makes a self-contained ${name} frame of each batch, regardless of size and earlier batches [slow]`, async () => {
     const contexts = new CodecContexts(CODECS[name], { inputBytesMax: 2000 });
     for (let round = 0; round < 100; round += 1) {
       const batches = Array.from({ length: 8 }, (_, at) =>
@@ -65,7 +65,7 @@ for (const name of ["gzip", "zstd"] as const) {
     }
   });
 
-  test(`compress() handles input that ${name} expands`, async () => {
+  test(`compress() handles input that ${name} expands [slow]`, async () => {
     for (const length of [1, 40_000, 100_000, 1 << 20, 1 << 20, (1 << 20) + 1, 5_000_000]) {
       const bytes = randomBytes(length);
       assert.ok(bytes.equals(await decompress(await compress(bytes, name), name)), `${length} bytes`);

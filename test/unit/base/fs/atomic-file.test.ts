@@ -21,7 +21,7 @@ suite("writeFileAtomically()", () => {
     assert.equal((await readWholeFile(disk, PATH)).toString(), "short");
   });
 
-  test("leaves the old or the new content after a power loss at any point, and the new once it has resolved", async () => {
+  test("leaves the old or the new content after a power loss at any point, and the new once it has resolved [slow]", async () => {
     for (let seed = 1; seed <= 300; seed += 1) {
       const random = seededRandom(seed);
       const disk = await newDisk();

@@ -81,7 +81,7 @@ function randomLetters(length: number): string {
 }
 
 suite("Dfa", () => {
-  test("finds the same matches and groups as re2js", () => {
+  test("finds the same matches and groups as re2js [slow]", () => {
     fc.assert(
       fc.property(
         pattern,
@@ -100,7 +100,7 @@ suite("Dfa", () => {
     );
   });
 
-  test("agrees with re2js before, while and after its cache overflows", () => {
+  test("agrees with re2js before, while and after its cache overflows [slow]", () => {
     const source = "(?P<head>[ab]*)a(?P<tail>[ab]{20})";
     for (const length of [30, 40_000, 31, 32, 500_000, 33]) {
       const bytes = Buffer.from(randomLetters(length));

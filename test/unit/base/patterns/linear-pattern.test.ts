@@ -115,7 +115,7 @@ suite("LinearPattern", () => {
     ]);
   });
 
-  test("agrees with RegExp on the syntax that both support", () => {
+  test("agrees with RegExp on the syntax that both support [slow]", () => {
     const atom = fc.constantFrom(
       "a",
       "b",

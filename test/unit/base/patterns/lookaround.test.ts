@@ -85,7 +85,7 @@ function randomLetters(length: number): string {
 }
 
 suite("LinearPattern.find() with lookaround", () => {
-  test("finds the same matches and groups as RegExp", () => {
+  test("finds the same matches and groups as RegExp [slow]", () => {
     fc.assert(
       fc.property(pattern, fc.constantFrom("", "i", "m", "s"), searches, (body, flags, lines) => {
         const source = `${flags && `(?${flags})`}${body}`;
@@ -101,7 +101,7 @@ suite("LinearPattern.find() with lookaround", () => {
     );
   });
 
-  test("finds the same as RegExp when the DFA gives up", () => {
+  test("finds the same as RegExp when the DFA gives up [slow]", () => {
     let fresh = 0;
     fc.assert(
       fc.property(pattern, text, text, (body, before, rest) => {

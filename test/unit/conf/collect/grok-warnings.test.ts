@@ -37,7 +37,7 @@ test("parseCollectConfig() names the grok expression that a warning is about", (
   );
 });
 
-test("parseCollectConfig() doesn't warn about grok that means what it does in Logstash", () => {
+test("parseCollectConfig() doesn't warn about grok that means what it does in Logstash [slow]", () => {
   for (const grok of [
     "(?:%{INT:a} %{INT:b}|(?:%{WORD:a}|%{QS:a}))",
     raw`(?i)(?<a>\d++)|[\[(?>]|\%\{A`,

@@ -279,7 +279,7 @@ suite("parseCollectConfig()", () => {
     assert.throws(() => parse(`[${Array(25).fill("1").join()}]`), /entry 10: .*; and 15 more errors$/);
   });
 
-  test("accepts thousands of entries", () => {
+  test("accepts thousands of entries [slow]", () => {
     const list = Array.from({ length: ENTRIES_MAX }, (_, n) => ({ path: `/var/log/${n}.log`, topic: "t" }));
     assert.equal(parse(JSON.stringify(list)).length, ENTRIES_MAX);
   });
@@ -302,7 +302,7 @@ suite("findJsonError()", () => {
     fc.assert(fc.property(fc.json(), agrees), { examples: [['{"a":1,"a":2}']] });
   });
 
-  test("agrees with JSON.parse on JSON with a character replaced, deleted or inserted", () => {
+  test("agrees with JSON.parse on JSON with a character replaced, deleted or inserted [slow]", () => {
     const mutated = fc
       .tuple(
         fc.json(),
@@ -429,7 +429,7 @@ suite("insideAllow()", () => {
     );
   });
 
-  test("never accepts a pattern that matches a path outside allow", () => {
+  test("never accepts a pattern that matches a path outside allow [slow]", () => {
     const part = fc.constantFrom("a", "b", "ab", "*", "?", "a*", "*b", "**", "[ab]", "{a,b}");
     const pattern = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => `/${parts.join("/")}`);
     const name = fc.constantFrom("a", "b", "ab", "ba", "c", ".a");

@@ -64,7 +64,7 @@ test("a final stop waits for a sink that recovers in time", async () => {
   assert.deepEqual((await shutdown.drain(NEVER)).failures, []);
 });
 
-test("--once goes on for as long as it makes progress, and gives up when it stalls", async () => {
+test("--once goes on for as long as it makes progress, and gives up when it stalls [slow]", async () => {
   for (const [state, stallMs] of [
     ["waiting", STALL.blockedMs],
     ["running", STALL.silentMs],

@@ -200,7 +200,7 @@ suite("An exactly-once entry, after a restart", { concurrency: true }, () => {
     await finish(fixture, agent);
   });
 
-  test("ships nothing until it has its positions, while another entry runs", async () => {
+  test("ships nothing until it has its positions, while another entry runs [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.broker.hooks.fence = () => {
       throw new DeliveryError("ECONNREFUSED", "Cannot reach the broker", { remedy: "retry" });
@@ -283,7 +283,7 @@ suite("The backlog of an exactly-once entry without a session", { concurrency: t
 });
 
 suite("An exactly-once entry, while its agent runs", { concurrency: true }, () => {
-  test("keeps one key for a growing file, and deletes it with the checkpoint", async () => {
+  test("keeps one key for a growing file, and deletes it with the checkpoint [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await shipSome(fixture);
     const before = fileKeys(fixture);

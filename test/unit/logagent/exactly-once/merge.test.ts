@@ -58,7 +58,7 @@ suite("A new exactly-once entry that waits for the brokers", { concurrency: true
     }
   }
 
-  test("reports the lines of a file that was truncated meanwhile", async () => {
+  test("reports the lines of a file that was truncated meanwhile [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const { checkpoints } = await fixture.startOffline();
@@ -103,7 +103,7 @@ suite("Merging positions", { concurrency: true }, () => {
     assert.equal(agent.checkpoints.get(id)?.seen, 9);
   });
 
-  test("waits for a task that is still draining", async () => {
+  test("waits for a task that is still draining [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await fixture.start({ ...PLAIN, path: fixture.path("other.log") });
     const drained = Promise.withResolvers<void>();

@@ -64,7 +64,7 @@ suite("A new exactly-once entry that restarts before the brokers respond", { con
     await fixture.arrived();
   });
 
-  test("reports a file that was deleted meanwhile", async () => {
+  test("reports a file that was deleted meanwhile [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const { length } = readFileSync(fixture.path());
@@ -196,7 +196,7 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
     });
   }
 
-  test("ships each deleted file that starts with the header of a committed one, after its data folder was lost", async () => {
+  test("ships each deleted file that starts with the header of a committed one, after its data folder was lost [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     writeFileSync(fixture.path(), "time,message\n");
     const first = await fixture.start();
@@ -259,14 +259,14 @@ suite("An exactly-once entry that starts while Kafka is down", { concurrency: tr
     assert.deepEqual([(await fixture.audit()).problems, agent.checkpoints.newestLosses], [[], []]);
   });
 
-  test("reports the age of its oldest line", async () => {
+  test("reports the age of its oldest line [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     fixture.write();
     const { supervisor } = await fixture.startOffline();
     await eventually(() => assert.ok((supervisor.statuses[0]?.oldestUnackedAgeMs ?? 0) > 0));
   });
 
-  test("ships new files that are rotated or deleted meanwhile, and reports those that are truncated", async () => {
+  test("ships new files that are rotated or deleted meanwhile, and reports those that are truncated [slow]", async () => {
     await using fixture = new ExactlyOnceFixture();
     const agent = await fixture.startOffline({ path: fixture.path("*.log"), from: "end" });
     const deleted = ["job.log", "batch-2030-01-01.log"];

@@ -19,7 +19,7 @@ function searchOf(bytes: Buffer, fields = {}) {
   return { counter, search: new LineSearch(file, parsed.value as never, nowMs) };
 }
 
-test("bisection finds the first line of a time in a tenth of the bytes, despite old dates in messages", () => {
+test("bisection finds the first line of a time in a tenth of the bytes, despite old dates in messages [slow]", () => {
   const lines = Array.from({ length: 300_000 }, (_, second) => lineAt(second % 7 === 3 ? -1e6 : second));
   const { search, counter } = searchOf(Buffer.from(lines.join("")));
   assert.equal(search.offsetOf(START_MS + 123_456_000, "early"), 123_456 * 100);
@@ -27,7 +27,7 @@ test("bisection finds the first line of a time in a tenth of the bytes, despite 
   assert.deepEqual([search.offsetOf(0, "early"), search.offsetOf(START_MS * 2, "early")], [0, 30_000_000]);
 });
 
-test("bisection errs to the requested side where megabytes have no timestamp", () => {
+test("bisection errs to the requested side where megabytes have no timestamp [slow]", () => {
   const { search } = searchOf(Buffer.from(lineAt(0) + "no time\n".repeat(500_000) + lineAt(10) + lineAt(20)));
   assert.ok(search.offsetOf(START_MS + 5_000, "early") <= 4_000_100);
   assert.equal(search.offsetOf(START_MS + 15_000, "late"), 4_000_200);

@@ -154,7 +154,7 @@ async function openLog(agoMs = 0) {
 }
 
 suite("runReplay() of withheld lines", () => {
-  test("sends a flood without timestamps, long after the last line that has one", async () => {
+  test("sends a flood without timestamps, long after the last line that has one [slow]", async () => {
     await using log = await openLog();
     log.write(10);
     await log.collect({ rateLimit });
@@ -184,7 +184,7 @@ suite("runReplay() of withheld lines", () => {
   });
 
   for (const suffix of [".1", ".1.gz"])
-    test(`sends those of a.log${suffix} if the log grew between its copy and its truncation, and reports the rest`, async () => {
+    test(`sends those of a.log${suffix} if the log grew between its copy and its truncation, and reports the rest [slow]`, async () => {
       await using log = await openLog();
       log.write(10);
       await log.collect({ sample, rateLimit: { ...rateLimit, bytesPerSecond: 20_000 } });
@@ -287,7 +287,7 @@ suite("runReplay() of withheld lines", () => {
   });
 
   for (const [name, rules] of Object.entries({ nothing: {}, sampling: { sample }, "a limit": { rateLimit } }))
-    test(`applies a removed filter beside ${name}, until the entry has replayFiltered`, async () => {
+    test(`applies a removed filter beside ${name}, until the entry has replayFiltered [slow]`, async () => {
       await using log = await openLog();
       log.write(10);
       await log.collect({ ...rules, exclude: ["7 "] });
@@ -497,7 +497,7 @@ suite("pollLostSkips()", () => {
       assert.equal(await log.lost(), 0);
     });
 
-  test("counts nothing after a replay of a container's sampled multiline records", async () => {
+  test("counts nothing after a replay of a container's sampled multiline records [slow]", async () => {
     await using log = await openLog();
     const multiline = { start: "^first" };
     await log.collect({

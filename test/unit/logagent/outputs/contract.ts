@@ -147,7 +147,7 @@ export function sinkContract(name: string, newFixture: () => Promise<ContractFix
       assert.deepEqual(file.settled, [{ from: 0, to: 12, lines: 0 }]);
     });
 
-    it("deliver() of many small files needs few round trips", async () => {
+    it("deliver() of many small files needs few round trips [slow]", async () => {
       const topic = await fixture.newTopic();
       await using sink = fixture.open();
       const files = Array.from({ length: 10_000 }, (_, i) => new RecordedFile(`small-${topic}-${i}`));

@@ -20,7 +20,7 @@ const HANGS_MS = 60_000;
 const EACH_TURN = { timeoutMs: HANGS_MS, intervalMs: 0 };
 
 suite("reading is fair by bytes", () => {
-  test("fifty slowly growing files wait for at most two chunks of a huge backlog", async () => {
+  test("fifty slowly growing files wait for at most two chunks of a huge backlog [slow]", async () => {
     // The pool holds one large chunk, so all files compete for it.
     await using fixture = await SourceFixture.open({ chunkPoolBytes: LARGE_CHUNK_BYTES });
     const small = Array.from({ length: 50 }, (_, i) => fixture.path(`small-${i}.log`));
@@ -58,7 +58,7 @@ suite("reading is fair by bytes", () => {
 });
 
 suite("a sink is shared fairly", () => {
-  test("a topic that responds twenty times more slowly does not block another", async () => {
+  test("a topic that responds twenty times more slowly does not block another [slow]", async () => {
     const fixture = new SinkFixture();
     const slow = fixture.destination.holdBack("wait");
     const slowPump = fixture.pump("wait", 1_000);

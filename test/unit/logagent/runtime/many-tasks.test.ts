@@ -48,7 +48,7 @@ function handles(): Readonly<Record<string, number>> {
 }
 
 suite("many tasks", () => {
-  test("a thousand tasks all ship, and stopping them takes a few checkpoint writes, not one each", async () => {
+  test("a thousand tasks all ship, and stopping them takes a few checkpoint writes, not one each [slow]", async () => {
     let renames = 0;
     const rename = (from: string, to: string) => {
       renames += 1;
@@ -77,7 +77,7 @@ suite("many tasks", () => {
     await until(() => isNoMore(handles(), before), "no handle is left", WAIT);
   });
 
-  test(`a config that changes 300 times in a row loses nothing and repeats nothing (seed ${TEST_SEED})`, async () => {
+  test(`a config that changes 300 times in a row loses nothing and repeats nothing (seed ${TEST_SEED}) [slow]`, async () => {
     const random = seededRandom(TEST_SEED);
     await using fixture = await SourceFixture.open();
     const before = handles();

@@ -179,7 +179,7 @@ suite("Supervisor", () => {
     assert.deepEqual(tasksAtClose, [0]);
   });
 
-  test("converges to the last config and never runs two tasks for a path, under any interleaving", async () => {
+  test("converges to the last config and never runs two tasks for a path, under any interleaving [slow]", async () => {
     const config = fc.uniqueArray(
       fc.record({ path: fc.constantFrom("/a", "/b", "/c"), topic: fc.constantFrom("t", "u") }),
       { selector: (one) => one.path },

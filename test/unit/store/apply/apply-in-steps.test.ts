@@ -91,7 +91,7 @@ function watch(fixture: StateFixture, startRevision = 0): Received {
 
 for (const [name, request] of Object.entries(LARGE)) {
   suite(`StateMachine.apply() of ${name}`, () => {
-    test("gives the same result stepwise as at once, and is invisible until it completes", () => {
+    test("gives the same result stepwise as at once, and is invisible until it completes [slow]", () => {
       const atOnce = filled();
       const entry = entryOf(atOnce, request);
       const expected = runAtOnce(atOnce.state.apply(entry, atOnce.configure));
@@ -113,7 +113,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       assert.equal(fixture.state.appliedIndex, entry.index);
     });
 
-    test("reaches each watcher exactly once and in full, at whichever step it subscribed", () => {
+    test("reaches each watcher exactly once and in full, at whichever step it subscribed [slow]", () => {
       const fixture = filled();
       const revision = fixture.state.revision + 1;
       const first = watch(fixture);
@@ -138,7 +138,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       }
     });
 
-    test("defers a flush until it completes, so an earlier crash leaves no partial write", async () => {
+    test("defers a flush until it completes, so an earlier crash leaves no partial write [slow]", async () => {
       const fixture = filled();
       await fixture.state.flush();
       const before = fixture.state.appliedIndex;
@@ -162,7 +162,7 @@ for (const [name, request] of Object.entries(LARGE)) {
       assert.equal(fixture.state.flushedIndex, entry.index);
     });
 
-    test("is unaffected by a concurrent compaction", () => {
+    test("is unaffected by a concurrent compaction [slow]", () => {
       const fixture = filled();
       const other = filled();
       for (const one of [fixture, other]) {

@@ -33,7 +33,7 @@ async function twoMembers(count: number, behind: number) {
 }
 
 suite("StateMachine.install()", () => {
-  test("install() reproduces the leader's hashes at every retained revision, leases, alarms and members", async () => {
+  test("install() reproduces the leader's hashes at every retained revision, leases, alarms and members [slow]", async () => {
     const seen = { compacted: 0, leases: 0, alarms: 0, members: 0 };
     for (let seed = 1; seed <= 40; seed += 1) {
       const random = seededRandom(seed);
@@ -127,7 +127,7 @@ suite("StateMachine.install()", () => {
     assert.equal(readLogId(member.backend), 2n);
   });
 
-  test("install() aborts reads in progress, rejects new ones, and serves reads once it is done", async () => {
+  test("install() aborts reads in progress, rejects new ones, and serves reads once it is done [slow]", async () => {
     const { log, leader, member } = await twoMembers(12_000, 11_000);
     const txn = TxnRequest.create({
       success: [{ request: { $case: "requestRange", value: ALL } }],
@@ -150,7 +150,7 @@ suite("StateMachine.install()", () => {
     assert.deepEqual(hashOf(member.opened), hashOf(leader.opened));
   });
 
-  test("install() works in bounded steps and yields to the event loop", async () => {
+  test("install() works in bounded steps and yields to the event loop [slow]", async () => {
     const { member } = await twoMembers(20_000, 10);
     const counted = countedSteps();
     await member.state.install(COPY, counted.run);
@@ -204,7 +204,7 @@ suite("StateMachine.install()", () => {
 });
 
 suite("watchers during StateMachine.install()", () => {
-  test("install() lets every watcher catch up with no missed or duplicate events", async () => {
+  test("install() lets every watcher catch up with no missed or duplicate events [slow]", async () => {
     const seen = { slow: 0, compacted: 0, meanwhile: 0, future: 0, events: 0 };
     for (let seed = 1; seed <= 60; seed += 1) await checkWatchersDuringInstall(seed, seen);
     assert.ok(
@@ -345,7 +345,7 @@ function pairOf(parts: {
   return { spec, own, ideal, from };
 }
 
-test("StateMachine.install() replaces the LMDB file of a state machine that is in use", async () => {
+test("StateMachine.install() replaces the LMDB file of a state machine that is in use [slow]", async () => {
   const root = await mkdtemp(join(tmpdir(), "install-"));
   try {
     const log = new Log();

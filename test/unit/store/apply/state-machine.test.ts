@@ -258,7 +258,7 @@ it("StateMachine rejects a compaction at a compacted or future revision", () => 
   assert.equal(fixture.range("a", "", { revision: 4 }).kvs[0]?.version, 3);
 });
 
-it("StateMachine.range() reads many keys in steps at one revision, and compaction waits for it", () => {
+it("StateMachine.range() reads many keys in steps at one revision, and compaction waits for it [slow]", () => {
   const fixture = new StateFixture();
   const keys = Array.from({ length: 6000 }, (_, i) => `k${String(i).padStart(5, "0")}`);
   for (const key of keys) fixture.put(key, "first");

@@ -381,7 +381,7 @@ function compareBy(target: number, a: ModelKv, b: ModelKv): number {
   }
 }
 
-it("StateMachine matches a full-history model under crashes, compactions and slow watchers", async () => {
+it("StateMachine matches a full-history model under crashes, compactions and slow watchers [slow]", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 250, size: "max" }), async (steps) => {
       const modelRun = new ModelRun();

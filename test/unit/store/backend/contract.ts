@@ -282,7 +282,7 @@ export function backendContract(name: string, makeStorage: () => Promise<Backend
         });
       }));
 
-    it("behaves like a sorted map, however commits are interleaved", async () => {
+    it("behaves like a sorted map, however commits are interleaved [slow]", async () => {
       const key = fc.uint8Array({ minLength: 1, maxLength: 3 }).map((array) => Buffer.from(array));
       const step = fc.oneof(
         { weight: 5, arbitrary: fc.record({ kind: fc.constant("put" as const), key, value: key }) },

@@ -81,7 +81,7 @@ it("LmdbBackend keeps its writes readable during a large commit", () =>
     await backend.close();
   }));
 
-it("LmdbBackend.copy() captures a single commit without blocking later ones", () =>
+it("LmdbBackend.copy() captures a single commit without blocking later ones [slow]", () =>
   inFolder(async (folder) => {
     const backend = await LmdbBackend.open(join(folder, "db"));
     for (let i = 0; i < 20_000; i++) backend.put("key", bytes(`k${i}`), Buffer.alloc(400));

@@ -53,7 +53,7 @@ async function contentAt(path: string): Promise<string[]> {
 }
 
 suite("LmdbBackend.defragment()", () => {
-  test("reclaims free pages and the space in half-empty ones, and keeps content and file mode", async () => {
+  test("reclaims free pages and the space in half-empty ones, and keeps content and file mode [slow]", async () => {
     await using fixture = await fragmented();
     const { backend, path } = fixture;
     await chmod(path, 0o640);
@@ -69,7 +69,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.deepEqual(await contentAt(path), content);
   });
 
-  test("preserves the writes and deletions of concurrent commits", async () => {
+  test("preserves the writes and deletions of concurrent commits [slow]", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const model = new Map(contentOf(backend).map((line) => [line.split(" ", 2).join(" "), line]));
@@ -109,7 +109,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.deepEqual(await contentAt(fixture.path), [...model.values()].sort());
   });
 
-  test("finishes even if writers add data faster than it copies", async () => {
+  test("finishes even if writers add data faster than it copies [slow]", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     let added = 0;
@@ -124,7 +124,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.equal([...backend.range("key", keyOf(1_000_000), undefined, 0)].length, added);
   });
 
-  test("fails and leaves the backend intact if the disk is full or fills up (etcd#18810)", async () => {
+  test("fails and leaves the backend intact if the disk is full or fills up (etcd#18810) [slow]", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     for (const checksWithSpace of [0, 1, 3, 5]) {
@@ -144,7 +144,7 @@ suite("LmdbBackend.defragment()", () => {
     await backend.defragment();
   });
 
-  test("leaves a usable folder after a crash at any step, and never reuses a stale db.defrag (etcd#11613)", async () => {
+  test("leaves a usable folder after a crash at any step, and never reuses a stale db.defrag (etcd#11613) [slow]", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const content = contentOf(backend);
@@ -168,7 +168,7 @@ suite("LmdbBackend.defragment()", () => {
     assert.equal(backend.get("key", keyOf(1)), undefined);
   });
 
-  test("lets a copy of the old file finish", async () => {
+  test("lets a copy of the old file finish [slow]", async () => {
     await using fixture = await fragmented();
     const { backend } = fixture;
     const copies: Promise<string>[] = [];

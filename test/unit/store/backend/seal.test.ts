@@ -35,7 +35,7 @@ async function writeUnsealed(path: string): Promise<void> {
   await env.close();
 }
 
-test("each commit, copy, defragmentation and install leaves a valid seal", async (report) => {
+test("each commit, copy, defragmentation and install leaves a valid seal [slow]", async (report) => {
   await forSeeds({ count: 3, expected: ["sealed"], report }, async (random, seed) => {
     await using fixture = await openFixture();
     const { backend, path, copy } = fixture;

@@ -19,7 +19,7 @@ function numbered(count: number, sizes: (i: number) => { key: number; value: num
 /** Three leaves at pages 3 to 5, their branch at 6, and the list of buckets at 7. */
 const small = () => boltFile({ key: numbered(9, () => ({ key: 6, value: 1200 })) });
 
-test("openBolt() reads what boltPages() wrote, with values of any size", async () => {
+test("openBolt() reads what boltPages() wrote, with values of any size [slow]", async () => {
   for (let seed = 1; seed <= 25; seed += 1) {
     const random = seededRandom(seed);
     const size = () => below(random, [1, 40, 300, 5_000, 40_000][below(random, 5)] as number);
@@ -29,7 +29,7 @@ test("openBolt() reads what boltPages() wrote, with values of any size", async (
   }
 });
 
-test("boltPages() makes no branch with one child, on which bbolt would fail at a deletion", async () => {
+test("boltPages() makes no branch with one child, on which bbolt would fail at a deletion [slow]", async () => {
   for (let count = 1; count <= 130; count += 1) {
     const buckets = { key: numbered(count, () => ({ key: 1_000, value: 900 })) };
     const file = boltFile(buckets);
@@ -94,7 +94,7 @@ test("openBolt() terminates on a branch that is its own only child", async () =>
   await assert.rejects(readAll(file), /page 6 is at depth 65/);
 });
 
-test("openBolt() returns ascending keys or throws EDAMAGED on random corruption", async () => {
+test("openBolt() returns ascending keys or throws EDAMAGED on random corruption [slow]", async () => {
   const file = boltFile({
     key: numbered(60, (i) => ({ key: 500, value: i % 20 === 0 ? 6_000 : 300 })),
     meta: numbered(4, () => ({ key: 8, value: 8 })),

@@ -93,7 +93,7 @@ test("EtcdWalReader skips a torn last record, and rejects a hole before later re
   }
 });
 
-test("EtcdWalReader returns all data or EDAMAGED after a bit flip, and a prefix or EDAMAGED after other damage", async () => {
+test("EtcdWalReader returns all data or EDAMAGED after a bit flip, and a prefix or EDAMAGED after other damage [slow]", async () => {
   const { bytes } = walFiles(LARGE)[0] ?? assert.fail();
   const data = ({ data }: WalRecord) => data;
   for (let seed = 1; seed <= 2_000; seed += 1) {

@@ -104,7 +104,7 @@ test("importContent() names the damaged record", async () => {
     await assert.rejects(imported(buckets), { code: "EDAMAGED", message });
 });
 
-test("importContent() either rejects a randomly damaged file or produces a state that opens", async () => {
+test("importContent() either rejects a randomly damaged file or produces a state that opens [slow]", async () => {
   const file = boltFile({
     key: Array.from({ length: 80 }, (_, i) => put(i + 2, `k${i % 9}`, BigInt(i % 3))),
     lease: [lease(1n), lease(2n)],

@@ -35,7 +35,7 @@ function cut(bytes: Buffer, lengths: readonly number[]): Buffer[] {
   return parts;
 }
 
-test("Connection echoes every byte within its flow control windows, for any frame, chunk and window sizes", async () => {
+test("Connection echoes every byte within its flow control windows, for any frame, chunk and window sizes [slow]", async () => {
   const cases = fc.record({
     streams: fc.array(fc.array(size(40_000), { maxLength: 5 }), { minLength: 1, maxLength: 4 }),
     frames: sizes(16_384),
@@ -84,7 +84,7 @@ test("Connection echoes every byte within its flow control windows, for any fram
   );
 });
 
-test("Connection throws only protocol errors on corrupted input", async () => {
+test("Connection throws only protocol errors on corrupted input [slow]", async () => {
   const good = Buffer.concat([
     setting(SETTING.initialWindowSize, 3),
     request(1, ECHO, PING),

@@ -112,7 +112,7 @@ test("Connection replenishes a stream's window only when the client reads its re
   );
 });
 
-test("Call is refused if its connection has too many unread bytes, and a reset frees them", async () => {
+test("Call is refused if its connection has too many unread bytes, and a reset frees them [slow]", async () => {
   const { send } = connectionFixture();
   const data = frame(FRAME.data, 0, 0, FULL);
   const isRefused = async (id: number) => {
@@ -187,7 +187,7 @@ test("Connection closes if a client pings slowly and never reads", () => {
   assert.throws(() => connection.receive(PING), CALM);
 });
 
-test("Connection does not mistake one ping per response, or resets of old streams, for a flood", async () => {
+test("Connection does not mistake one ping per response, or resets of old streams, for a flood [slow]", async () => {
   const { send, connection, handled } = connectionFixture();
   const count = LIMITS.wastedFrames + 1_000;
   await send(repeated(count, (id) => open(id, ECHOES)));
@@ -198,7 +198,7 @@ test("Connection does not mistake one ping per response, or resets of old stream
   assert.equal(handled.length, 2 * count);
 });
 
-test("Connection stays open if a client cancels as many new calls as the stream limit allows", async () => {
+test("Connection stays open if a client cancels as many new calls as the stream limit allows [slow]", async () => {
   const { send } = connectionFixture();
   await send(repeated(LIMITS.streams, (id) => Buffer.concat([open(id, NEVER_READS), cancel(id)])));
   const id = 2 * LIMITS.streams + 1;

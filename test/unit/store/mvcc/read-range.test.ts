@@ -7,7 +7,7 @@ import {
 } from "../../../../store/proto/gen/rpc.ts";
 import { bytes, StateFixture } from "../apply/state-fixture.ts";
 
-test("readRange() yields while it sorts many keys or strips their values", () => {
+test("readRange() yields while it sorts many keys or strips their values [slow]", () => {
   const fixture = new StateFixture();
   const keys = Array.from({ length: 4500 }, (_, i) => `k${i}`);
   for (const [i, key] of keys.entries()) fixture.put(key, String(i).padStart(4, "0"));

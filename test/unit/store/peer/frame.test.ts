@@ -112,7 +112,7 @@ suite("frames", () => {
     );
   });
 
-  test("FrameDecoder never returns a frame with a flipped bit", () => {
+  test("FrameDecoder never returns a frame with a flipped bit [slow]", () => {
     fc.assert(
       fc.property(fc.array(frame, { minLength: 1, maxLength: 4 }), fc.nat(), (frames, flip) => {
         const bytes = encodeAll(frames);

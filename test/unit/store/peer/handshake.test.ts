@@ -44,7 +44,7 @@ function frameOf(bytes: Buffer): Frame {
 }
 
 suite("handshake", () => {
-  test("decodeHello() round-trips with encodeHello()", () => {
+  test("decodeHello() round-trips with encodeHello() [slow]", () => {
     const hello = fc.tuple(
       fc.constantFrom("messages" as const, "snapshot" as const),
       id,

@@ -32,7 +32,7 @@ function proxied(own: Partial<PeerLimits> = {}) {
 }
 
 suite("TcpTransport and large messages", () => {
-  test("heartbeats overtake an append of 64 MiB", async () => {
+  test("heartbeats overtake an append of 64 MiB [slow]", async () => {
     const [one, two] = await pair({ limits });
     await using _one = one;
     await using _two = two;
@@ -68,7 +68,7 @@ suite("TcpTransport and large messages", () => {
     assert.deepEqual(two.received, appends);
   });
 
-  test("pings are acknowledged during a large message", async () => {
+  test("pings are acknowledged during a large message [slow]", async () => {
     const [one, two] = await pair({ limits: { ...limits, pingIntervalMs: 1 } });
     await using _one = one;
     await using _two = two;
@@ -83,7 +83,7 @@ suite("TcpTransport and large messages", () => {
     assert.ok(pongs >= 2, `${pongs} pings were answered`);
   });
 
-  test("each event loop iteration writes at most socketBytesMax plus one part", async () => {
+  test("each event loop iteration writes at most socketBytesMax plus one part [slow]", async () => {
     const turns: (() => void)[] = [];
     await using two = await TestMember.start(2n, { limits });
     await using one = await TestMember.start(1n, { limits, later: (work) => turns.push(work) });
@@ -101,7 +101,7 @@ suite("TcpTransport and large messages", () => {
     assert.ok(most >= socketBytesMax && most < socketBytesMax + partBytes, `${most} bytes left in a turn`);
   });
 
-  test("during a large message, heartbeats and empty appends are queued, and other appends are dropped", async () => {
+  test("during a large message, heartbeats and empty appends are queued, and other appends are dropped [slow]", async () => {
     await using fixture = await proxied({ outgoingBytesMax: 10 * MIB });
     const { one, two, proxy } = fixture;
     proxy.hang();
@@ -117,7 +117,7 @@ suite("TcpTransport and large messages", () => {
     await until(() => one.transport.waitingBytes(2n) === 0, "nothing waits");
   });
 
-  test("a queued append is not sent twice", async () => {
+  test("a queued append is not sent twice [slow]", async () => {
     await using fixture = await proxied({ outgoingBytesMax: 64 * MIB });
     const { one, two, proxy } = fixture;
     proxy.hang();
@@ -133,7 +133,7 @@ suite("TcpTransport and large messages", () => {
     assert.equal(one.countersOf(2n).droppedMessages, 0);
   });
 
-  test("a connection that breaks mid-message drops the whole message, and the next connection works", async () => {
+  test("a connection that breaks mid-message drops the whole message, and the next connection works [slow]", async () => {
     await using fixture = await proxied();
     const { one, two, proxy } = fixture;
     const large = append(1n, 2n, 1, 60 * MIB);

@@ -77,7 +77,7 @@ suite("message codec", () => {
     );
   });
 
-  test("decodeMessage() rejects a message with flipped bits, or decodes it losslessly", () => {
+  test("decodeMessage() rejects a message with flipped bits, or decodes it losslessly [slow]", () => {
     fc.assert(
       fc.property(anyMessage, fc.array(fc.nat(), { minLength: 1, maxLength: 8 }), (message, flips) => {
         const bytes = encode(message);

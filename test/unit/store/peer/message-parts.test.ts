@@ -93,7 +93,7 @@ suite("MessageParts", () => {
 });
 
 suite("MessageAssembler", () => {
-  test("add() reassembles every message, for any part and chunk sizes", () => {
+  test("add() reassembles every message, for any part and chunk sizes [slow]", () => {
     const lengths = fc.array(fc.integer({ min: 1, max: 900 }), { minLength: 1, maxLength: 10 });
     const partBytes = fc.integer({ min: PART_BYTES, max: 2_000 });
     fc.assert(
@@ -156,7 +156,7 @@ suite("MessageAssembler", () => {
     });
   }
 
-  test("add() throws only PeerError on garbage, and never buffers more than messageBytesMax", () => {
+  test("add() throws only PeerError on garbage, and never buffers more than messageBytesMax [slow]", () => {
     const numbers = fc.oneof(fc.nat(200), fc.maxSafeNat());
     const garbage = fc.oneof(
       fc.uint8Array({ maxLength: 60 }).map((bytes) => Buffer.from(bytes)),

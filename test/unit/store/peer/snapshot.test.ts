@@ -104,7 +104,7 @@ suite("sendSnapshot()", () => {
     assert.deepEqual([one.countersOf(2n).snapshotsSent, two.countersOf(1n).snapshotsReceived], [3, 3]);
   });
 
-  test("heartbeats flow during a 200 MB transfer, and the receiver applies backpressure", async () => {
+  test("heartbeats flow during a 200 MB transfer, and the receiver applies backpressure [slow]", async () => {
     await using members = await fixture();
     const { one, two } = members;
     const content = new GeneratedContent(200 * MIB);
@@ -134,7 +134,7 @@ suite("sendSnapshot()", () => {
     assert.deepEqual([one.countersOf(2n).disconnects, one.countersOf(2n).droppedMessages], [0, 0]);
   });
 
-  test("rejects with the signal's reason if aborted midway, and the receiver's body throws", async () => {
+  test("rejects with the signal's reason if aborted midway, and the receiver's body throws [slow]", async () => {
     await using members = await fixture();
     const { one, two, taken } = members;
     const content = new GeneratedContent(100 * MIB);

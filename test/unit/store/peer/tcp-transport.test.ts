@@ -180,7 +180,7 @@ suite("TcpTransport", () => {
 });
 
 suite("TcpTransport under pressure", () => {
-  test("a buffer drops messages beyond outgoingBytesMax", async () => {
+  test("a buffer drops messages beyond outgoingBytesMax [slow]", async () => {
     const outgoingBytesMax = 1_000_000;
     await using fixture = await proxiedPair({ one: { outgoingBytesMax } });
     const { one, two, proxy } = fixture;

@@ -114,7 +114,7 @@ suite("configuration changes", () => {
       assert.throws(broken, refusal(message));
   });
 
-  test("enterJoint() and leaveJoint() give the same result as simple changes", () => {
+  test("enterJoint() and leaveJoint() give the same result as simple changes [slow]", () => {
     fc.assert(
       fc.property(someSetup, someChanges, (setup, changes) => {
         const start = oneByOne(made("v1"), setup);

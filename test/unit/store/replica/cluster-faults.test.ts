@@ -11,7 +11,7 @@ const ROUNDS = 60;
 const CLIENTS = 4;
 
 suite("ReadyLoop cluster under faults", () => {
-  test("acknowledged writes are never lost or duplicated, and reads are linearizable", async () => {
+  test("acknowledged writes are never lost or duplicated, and reads are linearizable [slow]", async () => {
     let [acknowledged, indeterminate, reads, snapshots] = [0, 0, 0, 0];
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const history = await History.run(seed);

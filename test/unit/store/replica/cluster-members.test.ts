@@ -36,7 +36,7 @@ suite("ReadyLoop.proposeConfChange()", () => {
     await fixture.result(put(proposer.replica, "a"));
   });
 
-  test("a leader that removes itself responds, and hands over before an election timeout", async () => {
+  test("a leader that removes itself responds, and hands over before an election timeout [slow]", async () => {
     for (const seed of [1, 2, 3]) {
       await using fixture = await ClusterFixture.open({ seed });
       const leader = await fixture.elected();

@@ -115,7 +115,7 @@ suite("ReadyLoop: a follower that needs compacted entries", () => {
     assert.equal((await fixture.settled()).at(-1), "after");
   });
 
-  test("recovers from a crash at every point of receiving and installing it", async () => {
+  test("recovers from a crash at every point of receiving and installing it [slow]", async () => {
     await using fixture = await ClusterFixture.open({ seed: 3, limits: SHORT_LOG });
     const { leader, offline } = await leaveOneBehind(fixture);
     const promised = () => leader.state.values.slice();

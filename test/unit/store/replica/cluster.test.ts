@@ -112,7 +112,7 @@ suite("ReadyLoop in a three-member cluster", () => {
 });
 
 suite("ReadyLoop.propose() during leader changes", () => {
-  test("a proposal sent to a failed leader times out with TimeoutLeaderFail", async () => {
+  test("a proposal sent to a failed leader times out with TimeoutLeaderFail [slow]", async () => {
     await using fixture = await ClusterFixture.open({ limits: { requestTimeoutMs: 2500 } });
     const old = await fixture.elected();
     const [follower] = fixture.followers;

@@ -70,7 +70,7 @@ suite("CompactionScheduler", () => {
   });
 });
 
-test("ReadyLoop resumes a compaction that is pending in an installed snapshot", async () => {
+test("ReadyLoop resumes a compaction that is pending in an installed snapshot [slow]", async () => {
   const limits = { keptEntries: 2, flushBytes: 1, segmentBytes: 2048 };
   await using fixture = await ClusterFixture.open({ limits });
   const leader = await fixture.elected();

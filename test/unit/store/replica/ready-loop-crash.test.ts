@@ -11,7 +11,7 @@ const SEEDS = 60;
 const RESTARTS = 6;
 
 suite("ReadyLoop under power loss", () => {
-  test("keeps every acknowledged proposal, in order and without duplicates, after a power loss at any point", async () => {
+  test("keeps every acknowledged proposal, in order and without duplicates, after a power loss at any point [slow]", async () => {
     let acknowledged = 0;
     let indeterminate = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {

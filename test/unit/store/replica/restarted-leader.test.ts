@@ -36,7 +36,7 @@ suite("openReplica() on a restarted leader", () => {
     assert.equal(await snapshotsAfterRestart({ keptEntries: 100 }), 0);
   });
 
-  test("retains at most keptEntries and keptBytes", async () => {
+  test("retains at most keptEntries and keptBytes [slow]", async () => {
     assert.equal(await snapshotsAfterRestart({ keptEntries: 10 }), 1);
     assert.equal(await snapshotsAfterRestart({ keptEntries: 100, keptBytes: 10 * VALUE_BYTES }), 1);
   });

@@ -118,7 +118,7 @@ suite("KV", () => {
     assert.deepEqual([header?.revision, String(kvs[0]?.value)], [3, "1"]);
   });
 
-  test("a large Range yields to other work, and still reads one revision", async () => {
+  test("a large Range yields to other work, and still reads one revision [slow]", async () => {
     await using fixture = await MemberFixture.open();
     const value = Buffer.alloc(2_000);
     const keys = Array.from({ length: 3_000 }, (_, number) => `k${String(number).padStart(5, "0")}`);

@@ -34,7 +34,7 @@ function readTxn(key: string, serializable: boolean): object {
 }
 
 suite("requests to a cluster", () => {
-  test("without a leader a member serves serializable reads, its status and its hash, and nothing else", async () => {
+  test("without a leader a member serves serializable reads, its status and its hash, and nothing else [slow]", async () => {
     await using fixture = await MembersFixture.open();
     await (await fixture.leader()).put("k", "v");
     const [follower] = (await fixture.followers()) as [FixtureMember];
@@ -60,7 +60,7 @@ suite("requests to a cluster", () => {
     ]);
   });
 
-  test("a linearizable read on any member sees what was acknowledged before it", async () => {
+  test("a linearizable read on any member sees what was acknowledged before it [slow]", async () => {
     await using fixture = await MembersFixture.open();
     for (let round = 0; round < 60; round += 1) {
       const [writer, reader] = [fixture.members[round % 3], fixture.members[(round + 1 + (round >> 4)) % 3]];
@@ -74,7 +74,7 @@ suite("requests to a cluster", () => {
     }
   });
 
-  test("writes on a follower whose leader fails are applied at most once, or time out with etcd's error", async () => {
+  test("writes on a follower whose leader fails are applied at most once, or time out with etcd's error [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const old = await fixture.leader();
     const [follower] = (await fixture.followers()) as [FixtureMember];
@@ -109,7 +109,7 @@ suite("requests to a cluster", () => {
     assert.ok(ends.includes("done"));
   });
 
-  test("maintenance: hashes match, alarms are replicated, and Snapshot and Defragment work on every member", async () => {
+  test("maintenance: hashes match, alarms are replicated, and Snapshot and Defragment work on every member [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const leader = await fixture.leader();
     for (let key = 0; key < 20; key += 1) await leader.put(`k${key}`);
@@ -143,7 +143,7 @@ suite("requests to a cluster", () => {
     }
   });
 
-  test("MoveLeader works only on the leader, and only to a voter", async () => {
+  test("MoveLeader works only on the leader, and only to a voter [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const leader = await fixture.leader();
     const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];
@@ -175,7 +175,7 @@ test("every member serves writes and linearizable reads, and the cluster survive
   assert.equal(await old.get("after"), "the change");
 });
 
-test("a proposal with leaderTerm is appended only by that leader in that term", async () => {
+test("a proposal with leaderTerm is appended only by that leader in that term [slow]", async () => {
   await using fixture = await MembersFixture.open();
   const leader = await fixture.leader();
   const [follower] = await fixture.followers();

@@ -15,7 +15,7 @@ const HARD_STATE = { term: 3, vote: 9n, commit: 100 };
 /** The last step that completed before the power loss. */
 type Step = "nothing" | "received" | "log started over" | "installed" | "went on";
 
-test("a member recovers from a crash at any operation of receiving a snapshot, resetting the WAL and installing it", async () => {
+test("a member recovers from a crash at any operation of receiving a snapshot, resetting the WAL and installing it [slow]", async () => {
   const ends = new Map<string, number>();
   const steps = new Map<Step, number>();
   for (let operations = 0; operations <= 60; operations += 1) {

@@ -171,7 +171,7 @@ suite("Wal.open() refuses damage that no crash explains", () => {
     });
   });
 
-  test("any flipped bit of any frame", async () => {
+  test("any flipped bit of any frame [slow]", async () => {
     const random = seededRandom(5);
     for (let i = 0; i < 300; i += 1) {
       const written = await threeFrames();

@@ -10,7 +10,7 @@ const SEEDS = 250;
 const RESTARTS = 8;
 
 suite("Wal under power loss", () => {
-  test("append(), purge() and open() match a model after a power loss at any point", async () => {
+  test("append(), purge() and open() match a model after a power loss at any point [slow]", async () => {
     let torn = 0;
     let interruptedOpens = 0;
     for (let seed = 1; seed <= SEEDS; seed += 1) {

@@ -119,7 +119,7 @@ suite("Wal.reset()", () => {
     await again.wal.close();
   });
 
-  test("reset() is atomic under a power loss at any operation", async () => {
+  test("reset() is atomic under a power loss at any operation [slow]", async () => {
     const found = { old: 0, new: 0, finished: 0, leftovers: 0 };
     for (let operations = 0; operations <= 24; operations += 1) {
       for (let seed = 1; seed <= 6; seed += 1) await cutPower({ operations, seed }, found);

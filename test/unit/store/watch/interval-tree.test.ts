@@ -5,7 +5,7 @@ import { type Interval, IntervalTree } from "../../../../store/watch/interval-tr
 import { seededRandom } from "../../../support/simulation/seeded-random.ts";
 
 suite("IntervalTree", () => {
-  test("visit() finds the same intervals for a key as a linear search", () => {
+  test("visit() finds the same intervals for a key as a linear search [slow]", () => {
     for (let seed = 1; seed <= 100; seed += 1) compareWithList(seededRandom(seed), `seed ${seed}`);
   });
 

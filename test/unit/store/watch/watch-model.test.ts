@@ -12,7 +12,7 @@ const KEYS = ["\0", "a", "a\0", "a\xff", "b", "ba", "c", "\xff", "\xff\xff"];
 const TO_THE_END = "\0";
 
 suite("MvccWatchHub under random load", () => {
-  test("each watcher gets the model's events exactly once, in order, in whole revisions", () => {
+  test("each watcher gets the model's events exactly once, in order, in whole revisions [slow]", () => {
     const seen: Record<string, number> = {};
     for (let seed = 1; seed <= SEEDS; seed += 1) new ModelRun(seed, seen).run();
     // Guard against a vacuous run: each case must have occurred.

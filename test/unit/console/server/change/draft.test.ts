@@ -4,7 +4,7 @@ import { DRAFT_BYTES_MAX, readDraft } from "../../../../../console/server/change
 
 const target = { kind: "group", name: "web" } as const;
 
-test("readDraft() reads a list of a thousand entries", () => {
+test("readDraft() reads a list of a thousand entries [slow]", () => {
   const entry = (index: number) =>
     `- path: /var/log/services/service-${index}/current/*.log\n  topic: service-${index}\n  excludePaths: ["/var/log/**/debug.log"]\n`;
   const read = readDraft({

@@ -55,7 +55,7 @@ suite("the Top feed", () => {
     assert.deepEqual(seen, { nowMs: 30_000, listings: 2 });
   });
 
-  test("divides the load limit between the open pages", async () => {
+  test("divides the load limit between the open pages [slow]", async () => {
     const { open } = startConsole();
     const [first, second] = [open(""), open("by=host")];
     assert.partialDeepStrictEqual((await first.next()).value, { everyMs: 20_000 });
@@ -64,7 +64,7 @@ suite("the Top feed", () => {
     assert.partialDeepStrictEqual((await second.next()).value, { everyMs: 20_000 });
   });
 
-  test("announces the wait after many clicks on a large fleet, and doesn't delay a small group", async () => {
+  test("announces the wait after many clicks on a large fleet, and doesn't delay a small group [slow]", async () => {
     const { seen, open } = startConsole();
     let message: TopMessage | undefined;
     for (let clicks = 0; clicks < 40 && message?.kind !== "waiting"; clicks++)

@@ -51,7 +51,7 @@ suite("logctl agents --check", () => {
     assert.match(aged(STATUS_AGE_MAX_MS + 1_000).text, /^a: status is 11m1s old, expected at most 11m0s/);
   });
 
-  test("reports an unreachable store on stdout, which is all that monitoring systems show", async () => {
+  test("reports an unreachable store on stdout, which is all that monitoring systems show [slow]", async () => {
     const endpoint = `127.0.0.1:${await freePort()}`;
     const { code, stdout, stderr } = await logctl(["agents", "--check"], { endpoint });
     assert.deepEqual([code, stderr], [1, ""]);

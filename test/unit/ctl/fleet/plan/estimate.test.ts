@@ -160,13 +160,13 @@ suite("extrapolate()", () => {
     );
   });
 
-  test("survives the largest counts that an agent can send", () => {
+  test("survives the largest counts that an agent can send [slow]", () => {
     const largest = result(Number.MAX_SAFE_INTEGER);
     assert.match(estimateOf(hosts(2000), largest, largest, result(1)).text, /topic a/);
   });
 });
 
-test("estimateVolume() writes at most 16 MiB of drafts, and names the hosts that it leaves out", async () => {
+test("estimateVolume() writes at most 16 MiB of drafts, and names the hosts that it leaves out [slow]", async () => {
   const collect = Array.from({ length: 200 }, (_, n) => entry(`e${n}`.padEnd(200, "x")));
   const { affected } = planOf(JSON.stringify({ groups: { all: { collect } } }), hosts(300));
   const drafts: number[] = [];

@@ -89,14 +89,14 @@ suite("measureFleet()", () => {
     });
   });
 
-  test("measures the hosts that the user has permission for, and limits the denied requests", async () => {
+  test("measures the hosts that the user has permission for, and limits the denied requests [slow]", async () => {
     const { context, seen } = fleetOf({ ...prompt(3, "mine"), ...prompt(2_000, "secret") });
     const { hosts } = (await measureFleet(context, REQUEST)).report;
     assert.deepEqual([hosts.responded, hosts.denied.length + hosts.notAsked.length], [3, 2_000]);
     assert.ok(seen.denials < 2 * DENIALS_MAX, `${seen.denials} denials`);
   });
 
-  test("spaces out the measurements of many hosts, and those with large responses", async () => {
+  test("spaces out the measurements of many hosts, and those with large responses [slow]", async () => {
     const large = await measureFleet(fleetOf(prompt(2_000, "web")).context, REQUEST);
     assert.ok(large.loadMs >= (2_000 / LOAD_PER_SECOND_MAX.hosts) * 1000);
     const padded = { ...RESPONSE, padding: "x".repeat(LOAD_PER_SECOND_MAX.bytes) };

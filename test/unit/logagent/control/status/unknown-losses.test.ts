@@ -5,7 +5,7 @@ import { tailStatus } from "../../../../../logagent/inputs/file/status.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 import { agentView, metricsOf } from "./task-status.ts";
 
-test("the alerting counter counts a truncation without a copy, but not a copytruncate rotation", async () => {
+test("the alerting counter counts a truncation without a copy, but not a copytruncate rotation [slow]", async () => {
   await using fixture = await SourceFixture.open();
   fixture.clock.wallOffsetMs = Date.now();
   const log = fixture.path("app.log");

@@ -38,7 +38,7 @@ suite("TopicBackpressure", () => {
     await fixture.stop(running);
   });
 
-  test("lets one file at a time retry, and release its chunk again, until the topic accepts lines", async () => {
+  test("lets one file at a time retry, and release its chunk again, until the topic accepts lines [slow]", async () => {
     const { fixture, running } = await deliveringToClosedTopic();
     await using _ = fixture;
     const files = [...running.source.files];

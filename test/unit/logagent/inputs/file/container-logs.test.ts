@@ -18,7 +18,7 @@ function* burst(number: number): Generator<readonly [stream: ProgramWrite["strea
 
 suite("TailSource with container logs", () => {
   for (const seed of SEEDS) {
-    test(`ships each record intact, whatever was acknowledged when the agent crashed (seed ${seed})`, async () => {
+    test(`ships each record intact, whatever was acknowledged when the agent crashed (seed ${seed}) [slow]`, async () => {
       await using fixture = await SourceFixture.open({ autoAck: false });
       const random = seededRandom(seed);
       const below = (limit: number) => Math.floor(random.next() * limit);

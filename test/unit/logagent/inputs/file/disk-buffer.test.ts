@@ -179,7 +179,7 @@ class Host implements AsyncDisposable {
 }
 
 suite("the disk buffer", () => {
-  test("has a copy under each renewed file ID, where 0.4.0 looks for it, and counts its space once", async () => {
+  test("has a copy under each renewed file ID, where 0.4.0 looks for it, and counts its space once [slow]", async () => {
     await using host = await Host.open();
     const { fixture } = host;
     await host.deleteUnshipped(100);
@@ -455,7 +455,7 @@ suite("the disk buffer", () => {
     assert.deepEqual(host.losses, []);
   });
 
-  test("leaves descriptors for new files, however many it holds", async () => {
+  test("leaves descriptors for new files, however many it holds [slow]", async () => {
     await using host = await Host.open({ openFilesMax: 4 });
     for (let job = 0; job < 8; job += 1) {
       await host.deleteUnshipped(10);
@@ -465,7 +465,7 @@ suite("the disk buffer", () => {
     assert.deepEqual(host.losses, []);
   });
 
-  test("takes the archives that are deleted while they wait to be decompressed, and the files after them", async () => {
+  test("takes the archives that are deleted while they wait to be decompressed, and the files after them [slow]", async () => {
     await using host = await Host.open({ hasRealTime: true });
     await host.stop();
     const archives: string[] = [];
@@ -604,7 +604,7 @@ suite("a damaged copy in the disk buffer", () => {
       await assertLoses(host, first, end);
     });
 
-  test("gets one loss record for damage that is longer than a chunk", async () => {
+  test("gets one loss record for damage that is longer than a chunk [slow]", async () => {
     await using host = await stoppedWithCopy(25_000);
     overwrite(host.copies[0], MiB, "y".repeat(1.25 * MiB));
     await host.start();

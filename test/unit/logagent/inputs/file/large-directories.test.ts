@@ -63,7 +63,7 @@ suite("a directory with very many names", () => {
   afterEach(() => rmSync(folder, { recursive: true }));
 
   suite("findFiles() with very many names", () => {
-    test("yields to the event loop, and returns the paths sorted by name", async () => {
+    test("yields to the event loop, and returns the paths sorted by name [slow]", async () => {
       makeNames(NAMES);
       let paths: readonly string[] = [];
       const turns = await turnsWhile(async () => {
@@ -125,7 +125,7 @@ suite("a directory with very many names", () => {
     });
   });
 
-  test("listInodes() yields to the event loop, and marks a directory with too many names as incomplete", async () => {
+  test("listInodes() yields to the event loop, and marks a directory with too many names as incomplete [slow]", async () => {
     makeNames(NAMES);
     const turns = await turnsWhile(() => listInodes(folder));
     assert.ok(turns >= NAMES / 1_000, `${turns} turns`);
@@ -148,7 +148,7 @@ suite("a directory with very many names", () => {
       return fixture.start({ path: fixture.path("*.log") });
     }
 
-    test("yields to the event loop while it finds, opens and polls files", async () => {
+    test("yields to the event loop while it finds, opens and polls files [slow]", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       const turns = await turnsWhile(() => running.source.poll());
@@ -166,7 +166,7 @@ suite("a directory with very many names", () => {
       await fixture.stop(running);
     });
 
-    test("yields to the event loop while a scan locates the open files", async () => {
+    test("yields to the event loop while a scan locates the open files [slow]", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       await fixture.step(running);
@@ -178,7 +178,7 @@ suite("a directory with very many names", () => {
       await fixture.stop(running);
     });
 
-    test("uses few chunks for many grown files, because shipments finish while others start", async () => {
+    test("uses few chunks for many grown files, because shipments finish while others start [slow]", async () => {
       await using fixture = await SourceFixture.open();
       for (let i = 0; i < FILES; i += 1) writeFileSync(fixture.path(`${i}.log`), `${i}\n`);
       // The clock stands still, so no time slice ends.
@@ -199,7 +199,7 @@ suite("a directory with very many names", () => {
       await fixture.stop(running);
     });
 
-    test("does not poll a file that was closed while it yielded", async () => {
+    test("does not poll a file that was closed while it yielded [slow]", async () => {
       await using fixture = await SourceFixture.open();
       const running = holding(fixture);
       await fixture.step(running);

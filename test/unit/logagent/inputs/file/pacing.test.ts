@@ -159,7 +159,7 @@ suite("a file task with a flush interval", () => {
     assert.equal(await agent.readsAtOnce(), false);
   });
 
-  test("reads each write at once with an interval of 0", async () => {
+  test("reads each write at once with an interval of 0 [slow]", async () => {
     await using agent = await steady({ intervalMs: 0 });
     assert.equal(await agent.readsAtOnce(), true);
   });
@@ -186,7 +186,7 @@ suite("a file task with a flush interval", () => {
     assert.equal(await agent.readsAtOnce(), true);
   });
 
-  test("reads the first write to a silent file at once, next to a busy one", async () => {
+  test("reads the first write to a silent file at once, next to a busy one [slow]", async () => {
     await using agent = await steady();
     const job = agent.fixture.path("job.log");
     writeFileSync(job, "");
@@ -198,7 +198,7 @@ suite("a file task with a flush interval", () => {
     assert.ok(agent.has("job output"));
   });
 
-  test("keeps reading a file at once after a copytruncate that gave no warning", async () => {
+  test("keeps reading a file at once after a copytruncate that gave no warning [slow]", async () => {
     await using agent = await steady({ before: ({ log }) => writeFileSync(`${log}.1`, "") });
     copyFileSync(agent.log, `${agent.log}.1`);
     truncateSync(agent.log);
@@ -225,7 +225,7 @@ suite("a file task with a flush interval", () => {
     assert.ok(agent.has("last words"));
   });
 
-  test("reads a file at once after a truncation without a copy, also after a restart", async () => {
+  test("reads a file at once after a truncation without a copy, also after a restart [slow]", async () => {
     await using agent = await steady();
     truncateSync(agent.log);
     await agent.untilNextSecond(1_000);
@@ -242,7 +242,7 @@ suite("a file task with a flush interval", () => {
     "in an entry with many files": { copy: "a.log.1", wideFilesMin: 1 },
   };
   for (const [where, { copy, ...options }] of Object.entries(copies)) {
-    test(`ships the lines between the truncation and a copy ${where}, and keeps reading at once`, async () => {
+    test(`ships the lines between the truncation and a copy ${where}, and keeps reading at once [slow]`, async () => {
       await using agent = await steady({ ...options, before: makeOldFolders });
       assert.equal(await agent.readsAtOnce(), false);
       await agent.untilNextSecond();
@@ -255,7 +255,7 @@ suite("a file task with a flush interval", () => {
       assert.equal(await agent.readsAtOnce(), true);
     });
 
-    test(`reads lazily again if no truncation follows a copy ${where}`, async () => {
+    test(`reads lazily again if no truncation follows a copy ${where} [slow]`, async () => {
       await using agent = await steady({ ...options, before: makeOldFolders });
       copyFileSync(agent.log, agent.fixture.path(copy));
       assert.equal(await agent.readsAtOnce(), true);
@@ -266,7 +266,7 @@ suite("a file task with a flush interval", () => {
     });
   }
 
-  test("ships the lines before a quick copytruncate, if the last one was also noticed too late", async () => {
+  test("ships the lines before a quick copytruncate, if the last one was also noticed too late [slow]", async () => {
     await using agent = await steady();
     copyFileSync(agent.log, `${agent.log}.1`);
     truncateSync(agent.log);
@@ -291,7 +291,7 @@ suite("a file that may be truncated, next to busy files", () => {
     "an unmatched file, with an interval of 0": { neighbors: ["other.txt"], intervalMs: 0 },
   };
   for (const [neighbor, options] of Object.entries(cases)) {
-    test(`is read at once after a truncation, next to ${neighbor}`, async () => {
+    test(`is read at once after a truncation, next to ${neighbor} [slow]`, async () => {
       await using agent = await steady(options);
       truncateSync(agent.log);
       await agent.untilNextSecond(1_000);
@@ -307,7 +307,7 @@ suite("a file that may be truncated, next to busy files", () => {
     "a crowd of logs": numbered(CROWD_FILES_MIN, (index) => `b${index}.log`),
   };
   for (const [neighbor, neighbors] of Object.entries(jobCases)) {
-    test(`ships a short run of \`job > a.log\` next to ${neighbor}`, async () => {
+    test(`ships a short run of \`job > a.log\` next to ${neighbor} [slow]`, async () => {
       await using agent = await steady({ neighbors });
       await agent.run(7_000);
       writeFileSync(agent.log, "first run\n");
@@ -330,7 +330,7 @@ suite("a file that may be truncated, next to busy files", () => {
     "in an entry with many files, if no file gets a watch": { wideFilesMin: 1, watchedFilesMax: 0 },
   };
   for (const [where, options] of Object.entries(limitCases)) {
-    test(`ships a short run of \`job > a.log\` ${where}`, async () => {
+    test(`ships a short run of \`job > a.log\` ${where} [slow]`, async () => {
       await using agent = await steady({ ...options, neighbors: ["b.log"] });
       // A directory's watch stands in only after its busy time.
       await agent.run(options.watchedFilesMax === 0 ? 11_000 : 7_000);

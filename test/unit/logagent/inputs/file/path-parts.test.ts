@@ -142,7 +142,7 @@ suite("an entry with pathPattern", () => {
     await fixture.stop(pods);
   });
 
-  test("limits the number of topics, and drops those that were unused for an hour", async () => {
+  test("limits the number of topics, and drops those that were unused for an hour [slow]", async () => {
     await using fixture = await SourceFixture.open();
     for (let i = 0; i < TOPICS_PER_ENTRY_MAX; i += 1) write(fixture, `pods/n${i}_a_u/0.log`, "1\n");
     const pods = startPods(fixture);

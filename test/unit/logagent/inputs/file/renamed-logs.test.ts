@@ -95,6 +95,6 @@ for (const [name, layout] of Object.entries(LAYOUTS))
     for (const [how, rotation] of Object.entries(ROTATIONS))
       for (const waitMs of [0, SEARCH_MS + 1_000, 80_000])
         for (const isStopped of [false, true])
-          test(`with ${how}, after ${waitMs} ms${isStopped ? ", while no task runs" : ""}`, () =>
+          test(`with ${how}, after ${waitMs} ms${isStopped ? ", while no task runs" : ""} [slow]`, () =>
             rotateTwice(layout, rotation, { waitMs, isStopped }));
   });

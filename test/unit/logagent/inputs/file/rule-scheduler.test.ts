@@ -84,7 +84,7 @@ suite("rules on files", () => {
     "rate limit": [{ ...REDACT, rateLimit: { linesPerSecond: 1000 } }],
   };
   for (const [name, [fields, content = MIXED]] of Object.entries(cases)) {
-    test(`${name}: long lines go to a worker, and give the same records and checkpoint`, async () => {
+    test(`${name}: long lines go to a worker, and give the same records and checkpoint [slow]`, async () => {
       const ship = async (workers?: RuleWorkers) => {
         await using fixture = await SourceFixture.open();
         writeFileSync(fixture.path("a.log"), content);
@@ -107,7 +107,7 @@ suite("rules on files", () => {
     });
   }
 
-  test("a worker that cannot start is reported as such, and nothing is skipped", async () => {
+  test("a worker that cannot start is reported as such, and nothing is skipped [slow]", async () => {
     let canStart = false;
     await using pool = poolOf(() => (canStart ? startRuleWorker() : assert.fail("EAGAIN")));
     await using fixture = await SourceFixture.open();
@@ -137,7 +137,7 @@ suite("rules on files", () => {
     assert.equal(pool.started.length, 0);
   });
 
-  test("an expensive entry with many files leaves buffers and workers to others, is reported, and stops at once", async () => {
+  test("an expensive entry with many files leaves buffers and workers to others, is reported, and stops at once [slow]", async () => {
     await using pool = poolOf((index) => (index === 0 ? busyWorker() : startRuleWorker()));
     await using fixture = await SourceFixture.open({ chunkPoolBytes: 2 * CHUNK_QUOTA_BYTES });
     for (let file = 0; file < 20; file++) writeFileSync(fixture.path(`${file}.log`), `${file}${LONG}\n`);
@@ -185,7 +185,7 @@ suite("rules on files", () => {
     await fixture.stop(running);
   });
 
-  test("if a worker fails, the file is retried and nothing is skipped", async () => {
+  test("if a worker fails, the file is retried and nothing is skipped [slow]", async () => {
     const failing = () => new Worker('throw new Error("out of order")', { eval: true });
     await using pool = poolOf((index) => (index === 0 ? failing() : startRuleWorker()));
     await using fixture = await SourceFixture.open();
@@ -202,7 +202,7 @@ suite("rules on files", () => {
   });
 
   for (const more of [{}, { rateLimit: { linesPerSecond: 1 } }]) {
-    test(`a truncation during a job leaves each byte acknowledged or lost: ${JSON.stringify(more)}`, async () => {
+    test(`a truncation during a job leaves each byte acknowledged or lost: ${JSON.stringify(more)} [slow]`, async () => {
       await using pool = poolOf();
       await using fixture = await SourceFixture.open();
       const content = `${LONG}\n`.repeat(3);
@@ -246,7 +246,7 @@ suite("rules on messages", () => {
   const syslog = syslogEntrySchema.parse({ ...fields, syslog: { listen: "tcp://127.0.0.1:5514" } });
   const journal = { ...syslog, syslog: undefined };
   for (const [name, entry] of Object.entries({ syslog, journal })) {
-    test(`${name}: a long message goes to a worker, and gives the same records in order`, async () => {
+    test(`${name}: a long message goes to a worker, and gives the same records in order [slow]`, async () => {
       const ship = async (workers?: RuleWorkers) => {
         const sink = new MemorySink();
         const deps = {
@@ -359,7 +359,7 @@ suite("RuleWorkers", () => {
     assert.equal((await waiting).output, "mine");
   });
 
-  test("a short job does not wait while long ones occupy every thread", async () => {
+  test("a short job does not wait while long ones occupy every thread [slow]", async () => {
     await using pool = poolOf((index) => (index < WORKERS_MAX ? busyWorker() : echoWorker()), {
       expressMs: 60_000,
     });
@@ -370,7 +370,7 @@ suite("RuleWorkers", () => {
     await busy;
   });
 
-  test("a job that turns out to be long gives up the express thread, and runs later", async () => {
+  test("a job that turns out to be long gives up the express thread, and runs later [slow]", async () => {
     await using pool = poolOf((index) => (index <= WORKERS_MAX ? busyWorker() : echoWorker()), {
       expressMs: 10,
     });

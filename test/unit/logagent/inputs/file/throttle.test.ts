@@ -111,7 +111,7 @@ suite("BacklogBound", () => {
 
 suite("rateLimit", () => {
   for (const rateLimit of [{ bytesPerSecond: 20_000 }, { linesPerSecond: 200 }])
-    test(`of ${JSON.stringify(rateLimit)} ships quiet files at once beside a backlog, which gets the rest`, async () => {
+    test(`of ${JSON.stringify(rateLimit)} ships quiet files at once beside a backlog, which gets the rest [slow]`, async () => {
       await using fixture = await openFixture();
       write(fixture.path("b.log"), linesOf("b", 20_000));
       const running = fixture.start({ path: fixture.path("*.log"), rateLimit });

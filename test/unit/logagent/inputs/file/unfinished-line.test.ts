@@ -6,7 +6,7 @@ import { LARGE_CHUNK_BYTES } from "../../../../../logagent/inputs/shared/chunk-p
 import { watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
-test("TailSource does not reread a very long line after every small append", async () => {
+test("TailSource does not reread a very long line after every small append [slow]", async () => {
   await using fixture = await SourceFixture.open();
   const path = fixture.path("a.log");
   const bytes = 10_000_000;

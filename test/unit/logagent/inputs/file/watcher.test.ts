@@ -118,7 +118,7 @@ suite("DirectoryWatcher", () => {
     });
   });
 
-  test("keeps no reference to a forgotten target whose last file watch had ended", async () => {
+  test("keeps no reference to a forgotten target whose last file watch had ended [slow]", async () => {
     await watched(async ({ folder }) => {
       const hints = new DirectoryWatcher({ clock, logger });
       const log = join(folder, "app.log");

@@ -87,7 +87,7 @@ function mounted(at: string, type: string): string {
 }
 
 suite("a wide task", () => {
-  test("reports the truncation of an idle file whose writes the watch has hidden", async () => {
+  test("reports the truncation of an idle file whose writes the watch has hidden [slow]", async () => {
     await using fixture = await SourceFixture.open();
     writeFileSync(fixture.path("lone.log"), "first\n");
     await using running = await startWide(fixture, DEAF);
@@ -102,7 +102,7 @@ suite("a wide task", () => {
     );
   });
 
-  test("no longer trusts a watch that has hidden a write", async () => {
+  test("no longer trusts a watch that has hidden a write [slow]", async () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     appendFileSync(fixture.path("f1x.log"), "hidden\n");
@@ -117,7 +117,7 @@ suite("a wide task", () => {
     ["", "fuse.mergerfs"],
     ["f1x.log", "ext4"],
   ] as const) {
-    test(`does not trust a watch once ${name || "the directory"} is a mount of ${type}`, async () => {
+    test(`does not trust a watch once ${name || "the directory"} is a mount of ${type} [slow]`, async () => {
       await using fixture = await SourceFixture.open();
       let mountInfo = mounted("/", "ext4");
       await using running = await startWide(fixture, DEAF, () => mountInfo);
@@ -129,7 +129,7 @@ suite("a wide task", () => {
     });
   }
 
-  test("opens the files that wait for a descriptor without another scan", async () => {
+  test("opens the files that wait for a descriptor without another scan [slow]", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
     const lines = Array.from({ length: 2 * WIDE_FILES_MIN + 1 }, (_, file) => `f${file}x`);
     for (const line of lines) writeFileSync(fixture.path(`${line}.log`), `${line}\n`);
@@ -141,7 +141,7 @@ suite("a wide task", () => {
     await fixture.stop(running);
   });
 
-  test("records the directory that its files have moved to, even if a link still leads there", async () => {
+  test("records the directory that its files have moved to, even if a link still leads there [slow]", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
     mkdirSync(fixture.path("logs"));
     const running = await startWithStillFiles(fixture, (file) => [`logs/f${file}x.log`, `${file}\n`]);
@@ -156,7 +156,7 @@ suite("a wide task", () => {
     );
   });
 
-  test("reports a file that is overwritten after its first bytes while it waits in its series", async () => {
+  test("reports a file that is overwritten after its first bytes while it waits in its series [slow]", async () => {
     await using fixture = await SourceFixture.open({ openFilesMax: WIDE_FILES_MIN });
     const banner = `${"#".repeat(FINGERPRINT_BYTES)}\n`;
     const nameOf = (file: number) => `app-2026-12-26.${file}.log`;
@@ -190,7 +190,7 @@ suite("a wide task", () => {
     await fixture.stop(running);
   });
 
-  test("does not poll quiet files, but records that they exist, and checks them all periodically", async ({
+  test("does not poll quiet files, but records that they exist, and checks them all periodically [slow]", async ({
     mock,
   }) => {
     await using fixture = await SourceFixture.open();
@@ -207,7 +207,7 @@ suite("a wide task", () => {
     assert.deepEqual([scans.callCount(), looks.callCount()], [1, running.source.openFiles]);
   });
 
-  test("stats each quiet file once between two searches", async ({ mock }) => {
+  test("stats each quiet file once between two searches [slow]", async ({ mock }) => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     await fixture.run(running, 2 * SEARCH_MS);
@@ -221,7 +221,7 @@ suite("a wide task", () => {
     assert.ok(stats.callCount() <= 7 * running.source.openFiles, `${stats.callCount()} calls`);
   });
 
-  test("without a watch, sees a write as soon as any other task does", async () => {
+  test("without a watch, sees a write as soon as any other task does [slow]", async () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture);
     appendFileSync(fixture.path("f1x.log"), "soon\n");
@@ -249,7 +249,7 @@ suite("a wide task", () => {
     });
   }
 
-  test("finds a new file at the next scan without an event", async () => {
+  test("finds a new file at the next scan without an event [slow]", async () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     writeFileSync(fixture.path("new.log"), "new\n");

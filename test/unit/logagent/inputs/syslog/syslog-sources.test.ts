@@ -117,7 +117,7 @@ test("health checks produce no record and no problem", async () => {
   assert.deepEqual([fixture.status.problems, fixture.losses], [[], []]);
 });
 
-test("a full buffer pauses all connections, and each keeps its order", async () => {
+test("a full buffer pauses all connections, and each keeps its order [slow]", async () => {
   await using fixture = await SyslogFixture.open();
   fixture.sink.closeTopic("t");
   await fixture.apply(fixture.entry("tcp", { bufferBytes: MIB }));
@@ -155,7 +155,7 @@ test("a sender that opens a connection per message keeps its order while paused"
   await fixture.arrived(messages);
 });
 
-test("a full disk pauses reading, nothing is shipped before it is on disk, and nothing is lost", async () => {
+test("a full disk pauses reading, nothing is shipped before it is on disk, and nothing is lost [slow]", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   fixture.isDiskFull = true;
@@ -168,7 +168,7 @@ test("a full disk pauses reading, nothing is shipped before it is on disk, and n
   await fixture.arrived(messages);
 });
 
-test("partial messages of many connections are flushed when they use too much memory", async () => {
+test("partial messages of many connections are flushed when they use too much memory [slow]", async () => {
   await using fixture = await SyslogFixture.open();
   await fixture.apply(fixture.entry("tcp"));
   for (let sender = 0; sender < 80; sender++) (await fixture.connect()).write(Buffer.alloc(MIB / 2, "x"));

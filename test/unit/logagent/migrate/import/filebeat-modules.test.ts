@@ -6,7 +6,7 @@ import { filebeat, INPUT, OUTPUT, recordOf, whole } from "./convert-fixture.ts";
 
 const withModule = (text: string) => filebeat(`filebeat.modules: [{module: ${text}}]\n${OUTPUT}`);
 
-test("importFilebeat() gives valid entries for every fileset in its table", () => {
+test("importFilebeat() gives valid entries for every fileset in its table [slow]", () => {
   for (const [module, filesets] of MODULES)
     for (const [name, fileset] of Object.entries(filesets)) {
       if (fileset === undefined) continue;

@@ -5,7 +5,7 @@ import { filebeat, INPUT, OUTPUT, whole } from "./convert-fixture.ts";
 const inputs = (count: number, more: (n: number) => string = () => "") =>
   `filebeat.inputs:\n${Array.from({ length: count }, (_, n) => `- {type: filestream, id: s${n}, paths: [/srv/s${n}/*.log]${more(n)}}\n`).join("")}`;
 
-test("import allows exactly the directories of 300 inputs", () => {
+test("import allows exactly the directories of 300 inputs [slow]", () => {
   const converted = filebeat(inputs(300) + OUTPUT);
   assert.equal(whole(converted).length, 300);
   assert.deepEqual(
@@ -14,7 +14,7 @@ test("import allows exactly the directories of 300 inputs", () => {
   );
 });
 
-test("import leaves out only the inputs whose constant keys exceed the limit", () => {
+test("import leaves out only the inputs whose constant keys exceed the limit [slow]", () => {
   const { entries, everything } = filebeat(
     `${inputs(258, (n) => `, fields: {site: s${n}}`)}${OUTPUT}  key: "site-%{[fields.site]}"\n`,
   );

@@ -63,7 +63,7 @@ describe("DeadLetters", () => {
     ]);
   });
 
-  it("write() appends in order, even when called concurrently", async () => {
+  it("write() appends in order, even when called concurrently [slow]", async () => {
     const letters = open();
     const lines = Array.from({ length: 20 }, (_, i) => `line ${i}`);
     await Promise.all(lines.map((line) => letters.write([letter("t2", line)])));

@@ -14,7 +14,7 @@ const SEEDS = Number(process.env.SEND_WINDOW_SEEDS ?? 1_000);
 const STEPS = 300;
 
 describe("RetryWindow simulation", () => {
-  it("never loses, reorders or duplicates lines, except in the documented cases", () => {
+  it("never loses, reorders or duplicates lines, except in the documented cases [slow]", () => {
     let faults = 0;
     let strict = 0;
     for (let seed = TEST_SEED; seed < TEST_SEED + SEEDS; seed++) {

@@ -432,7 +432,7 @@ describe("Kafka sink, throttling and authentication", () => {
 });
 
 describe("Kafka sink, close()", () => {
-  it("returns promptly at any point, with batches in flight, queued or being compressed", async () => {
+  it("returns promptly at any point, with batches in flight, queued or being compressed [slow]", async () => {
     for (let turns = 0; turns < 40; turns++) {
       await using fixture = await SinkFixture.start({ compression: turns % 2 === 0 ? "zstd" : "none" });
       fixture.cluster.script = async () => {

@@ -71,7 +71,7 @@ suite("round-robin", () => {
   });
 });
 
-test("no request exceeds sink.maxRequestBytes, unless it has a single larger line", async () => {
+test("no request exceeds sink.maxRequestBytes, unless it has a single larger line [slow]", async () => {
   const maxRequestBytes = 40_000;
   await using fixture = await SinkFixture.start({ maxRequestBytes, clientId: "ü".repeat(255) });
   const { cluster, sink } = fixture;

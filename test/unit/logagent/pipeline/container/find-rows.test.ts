@@ -143,7 +143,7 @@ suite("row-time", () => {
 });
 
 suite("escapes", () => {
-  test("writeUnescaped() agrees with JSON.parse(), and never expands its input", () => {
+  test("writeUnescaped() agrees with JSON.parse(), and never expands its input [slow]", () => {
     const text = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: "grapheme" }));
     const property = fc.property(text, fc.boolean(), (value, isAscii) => {
       const quoted = JSON.stringify(value);

@@ -67,7 +67,7 @@ function textOf(records: readonly LogRecord[], stream: string): string[] {
 }
 
 suite("readLog() with arbitrary program output", () => {
-  test("returns the lines of each stream, for any runtime, row size and read pattern", () => {
+  test("returns the lines of each stream, for any runtime, row size and read pattern [slow]", () => {
     const property = fc.property(
       writes(10),
       runtime,
@@ -94,7 +94,7 @@ suite("readLog() with arbitrary program output", () => {
     fc.assert(property, { numRuns: 1000 });
   });
 
-  test("returns the same records however the reads are split, with a restart after each", () => {
+  test("returns the same records however the reads are split, with a restart after each [slow]", () => {
     const limits: fc.Arbitrary<Limits> = fc.record({
       lineBytesMax: fc.integer({ min: 8, max: 60 }),
       rowBytesMax: fc.integer({ min: 60, max: 300 }),
@@ -125,7 +125,7 @@ suite("readLog() with arbitrary program output", () => {
     fc.assert(property, { numRuns: 1000 });
   });
 
-  test("splits a long line at character boundaries into parts within the limit", () => {
+  test("splits a long line at character boundaries into parts within the limit [slow]", () => {
     const property = fc.property(
       writes(10),
       fc.integer({ min: 4, max: 40 }),

@@ -15,7 +15,7 @@ const CAPTURED = [
 ];
 
 suite("multiline presets", () => {
-  test("join the stack traces of the current Node version", () =>
+  test("join the stack traces of the current Node version [slow]", () =>
     assertTracesAreJoined("node", tracesOf(process.execPath, "traces.mjs")));
 
   for (const { preset, from, file } of CAPTURED)

@@ -62,7 +62,7 @@ suite("groupLines() with tentative lines", () => {
     }
   });
 
-  test("finds the same records when restarted at any record", () => {
+  test("finds the same records when restarted at any record [slow]", () => {
     const line = fc.constantFrom(
       ...["10:00:01 ERROR failed", "10:00:02 INFO next", "text", "  text", "", '{"a":1}', FRAME, "{", "}"],
       ...[

@@ -96,7 +96,7 @@ suite("grok's built-in patterns match as in Logstash", () => {
       assert.partialDeepStrictEqual(parsed({ grok: `%{${name}}` }, line), fields);
     });
 
-  test("NUMBER matches as an atomic group that no number precedes", () => {
+  test("NUMBER matches as an atomic group that no number precedes [slow]", () => {
     // RegExp never backtracks into a lookahead, so one with a backreference is an atomic group.
     const number = raw`(?<![\d.+-])(?=(?<v>[+-]?(?:\d*\.\d+|\d+)))\k<v>`;
     const around = fc.constantFrom("", ".*", ".*?", ".", raw`\d`, raw`\.\d`, "x", "$");

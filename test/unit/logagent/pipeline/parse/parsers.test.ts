@@ -65,7 +65,7 @@ suite("the json parser", () => {
     });
   });
 
-  test("gives the same values as JSON.parse, whether or not it opens nested objects", () => {
+  test("gives the same values as JSON.parse, whether or not it opens nested objects [slow]", () => {
     const object = fc.dictionary(
       fc.constantFrom("a", "b", "é", 'q"'),
       fc.jsonValue({ maxDepth: 4, stringUnit: "binary" }),
@@ -79,7 +79,7 @@ suite("the json parser", () => {
     );
   });
 
-  test("rejects exactly the damaged lines that JSON.parse rejects", () => {
+  test("rejects exactly the damaged lines that JSON.parse rejects [slow]", () => {
     const valid = '{"a":[1,-2.5e3,true,null,{"b":"\\u00e9\\"x"}], "c" : {"d":false}}';
     const edit = fc.tuple(
       fc.nat(valid.length),
@@ -121,7 +121,7 @@ suite("the json parser", () => {
     );
   });
 
-  test("handles lines whose keys never repeat", () => {
+  test("handles lines whose keys never repeat [slow]", () => {
     const lines = Array.from({ length: 6000 }, (_, n) => `{"key${n}":${n}}`);
     assert.deepEqual(
       shippedTexts(

@@ -486,7 +486,7 @@ suite("grok", () => {
     );
   });
 
-  test("each built-in pattern compiles, and the common ones match whole values", () => {
+  test("each built-in pattern compiles, and the common ones match whole values [slow]", () => {
     const samples: Record<string, string> = {
       IP: "2001:db8::8a2e:370:7334",
       IPORHOST: "10.0.0.1.example.org",

@@ -233,7 +233,7 @@ function decoded(texts: readonly string[]): string {
 
 const rulesOf = ({ secrets }: Scenario) => secrets.map(({ rule }) => rule);
 
-test("a secret that a rule matches is in no record and no key", () => {
+test("a secret that a rule matches is in no record and no key [slow]", () => {
   const property = fc.property(scenario, fc.boolean(), (given, areOthersFirst) => {
     const rules = areOthersFirst
       ? [...given.others, ...rulesOf(given)]
@@ -244,7 +244,7 @@ test("a secret that a rule matches is in no record and no key", () => {
   fc.assert(property, { numRuns });
 });
 
-test("another rule never ships what was removed without it", () => {
+test("another rule never ships what was removed without it [slow]", () => {
   const property = fc.property(scenario, fc.nat(), (given, nth) => {
     const all = [...given.others, ...rulesOf(given)];
     const [before, after] = [all.toSpliced(nth % all.length, 1), all].map((rules) =>
@@ -257,7 +257,7 @@ test("another rule never ships what was removed without it", () => {
   fc.assert(property, { numRuns });
 });
 
-test("the secrets' rules keep a whole record parsed, valid and otherwise unchanged", () => {
+test("the secrets' rules keep a whole record parsed, valid and otherwise unchanged [slow]", () => {
   const property = fc.property(scenario, (random) => {
     const given = { ...random, cut: undefined };
     const [plain, masked] = [[], rulesOf(given)].map((rules) => shipped(given, rules));
@@ -269,7 +269,7 @@ test("the secrets' rules keep a whole record parsed, valid and otherwise unchang
   fc.assert(property, { numRuns });
 });
 
-test("keepFields ships no other text of a line that is parsed", () => {
+test("keepFields ships no other text of a line that is parsed [slow]", () => {
   const property = fc.property(scenario, (random) => {
     const given = {
       ...random,

@@ -445,7 +445,7 @@ suite("a secret across a cut", () => {
   });
 });
 
-test("redaction spends steps in proportion to the line", () => {
+test("redaction spends steps in proportion to the line [slow]", () => {
   const redact = [
     { preset: "email" },
     { preset: "card-number" },

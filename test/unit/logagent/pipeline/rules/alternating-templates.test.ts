@@ -14,7 +14,7 @@ const LINES = [
   "text",
 ];
 
-test("a record does not depend on the lines and files that the pipeline had before", () => {
+test("a record does not depend on the lines and files that the pipeline had before [slow]", () => {
   const random = seededRandom(1);
   const pick = <T>(all: readonly T[]) => all[Math.floor(random.next() * all.length)] as T;
   const entry = entryOf({ container: "cri", parse: { preset: "json" } });

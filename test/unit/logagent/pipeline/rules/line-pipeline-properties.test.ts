@@ -95,7 +95,7 @@ const sizesIn = (reads: Reading, size: number): Reading => ({
 suite("LinePipeline, for any file and entry", () => {
   const overBudget = { budget: { ...UNLIMITED, isOver: true } };
 
-  test("finds the same records if its time slice ends after each record", () => {
+  test("finds the same records if its time slice ends after each record [slow]", () => {
     const property = fc.property(mayBeMarked, entry, fc.boolean(), (content, rules, isFinal) => {
       const bytes = encode(content, rules);
       const flush = isFinal ? { flush: FINAL_FLUSH } : {};
@@ -104,7 +104,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 
-  test("finds the same records in a container's log if its time slice ends after each record", () => {
+  test("finds the same records in a container's log if its time slice ends after each record [slow]", () => {
     const write = fc.record({
       stream: fc.constantFrom("stdout", "stderr"),
       text: file,
@@ -125,7 +125,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: seedCount({ ci: 600, all: 2000 }) });
   });
 
-  test("finds the same records however the reads are split", () => {
+  test("finds the same records however the reads are split [slow]", () => {
     const property = fc.property(
       mayBeMarked,
       entry,
@@ -142,7 +142,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: seedCount({ ci: 1000, all: 3000 }) });
   });
 
-  test("finds the same records when restarted at any record", () => {
+  test("finds the same records when restarted at any record [slow]", () => {
     const property = fc.property(mayBeMarked, entry, fc.nat(), (content, rules, nth) => {
       const bytes = encode(content, rules);
       const whole = ship({ ...rules, longLines: "cut" }, bytes, { flush: FINAL_FLUSH });
@@ -161,7 +161,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 1500 });
   });
 
-  test("omits only newlines, and counts the records that rules drop", () => {
+  test("omits only newlines, and counts the records that rules drop [slow]", () => {
     const property = fc.property(file, entry, reading, (content, rules, reads) => {
       const plain: Entry = { ...rules, format: "raw", redact: [], encoding: "utf-8", longLines: "cut" };
       const all = ship({ ...plain, include: [], exclude: [] }, content, {
@@ -241,7 +241,7 @@ suite("LinePipeline, for any file and entry", () => {
     fc.assert(property, { numRuns: 1500 });
   });
 
-  test("decodes line by line with the same result as decoding the whole file", () => {
+  test("decodes line by line with the same result as decoding the whole file [slow]", () => {
     const chars = fc.constantFrom("a", "é", "ÿ", "\n", "\r\n", "\r", " ", "x\n", "~");
     const wide = fc.constantFrom("漢", "字", "ア", "ｱ", "€", "😀", "Ċ", "ਊ", "\n", "a", "\r\n");
     const cases: fc.Arbitrary<[encoding: string, bytes: Buffer]> = fc.oneof(

@@ -15,7 +15,7 @@ const LOGFMT = { parse: { preset: "logfmt" }, format: "raw" };
 const isNear = (count: number, expected: number) => Math.abs(count - expected) < 4 * Math.sqrt(expected);
 
 suite("sample", () => {
-  test("keeps one in N, whatever the length of the lines", () => {
+  test("keeps one in N, whatever the length of the lines [slow]", () => {
     for (const length of [8, 10, 64, 100, 128]) {
       const lines = linesOf(20_000, (n) => String(n).padStart(length - 1));
       for (const oneIn of [2, 10, 64]) {
@@ -42,7 +42,7 @@ suite("sample", () => {
     assert.deepEqual(kept({ ...LOGFMT, sample }, ["level=debug user=x", ...wanted]), wanted);
   });
 
-  test("keeps or drops a trace whole, and a lower rate keeps a subset of a higher one", () => {
+  test("keeps or drops a trace whole, and a lower rate keeps a subset of a higher one [slow]", () => {
     const traces = (oneIn: number, lines: readonly string[]) =>
       Map.groupBy(kept({ ...LOGFMT, sample: [{ oneIn, by: "trace" }] }, lines), (line) => line.split(" ")[0]);
     const lines = linesOf(30_000, (n) => `trace=${n % 10_000} n=${n}`);

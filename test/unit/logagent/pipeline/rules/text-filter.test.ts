@@ -76,7 +76,7 @@ suite("the lines after a long line follow their group, wherever a read or a time
     );
   for (const [name, [multiline, group]] of Object.entries(cases))
     for (const container of ["none", "cri"])
-      test(`${name}, in ${container === "cri" ? "a container log" : "a plain file"}`, () => {
+      test(`${name}, in ${container === "cri" ? "a container log" : "a plain file"} [slow]`, () => {
         const lines = [...group, "T next"].map((line) => (container === "cri" ? asRows(line) : `${line}\n`));
         const bytes = Buffer.from(lines.join(""));
         for (const [option, expected] of Object.entries({ exclude: ["next"], include: ["MARK", "tail"] }))

@@ -59,7 +59,7 @@ suite("LinePipeline limits with other encodings than UTF-8", () => {
     );
   });
 
-  test("splits a line only where the next character would not fit, and the same way after a restart", () => {
+  test("splits a line only where the next character would not fit, and the same way after a restart [slow]", () => {
     for (const [encoding, alphabet] of Object.entries(ALPHABETS)) {
       const line = fc.array(fc.constantFrom(...alphabet), { minLength: 1, maxLength: 80 });
       const property = fc.property(line, fc.integer({ min: 4, max: 40 }), fc.nat(), (line, max, nth) => {

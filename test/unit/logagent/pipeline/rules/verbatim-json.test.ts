@@ -52,7 +52,7 @@ const rules = fc.constantFrom<Record<string, unknown>>(
   { parse: { preset: "json" }, schema: "fluent-bit" },
 );
 
-test("a compact JSON line, which is copied in ranges, gives the same record as one that is written field by field", () => {
+test("a compact JSON line, which is copied in ranges, gives the same record as one that is written field by field [slow]", () => {
   fc.assert(
     fc.property(rules, fc.array(line, { minLength: 1 }), (fields, lines) => {
       const shipped = (change: (text: string) => string) =>

@@ -127,7 +127,7 @@ suite("the loss journal on disk", () => {
       await assert.rejects(readAccounts(folder), expected);
     });
 
-    test("a loss is on disk before the checkpoint that skips it, wherever the process crashes", async () => {
+    test("a loss is on disk before the checkpoint that skips it, wherever the process crashes [slow]", async () => {
       let died = 0;
       for (let operations = 0; operations < 30; operations += 1) {
         rmSync(folder, { recursive: true });

@@ -186,6 +186,6 @@ function runSeed(seed: number): void {
   assert.deepEqual([broadcasts.size, member.watchers.size], [kinds.size, kinds.size], `seed ${seed}`);
 }
 
-test("WatchBroadcasts delivers each subscriber's events once and in order, and converges to one watcher per key", () => {
+test("WatchBroadcasts delivers each subscriber's events once and in order, and converges to one watcher per key [slow]", () => {
   for (let seed = 1; seed <= Number(process.env.FEEDS_SEEDS ?? 100); seed++) runSeed(seed);
 });

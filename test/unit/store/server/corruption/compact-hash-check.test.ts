@@ -125,7 +125,7 @@ suite("CompactionHashCheck.check()", () => {
   });
 });
 
-test("the compaction hash check detects a member with a corrupted file", async () => {
+test("the compaction hash check detects a member with a corrupted file [slow]", async () => {
   const flags = [
     "--corrupt-check-time=0",
     "--feature-gates=CompactHashCheck=true",

@@ -83,7 +83,7 @@ async function corruptFixture(): Promise<MembersFixture> {
   return fixture;
 }
 
-test("the documented recovery clears a CORRUPT alarm for one member: replace it, then disarm", async () => {
+test("the documented recovery clears a CORRUPT alarm for one member: replace it, then disarm [slow]", async () => {
   await using fixture = await corruptFixture();
   const [victim] = (await fixture.followers()) as [FixtureMember];
   const id = victim.id;
@@ -96,7 +96,7 @@ test("the documented recovery clears a CORRUPT alarm for one member: replace it,
   await assertHealthy(fixture);
 });
 
-test("the documented recovery clears a cluster-wide CORRUPT alarm: replace all but the healthy member", async () => {
+test("the documented recovery clears a cluster-wide CORRUPT alarm: replace all but the healthy member [slow]", async () => {
   await using fixture = await corruptFixture();
   const right = await fixture.leader();
   const others = await fixture.followers();

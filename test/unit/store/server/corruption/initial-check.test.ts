@@ -64,7 +64,7 @@ test("checkInitialCorruption() names the revision, the hashes and every member t
   );
 });
 
-test("a member with a corrupted file does not start until the file is repaired", async () => {
+test("a member with a corrupted file does not start until the file is repaired [slow]", async () => {
   await using fixture = await MembersFixture.open({ flags: ["--feature-gates=InitialCorruptCheck=true"] });
   const leader = await fixture.leader();
   await leader.put("k", "v");

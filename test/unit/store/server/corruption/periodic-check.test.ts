@@ -28,7 +28,7 @@ suite("corruption check", () => {
   });
 
   for (const role of ["follower", "leader"] as const) {
-    test(`a ${role} with a corrupted file is detected, and every member rejects requests until the alarm is disarmed`, async () => {
+    test(`a ${role} with a corrupted file is detected, and every member rejects requests until the alarm is disarmed [slow]`, async () => {
       await using fixture = await MembersFixture.open({ flags: ["--corrupt-check-time=500ms"] });
       const leader = await fixture.leader();
       await leader.put("sound", "v");

@@ -43,7 +43,7 @@ async function putUnder(member: FixtureMember, key: string, lease: bigint): Prom
 }
 
 suite("leases", () => {
-  test("every member serves LeaseGrant, LeaseKeepAlive, LeaseTimeToLive and LeaseRevoke", async () => {
+  test("every member serves LeaseGrant, LeaseKeepAlive, LeaseTimeToLive and LeaseRevoke [slow]", async () => {
     await using fixture = await MembersFixture.open();
     for (const [index, member] of fixture.members.entries()) {
       const id = BigInt(index + 1);
@@ -73,7 +73,7 @@ suite("leases", () => {
     }
   });
 
-  test("a renewal during an election waits for the next leader", async () => {
+  test("a renewal during an election waits for the next leader [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const [follower] = (await fixture.followers()) as [FixtureMember];
     await grant(follower, 7n, 10);
@@ -86,7 +86,7 @@ suite("leases", () => {
     }
   });
 
-  test("a renewal without a leader fails with etcd's error, never with TTL 0", async () => {
+  test("a renewal without a leader fails with etcd's error, never with TTL 0 [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const leader = await fixture.leader();
     await grant(leader, 7n, 100);
@@ -104,7 +104,7 @@ suite("leases", () => {
     assert.equal(await stream.next(), undefined);
   });
 
-  test("renewed leases survive leader changes, and the others expire after their TTL", async () => {
+  test("renewed leases survive leader changes, and the others expire after their TTL [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const first = await fixture.leader();
     await grant(first, 1n, 6);

@@ -57,7 +57,7 @@ async function scrape(http: string): Promise<ReadonlyMap<string, number>> {
   return new Map(lines.map((line) => [line.slice(0, line.lastIndexOf(" ")), Number(line.split(" ").at(-1))]));
 }
 
-test("/metrics on each of two members reports leadership and peer traffic", async () => {
+test("/metrics on each of two members reports leadership and peer traffic [slow]", async () => {
   const url = async () => `http://127.0.0.1:${await freePort()}`;
   const specs: MemberSpec[] = [];
   for (const name of ["a", "b"]) specs.push({ name, peer: await url(), http: await url() });
@@ -96,7 +96,7 @@ test("/metrics on each of two members reports leadership and peer traffic", asyn
 });
 
 for (const transport of ["own", "grpc-js"]) {
-  test(`/metrics counts the bytes of calls and of streams, with the transport ${transport}`, async () => {
+  test(`/metrics counts the bytes of calls and of streams, with the transport ${transport} [slow]`, async () => {
     const url = async () => `http://127.0.0.1:${await freePort()}`;
     const [endpoint, spec] = [await url(), { name: "a", peer: await url(), http: await url() }];
     await using _ = await start(

@@ -23,7 +23,7 @@ async function filled(keys: number): Promise<MemberFixture> {
 }
 
 suite("MemberServices.countKeys()", () => {
-  test("returns undefined during a snapshot install, and the snapshot's count afterwards", async () => {
+  test("returns undefined during a snapshot install, and the snapshot's count afterwards [slow]", async () => {
     await using sender = await filled(40);
     await using fixture = await filled(3);
     assert.equal(await fixture.services.countKeys(), 3);

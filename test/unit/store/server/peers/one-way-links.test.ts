@@ -11,7 +11,7 @@ import { type FixtureMember, MembersFixture } from "../members-fixture.ts";
 
 const LONG_TIMEOUT = { timeoutMs: 30_000 };
 
-test("a leader that cannot be dialled still serves its followers' puts and lease renewals", async () => {
+test("a leader that cannot be dialled still serves its followers' puts and lease renewals [slow]", async () => {
   await using fixture = await MembersFixture.open();
   const leader = await fixture.leader();
   const [follower] = (await fixture.followers()) as [FixtureMember];
@@ -33,7 +33,7 @@ test("a leader that cannot be dialled still serves its followers' puts and lease
   }, LONG_TIMEOUT);
 });
 
-test("a follower that cannot be dialled catches up from a snapshot", async () => {
+test("a follower that cannot be dialled catches up from a snapshot [slow]", async () => {
   await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
   const [follower] = (await fixture.followers()) as [FixtureMember];
   await follower.stop();

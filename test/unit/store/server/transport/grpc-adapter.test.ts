@@ -211,7 +211,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} carries responses of any size unchanged`, async () => {
+  test(`${name} carries responses of any size unchanged [slow]`, async () => {
     const sized = (request: Uint8Array) => patterned(Buffer.from(request).readUInt32BE());
     const table: Record<string, Handler> = {
       "/s.S/One": { kind: "unary", call: async (request) => sized(request) },
@@ -245,7 +245,7 @@ for (const { name, withAdapter } of ADAPTERS) {
     });
   });
 
-  test(`${name} never copies a large response into a second buffer`, async ({ mock }) => {
+  test(`${name} never copies a large response into a second buffer [slow]`, async ({ mock }) => {
     const response = Buffer.alloc(32 * MIB);
     const table: Record<string, Handler> = { "/s.S/Large": { kind: "unary", call: async () => response } };
     await withAdapter(table, async ({ port }) => {

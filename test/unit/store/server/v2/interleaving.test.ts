@@ -47,7 +47,7 @@ async function execute(line: string, asUser: AsUser): Promise<string> {
   }
 }
 
-test("Tree.write() is serializable with a write that lands between its read and its transaction", async () => {
+test("Tree.write() is serializable with a write that lands between its read and its transaction [slow]", async () => {
   await using fixture = await MemberFixture.open();
   const calls = new LocalCalls(fixture.services.table, {
     metadata: new Map(),

@@ -50,7 +50,7 @@ async function keysUntil(stream: WatchStream, key: string): Promise<string[]> {
 }
 
 suite("watches", () => {
-  test("watches on every member see every event once and in order, across leader changes", async () => {
+  test("watches on every member see every event once and in order, across leader changes [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const streams = fixture.members.map((member) => watch(member));
     await Promise.all(streams.map(created));
@@ -77,7 +77,7 @@ suite("watches", () => {
     }
   });
 
-  test("a watch that requires a leader ends when the leader is lost, and other watches resume later", async () => {
+  test("a watch that requires a leader ends when the leader is lost, and other watches resume later [slow]", async () => {
     await using fixture = await MembersFixture.open();
     const [follower, other] = (await fixture.followers()) as [FixtureMember, FixtureMember];
     using led = watch(follower, {}, { hasleader: "true" });
@@ -94,7 +94,7 @@ suite("watches", () => {
     assert.deepEqual(await keysUntil(elsewhere, "while it was away"), ["while it was away"]);
   });
 
-  test("progress notifications carry the follower's own revision, after all earlier events", async () => {
+  test("progress notifications carry the follower's own revision, after all earlier events [slow]", async () => {
     await using fixture = await MembersFixture.open({ flags: ["--watch-progress-notify-interval=200ms"] });
     const [follower] = (await fixture.followers()) as [FixtureMember];
     using quiet = watch(follower, {
@@ -119,7 +119,7 @@ suite("watches", () => {
     assert.equal((await quiet.next())?.header?.revision, revision);
   });
 
-  test("watches on a member that installs a snapshot catch up, or are cancelled as compacted", async () => {
+  test("watches on a member that installs a snapshot catch up, or are cancelled as compacted [slow]", async () => {
     await using fixture = await MembersFixture.open({ flags: ["--snapshot-count=20"] });
     const [follower] = (await fixture.followers()) as [FixtureMember];
     using stream = watch(follower);

@@ -136,7 +136,7 @@ test("Watch responds to a progress request with the current revision, after all 
   await stream.end();
 });
 
-test("Watch marks a stalled client as slow, and delivers everything in order when it resumes", async () => {
+test("Watch marks a stalled client as slow, and delivers everything in order when it resumes [slow]", async () => {
   await using fixture = await MemberFixture.open();
   const slow = open(fixture);
   const quick = open(fixture);
@@ -168,7 +168,7 @@ test("Watch marks a stalled client as slow, and delivers everything in order whe
   assert.deepEqual(fixture.member.watchHub.counts, { synced: 0, unsynced: 0, slow: 0 });
 });
 
-test("Watch cancels a slow client whose pending events are compacted", async () => {
+test("Watch cancels a slow client whose pending events are compacted [slow]", async () => {
   await using fixture = await MemberFixture.open();
   const slow = open(fixture);
   slow.send(create({ key: text("k"), rangeEnd: text("l") }));

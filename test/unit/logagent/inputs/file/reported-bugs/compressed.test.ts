@@ -100,7 +100,7 @@ suite("a file that is compressed after it was rotated", () => {
   });
 
   for (const name of ["app.log.1.gz", "saved.gz"]) {
-    test(`has its rest read even if it is renamed from ${name} at any point of the search`, async () => {
+    test(`has its rest read even if it is renamed from ${name} at any point of the search [slow]`, async () => {
       for (let atLook = 1; atLook <= 8; atLook += 1) {
         await using fixture = await openCase();
         writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 100)));

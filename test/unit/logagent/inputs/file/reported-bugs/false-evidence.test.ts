@@ -98,7 +98,7 @@ test("an old unreadable file does not keep a loss from being reported", async ()
   assert.equal(losses(log.fixture).length, 2);
 });
 
-test("without creation times, a shipped file that is moved away and back is not shipped again", async (t) => {
+test("without creation times, a shipped file that is moved away and back is not shipped again [slow]", async (t) => {
   watchFs({ looked: (stats) => typeof stats.ino === "bigint" && Object.assign(stats, { birthtimeNs: 0n }) });
   t.after(() => watchFs(undefined));
   await using log = await open();

@@ -70,7 +70,7 @@ async function ship(
 }
 
 suite("a hole in a log", () => {
-  test("is skipped whatever its length, and the next line has its true offset", async () => {
+  test("is skipped whatever its length, and the next line has its true offset [slow]", async () => {
     for (const bytes of [HOLE_BYTES_MIN, 1024, 4096, SMALL_CHUNK_BYTES, LARGE_CHUNK_BYTES + 1, 5 * MIB + 7]) {
       assert.deepEqual(await ship({}, bytes, "one\n", Buffer.alloc(bytes), "two\n"), [
         [bytes, "one"],
@@ -324,7 +324,7 @@ suite("copytruncate of a writer without O_APPEND (logrotate 286 and 363, remote_
         assertSettled(fixture);
       });
 
-      test(`${scenario}: three rotations while the agent is stopped`, async () => {
+      test(`${scenario}: three rotations while the agent is stopped [slow]`, async () => {
         await using fixture = await openCase();
         using writer = new PlainWriter(fixture.path("app.log"));
         writer.write(count);
@@ -369,7 +369,7 @@ suite("copytruncate of a writer without O_APPEND (logrotate 286 and 363, remote_
     });
   }
 
-  test("another log's archive starts with zeros too, and is not taken for its copy", async () => {
+  test("another log's archive starts with zeros too, and is not taken for its copy [slow]", async () => {
     await using fixture = await openCase();
     using own = new PlainWriter(fixture.path("web.log"));
     using other = new PlainWriter(fixture.path("other.log"));

@@ -55,7 +55,7 @@ suite("a file that reuses an inode", () => {
     await fixture.stop(running);
   });
 
-  test("is read from its start if it is the active file, and the inode was that of a deleted rotated file", async () => {
+  test("is read from its start if it is the active file, and the inode was that of a deleted rotated file [slow]", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), "banner\n0\n");
     const running = fixture.start({ path: fixture.path("app.log*") });

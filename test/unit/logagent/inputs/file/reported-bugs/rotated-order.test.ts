@@ -53,7 +53,7 @@ async function untilArrived(fixture: SourceFixture, running: Running, lines: num
 suite("files that are rotated while the agent is down arrive in order", () => {
   for (const [packing, packed] of Object.entries(PACKED)) {
     for (const openFilesMax of [1, 2, 3]) {
-      test(`six files, ${packing}, with ${openFilesMax} open files`, async () => {
+      test(`six files, ${packing}, with ${openFilesMax} open files [slow]`, async () => {
         await using fixture = await openCase({ openFilesMax });
         writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
         let running = fixture.start({ path: fixture.path("app.log") });
@@ -91,7 +91,7 @@ suite("files that are rotated while the agent is down arrive in order", () => {
     await fixture.stop(running);
   });
 
-  test("with more archives than are decompressed at once, compressed newest first, and across another restart", async () => {
+  test("with more archives than are decompressed at once, compressed newest first, and across another restart [slow]", async () => {
     await using fixture = await openCase({ autoAck: false });
     const count = DECOMPRESSED_MAX + 6;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));

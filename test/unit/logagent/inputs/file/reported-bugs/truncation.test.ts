@@ -87,7 +87,7 @@ suite("a file that is copied and truncated", () => {
 });
 
 suite("a file that is truncated", () => {
-  test("fifty times, with shorter and longer content in turn, loses nothing", async () => {
+  test("fifty times, with shorter and longer content in turn, loses nothing [slow]", async () => {
     await using fixture = await openCase();
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 1000)));
     const running = fixture.start({ path: fixture.path("app.log") });

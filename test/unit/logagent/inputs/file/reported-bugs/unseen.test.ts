@@ -70,7 +70,7 @@ suite("rotated files that the agent never saw at their path", () => {
     });
 
     for (const pack of ["gz", "zst"] as const) {
-      test(`named ${name}.${pack}, rotated and compressed three times while the agent is down: each line arrives once, in order`, async () => {
+      test(`named ${name}.${pack}, rotated and compressed three times while the agent is down: each line arrives once, in order [slow]`, async () => {
         await using fixture = await openCase();
         writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));
         let running = fixture.start({ path: fixture.path("app.log") });
@@ -116,7 +116,7 @@ suite("rotated files that the agent never saw at their path", () => {
     await fixture.stop(running);
   });
 
-  test("compressed, and the agent stops in the middle of one: it resumes there, even under another name", async () => {
+  test("compressed, and the agent stops in the middle of one: it resumes there, even under another name [slow]", async () => {
     await using fixture = await openCase({ autoAck: false });
     const names = NAMINGS["app.log.1"] as Names;
     writeFileSync(fixture.path("app.log"), text(numbered("app", 0, 10)));

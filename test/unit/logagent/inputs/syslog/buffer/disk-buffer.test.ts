@@ -70,7 +70,7 @@ const textsOf = async (buffer: DiskBuffer) => (await contentOf(buffer)).map(({ t
 const segmentsOf = async (disk: MemoryDisk) =>
   (await disk.list(FOLDER)).filter((name) => name.endsWith(".seg")).map((name) => `${FOLDER}/${name}`);
 
-test("DiskBuffer keeps every synced message, its order and its pos across power losses and I/O errors", async () => {
+test("DiskBuffer keeps every synced message, its order and its pos across power losses and I/O errors [slow]", async () => {
   for (const seed of SEEDS)
     await simulate(seed).catch((cause: unknown) => assert.fail(new Error(`FUZZ_SEED=${seed}`, { cause })));
 });

@@ -168,7 +168,7 @@ test("StreamFramer trusts counts again after a correct one, and does not wait fo
   assert.deepEqual(messages.slice(-3), ["<14>a", "<14>b", quoting]);
 });
 
-test("StreamFramer loses no text and holds a bounded amount, whatever the counts, reads and flushes", () => {
+test("StreamFramer loses no text and holds a bounded amount, whatever the counts, reads and flushes [slow]", () => {
   const piece = fc.oneof(
     fc.constantFrom("<1>", "<14>", " ", "\n", "\0", "a", "bc", "<"),
     fc.nat(40).map(String),

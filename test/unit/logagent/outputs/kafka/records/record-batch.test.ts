@@ -190,7 +190,7 @@ describe("RecordBatchEncoder", () => {
     );
   });
 
-  it("append() matches the output of an independent encoder", () => {
+  it("append() matches the output of an independent encoder [slow]", () => {
     fc.assert(
       fc.property(deliveries, (parts) => {
         const all = toDeliveries(parts);

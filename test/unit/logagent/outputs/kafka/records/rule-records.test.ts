@@ -95,7 +95,7 @@ const partText = (part: RuleRecord["part"]): string | undefined =>
   part === undefined ? undefined : part.isLast ? `${part.part}/${part.part}` : `${part.part}`;
 
 suite("records produced by rules", () => {
-  test("KafkaBatch.append() writes their key, part and position, for any batch size", async () => {
+  test("KafkaBatch.append() writes their key, part and position, for any batch size [slow]", async () => {
     const property = fc.asyncProperty(
       fc.array(ruleRecord, { minLength: 1, maxLength: 30 }),
       fc.boolean(),

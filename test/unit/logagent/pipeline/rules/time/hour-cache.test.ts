@@ -50,7 +50,7 @@ const zone = some(
 );
 const after = some("", " a", " 2024", " +0200", " EST", " [7] LOG:  x", " 2026-01-01 00:00:00");
 
-test("HourCache.find() agrees with the full search, whatever lines came before", () => {
+test("HourCache.find() agrees with the full search, whatever lines came before [slow]", () => {
   let found = 0;
   fc.assert(
     fc.property(
@@ -78,7 +78,7 @@ test("HourCache.find() agrees with the full search, whatever lines came before",
   assert.ok(found > 200, `only ${found} lines took the fast path`);
 });
 
-test("HourCache.find() agrees with the full search when the format and the time of the read change between lines", () => {
+test("HourCache.find() agrees with the full search when the format and the time of the read change between lines [slow]", () => {
   const readMs = fc.constantFrom(
     WRITTEN_MS - 3_600_000,
     WRITTEN_MS,

@@ -44,7 +44,7 @@ const FLOODS: Readonly<Record<string, () => Buffer[]>> = {
 };
 
 for (const [name, flood] of Object.entries(FLOODS)) {
-  test(`OwnAdapter closes a connection on a flood of ${name}, logs why, and serves the next client`, async ({
+  test(`OwnAdapter closes a connection on a flood of ${name}, logs why, and serves the next client [slow]`, async ({
     mock,
   }) => {
     // Without ticks the budget does not refill, however slow the machine is.
@@ -64,7 +64,7 @@ for (const [name, flood] of Object.entries(FLOODS)) {
   });
 }
 
-test("OwnAdapter applies backpressure while a client with huge windows does not read its socket", async () => {
+test("OwnAdapter applies backpressure while a client with huge windows does not read its socket [slow]", async () => {
   const piece = Buffer.alloc(MIB);
   const count = 96;
   let sent = 0;
@@ -119,7 +119,7 @@ test("OwnAdapter cancels the calls of a client that ignores pings, and destroys 
   );
 });
 
-test("OwnAdapter passes non-gRPC requests to the HTTP handler, in HTTP/1 and HTTP/2", async () => {
+test("OwnAdapter passes non-gRPC requests to the HTTP handler, in HTTP/1 and HTTP/2 [slow]", async () => {
   await withAdapterOf(OwnAdapter, {}, async ({ port }) => {
     const response = await fetch(`http://127.0.0.1:${port}/health`);
     const text = await response.text();
