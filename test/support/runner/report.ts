@@ -5,6 +5,8 @@ import { inspect } from "node:util";
 import type { Group } from "./plan.ts";
 
 const TITLE_WIDTH = 19;
+/** A file gets a dot at its end. A shard of the unit tests runs for too long to show only that one. */
+const TESTS_PER_DOT = 100;
 
 interface Counts {
   passed: number;
@@ -24,7 +26,7 @@ interface FileResult extends Counts {
 export interface ReportOptions {
   readonly cwd: string;
   readonly write: (text: string) => void;
-  /** Prints the title and duration of each test, and all output, instead of a dot for each file. */
+  /** Prints the title and duration of each test, and all output, instead of dots. */
   readonly isVerbose: boolean;
 }
 
@@ -93,6 +95,7 @@ export class Report {
     this.#total.passed += 1;
     if (this.#options.isVerbose)
       this.#options.write(`✔ ${fullTitle(file, test)} (${Math.round(test.details.duration_ms)} ms)\n`);
+    else if (file.passed % TESTS_PER_DOT === 0) this.#options.write(".");
   }
 
   #recordFailure(file: FileResult, test: EventData.TestFail): void {
