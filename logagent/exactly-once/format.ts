@@ -9,6 +9,7 @@ import {
   toStored,
   verifiableSize,
 } from "../state/checkpoints/checkpoint-codec.ts";
+import type { LossRecord } from "../state/losses/loss.ts";
 
 const POSITION_VERSION = 1;
 
@@ -40,7 +41,19 @@ interface Head extends Stamp {
   readonly key: string;
 }
 
-export type Decoded = FilePosition | EntryMark | Head | { readonly kind: "unreadable"; readonly key: string };
+/** A loss record that the agent could not save on its disk. The positions have passed that loss, so no later run would find it. */
+interface UnsavedLoss extends Stamp {
+  readonly kind: "loss";
+  readonly key: string;
+  readonly loss: LossRecord;
+}
+
+export type Decoded =
+  | FilePosition
+  | EntryMark
+  | Head
+  | UnsavedLoss
+  | { readonly kind: "unreadable"; readonly key: string };
 
 export function fileKey(identity: string, { ino, birthtimeNs, fingerprint, id }: SharedCheckpoint): string {
   return `${keyPrefixOf(identity)}file/${ino}/${birthtimeNs}/${fingerprint.hash}/${id}`;
@@ -57,6 +70,10 @@ export function entryKey(identity: string, path: string): string {
 
 export function headKey(identity: string): string {
   return `${keyPrefixOf(identity)}head`;
+}
+
+export function lossKey(identity: string, { file, from, to, noticedAtMs }: LossRecord): string {
+  return `${keyPrefixOf(identity)}loss/${file}/${from}/${to}/${noticedAtMs}`;
 }
 
 export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
@@ -90,6 +107,10 @@ export function encodeHead(stamp: Stamp): Buffer {
   return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, head: true }));
 }
 
+export function encodeUnsavedLoss(loss: LossRecord, stamp: Stamp): Buffer {
+  return Buffer.from(JSON.stringify({ version: POSITION_VERSION, ...stamp, loss }));
+}
+
 /** Throws CodedError "EPOSITION_VERSION" for a newer format. Skipping the value would ship its file again. */
 export function decodePosition(position: Position): Decoded {
   const key = position.key.toString();
@@ -105,6 +126,7 @@ export function decodePosition(position: Position): Decoded {
   if (value === undefined) return { kind: "unreadable", key };
   const { writer, serial } = value;
   if ("head" in value) return { kind: "head", key, writer, serial };
+  if ("loss" in value) return { kind: "loss", key, writer, serial, loss: value.loss };
   if ("entry" in value) return { kind: "entry", key, writer, serial, ...value.entry };
   return { kind: "file", key, writer, serial, checkpoint: fromStored(value.file) };
 }
@@ -131,7 +153,19 @@ export const checkpointSchema = z.object({
 });
 /** Optional checkpoint fields pass through unvalidated, as in the checkpoint file. */
 const fileSchema = checkpointSchema.loose().refine(({ seen, offset }) => seen >= offset);
+const lossSchema = z.object({
+  file: z.string(),
+  path: z.string(),
+  entry: z.string(),
+  topic: z.string(),
+  from: count,
+  to: z.union([count, z.literal("unknown")]),
+  // A later version may have more reasons.
+  reason: z.custom<LossRecord["reason"]>((reason) => typeof reason === "string"),
+  noticedAtMs: z.number(),
+});
 const valueSchema = z.union([
+  stampSchema.extend({ loss: lossSchema }),
   stampSchema.extend({ file: fileSchema }),
   stampSchema.extend({ entry: z.object({ path: z.string(), appliedAtMs: z.number() }) }),
   stampSchema.extend({ head: z.literal(true) }),

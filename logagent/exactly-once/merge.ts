@@ -151,16 +151,20 @@ function mergeFile(
 ): void {
   const { checkpoints, identity, ownerOf } = options;
   const { checkpoint: shared, writer, serial } = position;
+  // An offline task has followed the file further than the position shows, even if it missed the last commits.
+  const isNewer = (own: Pick<Checkpoint, "mirrored">) =>
+    (own.mirrored?.[writer] ?? -1) >= serial || (!isStale && wasChangedOffline(own));
+  const tombstone = checkpoints.tombstones.get(shared.id);
   // The checkpoint was removed after this position was written. The mirror will delete the position.
-  if ((checkpoints.tombstones.get(shared.id)?.mirrored?.[writer] ?? -1) >= serial) return;
+  if (tombstone !== undefined && isNewer(tombstone)) return;
   if (isOfFormerId(shared, checkpoints)) return;
   let checkpoint = checkpoints.get(shared.id);
   // An earlier merge has rewound what `from: end` skipped, but could not write the checkpoint.
   if (checkpoint !== undefined && wasCreatedOffline(checkpoint) && checkpoint.offset > shared.offset)
     commitWithoutTask(options, checkpoint, { kind: "rewound" });
-  // An offline task has followed the file further than the position shows, even if it missed the last commits.
-  const isNewer = (own: Checkpoint) => hasSeen(own, position) || (!isStale && wasChangedOffline(own));
-  if (checkpoint !== undefined && isNewer(checkpoint)) advance(checkpoint, shared);
+  // A newer checkpoint has newer file state, but may lack the commit.
+  if (checkpoint !== undefined && (checkpoint.offset > shared.offset || isNewer(checkpoint)))
+    advance(checkpoint, shared);
   else {
     const rivals = rivalsOf(shared, options).filter(({ id }) => !files.has(id));
     const wins = (rival: Checkpoint) =>
@@ -188,11 +192,6 @@ function mergeFile(
 function isOfFormerId(position: SharedCheckpoint, checkpoints: CheckpointStore): boolean {
   const renamed = checkpoints.everNamed(position.id);
   return renamed !== undefined && renamed.id !== position.id && renamed.offset >= position.offset;
-}
-
-/** Whether the checkpoint is newer than this position. It then has newer file state, but may lack the commit. */
-function hasSeen({ mirrored, offset }: Checkpoint, { writer, serial, checkpoint }: FilePosition): boolean {
-  return offset > checkpoint.offset || (mirrored?.[writer] ?? -1) >= serial;
 }
 
 /** Other checkpoints for the same file. Without a btime, the path must match too, because inodes are reused. */

@@ -8,10 +8,12 @@ import {
   encodeEntry,
   encodeFile,
   encodeHead,
+  encodeUnsavedLoss,
   entryKey,
   fileKey,
   headKey,
   idOfKey,
+  lossKey,
   type Stamp,
   sharedOf,
 } from "./format.ts";
@@ -53,6 +55,8 @@ export class Mirror implements StagedChanges {
   readonly #inTopic = new Map<string, TopicState>();
   /** Entry path → the committed `appliedAtMs`. */
   readonly #marks = new Map<string, number>();
+  /** The keys of the loss records in the topic. */
+  readonly #lossKeys = new Set<string>();
   readonly #changedIds = new Set<string>();
   readonly #changedEntries = new Set<string>();
   readonly #unchecked = new Set<string>();
@@ -70,6 +74,7 @@ export class Mirror implements StagedChanges {
     this.#serial = merged.serial;
     for (const position of positions) {
       if (position.kind === "entry") this.#marks.set(position.path, position.appliedAtMs);
+      if (position.kind === "loss") this.#lossKeys.add(position.key);
       // An unreadable position is rewritten or deleted, like any other that differs from the checkpoints.
       const damagedId = position.kind === "unreadable" ? idOfKey(position.key) : undefined;
       if (damagedId !== undefined) this.#topicStateOf(damagedId).keys.add(position.key);
@@ -132,6 +137,7 @@ export class Mirror implements StagedChanges {
       ...(changes > 0 ? [this.#head()] : []),
       ...this.#changedIds.values().map((id) => this.#attemptOf(id)),
       ...this.#changedEntries.values().map((path) => this.#mark(path)),
+      ...this.#lossAttempts(),
     ];
     return this.#attempts.flatMap(({ writes }) => writes);
   }
@@ -169,7 +175,9 @@ export class Mirror implements StagedChanges {
   #checkSoon(id: string): void {
     if (this.#unchecked.size === 0)
       queueMicrotask(() => {
-        if (!this.#isClosed && this.#check()) this.#options.stage(this);
+        if (this.#isClosed) return;
+        const mayHaveLosses = this.#lossKeys.size + this.#options.checkpoints.unsavedLosses.length > 0;
+        if (this.#check() || mayHaveLosses) this.#options.stage(this);
       });
     this.#unchecked.add(id);
   }
@@ -224,6 +232,23 @@ export class Mirror implements StagedChanges {
         this.#entryChanged(path);
       },
     };
+  }
+
+  /** The topic keeps each loss record for as long as the disk can't. */
+  #lossAttempts(): readonly Attempt[] {
+    const { identity, checkpoints, isExactlyOnce } = this.#options;
+    const unsaved = new Map(
+      checkpoints.unsavedLosses
+        .filter(({ entry }) => isExactlyOnce(entry) !== false)
+        .map((loss) => [lossKey(identity, loss), loss]),
+    );
+    return [...this.#lossKeys.symmetricDifference(unsaved)].map((key) => {
+      const loss = unsaved.get(key);
+      return {
+        writes: [{ key: Buffer.from(key), value: loss && encodeUnsavedLoss(loss, this.#stamp()) }],
+        committed: () => (loss === undefined ? this.#lossKeys.delete(key) : this.#lossKeys.add(key)),
+      };
+    });
   }
 
   #stamp(): Stamp {

@@ -6,7 +6,7 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { Random } from "../../base/random.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import { type Condition, type Problem, problem } from "../../conf/diagnostics/problems.ts";
-import type { FileRegistry, PathOwners } from "../inputs/file/public.ts";
+import { type FileRegistry, type PathOwners, reportLoss } from "../inputs/file/public.ts";
 import type { InputTask, TailDeps } from "../inputs/task.ts";
 import {
   keyPrefixOf,
@@ -156,10 +156,12 @@ export class Sessions {
   }
 
   async #runSession(signal: AbortSignal): Promise<SessionLoss> {
-    const { sink, checkpoints } = this.#deps;
-    // Once a position has passed a loss, no later run finds that loss again. So its record must be on disk first.
+    const { sink, checkpoints, logger } = this.#deps;
+    // Once a position has passed a loss, no later run finds that loss again. So its record must be on disk first, or else
+    // in the same transaction.
     const { positions, lost } = await sink.open({ signal, barrier: () => checkpoints.writeLosses() });
     const decoded = positions.map(decodePosition);
+    const unsaved = decoded.flatMap((position) => (position.kind === "loss" ? position.loss : []));
     this.#isMerging = true;
     // The old tasks kept their files open until now, in case these were deleted while the brokers were unavailable.
     await this.#leaveAll();
@@ -167,6 +169,8 @@ export class Sessions {
     await untilAborted(Promise.resolve(this.#deps.whenNoTaskStops?.()), { signal });
     signal.throwIfAborted();
     const merged = this.#merge(decoded);
+    for (const loss of await checkpoints.restoreLosses(unsaved))
+      reportLoss(loss, { totals: checkpoints.lossesWithoutTask, logger });
     // The merge may have moved an offset back, and a crash must not restore it once its lines are on their way.
     await untilAborted(checkpoints.persisted(), { signal });
     this.#isMerging = false;

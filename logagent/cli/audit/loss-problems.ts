@@ -1,5 +1,6 @@
 import type { FileAccount } from "../../state/checkpoints/account.ts";
 import { type JournaledLoss, weightOf } from "../../state/losses/loss-codec.ts";
+import { chainOf } from "../../state/losses/read-losses.ts";
 import type { StoredAccounts } from "./read-accounts.ts";
 
 /** The losses that the checkpoints include, oldest first. Incomplete if the oldest were rotated out of the journal. */
@@ -7,14 +8,8 @@ export function accountedLosses({ checkpoints, losses }: StoredAccounts): {
   readonly losses: readonly JournaledLoss[];
   readonly isComplete: boolean;
 } {
-  const accounted: JournaledLoss[] = [];
-  let number = checkpoints.losses;
-  for (let loss = losses.get(number); loss !== undefined && number > 0; loss = losses.get(number)) {
-    accounted.push(loss);
-    // A forward link means corruption. Stop, so that it can't cause an infinite loop.
-    number = loss.after < number ? loss.after : -1;
-  }
-  return { losses: accounted.reverse(), isComplete: number === 0 };
+  const accounted = chainOf(losses.values(), checkpoints.losses);
+  return { losses: accounted, isComplete: (accounted[0]?.after ?? checkpoints.losses) === 0 };
 }
 
 /** Checks the loss journal against the accounts and against itself. */

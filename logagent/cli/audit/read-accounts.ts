@@ -8,7 +8,7 @@ import { newRemovedTotals } from "../../state/checkpoints/account.ts";
 import { type CheckpointContent, decodeCheckpoints } from "../../state/checkpoints/checkpoint-codec.ts";
 import { CURRENT_FILE, PREVIOUS_FILE, readError } from "../../state/checkpoints/checkpoint-file.ts";
 import { decodeJournal, type JournaledLoss } from "../../state/losses/loss-codec.ts";
-import { LOSSES_FILE, LOSSES_PREVIOUS_FILE, readJournalFile } from "../../state/losses/loss-journal.ts";
+import { LOSSES_FILE, LOSSES_PREVIOUS_FILE, readJournalFile } from "../../state/losses/read-losses.ts";
 
 /** The accounting data in an agent's data folder. */
 export interface StoredAccounts {

@@ -8,7 +8,7 @@ export { ALL_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "./discovery/watcher.ts";
 export { followPaths } from "./follow-paths.ts";
 export { deliveryOf } from "./reader/ship.ts";
 export { BufferFolder } from "./registry/buffer-folder.ts";
-export { commit, commitWithoutTask } from "./registry/commit.ts";
+export { commit, commitWithoutTask, reportLoss } from "./registry/commit.ts";
 export { startPruning } from "./registry/pruner.ts";
 export { FileRegistry } from "./registry/registry.ts";
 export { ambiguousProblem, howToShip } from "./scan/ambiguous-files.ts";

@@ -5,7 +5,7 @@ import { ignoreDiskFull } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
-import { countLoss, type Loss, type LossRecord } from "../losses/loss.ts";
+import { countLoss, type Loss, type LossRecord, lostBytes, repeats } from "../losses/loss.ts";
 import { LossJournal } from "../losses/loss-journal.ts";
 import { addRemoved, newAccount, type RemovedTotals } from "./account.ts";
 import { AppliedEntries } from "./applied-entries.ts";
@@ -232,6 +232,30 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#appendLoss(checkpoint, loss);
   }
 
+  get unsavedLosses(): readonly LossRecord[] {
+    return this.#losses.unsaved;
+  }
+
+  /**
+   * Adds the loss records of an earlier run, and returns those that were missing. Their bytes must no longer be pending in a
+   * checkpoint. Throws CodedError "EUNREADABLE".
+   */
+  async restoreLosses(losses: readonly LossRecord[]): Promise<readonly LossRecord[]> {
+    if (losses.length === 0) return [];
+    const known = Map.groupBy(await this.#losses.accounted(), ({ file }) => file);
+    const missing = losses.filter((loss) => !known.get(loss.file)?.some((other) => repeats(other, loss)));
+    for (const loss of missing) {
+      const checkpoint = this.get(loss.file);
+      const account = checkpoint?.account ?? this.#removed;
+      account.seen += lostBytes(loss);
+      countLoss({ account, seen: loss.from }, loss);
+      this.touch(checkpoint);
+      this.#losses.append({ ...loss, id: loss.file, offset: loss.from, account }, loss, loss.noticedAtMs);
+      this.#options.onLoss?.(loss);
+    }
+    return missing;
+  }
+
   #appendLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
     const lossRecord = this.#losses.append(checkpoint, loss, this.#options.clock.wallMs());
     this.#options.onLoss?.(lossRecord);
@@ -298,9 +322,9 @@ export class CheckpointStore implements AsyncDisposable {
     return this.#writer.persisted(checkpoint && this.#pending.versionOf(checkpoint));
   }
 
-  /** Starts a write if a loss record is only in memory, and returns it. Undefined if none is, or if writes are failing. */
+  /** Starts a write if a loss record is not saved, and returns it. Undefined if none is, or if writes are failing. */
   writeLosses(): Promise<void> | undefined {
-    return this.#losses.hasPending && this.failure === undefined ? this.persisted() : undefined;
+    return this.unsavedLosses.length > 0 && this.failure === undefined ? this.persisted() : undefined;
   }
 
   /** Writes the pending changes. Idempotent. */
@@ -314,13 +338,14 @@ export class CheckpointStore implements AsyncDisposable {
 
   async #write(how: { readonly isLast: boolean; readonly isRetry: boolean }): Promise<number> {
     const { folder, disk, clock } = this.#options;
+    const lastLoss = this.#losses.state.last;
     const content = snapshotOf(
       {
         files: this.#index.all(),
         entries: this.#applied.all(),
         removed: this.#removed,
         tombstones: this.tombstones.all(),
-        losses: this.#losses.state.last,
+        losses: lastLoss,
         isClosed: how.isLast,
       },
       this.#cache,
@@ -331,7 +356,9 @@ export class CheckpointStore implements AsyncDisposable {
     if (how.isRetry) await disk.makeFolder(folder);
     await this.#losses.flush();
     await this.skips.flush();
-    return await writeNewest(disk, folder, parts);
+    const bytes = await writeNewest(disk, folder, parts);
+    this.#losses.saved(lastLoss);
+    return bytes;
   }
 }
 

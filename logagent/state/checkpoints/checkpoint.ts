@@ -125,6 +125,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly rewrittenAtMs?: number;
   /** An earlier stream in this file was truncated or rewritten while in use. That may happen again. */
   readonly followsTruncation?: boolean;
+  /** The stream before this one has a loss record. This field outlasts that stream's checkpoint. */
+  readonly followsLoss?: boolean;
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly reusedAtMs?: number;
   /** Orders the streams of a path: the mtime when its first bytes were seen, adjusted to lie between its neighbors. */
@@ -244,7 +246,7 @@ export function isWrittenUnseen({ writtenAtMs, seenAtMs }: Checkpoint, mtimeMs: 
 /** Exactly-once delivery: in `mirrored`, for a change that was made without a session. A session's name always has a slash. */
 export const OFFLINE_STAMP = { offline: 0 } as const;
 
-export function wasChangedOffline({ mirrored }: Checkpoint): boolean {
+export function wasChangedOffline({ mirrored }: Pick<Checkpoint, "mirrored">): boolean {
   return mirrored?.offline !== undefined;
 }
 

@@ -1,25 +1,14 @@
 import { join } from "node:path";
-import { errorCode } from "../../../base/errors.ts";
-import { readWholeFile } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { truncateTornLine } from "../../../base/fs/torn-line.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import { LOSS_RECENT_MS } from "../../../conf/diagnostics/agent-status.ts";
 import type { Checkpoint } from "../checkpoints/checkpoint.ts";
 import type { CheckpointContent } from "../checkpoints/checkpoint-codec.ts";
-import { readError } from "../checkpoints/checkpoint-file.ts";
 import type { Loss, LossRecord } from "./loss.ts";
-import {
-  decodeJournal,
-  encodeLoss,
-  type JournaledLoss,
-  type JournalFile,
-  type LossTotals,
-  weightOf,
-} from "./loss-codec.ts";
+import { decodeJournal, encodeLoss, type JournaledLoss, type LossTotals, weightOf } from "./loss-codec.ts";
+import { chainOf, LOSSES_FILE, LOSSES_PREVIOUS_FILE, readJournalFile, readLosses } from "./read-losses.ts";
 
-export const LOSSES_FILE = "losses.jsonl";
-export const LOSSES_PREVIOUS_FILE = "losses.previous.jsonl";
 /** The journal is rotated at this size. One previous file is kept; the totals include all losses. */
 const LOSSES_BYTES_MAX = 8 * 1024 * 1024;
 /** Limit of buffered loss records while writes fail. Further losses are summed into the last one. */
@@ -41,6 +30,8 @@ export interface LossJournalOptions {
 export class LossJournal {
   readonly #options: LossJournalOptions;
   #pending: JournaledLoss[] = [];
+  /** By number. */
+  readonly #unsaved = new Map<number, LossRecord>();
   #newest: readonly LossRecord[];
   /** The bytes lost in each minute, by the time at which it ends. */
   readonly #recent = new Map<number, number>();
@@ -52,13 +43,7 @@ export class LossJournal {
     this.#newest = known.slice(-LOSSES_NEWEST_MAX).reverse();
     this.#lastNumber = known.reduce((last, { number }) => Math.max(last, number), state.last);
     this.#last = state;
-    // A record outside this chain was written just before a crash, and the next run has reported its bytes again.
-    let number = state.last;
-    for (const loss of known.toReversed()) {
-      if (loss.number !== number) continue;
-      this.#countRecent(loss.noticedAtMs, weightOf(loss).bytes);
-      number = loss.after;
-    }
+    for (const loss of chainOf(known, state.last)) this.#countRecent(loss.noticedAtMs, weightOf(loss).bytes);
   }
 
   /** Resumes from the last loss in the checkpoints. Throws CodedError "ELOSSES_VERSION" or "EUNREADABLE". */
@@ -90,9 +75,21 @@ export class LossJournal {
     return this.#recent.values().reduce((total, bytes) => total + bytes, 0);
   }
 
-  /** Whether some losses are only in memory. */
-  get hasPending(): boolean {
-    return this.#pending.length > 0;
+  /** The losses that no checkpoint file includes yet. After a crash they would be in no account. */
+  get unsaved(): readonly LossRecord[] {
+    return [...this.#unsaved.values()];
+  }
+
+  /** Call this when a checkpoint file that includes the losses up to number `last` is durable. */
+  saved(last: number): void {
+    for (const number of this.#unsaved.keys()) if (number <= last) this.#unsaved.delete(number);
+  }
+
+  /** The losses that the accounts include, as far as the journal still has them. Throws CodedError "EUNREADABLE". */
+  async accounted(): Promise<readonly LossRecord[]> {
+    const pending = [...this.#pending];
+    const written = await readLosses(this.#options);
+    return chainOf([...written, ...pending, ...this.#pending], this.#last.last);
   }
 
   get state(): LossState {
@@ -100,7 +97,11 @@ export class LossJournal {
   }
 
   /** The checkpoint's account must already include the loss. */
-  append(checkpoint: Checkpoint, loss: Loss, noticedAtMs: number): LossRecord {
+  append(
+    checkpoint: Pick<Checkpoint, "id" | "path" | "entry" | "topic" | "offset" | "account">,
+    loss: Loss,
+    noticedAtMs: number,
+  ): LossRecord {
     const { id: file, path, entry, topic, offset: acked, account } = checkpoint;
     const lossRecord: LossRecord = { file, path, entry, topic, ...loss, noticedAtMs };
     const weight = weightOf(lossRecord);
@@ -109,6 +110,7 @@ export class LossJournal {
     if (full === undefined) {
       this.#lastNumber += 1;
       const number = this.#lastNumber;
+      if (this.#unsaved.size < LOSSES_PENDING_MAX) this.#unsaved.set(number, lossRecord);
       this.#pending.push({
         ...lossRecord,
         number,
@@ -171,15 +173,6 @@ export class LossJournal {
 
 function sum(a: LossTotals, b: LossTotals): LossTotals {
   return { bytes: a.bytes + b.bytes, unknown: a.unknown + b.unknown };
-}
-
-export async function readJournalFile(disk: Disk, path: string): Promise<JournalFile> {
-  try {
-    return { path, bytes: await readWholeFile(disk, path) };
-  } catch (error) {
-    if (errorCode(error) === "ENOENT") return { path, bytes: Buffer.alloc(0) };
-    throw readError("loss records", path, error);
-  }
 }
 
 /** Removes a torn write. Once complete lines followed it, it would count as corruption. */

@@ -29,3 +29,9 @@ export function countLoss(checkpoint: Pick<Checkpoint, "account" | "seen">, loss
   if (loss.to === "unknown") checkpoint.account.lossesUnknown += 1;
   else Object.assign(checkpoint, { seen: loss.from });
 }
+
+/** Whether `later` is the same loss record, or reports the same bytes again. */
+export function repeats(later: LossRecord, { file, from, to, noticedAtMs }: LossRecord): boolean {
+  const isSameRange = later.file === file && later.from === from && later.to === to;
+  return isSameRange && later.noticedAtMs >= Math.floor(noticedAtMs);
+}

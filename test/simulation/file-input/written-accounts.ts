@@ -9,8 +9,7 @@ import {
 import { CURRENT_FILE, PREVIOUS_FILE } from "../../../logagent/state/checkpoints/checkpoint-file.ts";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import { decodeJournal } from "../../../logagent/state/losses/loss-codec.ts";
-import { LOSSES_FILE, LOSSES_PREVIOUS_FILE } from "../../../logagent/state/losses/loss-journal.ts";
-import { readLosses } from "../../../logagent/state/losses/read-losses.ts";
+import { LOSSES_FILE, LOSSES_PREVIOUS_FILE, readLosses } from "../../../logagent/state/losses/read-losses.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 
 /** File id → offset, in the newest checkpoint file. */

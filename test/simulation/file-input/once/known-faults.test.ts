@@ -12,8 +12,6 @@ import {
   poll,
   rotate,
   shipped,
-  start,
-  stop,
   truncate,
 } from "../scenario-test.ts";
 
@@ -165,28 +163,6 @@ suite("not yet true after the data directory is lost during an outage", () => {
         poll,
         ackAll,
         { op: "restore data" },
-      ],
-    },
-  );
-});
-
-suite("not yet true while the data disk is full", () => {
-  knownFault(
-    "a loss record survives a crash",
-    "unseen bytes are shipped or reported as a possible loss",
-    "Shipping continues although the loss journal can't be written, so the position passes a loss that only the agent's log has.",
-    {
-      delivery,
-      ops: [
-        ...shipped,
-        stop,
-        append,
-        { op: "delete" },
-        start,
-        { op: "fill data disk" },
-        poll,
-        ackAll,
-        { op: "crash" },
       ],
     },
   );

@@ -157,3 +157,22 @@ suite("a fenced agent ships an uncommitted file that its replacement has never f
     return isLossless({ glob: log, ops: replaced(log, { ...rotate, log }) });
   });
 });
+
+test("a position does not bring back a truncated stream that the agent gave up during an outage", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    ops: [
+      append,
+      poll,
+      { op: "truncate" },
+      ackAll,
+      { op: "brokers down" },
+      { op: "crash" },
+      { op: "start" },
+      poll,
+      poll,
+      append,
+      { op: "brokers up" },
+      { op: "delete" },
+    ],
+  }));
