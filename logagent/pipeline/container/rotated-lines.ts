@@ -17,8 +17,8 @@ import { type LogInput, type LogRules, readLog } from "./read-log.ts";
 export const FOLLOWING_BYTES = 1024 * 1024;
 
 const LF = 10;
-const RUNTIME_STREAMS = ["stdout", "stderr"] as const;
-const SECOND_PART: StreamPosition = { part: 2, within: "line" };
+export const RUNTIME_STREAMS = ["stdout", "stderr"] as const;
+export const SECOND_PART: StreamPosition = { part: 2, within: "line" };
 
 type StreamPositions = Partial<Record<StreamName, StreamPosition>>;
 
@@ -97,7 +97,7 @@ export function startAfter(
   // Only a line that was shipped in parts has left a verdict.
   return RUNTIME_STREAMS.filter((name) => streams[name] === SECOND_PART).reduce(withUnknownVerdict, {
     ...end,
-    log: { streams },
+    log: { streams, ...(end.log.unsure && { unsure: { ...end.log.unsure, to: FOLLOWING_BYTES } }) },
   });
 }
 
@@ -115,7 +115,7 @@ export function startsWithinLine(start: LinePosition | undefined): boolean {
 }
 
 /** Both bits together tell the `TextFilter` that `exclude` may have matched the start of the stream's line. */
-function withUnknownVerdict(position: LinePosition, stream: StreamName): LinePosition {
+export function withUnknownVerdict(position: LinePosition, stream: StreamName): LinePosition {
   const { excluded = 0, included = 0 } = position;
   const bit = 1 << STREAM_NAMES.indexOf(stream);
   return { ...position, excluded: excluded | bit, included: included | bit };
@@ -156,13 +156,13 @@ function openStreams(tail: Buffer, format: RowFormat): readonly StreamName[] {
   });
 }
 
-function rowsIn(bytes: Buffer, format: RowFormat): Rows {
+export function rowsIn(bytes: Buffer, format: RowFormat): Rows {
   let rowsMax = 0;
   for (let at = bytes.indexOf(LF); at !== -1; at = bytes.indexOf(LF, at + 1)) rowsMax += 1;
   const search = { bytes, base: 0, from: 0, end: bytes.length, format, rowsMax, rowBytesMax: bytes.length };
   return findRows({ ...search, rest: undefined, final: false, partialLine: false });
 }
 
-function rowsOfStream({ streams, count }: Rows, name: StreamName): readonly number[] {
+export function rowsOfStream({ streams, count }: Rows, name: StreamName): readonly number[] {
   return [...streams.subarray(0, count).keys()].filter((row) => STREAM_NAMES[streams[row]!] === name);
 }

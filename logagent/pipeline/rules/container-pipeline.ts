@@ -5,6 +5,7 @@ import {
 } from "../../../conf/collect/containers.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import type { RowFormat } from "../container/find-rows.ts";
+import { resolveUnsure } from "../container/lost-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";
 import { endInFile, withRestOfLines } from "../container/rotated-lines.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
@@ -65,6 +66,15 @@ export class ContainerPipeline {
     const format = this.formatOf(origin.path);
     const rows = following.bytes.subarray(0, following.bytes.lastIndexOf("\n") + 1);
     return format === "none" ? undefined : (stream) => streamTextIn(rows, stream, format, this.#log);
+  }
+
+  /** Undefined unless rows were lost shortly before the input. */
+  resolveUnsure(input: PipelineInput): ReturnType<typeof resolveUnsure> | undefined {
+    if (input.position?.log?.unsure === undefined) return undefined;
+    const format = this.formatOf(input.origin.path);
+    if (format === "none") return undefined;
+    const textIn = (rows: Buffer, stream: number) => streamTextIn(rows, stream, format, this.#log);
+    return resolveUnsure(input.position, { ...input, format, textIn });
   }
 
   /** `input.from` is already past a BOM of `bomBytes` bytes. */

@@ -116,6 +116,13 @@ export class LinePipeline {
   }
 
   run(input: PipelineInput): PipelineOutput {
+    const unsure = this.#containers?.resolveUnsure(input);
+    if (unsure === undefined) return this.#runWithFilter(input);
+    const output = this.#runWithFilter({ ...input, position: unsure.start });
+    return { ...output, position: unsure.endOf(output.position, output.spans.to) };
+  }
+
+  #runWithFilter(input: PipelineInput): PipelineOutput {
     const rules = input.skips === undefined ? this.#rules : this.#skippingRules;
     if (!this.#filtersText) return this.#run(input, { rules, filtering: undefined });
     const runs = framedRuns(input, Math.max(input.starts.length, this.capacityMin), (rest) =>

@@ -9,7 +9,7 @@ import type { FoundLines } from "../framing/find-lines.ts";
 import { CLOSED, COMPLETE } from "../framing/joiner.ts";
 import type { LineCoding } from "../framing/line-coding.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
-import type { PartMark } from "../framing/types.ts";
+import { type PartMark, STREAM_NAMES } from "../framing/types.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
 import type { PipelineInput } from "./types.ts";
 
@@ -94,6 +94,9 @@ export function inContainerLog(
       return Buffer.concat([streamTextIn(log, stream, format, rules), taken]);
     };
     const { mayContinue, interrupted } = besideCuts(found, rules.framing);
+    const isStartLost =
+      input.preceding === "lost" ||
+      input.position?.log?.unsure?.streams.includes(STREAM_NAMES[stream]!) === true;
     return {
       bytes,
       end: to,
@@ -108,7 +111,7 @@ export function inContainerLog(
         const earlier = getOrCompute(beforeRun, stream, readBeforeRun);
         return Buffer.concat([earlier, bytes.subarray(from, index)]).subarray(-SECRET_BYTES_MAX);
       },
-      isLostBefore: (index) => input.preceding === "lost" && index - from < SECRET_BYTES_MAX,
+      isLostBefore: (index) => isStartLost && index - from < SECRET_BYTES_MAX,
       hasAllLines: rows.isExhausted,
       // A record never waits here, because the other stream's records would wait too.
       rest: () => "unknown",

@@ -4,6 +4,7 @@ import { hashOf, holdsBefore } from "../../../files/hash.ts";
 import { findHole } from "../../../files/holes.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { msOf } from "../../../files/times.ts";
+import { afterLostRows } from "../../../pipeline/container/lost-rows.ts";
 import {
   FOLLOWING_BYTES,
   startAfter,
@@ -13,7 +14,7 @@ import {
 import { LINE_START, type LinePosition } from "../../../pipeline/framing/types.ts";
 import { protectsText } from "../../../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../../../pipeline/rules/types.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { DirectoryView } from "../rotation/directory-view.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
@@ -38,6 +39,7 @@ export class RotatedLines {
     const file = next && this.#streams.files.get(next);
     // The search may find another file between the two.
     if (file === undefined || file.stream.pendingSearch?.waitsUntilMs !== undefined) return undefined;
+    if (this.#protectsRows(shipment) && hasLoss(shipment.checkpoint)) return undefined;
     const bytes = unlessSystemError(() => bytesAt(file.fd, 0, Math.min(file.size, FOLLOWING_BYTES)));
     if (bytes === undefined || findHole(bytes, 0) !== undefined) return undefined;
     return { bytes, head: hashOf(bytes) };
@@ -55,10 +57,8 @@ export class RotatedLines {
   /** Whether the rules need {@link searchBefore}, because the file is the first that the agent reads of its log. */
   needsSearch(shipment: Shipment): boolean {
     const { checkpoint, cursor } = shipment;
-    if (cursor.readTo > 0 || checkpoint.startPosition !== undefined || !this.#isContainerLog(shipment))
-      return false;
-    const rules = this.#streams.context.settings.rulesOf(checkpoint);
-    return protectsText(rules) && this.#checkpointBefore(shipment) === undefined;
+    if (cursor.readTo > 0 || checkpoint.startPosition !== undefined) return false;
+    return this.#protectsRows(shipment) && this.#checkpointBefore(shipment) === undefined;
   }
 
   /** Takes the file's start from the end of the newest rotated file. The kubelet leaves that one uncompressed. */
@@ -99,8 +99,18 @@ export class RotatedLines {
       if (startPosition !== undefined && isAtEnd)
         this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
     }
+    if (this.#mayFollowLoss(shipment, previous))
+      this.#streams.dispatch(checkpoint, {
+        kind: "lineContinued",
+        startPosition: afterLostRows(0, checkpoint.startPosition),
+      });
     cursor.position = checkpoint.startPosition ?? LINE_START;
     return true;
+  }
+
+  /** The position at which reading resumes after damaged bytes that end at `offset`. */
+  afterDamage(shipment: Shipment, offset: number): LinePosition {
+    return this.#protectsRows(shipment) ? afterLostRows(offset) : LINE_START;
   }
 
   /** Up to `count` bytes before the next chunk. They reach into the previous file if a line began there. */
@@ -111,7 +121,7 @@ export class RotatedLines {
     const previous = this.#checkpointBefore(shipment);
     const stream = previous && this.#streams.of(previous);
     const file = stream && this.#streams.files.get(stream);
-    if (file === undefined || file.isBuffered) return "lost";
+    if (file === undefined || file.isBuffered || hasLoss(file.checkpoint)) return "lost";
     const { offset, tail } = file.cursor;
     if (offset < count && startsWithinLine(file.checkpoint.startPosition)) return "lost";
     const length = Math.min(offset, count);
@@ -142,10 +152,34 @@ export class RotatedLines {
       .sort((a, b) => (b?.startedAtMs ?? 0) - (a?.startedAtMs ?? 0))[0];
   }
 
+  /** Whether the rules must assume that rows are missing between `previous` and this file. */
+  #mayFollowLoss(shipment: Shipment, previous: Checkpoint | undefined): boolean {
+    const { checkpoint, stream } = shipment;
+    if (!this.#protectsRows(shipment)) return false;
+    if (checkpoint.followsLoss === true || hasLoss(checkpoint)) return true;
+    // A file that was empty when last seen has no place in the order.
+    const unordered = [...this.#streams.context.deps.checkpoints.ofPath(stream.logPath)].filter(
+      ({ startedAtMs, foundAtMs = 0 }) =>
+        startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0),
+    );
+    // A loss record waits for the acknowledgments of its stream.
+    const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
+    return unordered.concat(previous ?? []).some((one) => hasLoss(one) || isMissing(one));
+  }
+
+  #protectsRows(shipment: Shipment): boolean {
+    const rules = this.#streams.context.settings.rulesOf(shipment.checkpoint);
+    return this.#isContainerLog(shipment) && protectsText(rules);
+  }
+
   #isContainerLog({ checkpoint }: Shipment): boolean {
     return (
       containerFormat(this.#streams.context.settings.rulesOf(checkpoint).container, checkpoint.path) !==
       "none"
     );
   }
+}
+
+function hasLoss({ account }: Checkpoint): boolean {
+  return account.lost + account.lossesUnknown > 0;
 }

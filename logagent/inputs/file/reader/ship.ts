@@ -308,7 +308,8 @@ function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: B
     shipping.streams.dispatch(shipment.checkpoint, { kind: "bufferDamaged", from, to: "unknown" });
   const spans = { ...NO_RECORDS, base: from, from, to };
   const readAtMs = shipping.context.deps.clock.wallMs();
-  return deliver(shipment, shipping, { spans, position: LINE_START, droppedRecords: 0 }, { tail, readAtMs });
+  const position = shipment.file.isBuffered ? shipping.rotatedLines.afterDamage(shipment, to) : LINE_START;
+  return deliver(shipment, shipping, { spans, position, droppedRecords: 0 }, { tail, readAtMs });
 }
 
 const NO_RECORDS = { bytes: Buffer.alloc(0), count: 0, starts: new Uint32Array(0), ends: new Uint32Array(0) };
@@ -402,15 +403,13 @@ function noteWithheld(
   }
 }
 
-/** No unread byte of the file was written before this time, in milliseconds since the Unix epoch. */
-function writtenSinceMs({ file, checkpoint, flush }: Shipment, clock: Clock): number {
+/** No unsent byte of the file was written before this time, in milliseconds since the Unix epoch. */
+function writtenSinceMs({ file, checkpoint }: Shipment, clock: Clock): number {
   const { birthtimeNs, foundAtMs = 0 } = checkpoint;
   const createdMs = msOf(birthtimeNs);
   // A copy or an archive is younger than its lines, and a file that was found after its rotation may be a copy.
   const isOriginal = wasAtPath(checkpoint) && createdMs <= foundAtMs;
-  const caughtUpMs = clock.wallMs() - (clock.monotonicMs() - file.unreadSinceMs);
-  // A flushed record was read earlier, and has waited since the file's last write.
-  const sinceMs = flush === NO_FLUSH ? caughtUpMs : Math.min(caughtUpMs, file.mtimeMs);
+  const sinceMs = clock.wallMs() - (clock.monotonicMs() - file.unsentSinceMs);
   return Math.max(sinceMs, isOriginal ? createdMs : 0);
 }
 

@@ -73,6 +73,10 @@ export class OpenFile implements DescriptorHolder {
   grownAtMs: number;
   /** The file's unread bytes were written after this time. */
   unreadSinceMs = Number.NEGATIVE_INFINITY;
+  /** So were its unsent bytes, which include an unfinished record. */
+  unsentSinceMs = Number.NEGATIVE_INFINITY;
+  /** The poll that `unsentSinceMs` advances to, once its bytes are sent. */
+  #awaitedPoll = { atMs: Number.NEGATIVE_INFINITY, size: 0 };
   /** The file's link count is zero. */
   isDeleted = false;
   usage: Usage = "in use";
@@ -243,6 +247,11 @@ export class OpenFile implements DescriptorHolder {
     const stats = fstatSync(this.fd);
     const sizeBefore = this.size;
     if (sizeBefore <= (this.stream.cursor?.readTo ?? 0)) this.unreadSinceMs = this.#polledAtMs;
+    const sentTo = this.stream.cursor?.offset ?? 0;
+    if (Math.min(this.#awaitedPoll.size, sizeBefore) <= sentTo) {
+      this.unsentSinceMs = sizeBefore <= sentTo ? this.#polledAtMs : this.#awaitedPoll.atMs;
+      this.#awaitedPoll = { atMs: this.#polledAtMs, size: sizeBefore };
+    }
     this.#polledAtMs = nowMs;
     const isChanged = stats.mtimeMs !== this.#mtimeMs || stats.ctimeMs !== this.#ctimeMs;
     const touched = isChanged || this.#isFresh;

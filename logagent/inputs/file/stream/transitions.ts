@@ -169,6 +169,8 @@ export type StreamEvent =
     }
   /** The stream before it in its file was truncated. */
   | { readonly kind: "predecessorTruncated" }
+  /** The stream before it at its path has got a loss record. */
+  | { readonly kind: "predecessorLost" }
   | { readonly kind: "deleted" }
   /** Whether a program may still have the stream's deleted file open. */
   | { readonly kind: "writerPresent" | "writerGone" }
@@ -283,6 +285,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "predecessorTruncated":
       changes.followsTruncation = true;
+      return;
+
+    case "predecessorLost":
+      changes.followsLoss = true;
       return;
 
     case "moved":

@@ -141,6 +141,8 @@ export class Streams {
     const state = stream === undefined ? { checkpoint } : { checkpoint, location: stream.location };
     const { location, isRemoved, losses } = commit(checkpoints, state, event);
     for (const loss of losses) reportLoss(loss, this.context);
+    if (losses.length > 0)
+      for (const next of this.#successorsOf(checkpoint)) this.dispatch(next, { kind: "predecessorLost" });
     if (stream === undefined) return;
     if (location !== stream.location) this.#move(stream, location);
     if (event.kind === "observed") this.#order(stream);
@@ -150,6 +152,13 @@ export class Streams {
     if (hasCaughtUp && !stream.hasCaughtUp) checkpoints.writeSoon();
     stream.hasCaughtUp ||= hasCaughtUp;
     if (isRemoved && !stream.isInFlight) this.remove(stream);
+  }
+
+  /** The next stream of its path, and the stream that has replaced it in its file. */
+  #successorsOf(checkpoint: Checkpoint): readonly Checkpoint[] {
+    const ofPath = this.of(checkpoint)?.path.streams.map((stream) => stream.checkpoint) ?? [];
+    const inFile = this.context.deps.checkpoints.find(checkpoint).filter((other) => other !== checkpoint);
+    return inFile.concat(ofPath[ofPath.indexOf(checkpoint) + 1] ?? []);
   }
 
   /** Lines that are no longer at their path may be in no file after a crash, so they don't wait for the flush interval. */

@@ -1,20 +1,6 @@
 // Open bugs of the rules, replays and verify. See ../known-faults.test.ts.
 import { suite } from "node:test";
-import { ackAll, append, knownFault, poll, rotate, stop } from "../scenario-test.ts";
-
-suite("not yet true: no secret is in Kafka", () => {
-  knownFault(
-    "if a rotation cuts its line in two, and the first file is lost before that half is shipped",
-    "no secret is in Kafka",
-    "The second half looks like a whole line. The loss record shows that it may not be one.",
-    {
-      format: "json",
-      isContainer: true,
-      rules: { redact: true },
-      ops: [append, poll, stop, { op: "begin line" }, rotate, { op: "end line" }, { op: "delete rotated" }],
-    },
-  );
-});
+import { ackAll, append, knownFault, poll } from "../scenario-test.ts";
 
 suite("not yet true: verify and replay know what was delivered", () => {
   knownFault(
@@ -32,6 +18,16 @@ suite("not yet true: verify and replay know what was delivered", () => {
         ackAll,
         { op: "restore data" },
       ],
+    },
+  );
+  knownFault(
+    "if a rejected range has withheld lines that were replayed under other rules",
+    "verify is sure unless the agent may not know",
+    "It compares counts, so it can't tell the replayed records from repaired ones.",
+    {
+      rules: { oneIn: 2, limit: true },
+      randomSeed: 21142,
+      ops: [{ op: "append", lines: 110 }, poll, { op: "reject" }, { op: "change rules" }],
     },
   );
 });

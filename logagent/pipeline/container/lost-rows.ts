@@ -1,0 +1,76 @@
+// After lost rows, the first row of a stream may be the rest of a line, and have the end of a secret. A runtime doesn't mark such a
+// row. So it counts as a second part, which the rules mask, unless its text shows that it begins a line.
+import { tryParseJson } from "../../../base/text/json.ts";
+import { LINE_START, type LinePosition, STREAM_NAMES, type StreamName } from "../framing/types.ts";
+import type { RowFormat } from "./find-rows.ts";
+import type { LogInput } from "./read-log.ts";
+import {
+  FOLLOWING_BYTES,
+  RUNTIME_STREAMS,
+  rowsIn,
+  rowsOfStream,
+  SECOND_PART,
+  withUnknownVerdict,
+} from "./rotated-lines.ts";
+
+/**
+ * A date and a time, as most logging libraries, logfmt and klog begin a line. A quote after a bare timestamp shows that it is a value
+ * in the middle of a line.
+ */
+const LEADING_TIME =
+  /^(?:(?:time|ts)="?\d{4}-\d\d-\d\dT|\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:[\d:.,+Z-]+[\s\]]|[IWEF]\d{4} \d\d:)/;
+
+interface Chunk extends Pick<LogInput, "bytes" | "base" | "from" | "end"> {
+  readonly format: RowFormat;
+  /** Unwraps one stream's text from whole rows. */
+  readonly textIn: (rows: Buffer, stream: number) => Buffer;
+}
+
+/** The position at `offset`, if the rows before it are lost. `known` has the streams whose state is certain. */
+export function afterLostRows(offset: number, known: LinePosition = LINE_START): LinePosition {
+  const names = RUNTIME_STREAMS.filter((name) => known.log?.streams?.[name] === undefined);
+  const streams = { ...known.log?.streams, ...Object.fromEntries(names.map((name) => [name, SECOND_PART])) };
+  const unsure = { streams: [...names, ...(known.log?.unsure?.streams ?? [])], to: offset + FOLLOWING_BYTES };
+  return names.reduce(withUnknownVerdict, { ...known, log: { streams, unsure } });
+}
+
+/**
+ * `start` is the position for a run over the chunk, without the streams that prove to begin with a whole line. `endOf` adds the streams
+ * that are still unsure to the position at which that run has ended.
+ */
+export function resolveUnsure(
+  position: LinePosition,
+  { bytes, base, from, end, format, textIn }: Chunk,
+): { readonly start: LinePosition; readonly endOf: (after: LinePosition, offset: number) => LinePosition } {
+  const { streams = [], to = 0 } = position.log?.unsure ?? {};
+  const rows = rowsIn(bytes.subarray(from, end), format);
+  const firstOffsetOf = (name: StreamName) =>
+    base + from + rows.startOf(rowsOfStream(rows, name)[0] ?? rows.count);
+  const beginsWithLine = (name: StreamName) => {
+    if (firstOffsetOf(name) >= to) return true;
+    const own = rowsOfStream(rows, name);
+    const last = own.find((row) => rows.isLast(row));
+    if (last === undefined) return false;
+    const ofLine = rows.bytes.subarray(rows.startOf(own[0] ?? last), rows.startOf(last + 1));
+    return isWholeLine(textIn(ofLine, STREAM_NAMES.indexOf(name)).toString());
+  };
+  const whole = streams.filter(beginsWithLine);
+  return {
+    start: whole.reduce(atLineStart, position),
+    endOf(after, offset) {
+      const unread = streams.filter((name) => !whole.includes(name) && firstOffsetOf(name) >= offset);
+      return unread.length === 0
+        ? after
+        : { ...after, log: { ...after.log, unsure: { streams: unread, to } } };
+    },
+  };
+}
+
+function isWholeLine(text: string): boolean {
+  return LEADING_TIME.test(text) || (text.startsWith('{"') && tryParseJson(text) !== undefined);
+}
+
+/** Its verdict can stay, because a verdict applies only to later parts. */
+function atLineStart(position: LinePosition, name: StreamName): LinePosition {
+  return { ...position, log: { ...position.log, streams: { ...position.log?.streams, [name]: LINE_START } } };
+}
