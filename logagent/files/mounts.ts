@@ -1,5 +1,5 @@
 import { lstatSync, readFileSync, readlinkSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import { type Clock, systemClock } from "../../base/async/clock.ts";
 import { unlessSystemError } from "../../base/errors.ts";
 import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
@@ -136,10 +136,11 @@ export class MountTable {
     );
   }
 
-  /** The real path of a symlink. Undefined if the path is not a symlink, is dangling, or is refused. */
+  /** The real path of a symlink, or the path that a dangling one names. Undefined if the path is not a symlink, or is refused. */
   linkTarget(path: string): string | undefined {
-    if (this.refusalBehind(path) !== undefined || targetOf(path) === undefined) return undefined;
-    return realPathOf(path);
+    const target = this.refusalBehind(path) === undefined ? targetOf(path) : undefined;
+    if (target === undefined) return undefined;
+    return realPathOf(path) ?? resolve(realPathOf(dirname(path)) ?? dirname(path), target);
   }
 
   #refusalOf(mount: Mount | undefined): MountRefusal | undefined {

@@ -7,6 +7,7 @@ import { getOrCompute } from "../../base/memoize.ts";
 import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
 import { FINGERPRINT_BYTES, hashBefore, holdsBefore, isSameBytes } from "../files/hash.ts";
+import { mayRenumber } from "../files/mounts.ts";
 import { bytesAt } from "../files/probe.ts";
 import { msOf } from "../files/times.ts";
 import { writtenSize } from "../files/zero-padding.ts";
@@ -208,10 +209,12 @@ function checkpointOf(
   );
 }
 
-/** Whether a rotation that the task has not seen yet has moved the stream to this file, which has the stream's known bytes. */
+/** Whether a rotation or a copy-up that the task has not seen yet has moved the stream to this file, which has the stream's known bytes. */
 function hasMovedTo(checkpoint: Checkpoint, { role, stats, listing, context }: Candidate): boolean {
   const { writtenAtMs, archiveKey, fingerprint, tail, offset } = checkpoint;
-  if (role !== "rotated" || isDone(checkpoint) || archiveKey !== undefined) return false;
+  const mount = role === "live" ? context.deps.scans.mounts.mountOf(checkpoint.path) : undefined;
+  const mayBeCopiedUp = mount !== undefined && mayRenumber(mount, checkpoint) && !isDetached(checkpoint);
+  if ((role !== "rotated" && !mayBeCopiedUp) || isDone(checkpoint) || archiveKey !== undefined) return false;
   // An older file of the log may start with the same banner.
   if (writtenAtMs === undefined || Math.ceil(msOf(stats.mtimeNs)) < writtenAtMs) return false;
   const original = listing.find((file) => isFileOf(checkpoint, file));

@@ -77,65 +77,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
     },
   );
   knownFault(
-    "if it replaces a deleted file during the last poll, and is then moved away",
-    "unseen bytes are shipped or reported as a possible loss",
-    "The stop keeps nothing of a file that no scan has found, although the folder has changed since.",
-    {
-      ops: [
-        append,
-        poll,
-        ackAll,
-        {
-          op: "poll",
-          afterCalls: 13,
-          during: [
-            { op: "delete", log: "a.log" },
-            { op: "create", log: "a.log" },
-            { op: "append", log: "a.log", lines: 1, width: 0.7 },
-          ],
-        },
-        stop,
-        { op: "poll", during: [{ op: "link", log: "a.log", to: "linked" }] },
-        { op: "delete" },
-      ],
-    },
-  );
-  knownFault(
-    "if its path stays empty, after a crash has lost its checkpoint",
-    "a file that can be found is shipped",
-    "It searches for rotated files only once the path has a file again, and ships it then.",
-    {
-      ops: [
-        append,
-        poll,
-        poll,
-        { op: "crash", afterDiskCalls: 17 },
-        rotate,
-        start,
-        { op: "shred" },
-        poll,
-        append,
-        { op: "rotate", noCreate: true },
-      ],
-    },
-  );
-  knownFault(
-    "if it is created and moved away between two polls, after a copytruncate and a deletion",
-    "unseen bytes are shipped or reported as a possible loss",
-    "It reports no possible loss, although the folder has the file.",
-    {
-      ops: [
-        { op: "append", log: "b.log" },
-        poll,
-        poll,
-        { op: "copytruncate", log: "b.log" },
-        { op: "delete", log: "b.log" },
-        { op: "append", log: "b.log" },
-        { op: "rename", log: "b.log" },
-      ],
-    },
-  );
-  knownFault(
     "if the clock goes back before three rotations, and forward right after them",
     "unseen bytes are shipped or reported as a possible loss",
     "It reports no possible loss, although the folder has files with the log's rotated names.",
@@ -157,27 +98,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
           ],
         },
         { op: "jump clock", ms: 3765005 },
-      ],
-    },
-  );
-  knownFault(
-    "if it replaces a deleted file, and is rotated during the first scan after a crash, without creation times",
-    "unseen bytes are shipped or reported as a possible loss",
-    "It reports no possible loss, although the file has the log's rotated name.",
-    {
-      hasBirthTimes: false,
-      ops: [
-        { op: "append", log: "b.log" },
-        { op: "rotate", log: "b.log" },
-        poll,
-        poll,
-        poll,
-        { op: "delete", log: "b.log" },
-        { op: "append", log: "b.log" },
-        { op: "crash" },
-        start,
-        append,
-        { op: "poll", afterCalls: 17, during: [{ op: "rotate", log: "b.log", noCreate: true }] },
       ],
     },
   );
@@ -204,6 +124,23 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
         poll,
         poll,
         { op: "append to rotated", file: 2 },
+      ],
+    },
+  );
+  knownFault(
+    "if it is moved away in the kernel tick of its creation, and gets its first line later",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It looks like another program's new file. Only inotify's rename events show that it was at the path.",
+    {
+      pauseMs: 0,
+      ops: [
+        { op: "append", log: "app-1.log" },
+        { op: "start" },
+        poll,
+        { op: "rotate", log: "app-1.log" },
+        { op: "rename", log: "app-1.log" },
+        poll,
+        { op: "append to rotated" },
       ],
     },
   );
@@ -357,6 +294,25 @@ suite("not yet true: a file keeps its id", () => {
       ops: [poll, { op: "link", to: "b.log" }, { op: "copytruncate", log: "b.log" }, { op: "delete" }],
     },
   );
+  knownFault(
+    "if the agent's ID changes twice while the data disk is full",
+    "a line has one file id",
+    "Only the positions of the ID in between know of the commit.",
+    {
+      delivery: "exactly-once",
+      glob: "**/*.log",
+      ops: [
+        append,
+        { op: "fill data disk" },
+        { op: "new agent id" },
+        poll,
+        ackAll,
+        { op: "new agent id" },
+        { op: "brokers down" },
+        { op: "stop" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: the files of a log keep their order", () => {
@@ -399,6 +355,22 @@ suite("not yet true: the files of a log keep their order", () => {
       ],
     },
   );
+  knownFault(
+    "if a copytruncate and a deletion fall into the kernel tick of the log's creation",
+    "the files of a log arrive in order",
+    "Neither the times nor the names order the copy and the deleted file.",
+    {
+      pauseMs: 0,
+      ops: [
+        append,
+        { op: "poll", during: [{ op: "truncate", log: "a.log" }] },
+        append,
+        { op: "copytruncate" },
+        append,
+        { op: "delete" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: seen bytes are shipped or in a loss record", () => {
@@ -428,21 +400,6 @@ suite("not yet true: seen bytes are shipped or in a loss record", () => {
 
 suite("not yet true: a copytruncate loses no line", () => {
   knownFault(
-    "if a symlink's target is deleted right after it",
-    "a file that can be found is shipped",
-    "The copy is named after the target, and the checkpoint has only the target's directory.",
-    {
-      glob: "current",
-      ops: [
-        { op: "append", log: "current" },
-        poll,
-        { op: "append", log: "current" },
-        { op: "copytruncate", log: "current", ofTarget: true },
-        { op: "delete", log: "current" },
-      ],
-    },
-  );
-  knownFault(
     "if a program appends to the copy",
     "a file that can be found is shipped",
     "It takes a copy for complete, because no rotation tool leaves a writer on one.",
@@ -456,22 +413,6 @@ suite("not yet true: a copytruncate loses no line", () => {
         poll,
         poll,
         { op: "append to rotated" },
-      ],
-    },
-  );
-  knownFault(
-    "if the log repeats its first line between two polls, and the copy is in another folder",
-    "repeated lines are shipped or reported",
-    "It takes the refill for growth, and names the copy in a problem instead of a loss record.",
-    {
-      naming: "subfolder",
-      ops: [
-        { op: "poll", ms: 2500 },
-        append,
-        poll,
-        { op: "copytruncate", repeat: true },
-        append,
-        { op: "change rules" },
       ],
     },
   );
@@ -490,6 +431,34 @@ suite("not yet true: a copytruncate loses no line", () => {
         { op: "copytruncate", log: "app-3.log" },
         { op: "append", log: "app-3.log" },
         { op: "heal reads" },
+      ],
+    },
+  );
+  knownFault(
+    "if the log gets the same lines again and is deleted, and the copy is compressed, all between two polls",
+    "repeated lines are shipped or reported",
+    "It takes the archive for that of the deleted file, although that file was written without growing.",
+    {
+      ops: [
+        { op: "append", log: "app-2.log" },
+        poll,
+        { op: "copytruncate", log: "app-2.log", repeat: true },
+        { op: "delete", log: "app-2.log" },
+        { op: "compress" },
+      ],
+    },
+  );
+  knownFault(
+    "if there was none, but an older file with the same lines is written at a truncation",
+    "repeated lines are shipped or reported",
+    "It takes the older file for a copy that was written over it, and reports no possible loss.",
+    {
+      ops: [
+        { op: "append", log: "app-1.log" },
+        { op: "rotate", log: "app-1.log", repeat: true },
+        poll,
+        { op: "truncate", log: "app-1.log" },
+        { op: "append to rotated" },
       ],
     },
   );
@@ -531,6 +500,18 @@ suite("not yet true: a file that was seen during an outage is shipped or reporte
         { op: "brokers up" },
         { op: "delete" },
       ],
+    },
+  );
+});
+
+suite("not yet true: no line arrives behind the watermark", () => {
+  knownFault(
+    "if its log was rotated in the kernel tick before its entry's first scan",
+    "the watermark passes only lines that are accounted for",
+    "The first search leaves the file out, because it is older than the entry. The second can't be sure of that, and ships it.",
+    {
+      barriers: "urgent",
+      ops: [append, copytruncate, { op: "poll", ms: 1 }, poll, poll, poll, { op: "crash" }],
     },
   );
 });

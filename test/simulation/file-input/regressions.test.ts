@@ -940,3 +940,114 @@ test("a finished file that is written again and compressed while no agent runs i
   ] as const;
   return assertHolds({ ops: [...shipped, rotate, idle, idle, idle, rotate, append, idle, stop, ...late] });
 });
+
+test("a file is reported if it replaces a deleted file during the last poll, and is then moved away", () =>
+  assertHolds({
+    ops: [
+      append,
+      poll,
+      ackAll,
+      {
+        op: "poll",
+        afterCalls: 13,
+        during: [
+          { op: "delete", log: "a.log" },
+          { op: "create", log: "a.log" },
+          { op: "append", log: "a.log", lines: 1, width: 0.7 },
+        ],
+      },
+      stop,
+      { op: "poll", during: [{ op: "link", log: "a.log", to: "linked" }] },
+      { op: "delete" },
+    ],
+  }));
+
+test("a file is reported if it is created and moved away between two polls, after a copytruncate and a deletion", () =>
+  assertHolds({
+    ops: [
+      { op: "append", log: "b.log" },
+      poll,
+      poll,
+      { op: "copytruncate", log: "b.log" },
+      { op: "delete", log: "b.log" },
+      { op: "append", log: "b.log" },
+      { op: "rename", log: "b.log" },
+    ],
+  }));
+
+test("a copytruncate loses no line if the log repeats its first line between two polls, and the copy is in another folder", () =>
+  assertHolds({
+    naming: "subfolder",
+    ops: [
+      { op: "poll", ms: 2500 },
+      append,
+      poll,
+      { op: "copytruncate", repeat: true },
+      append,
+      { op: "change rules" },
+    ],
+  }));
+
+test("an archive that follows a copy is reported, without creation times", () =>
+  assertHolds({
+    hasBirthTimes: false,
+    barriers: "urgent",
+    ops: [append, poll, { op: "change topic" }, copytruncate, append, copytruncate, { op: "compress" }],
+  }));
+
+test("an unseen target of a symlink is reported while the link dangles", () =>
+  assertHolds({
+    glob: "current",
+    ops: [
+      { op: "append", log: "current" },
+      poll,
+      { op: "delete", log: "current" },
+      { op: "append", log: "current" },
+      { op: "rotate", log: "current" },
+      { op: "delete", log: "current" },
+    ],
+  }));
+
+test("an unseen copy is reported although an older file of its log has a loss record", () =>
+  assertHolds({
+    glob: "current",
+    naming: "random",
+    ops: [
+      { op: "append", log: "current" },
+      poll,
+      { op: "delete", log: "current" },
+      { op: "create", log: "current" },
+      poll,
+      poll,
+      poll,
+      { op: "crash" },
+      { op: "append", log: "current" },
+      { op: "copytruncate", log: "current" },
+    ],
+  }));
+
+test("a copytruncate loses no line if a symlink's target is deleted right after it", () =>
+  assertHolds({
+    glob: "current",
+    ops: [
+      { op: "append", log: "current" },
+      poll,
+      { op: "append", log: "current" },
+      { op: "copytruncate", log: "current", ofTarget: true },
+      { op: "delete", log: "current" },
+    ],
+  }));
+
+test("the random-named rotated file of a log in a subdirectory raises no alarm for another log", () =>
+  assertHolds({
+    naming: "random",
+    pauseMs: 0,
+    ops: [
+      append,
+      poll,
+      { op: "rotate" },
+      { op: "append", log: "sub/c.log" },
+      { op: "rotate", log: "sub/c.log" },
+    ],
+    glob: "**/*.log",
+  }));

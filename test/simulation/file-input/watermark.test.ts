@@ -43,6 +43,11 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
   "an unreadable file that was rewritten before a restart": {
     ops: [append, poll, failReads, { op: "truncate", refill: 1 }, { op: "crash" }],
   },
+  "an unreadable file that has given up its descriptor": {
+    openFilesMax: 1,
+    ops: [append, { op: "poll", during: [{ op: "copytruncate", gap: true }] }, append, failReads],
+  },
+  "a file that overlayfs has copied up": { hasImage: true, ops: [{ op: "copy up" }, { op: "crash" }] },
   "a long outage": {
     ops: [
       ...shipped,

@@ -77,9 +77,10 @@ export class World {
     return this.#inodes.find((inode) => inode.realIno === ino);
   }
 
-  /** A folder's mtime. It increases whenever a name is added or removed. */
+  /** A folder's mtime. It changes whenever a name is added or removed. */
   folderMtimeNs(folder: string): bigint {
-    return this.#folderChanges.get(folder)?.serialNs ?? 0n;
+    const { atMs = 0, serialNs = 0n } = this.#folderChanges.get(folder) ?? {};
+    return BigInt(Math.floor(atMs)) * NS_PER_MS + serialNs;
   }
 
   /** Everything that an agent could find out about the disk now. */
@@ -133,7 +134,10 @@ export class World {
       offset += event.bytes.length;
     }
     const all = Buffer.concat([rest, ...added.map((event) => event.bytes)]);
-    this.append(inode, all.subarray(0, cut(all.length)));
+    const length = cut(all.length);
+    // After a whole partial row, a runtime would continue the line in the next file. Only `appendCutRow` models that.
+    const endsAtPartialRow = / stdout P [^\n]*\n$/.test(all.toString("latin1", 0, length));
+    this.append(inode, all.subarray(0, endsAtPartialRow ? length - 1 : length));
     content.events.push(...added.filter((event) => event.offset < content.size));
   }
 

@@ -21,6 +21,9 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   const isAtPath = stream.isActive && !isDeleted && file.statAt(checkpoint.path) !== undefined;
   const isOrphan = file.isNameless && file.size !== checkpoint.offset;
   const isDeletedAndShipped = isDeleted && file.isShipped;
+  // The next file may have appeared at the path at any time until now, and the deleted one can't show when.
+  if (isDeleted && checkpoint.leftAtMs === undefined)
+    streams.dispatch(checkpoint, { kind: "searched", isAtPath: false, atMs });
   streams.close(file);
   streams.dispatch(checkpoint, {
     kind: "closed",

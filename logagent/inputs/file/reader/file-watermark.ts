@@ -47,7 +47,7 @@ export class FileWatermark {
   }
 
   lags(): readonly Lag[] {
-    const { entry, settings } = this.#streams.context;
+    const { entry, settings, deps } = this.#streams.context;
     const lags: Lag[] = [];
     for (const [checkpoint, ends] of this.#pending) {
       const stream = this.#streams.of(checkpoint);
@@ -57,8 +57,9 @@ export class FileWatermark {
         continue;
       }
       const topic = entry.routes === undefined ? settings.topicOf(checkpoint) : undefined;
-      // A rotated file may be a copy, which is newer than its lines.
-      const createdAtMs = stream?.isActive ? Math.floor(msOf(checkpoint.birthtimeNs)) : 0;
+      // A copy is newer than its lines. A rotated file may be one, and overlayfs makes one at the first write.
+      const mayBeCopy = !stream?.isActive || deps.scans.mounts.mountOf(checkpoint.path)?.type === "overlay";
+      const createdAtMs = mayBeCopy ? 0 : Math.floor(msOf(checkpoint.birthtimeNs));
       if (topic !== NO_TOPIC) lags.push({ ...lag, createdAtMs, path: checkpoint.path, topic });
     }
     return lags;

@@ -358,7 +358,9 @@ export class CandidateSearch {
     const fingerprint = headBeforeWindow(active);
     return (
       this.#startsWith(file, fingerprint) === false &&
-      this.context.startsWith(active.place, fingerprint) === true
+      this.context.startsWith(active.place, fingerprint) === true &&
+      // The fingerprint may have grown beyond the copy's end.
+      !isCopyOfActive(file, active.place, this.context)
     );
   }
 

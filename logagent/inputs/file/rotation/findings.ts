@@ -70,8 +70,12 @@ export interface SearchOptions {
   readonly searchedAtMs: number;
   /** The last search was by an earlier task, so nothing has watched the paths since. */
   readonly isFirst: boolean;
+  /** The paths that changed during the last search. */
+  readonly postponedPaths: ReadonlySet<string>;
   /** The directories in which the glob could match more names. */
   readonly patternFolders: Iterable<string>;
+  /** The paths of a glob without wildcards, whether or not they have a file. */
+  readonly literalPaths: readonly string[];
 }
 
 /** An active file's fingerprint before its blind window. Empty if unknown. */

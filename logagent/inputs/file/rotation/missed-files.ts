@@ -1,4 +1,3 @@
-import { readlinkSync } from "node:fs";
 import { basename, dirname, extname, join, parse } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
@@ -112,10 +111,11 @@ export class MissedFiles {
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
     const mayHaveMissed = files.length > 0 || this.#wasOverrun(checkpoints, candidates);
-    // The loss record of a missing file already covers what came after it.
+    // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
-    const isCovered = last.writes === "expected" && isMissing;
+    const hasSuccessor = checkpoints.some((one) => wasAtPath(one) && lastAtPathMs(one) > lastAtPathMs(last));
+    const isCovered = last.writes === "expected" && isMissing && !hasSuccessor;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
   }
@@ -124,13 +124,14 @@ export class MissedFiles {
     const { context, places } = this.#search;
     const { path, active } = facts;
     const lastPath = pathOfPlace(places.get(last));
-    const isDangling = active === undefined && unlessSystemError(() => readlinkSync(path)) !== undefined;
+    const target = context.deps.scans.mounts.linkTarget(path);
+    const isDangling = active === undefined && target !== undefined;
     const rotated = candidates.filter((one) => isRotated(one) || one.origin.kind === "copy");
     const names = [lastPath ?? [], rotated.map((one) => one.path)].flat();
     return {
       ...facts,
       last,
-      target: isDangling ? lastPath : context.deps.scans.mounts.linkTarget(path),
+      target: isDangling ? (lastPath ?? target) : target,
       isNamingKnown: names.some((one) => isNamedAfter(one, { log: path })),
     };
   }
@@ -232,8 +233,11 @@ export class MissedFiles {
   #isOfOtherLog({ path }: NamedFile, { path: logPath, target }: History): boolean {
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
-    const withoutId = beside.replace(/-[^-/]+$/, extname(logPath));
-    const logs = [beside, withoutId, ...unambiguousActivePaths(beside), ...unambiguousActivePaths(path)];
+    const logsOf = (one: string) => [
+      one.replace(/-[^-/]+$/, extname(logPath)),
+      ...unambiguousActivePaths(one),
+    ];
+    const logs = [beside, ...logsOf(beside), ...logsOf(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
     const { suffix, template } = changingPartOf(path);
     return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
@@ -269,15 +273,16 @@ export class MissedFiles {
 /** The stream that a missed file would follow. One that was seen at the path is the best evidence, but any rotated file will do. */
 function lastKnownStream({ checkpoints, active }: PathFacts): Checkpoint | undefined {
   const activeKey = active && stableKeyOf(active.place.stats);
-  const rotated = checkpoints.filter((one) => one.isCompressed !== true && stableKeyOf(one) !== activeKey);
-  return lastAtPath(rotated.filter(wasAtPath)) ?? active?.checkpoint ?? lastAtPath(rotated);
+  const plain = checkpoints.filter((one) => one.isCompressed !== true);
+  const rotated = plain.filter((one) => stableKeyOf(one) !== activeKey && wasAtPath(one));
+  return lastAtPath(rotated) ?? active?.checkpoint ?? lastAtPath(plain);
 }
 
+/** A truncated stream and its successor were last seen at the same time. */
 function lastAtPath(checkpoints: readonly Checkpoint[]): Checkpoint | undefined {
-  return checkpoints.reduce<Checkpoint | undefined>(
-    (a, b) => (a && lastAtPathMs(a) > lastAtPathMs(b) ? a : b),
-    undefined,
-  );
+  return checkpoints
+    .toSorted((a, b) => lastAtPathMs(a) - lastAtPathMs(b) || (a.foundAtMs ?? 0) - (b.foundAtMs ?? 0))
+    .at(-1);
 }
 
 function isRotated({ classification }: Candidate): boolean {

@@ -35,6 +35,7 @@ import {
 import { needsArchive, type PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
 import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
+import { findVacantPaths } from "./vacant-paths.ts";
 
 /**
  * Adds to the findings what the glob does not match: renamed files, copies, and rotated files that the agent never saw. It
@@ -45,6 +46,8 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   const view = new DirectoryView(context, options);
   const places = await locateCheckpoints(findings, streams, view, options);
   const paths = pathsOf(findings, places.keys());
+  for (const path of await findVacantPaths({ view, context, known: paths }, options))
+    paths.set(path, { path, checkpoints: [], active: undefined });
   const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);
   const slice = new TimeSlice(context.deps.clock);
@@ -113,10 +116,7 @@ export function scanResultOf(key: string, { paths, stats }: MatchedFile, streams
   return { key, logPath, checkpoint, place, isMatched: true, formerHead: stream?.pendingSearch?.formerHead };
 }
 
-function pathsOf(
-  { scanResults }: Findings,
-  checkpoints: Iterable<Checkpoint>,
-): ReadonlyMap<string, PathFacts> {
+function pathsOf({ scanResults }: Findings, checkpoints: Iterable<Checkpoint>): Map<string, PathFacts> {
   const paths = new Map<string, PathFacts>();
   for (const [path, ofPath] of Map.groupBy(checkpoints, (checkpoint) => checkpoint.path))
     paths.set(path, { path, checkpoints: ofPath, active: undefined });

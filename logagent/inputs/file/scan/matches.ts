@@ -29,6 +29,8 @@ export interface GlobMatches {
   readonly folders: readonly string[];
   /** The directories in which a wildcard of the pattern could match further names. Only a search needs them. */
   readonly patternFolders: () => Iterable<string>;
+  /** The paths of a glob without wildcards, whether or not they have a file. */
+  readonly literalPaths: readonly string[];
   /** False: a directory could not be read, or a limit was reached. */
   readonly isComplete: boolean;
   /** The files have names only in `folders`, and no link leads to them. */
@@ -83,13 +85,18 @@ export class GlobMatcher {
       present,
       hasNoLinks,
       patternFolders: () => this.#patternFolders(found),
+      literalPaths: this.#isLiteral ? found.paths : [],
       folders: found.folders,
       isComplete: found.problems.length === 0,
     };
   }
 
+  get #isLiteral(): boolean {
+    return this.#globs.every(({ isLiteral }) => isLiteral);
+  }
+
   #patternFolders({ folders, paths }: FoundFiles): Iterable<string> {
-    if (this.#globs.every(({ isLiteral }) => isLiteral)) return [];
+    if (this.#isLiteral) return [];
     // The walk does not list a directory if the file name is literal.
     return new Set([...folders, ...(this.#hasWildFolders ? paths.map(dirname) : [])]);
   }

@@ -56,6 +56,8 @@ export class ScanPlanner {
   #ownersVersion = -1;
   #searchedAtMs: number | undefined;
   #isFirstSearch = true;
+  /** Those of the last search. The scanner adds the paths that change while it opens their files. */
+  #racedPaths: ReadonlySet<string> = new Set();
   #matchedPaths: readonly string[] = [];
   /** The last scan found only the open files, and each has its only name in `folders`. */
   #foundOnlyOpenFiles = false;
@@ -98,7 +100,8 @@ export class ScanPlanner {
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
-    const { present, isComplete, patternFolders, hasNoLinks } = await this.#matchPattern(options);
+    const { present, isComplete, patternFolders, literalPaths, hasNoLinks } =
+      await this.#matchPattern(options);
     const isSteady = this.#isSteady(present);
     this.#foundOnlyOpenFiles = isSteady && hasNoLinks;
     if (isSteady && !this.#isSearchDue) {
@@ -122,6 +125,7 @@ export class ScanPlanner {
       await this.#search(findings, {
         atMs,
         patternFolders: patternFolders(),
+        literalPaths,
         blindWindowOf: (facts) => this.#blindWindowOf(facts),
         ...options,
       });
@@ -235,7 +239,7 @@ export class ScanPlanner {
 
   async #search(
     findings: Findings,
-    options: Omit<SearchOptions, "searchedAtMs" | "isFirst"> & { readonly atMs: number },
+    options: Omit<SearchOptions, "searchedAtMs" | "isFirst" | "postponedPaths"> & { readonly atMs: number },
   ): Promise<void> {
     const { timing, deps, entry } = this.#context;
     const { version } = deps.owners;
@@ -249,6 +253,7 @@ export class ScanPlanner {
     );
     await search(findings, this.#streams, {
       ...options,
+      postponedPaths: this.#racedPaths,
       isFirst: this.#isFirstSearch,
       searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS,
     });
@@ -258,6 +263,7 @@ export class ScanPlanner {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;
     }
+    this.#racedPaths = findings.racedPaths;
     this.#ownersVersion = version;
   }
 

@@ -10,7 +10,9 @@ export function awaitsScan({ pendingSearch, checkpoint, state, isLeaving, isOpen
 }
 
 export function knownSize(stream: Stream, { files }: Streams): number {
-  return files.get(stream)?.size ?? stream.checkpoint?.seen ?? 0;
+  const { seen = 0, doubted = 0 } = stream.checkpoint ?? {};
+  // A file may have given up its descriptor while it was unreadable.
+  return files.get(stream)?.size ?? (stream.isActive ? Math.max(seen, doubted) : seen);
 }
 
 /** The known bytes before `target` that are neither acknowledged nor reported as lost. */

@@ -270,3 +270,38 @@ suite("a repair sends just the rejected records", () => {
   test("or verify fails, if their file is gone", () =>
     assertHolds({ format: "json", ops: [...rejected, rotate, poll, stop, { op: "delete rotated" }, start] }));
 });
+
+test("a replay finds a file that overlayfs has just copied up", () =>
+  assertHolds({
+    format: "json",
+    rules: { oneIn: 5 },
+    hasImage: true,
+    ops: [poll, ackAll, { op: "copy up" }, { op: "replay withheld" }],
+  }));
+
+test("a replay fails for a deleted file's withheld record that waited for its next line", () =>
+  assertHolds({
+    format: "multiline",
+    rules: { oneIn: 2 },
+    randomSeed: 11191,
+    ops: [
+      { op: "append", lines: 4 },
+      { op: "append", log: "app-2027-01-03.log" },
+      poll,
+      poll,
+      { op: "append", log: "app-2027-01-03.log", part: 0.41 },
+      { op: "delete", log: "app-2027-01-03.log" },
+      poll,
+      {
+        op: "poll",
+        during: [
+          { op: "truncate", log: "app-2027-01-04.log" },
+          { op: "create", log: "app-2027-01-04.log" },
+          { op: "append", log: "app-2027-01-04.log", lines: 3, width: 0.46 },
+        ],
+      },
+      poll,
+      ackAll,
+      { op: "replay withheld", range: [0.55, 0.37] },
+    ],
+  }));

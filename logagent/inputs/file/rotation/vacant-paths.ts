@@ -1,0 +1,71 @@
+// With logrotate's `nocreate`, or a library that opens its log at the next line, a path stays empty after a rotation. If the agent
+// never saw the file there, or a crash has lost its checkpoint, only the rotated file shows that the log exists.
+
+import { basename, dirname, join } from "node:path";
+import { TimeSlice } from "../../../../base/async/slice.ts";
+import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import { foldersToSearch, hasChangedSince } from "../../../files/directory-cache.ts";
+import { statOf } from "../../../files/stat.ts";
+import { msOf, wasRenamed } from "../../../files/times.ts";
+import { byAge } from "../stream/age.ts";
+import type { SourceContext } from "../task/context.ts";
+import { ARCHIVE_FOLDER } from "./classify.ts";
+import type { DirectoryView, NameMatch } from "./directory-view.ts";
+import type { SearchOptions } from "./findings.ts";
+
+/** The matching paths from which a new file was rotated since the last search, other than the `known` ones. */
+export async function findVacantPaths(
+  {
+    view,
+    context,
+    known,
+  }: {
+    readonly view: DirectoryView;
+    readonly context: SourceContext;
+    readonly known: ReadonlySetLike<string>;
+  },
+  options: SearchOptions,
+): Promise<ReadonlySet<string>> {
+  const { patternFolders, literalPaths, postponedPaths, searchedAtMs } = options;
+  const slice = new TimeSlice(context.deps.clock);
+  const isNew = ({ identity }: NameMatch) =>
+    identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
+  // A file that the glob matches is shipped under its own name.
+  const isSuffixed = ({ name, path }: NameMatch) =>
+    name.isAppended && name.suffix !== "" && !context.matches(uncompressedPath(path));
+  // The file at a path may be another log's, which was renamed.
+  const isUnknownLog = (path: string) =>
+    !known.has(path) && context.matches(path) && statOf(path) === undefined;
+  const vacant = new Set(postponedPaths.values().filter(isUnknownLog));
+  // Thousands of entries without wildcards may share a directory, so each looks up only its own name.
+  const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);
+  for (const logFolder of [...patternFolders, ...literals.keys()]) {
+    if (slice.isOver) await slice.yieldTurn(options);
+    if (!hasChangedSince(logFolder, searchedAtMs)) continue;
+    for (const folder of foldersToSearch(logFolder, await view.list(logFolder))) {
+      if (folder !== logFolder && !ARCHIVE_FOLDER.test(basename(folder))) continue;
+      const { byLog } = await view.names(folder);
+      for (const log of literals.get(logFolder)?.map((path) => basename(path)) ?? byLog.keys()) {
+        if (slice.isOver) await slice.yieldTurn(options);
+        const matches = byLog.get(log) ?? [];
+        const path = matches.some(isNew) ? join(logFolder, log) : undefined;
+        if (path === undefined || !isUnknownLog(path)) continue;
+        const files = matches.filter((match) => match.name.original === log && isSuffixed(match));
+        if (showsRotation(files, view)) vacant.add(path);
+      }
+    }
+  }
+  return vacant;
+}
+
+/** Some programs never write to the bare name: `rotatelogs` writes to `app.log.20270101`, and Java to `app.log.0`. */
+function showsRotation(matches: readonly NameMatch[], view: DirectoryView): boolean {
+  const newest = matches
+    .flatMap((match) => view.stat(match) ?? [])
+    .sort(byAge)
+    .at(-1);
+  if (newest === undefined) return false;
+  if (isCompressedName(newest.path) || wasRenamed(newest.stats)) return true;
+  // A late write hides a rename. Then only logrotate's first number shows it.
+  return newest.path.endsWith(".1") && !matches.some(({ name }) => name.suffix === "0");
+}

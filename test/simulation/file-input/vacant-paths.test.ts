@@ -1,0 +1,80 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import type { Operation } from "./scenario.ts";
+import { append, assertHolds, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
+import { report } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const noCreate = { op: "rotate", noCreate: true } as const;
+const applied = [poll, poll, poll, poll];
+const UNSEEN: Record<string, readonly Operation[]> = {
+  "between two polls": [append, noCreate],
+  "while no agent runs": [stop, append, noCreate],
+  twice: [stop, append, noCreate, append, noCreate],
+  "and compressed": [stop, append, noCreate, { op: "compress" }],
+  "after a crash has lost its checkpoint": [append, { op: "crash", afterDiskCalls: 1 }, noCreate],
+};
+
+suite("a log that is rotated unseen, and whose path stays empty, is shipped", () => {
+  for (const [name, ops] of Object.entries(UNSEEN))
+    test(name, async () => {
+      for (const glob of ["*.log", "a.log"])
+        for (const naming of ["numbered", "dated", "subfolder"] as const) {
+          const outcome = await simulate({
+            glob,
+            naming,
+            format: "text",
+            barriers: "urgent",
+            ops: [...applied, ...ops],
+          });
+          const lines = ops.filter((op) => op === append).length;
+          assert.deepEqual(
+            [outcome.violation, outcome.values.length, outcome.losses],
+            [undefined, lines, 0],
+            report(outcome),
+          );
+        }
+    });
+
+  test("during the first scan after a crash, without creation times", () =>
+    assertHolds({
+      hasBirthTimes: false,
+      ops: [
+        { op: "append", log: "b.log" },
+        { op: "rotate", log: "b.log" },
+        poll,
+        poll,
+        poll,
+        { op: "delete", log: "b.log" },
+        { op: "append", log: "b.log" },
+        { op: "crash" },
+        start,
+        append,
+        { op: "poll", afterCalls: 17, during: [{ op: "rotate", log: "b.log", noCreate: true }] },
+      ],
+    }));
+
+  test("if the file before it was lost in a crash", () =>
+    assertHolds({
+      barriers: "urgent",
+      ops: [
+        append,
+        poll,
+        poll,
+        { op: "crash", afterDiskCalls: 17 },
+        rotate,
+        start,
+        { op: "shred" },
+        poll,
+        append,
+        noCreate,
+      ],
+    }));
+});
+
+test("a program that never writes to the bare name is not shipped", async () => {
+  for (const names of [["x.log.20270115"], ["x.log.0", "x.log.1"], ["sub/x.log.1"]]) {
+    const writes = names.map((name): Operation => ({ op: "append to foreign", name }));
+    await assertHolds({ ops: [...shipped, ...writes] }, { isLossless: true });
+  }
+});
