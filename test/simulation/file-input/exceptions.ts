@@ -125,8 +125,7 @@ function showsSameSizeWrite(older: Content, newer: Content, history: History): b
 
 /** No agent saw it while it was at its log's path. */
 function wasRotatedUnseen(content: Content, history: History): boolean {
-  const { leftPoll, seen, firstSeenPoll = 0 } = history.of(content);
-  return leftPoll !== undefined && (seen === undefined || firstSeenPoll >= leftPoll);
+  return history.of(content).leftPoll !== undefined && !history.wasSeenAtPath(content);
 }
 
 /** What the agent next found under the same identity, or in a copy of that, was no shorter and had the bytes that it had read. */

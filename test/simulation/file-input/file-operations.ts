@@ -98,7 +98,8 @@ export class FileOperations {
   #applyToRotated(op: FileOperation, log: string, inode: Inode): void {
     const world = this.#world;
     const [path] = inode.paths;
-    if (op.op === "append to rotated") this.#append(inode, op);
+    if (op.op === "append to rotated" && !(op.ifOpen && inode.writerFd === undefined))
+      this.#append(inode, op);
     if (path === undefined) return;
     if (op.op === "delete rotated") this.#delete(path);
     if (op.op === "move back" && world.at(log) === undefined && !isSymlink(log)) {

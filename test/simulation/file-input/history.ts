@@ -49,6 +49,7 @@ export interface Trace {
   /** Whether an agent that still counts has called `stat` on it. */
   wasStatted: boolean;
   firstSeenPoll?: number | undefined;
+  firstSeenAt?: number;
   /** For how long the glob matched it while an agent was polling. */
   polledMs: number;
   /** For how long it has been matched and polled without being open. */
@@ -165,6 +166,12 @@ export class History implements FsWatcher {
     return exists && [...inode.paths].map(dirname).some(isNear);
   }
 
+  /** Whether the agent saw it while it was at its log's path, and still knows that. */
+  wasSeenAtPath(content: Content): boolean {
+    const { seen, firstSeenPoll = 0, leftPoll = Number.POSITIVE_INFINITY } = this.of(content);
+    return seen !== undefined && firstSeenPoll < leftPoll;
+  }
+
   /** Its plain and compressed copies, their original, and itself. */
   copiesOf({ original }: Content): Content[] {
     return this.world.contents.filter((content) => content.original === original);
@@ -216,7 +223,10 @@ export class History implements FsWatcher {
     const live = this.world.at(log);
     if (live?.wasRelinked === true) return false;
     if (this.knownPredecessors(content).length > 0) return true;
-    return live !== undefined && (this.#entryPoll ?? this.#polls) < this.of(original).createdPoll;
+    // At an empty path, only a rename shows that the newest file was rotated.
+    const isNewest = this.world.contents.findLast((one) => one.log === log) === content;
+    const hasLog = live !== undefined || (isNewest && inode.ctimeNs > inode.mtimeNs && target === log);
+    return hasLog && (this.#entryPoll ?? this.#polls) < this.of(original).createdPoll;
   }
 
   /** "Overwritten rotated files": new content in a file that has left its path may be the work of a redaction job. */
@@ -284,6 +294,7 @@ export class History implements FsWatcher {
     for (const { content, ...view } of this.#served) {
       const trace = this.of(content);
       if (this.isFenced || (!content.exists && !this.isOpen(content))) continue;
+      if (trace.seen === undefined) trace.firstSeenAt = this.now;
       trace.seen = merge(trace.seen, view);
       trace.seenSinceCrash = Math.max(trace.seenSinceCrash, view.size);
       trace.firstSeenPoll ??= this.#polls;

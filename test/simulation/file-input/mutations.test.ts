@@ -19,7 +19,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "hashes that tell no bytes apart": 2,
   "hashes that are forgotten at a restart": 29,
   "a descriptor that is dropped on rename": 10,
-  "a checkpoint that moves over a gap": 6,
+  "a checkpoint that moves over a gap": 29,
   "a truncation that is not reported": 4,
   "a successor that ships before its turn": 16,
   "a deleted file that gives way before it is read": 10,
@@ -30,7 +30,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a sibling that is taken for a generation by its name": 33,
   "noise that is not passed over": 2,
   "a copy-up that is taken for a new file": 432,
-  "preallocated zeros that count as written": 30,
+  "preallocated zeros that count as written": 41,
   "container rows that are not joined": 12,
   "a stack trace that is cut off": 10,
   "lines that are not parsed": 6,
@@ -75,7 +75,8 @@ suite("the oracle finds", () => {
 /** Looks for a seed that violates an invariant with the bug, and passes without it. */
 async function find(t: TestContext, switchOn: Fault, delivery: Settings["delivery"]): Promise<void> {
   for (const seed of seedsFrom(FIRST_SEEDS[t.name] ?? 1, SEEDS_MAX)) {
-    const scenario = scenarioOf(seed, delivery);
+    // Many of these bugs show only in the last replay and verification. collector-mutations.test.ts covers stops and watermarks.
+    const { barriers: _barriers, ending: _ending, ...scenario } = scenarioOf(seed, delivery);
     switchOn(t.mock);
     const { violation } = await simulate(scenario);
     t.mock.reset();

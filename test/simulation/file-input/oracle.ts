@@ -6,6 +6,7 @@ import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";
 import { type ExceptionKind, findException, OPENED_WITHIN_MS } from "./exceptions.ts";
 import type { History } from "./history.ts";
+import { type LossScope, scopeOf, watchLosses } from "./loss-scope.ts";
 import { ENOUGH } from "./scenario.ts";
 
 const LF = 10;
@@ -40,6 +41,8 @@ export class Oracle {
   /** The loss records in the journal on disk, and in the journals of lost data directories. */
   #journaled = new Set<string>();
   #inLostJournals = new Set<string>();
+  /** By {@link keyOf}. */
+  readonly #scopes = new Map<string, LossScope>();
   readonly #history: History;
   readonly #sent: Batch[] = [];
   readonly #acked: Batch[] = [];
@@ -55,6 +58,7 @@ export class Oracle {
   constructor(history: History) {
     this.#history = history;
     history.onRelease = (content) => this.#checkRelease(content);
+    watchLosses((loss, stream) => this.#scopes.set(keyOf(loss), scopeOf(loss, stream, history)));
   }
 
   get #contents(): readonly Content[] {
@@ -95,14 +99,15 @@ export class Oracle {
     this.#acked.push(batch);
   }
 
-  committed(batches: readonly Batch[], positions: Offsets): void {
+  /** A delivery that passes over a hole or over damage has no bytes, so each has its end. */
+  committed(batches: readonly (Batch & { readonly to: number })[], positions: Offsets): void {
     for (const batch of batches) {
       this.acked(batch);
       this.#checkDuplicates(batch);
       const [holder, ...others] = this.#holders(batch);
       if (holder !== undefined && others.length === 0) this.#history.committed(holder, endOf(batch));
     }
-    for (const [id, to] of new Map(batches.map((batch) => [batch.id, endOf(batch)])))
+    for (const [id, to] of new Map(batches.map((batch) => [batch.id, batch.to])))
       this.#check("lines are committed with their position", positions.get(id) === to, () => `${id}:${to}`);
     this.checkOffsets(positions);
   }
@@ -214,13 +219,23 @@ export class Oracle {
   }
 
   /** Whether it repeats lines whose file it has replaced, so that it can't be told from a copy, and a possible loss was reported. */
-  #isReportedRepeat({ inode, number, repeats }: Content): boolean {
+  #isReportedRepeat(content: Content): boolean {
+    const { number, repeats } = content;
     const isRepeated = (one: Content) => one.copyOf === undefined && (one.repeats ?? one) === repeats;
     const replaced = this.#contents.slice(0, number).filter((one) => isRepeated(one) && !one.exists);
     const sinceAt = Math.min(...replaced.map((one) => this.#firstAtRisk(one)));
     return this.#reported.some(
-      ({ to, at, path }) => to === "unknown" && at >= sinceAt && inode.pastPaths.has(path),
+      (loss) =>
+        loss.to === "unknown" &&
+        loss.at >= sinceAt &&
+        [content, ...replaced].some((one) => this.#covers(loss, one)),
     );
+  }
+
+  #covers(loss: Loss, { original }: Content): boolean {
+    const scope = this.#scopes.get(keyOf(loss));
+    if (scope === undefined) return false;
+    return scope.stream.has(original) || (loss.to === "unknown" && scope.window.has(original));
   }
 
   #findDebt(content: Content, settled: ByteSet, reported = this.#reported): Violation | undefined {
@@ -236,7 +251,7 @@ export class Oracle {
       : debt("a deleted file that is open at a stop, or buffered, is shipped", keptTo);
     if (kept !== undefined) return kept;
     const losses = reported.filter(
-      (loss) => loss.at >= this.#firstAtRisk(content) && content.inode.pastPaths.has(loss.path),
+      (loss) => loss.at >= this.#firstAtRisk(content) && this.#covers(loss, content),
     );
     for (const loss of losses)
       if (loss.to !== "unknown" && this.#mayBeAbout(loss, content)) settled.add(loss.from, loss.to);

@@ -5,12 +5,14 @@ import {
   DEFAULTS,
   ENOUGH,
   type FileOperation,
+  flatMapOperations,
   type Operation,
   type Rules,
   type Scenario,
   type Settings,
   STATE_PARTS,
 } from "./scenario.ts";
+import { withinSupportedConditions } from "./supported.ts";
 import { UNUSUAL_OPERATIONS } from "./unobserved.ts";
 
 export { ENOUGH };
@@ -66,8 +68,8 @@ const FLOOD = { lines: 110, width: 0.85 };
 const POWER_CUT: Operation = { op: "crash", powerFailure: true };
 /** Written, commit requested, committed, acknowledged. */
 const TRANSACTION_STAGES = 4;
-/** Makes the draws for unreadable state independent of the scenario's. */
-const UNREADABLE_SEED_OFFSET = 1_000_000_000;
+/** Makes the draws of a variant independent of the scenario's. */
+const VARIANT_SEED_OFFSET = 1_000_000_000;
 
 export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-least-once"): Scenario {
   const rng = new Rng(seed);
@@ -92,7 +94,8 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
     isWide: specialty !== "overlay" && rng.chance(0.5),
     pollsDuringScan: rng.below(4),
     flushIntervalMs: seed % 2 === 0 ? 1_000 : 0,
-    ending: "idle",
+    barriers: seed % 3 === 0 ? "urgent" : "periodic",
+    ending: seed % 5 === 0 ? "final" : "idle",
     randomSeed: seed,
   };
   const writes = writeChoices(rng, layout, specialty);
@@ -112,18 +115,19 @@ export function scenarioOf(seed: number, delivery: Settings["delivery"] = "at-le
 
 /** The scenario of a seed without its unusual changes. Those excuse a false alarm about the files that they concern. */
 export function ordinaryScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
-  const scenario = scenarioOf(seed, delivery);
   const isOrdinary = ({ op }: Operation) => !UNUSUAL_OPERATIONS.has(op) && op !== "jump clock";
-  const ops = scenario.ops
-    .filter(isOrdinary)
-    .map((op) => ("during" in op && op.during ? { ...op, during: op.during.filter(isOrdinary) } : op));
-  return { ...scenario, hasBirthTimes: true, ops };
+  const scenario = flatMapOperations(scenarioOf(seed, delivery), (op) => (isOrdinary(op) ? [op] : []));
+  return { ...scenario, hasBirthTimes: true };
+}
+
+export function supportedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  return withinSupportedConditions(scenarioOf(seed, delivery));
 }
 
 /** The ordinary scenario of a seed, with an outage that fills the disk buffer, and then a time of unreadable state. */
 export function unreadableScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = ordinaryScenarioOf(seed, delivery);
-  const rng = new Rng(seed + UNREADABLE_SEED_OFFSET);
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
   const at = rng.below(scenario.ops.length + 1);
   const lastWrite = scenario.ops.slice(0, at).findLast((op) => op.op === "append");
   if (lastWrite?.log === undefined) return scenario;
@@ -176,6 +180,27 @@ export function cutLinesScenarioOf(seed: number, delivery: Settings["delivery"])
     randomSeed: seed,
     ops: [{ op: "append" }, ...settle(), ...cutLine(), ...cutLine(), ...cutLine()],
   };
+}
+
+/** Like {@link cutLinesScenarioOf}, but each file with a first half is deleted or truncated, often while no agent runs. */
+export function lostHalvesScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = cutLinesScenarioOf(seed, delivery);
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  const deleted: Operation[] = [{ op: "rotate" }, { op: "delete rotated" }];
+  const ops = scenario.ops.flatMap((op): Operation[] => {
+    // A file that comes and goes unseen leaves no trace.
+    if (op.op === "begin line") return [{ op: "append" }, { op: "start" }, ...settle(), op];
+    if (op.op !== "rotate") return [op];
+    const before = rng.pick<Operation>([
+      { op: "stop" },
+      { op: "crash" },
+      POWER_CUT,
+      { op: "poll" },
+      { op: "wait" },
+    ]);
+    return [before, ...rng.pick<Operation[]>([deleted, deleted, [{ op: "truncate" }]])];
+  });
+  return { ...scenario, ops };
 }
 
 /** The item that a number in [0, 1) selects. */
@@ -373,5 +398,5 @@ function choose<T>(rng: Rng, choices: readonly Choice<T>[]): T[] {
 }
 
 export function watermarkScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
-  return { ...scenarioOf(seed, delivery), barriers: seed % 4 === 0 ? "periodic" : "urgent" };
+  return { ...scenarioOf(seed, delivery), ending: "idle", barriers: seed % 4 === 0 ? "periodic" : "urgent" };
 }

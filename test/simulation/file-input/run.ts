@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { ordinaryScenarioOf, scenarioOf, unreadableScenarioOf, watermarkScenarioOf } from "./plan.ts";
+import { ordinaryScenarioOf, scenarioOf, supportedScenarioOf, unreadableScenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -26,8 +26,8 @@ const { values } = parseArgs({
     ordinary: { type: "boolean", default: false },
     /** Ordinary histories in which the agent's state is unreadable for a while. */
     unreadable: { type: "boolean", default: false },
-    /** Also check the watermark after each operation. */
-    watermark: { type: "boolean", default: false },
+    /** Only the conditions of supported.ts, in which every seed must pass. */
+    supported: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -46,13 +46,13 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
-const variant = (["unreadable", "ordinary", "watermark"] as const).find((name) => values[name]);
+const variant = (["unreadable", "ordinary", "supported"] as const).find((name) => values[name]);
 const totalPath =
   values.total ??
   `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${variant ? `-${variant}` : ""}.json`;
 
 const generate = variant
-  ? { ordinary: ordinaryScenarioOf, unreadable: unreadableScenarioOf, watermark: watermarkScenarioOf }[
+  ? { ordinary: ordinaryScenarioOf, unreadable: unreadableScenarioOf, supported: supportedScenarioOf }[
       variant
     ]
   : scenarioOf;

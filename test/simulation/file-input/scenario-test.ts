@@ -2,9 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { invariantOf } from "../../support/simulation/violation.ts";
+import { DEFAULT_LOG } from "./file-operations.ts";
 import type { Operation, Scenario } from "./scenario.ts";
 import { report } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
+
+const SILENT_LOSS = "unseen bytes are shipped or reported as a possible loss";
 
 export const append = { op: "append" } as const;
 export const rotate = { op: "rotate" } as const;
@@ -49,4 +52,21 @@ export function knownFault(
     assert.notEqual(broken.size, 0, `This bug seems to be fixed: ${fault}`);
     assert.deepEqual([...broken], [invariant]);
   });
+  if (invariant === SILENT_LOSS)
+    test(`${name}, and a later truncation does not excuse that`, async () => {
+      for (const scenario of scenarios) await assertNotExcused(scenario);
+    });
+}
+
+/** Asserts that the scenario's silent loss is still one after each of its logs has lost another line, and has a loss record for it. */
+export async function assertNotExcused(scenario: Scenario): Promise<void> {
+  const logs = new Set(scenario.ops.map((op) => ("log" in op && op.log) || DEFAULT_LOG));
+  const inEachLog = (op: typeof append | typeof truncate) => [...logs].map((log) => ({ ...op, log }));
+  const idle = [poll, ackAll, { op: "poll", ms: 20_000 } as const, ackAll, poll, ackAll];
+  const later = [start, ...idle, ...inEachLog(append), ...idle, ...inEachLog(append), ...inEachLog(truncate)];
+  const before = await simulate(scenario);
+  const after = await simulate({ ...scenario, ops: [...scenario.ops, ...later] });
+  assert.ok(after.losses > before.losses, report(after));
+  assert.equal(after.violation && invariantOf(after.violation), SILENT_LOSS, report(after));
+  assert.equal(String(after.violation), String(before.violation));
 }

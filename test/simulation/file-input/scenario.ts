@@ -121,7 +121,8 @@ export type FileOperation =
   | Op<"write back">
   /** A container's first and last row of one line on stderr, cut in its password. Any operation may come between them. */
   | Op<"begin line" | "end line">
-  | Op<"append to rotated", AtRotated & Text>
+  /** With `ifOpen`, only the program that has the file open writes to it. No program has a copy open. */
+  | Op<"append to rotated", AtRotated & Text & { ifOpen: boolean }>
   /** `repeat` writes the old file's lines to the new one again. */
   | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean }>
   /** `gap` writes a line between the copy and the truncation. `ofTarget` names the copy after a symlink's target. */
@@ -171,6 +172,17 @@ const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
 
 export function isFileOperation(operation: Operation): operation is FileOperation {
   return operation.op in FILE_OPERATIONS;
+}
+
+/** Also replaces the operations in the middle of a poll or a replay. */
+export function flatMapOperations(
+  scenario: Scenario,
+  replace: <One extends Operation>(operation: One) => readonly One[],
+): Scenario {
+  const ops = scenario.ops
+    .flatMap(replace)
+    .map((op) => ("during" in op && op.during ? { ...op, during: op.during.flatMap(replace) } : op));
+  return { ...scenario, ops };
 }
 
 export const STATE_PARTS = ["data directory", "disk buffer", "copies", "checksums"] as const;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { ordinaryScenarioOf, scenarioOf } from "./plan.ts";
+import { ordinaryScenarioOf, scenarioOf, supportedScenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -12,6 +12,7 @@ const SEEDS = {
 };
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
+const SUPPORTED_SEEDS = 50;
 /** A run proves something only if this much happens per seed, on average. */
 const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2, replayed: 5 };
 /** The seeds that meet a fault of known-faults.test.ts, with the invariant that they must break. */
@@ -53,8 +54,16 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
       }
     });
 
+    test(`keeps its invariants for ${SUPPORTED_SEEDS} seeds within the supported conditions [slow]`, async () => {
+      for (let seed = firstSeed; seed < firstSeed + SUPPORTED_SEEDS; seed += 1) {
+        const outcome = await simulate(supportedScenarioOf(seed, delivery));
+        if (outcome.violation !== undefined)
+          assert.fail(`seed ${seed} --supported\n${report(await shrink(outcome))}`);
+      }
+    });
+
     test("keeps its invariants for a few seeds, and replays them", async () => {
-      for (const seed of [3, 7, 11]) {
+      for (const seed of [3, 7, 10, 11]) {
         const scenario = scenarioOf(seed, delivery);
         const outcome = await simulate(scenario);
         if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);

@@ -169,7 +169,10 @@ export class ExactlyOnceAgents extends Agents {
     for (const delivery of deliveries) this.records.acked(delivery, { isRejected: delivery.isRefused });
     const { oracle, transcript } = this.options;
     for (const { key, value } of writes) transcript.push(`    committed ${key} ${value ?? "deleted"}`);
-    oracle.committed(deliveries.map(batchOf), this.positions);
+    oracle.committed(
+      deliveries.map((one) => ({ ...batchOf(one), to: one.to })),
+      this.positions,
+    );
   }
 
   #loseSession(): void {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
-import { cutLinesScenarioOf } from "../plan.ts";
+import { cutLinesScenarioOf, lostHalvesScenarioOf } from "../plan.ts";
 import type { Operation, Scenario } from "../scenario.ts";
 import {
   ackAll,
@@ -39,6 +39,37 @@ const JOINED: Record<string, readonly Operation[]> = {
   "from the disk buffer": [down, ...cut, poll, poll, { op: "delete rotated" }, ...polls, stop],
 };
 
+const deleteRotated = { op: "delete rotated" } as const;
+const FIRST_HALF_LOST: Record<string, readonly Operation[]> = {
+  "deleted while no agent runs": [...shipped, stop, ...cut, deleteRotated],
+  "deleted, and was empty when last seen": [{ op: "create" }, poll, stop, ...cut, deleteRotated],
+  "deleted, and the second half comes late": [
+    ...shipped,
+    stop,
+    begin,
+    rotate,
+    deleteRotated,
+    start,
+    ...shipped,
+    stop,
+    end,
+  ],
+  "deleted, and the second half comes a file later": [
+    ...shipped,
+    stop,
+    begin,
+    rotate,
+    deleteRotated,
+    append,
+    rotate,
+    end,
+  ],
+  truncated: [...shipped, begin, { op: "truncate" }, end],
+  "truncated, and the agent restarts": [...shipped, begin, { op: "truncate" }, poll, poll, stop, end],
+  "truncated with lines in flight": [append, poll, begin, { op: "truncate" }, end, ...polls],
+  "moved to an unknown name unseen": [...shipped, rotate, begin, { op: "rename" }, end],
+};
+
 for (const delivery of ["at-least-once", "exactly-once"] as const)
   suite(`a container's line that a rotation cuts, ${delivery}`, () => {
     const settings = { delivery, format: "json", isContainer: true, rules: { redact: true } } as const;
@@ -64,9 +95,33 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       assert.equal((await stderrOf({ ...settings, ops })).at(-1), "***");
     });
 
+    for (const [name, ops] of Object.entries(FIRST_HALF_LOST))
+      test(`is masked if the file with its unread first half is ${name}`, async () => {
+        for (const rules of [{ redact: true }, { filter: "exclude" }] as const)
+          assert.deepEqual(await stderrOf({ ...settings, rules, ops }), ["***"]);
+      });
+
+    test("is masked after each of two lost files, while the other stream is silent", async () => {
+      const lost = [stop, ...cut, deleteRotated, start, poll, ackAll];
+      assert.deepEqual(await stderrOf({ ...settings, ops: [...shipped, ...lost, ...lost] }), ["***", "***"]);
+    });
+
+    test("is whole if it begins after a lost file", async () => {
+      const ops = [...shipped, stop, append, rotate, deleteRotated, begin, end];
+      for (const format of ["json", "text"] as const)
+        assert.match(`${await stderrOf({ ...settings, format, ops })}`, /head 0;.*tail 0;/);
+    });
+
     test("is masked for exclude if its first file is lost with the joined record in flight", async () => {
       const ops = [...shipped, ...cut, ...polls, { op: "crash" }, { op: "delete rotated" }] as const;
       assert.equal((await stderrOf({ ...settings, rules: { filter: "exclude" }, ops })).at(-1), "***");
+    });
+
+    test(`has no secret in ${SEEDS} histories that lose its first half`, async () => {
+      const values = [];
+      for (let seed = 1; seed <= SEEDS; seed += 1)
+        values.push(...(await stderrOf(lostHalvesScenarioOf(seed, delivery))));
+      assert.ok(values.filter((value) => value.includes("***") && !value.includes("head")).length >= SEEDS);
     });
 
     test(`arrives without its secret in ${SEEDS} histories`, async () => {

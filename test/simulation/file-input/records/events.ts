@@ -82,7 +82,7 @@ export class Events {
 
   /** Half of a line that has `head <n>;` before its password and `tail <n>;` after it. Undefined if the other half is next. */
   cutRow(tag: "P" | "F", atMs: number): Buffer | undefined {
-    if (tag !== (this.#cutRows % 2 === 0 ? "P" : "F")) return undefined;
+    if (!this.#settings.isContainer || tag !== (this.#cutRows % 2 === 0 ? "P" : "F")) return undefined;
     const number = Math.floor(this.#cutRows++ / 2);
     const time = new Date(atMs).toISOString();
     const fields = {
