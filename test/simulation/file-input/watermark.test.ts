@@ -48,6 +48,26 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     ops: [append, { op: "poll", during: [{ op: "copytruncate", gap: true }] }, append, failReads],
   },
   "a file that overlayfs has copied up": { hasImage: true, ops: [{ op: "copy up" }, { op: "crash" }] },
+  "a power cut after the disk buffer is shipped": {
+    ops: [
+      append,
+      poll,
+      append,
+      { op: "delete" },
+      stop,
+      { op: "start" },
+      poll,
+      ackAll,
+      poll,
+      poll,
+      poll,
+      poll,
+      { op: "crash", powerFailure: true },
+    ],
+  },
+  "a stop at which the disk buffer has no room": {
+    ops: [append, { op: "fill data disk" }, poll, { op: "delete" }, stop],
+  },
   "a long outage": {
     ops: [
       ...shipped,

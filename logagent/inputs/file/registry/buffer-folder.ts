@@ -157,6 +157,10 @@ export class BufferFolder {
           await checksums.sync();
         }),
       );
+    } catch (error) {
+      // Without its checksums, a part of a copy has no line that can be shipped.
+      if (end === 0) this.remove(checkpoint);
+      throw error;
     } finally {
       file.release();
       this.measure(checkpoint);

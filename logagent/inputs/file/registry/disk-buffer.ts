@@ -227,9 +227,12 @@ export class DiskBuffer {
         finished.push(id);
       }
     }
+    if (finished.length === 0) return;
     // After a crash, an older checkpoint would miss its copy.
-    if (finished.length > 0) await checkpoints.persisted();
+    await checkpoints.persisted();
     for (const id of finished) this.copies.remove({ id });
+    // A copy that outlives its checkpoint counts as unshipped for a day.
+    await failureOf(() => checkpoints.disk.syncFolder(this.copies.path));
   }
 
   /** Copies as much as there is room for, oldest first. Throws disk errors. */

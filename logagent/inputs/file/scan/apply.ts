@@ -416,6 +416,8 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
       place.kind === "gone" || (place.kind === "compressed" && checkpoint?.isCompressed !== true);
     if (checkpoint === undefined || !isDeleted || !isDone(checkpoint) || findings.racedPaths.has(logPath))
       return [];
+    // Only its checkpoint shows that a copy in the disk buffer is shipped.
+    if (streams.context.deps.registry.buffer.copies.endOf(checkpoint) > 0) return [];
     // Another pod may mount the volume again.
     if (checkpoint.presence === "missing" && isInPersistentVolume(logPath)) return [];
     return streams.context.owns(checkpoint) && !streams.isInFlight(checkpoint) ? checkpoint : [];
