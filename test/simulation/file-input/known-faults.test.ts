@@ -144,6 +144,21 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
+  knownFault(
+    "if it is created, moved away and written to between two polls, and its path stays empty",
+    "unseen bytes are shipped or reported as a possible loss",
+    "The write hides the rename, so it looks like another program's new file. Only inotify's rename events show that it was at the path.",
+    {
+      ops: [
+        { op: "append", log: "app-2027-01-02.log" },
+        poll,
+        { op: "delete", log: "app-2027-01-02.log" },
+        { op: "create", log: "app-2027-01-02.log" },
+        { op: "rename", log: "app-2027-01-02.log" },
+        { op: "append to rotated" },
+      ],
+    },
+  );
 });
 
 suite("not yet true: there is no false alarm", () => {
@@ -459,6 +474,21 @@ suite("not yet true: a copytruncate loses no line", () => {
         poll,
         { op: "truncate", log: "app-1.log" },
         { op: "append to rotated" },
+      ],
+    },
+  );
+  knownFault(
+    "if the log gets the same lines in its kernel tick, and is truncated again while the copy is compressed",
+    "unseen bytes are shipped or reported as a possible loss",
+    "It takes the earlier copy for that of the second truncation, because it has the log's bytes and mtime.",
+    {
+      ops: [
+        append,
+        { op: "copytruncate", repeat: true },
+        poll,
+        { op: "compress" },
+        { op: "append", lines: 4, width: 0.86 },
+        { op: "truncate" },
       ],
     },
   );

@@ -79,7 +79,7 @@ const CONFLICTS: readonly {
   // Nothing shows a write to an idle file right before `shred` overwrites it.
   { when: (all) => all.some(({ op }) => op === "shred"), without: ["append to rotated"] },
   // Of two files with the same lines, one then passes for a copy of the other.
-  { when: (all) => all.some((one) => "repeat" in one), without: ["delete", "append to rotated"] },
+  { when: (all) => all.some((one) => "repeat" in one), without: ["append to rotated"] },
   // `verify` can't count the rejected records of a range that was replayed under other rules, and says so.
   { when: (all) => all.some(({ op }) => op === "change rules"), without: ["reject"] },
 ];
@@ -91,6 +91,8 @@ export function withinSupportedConditions(scenario: Scenario): Scenario {
     if (!STEPS[one.op] || conflicting.includes(one.op)) return [];
     // `>` empties a file. No program cuts off only the end of its log.
     if ("keep" in one && one.keep !== 0) return [];
+    // No program writes its whole log again in the instant of a `copytruncate`.
+    if (one.op === "copytruncate" && "repeat" in one) return [];
     return [one.op === "append to rotated" ? { ...one, ifOpen: true } : one];
   });
   // A file that is rotated in the kernel tick of an entry's first scan may or may not be older than the entry.
