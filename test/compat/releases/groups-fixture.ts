@@ -15,7 +15,8 @@ import {
 } from "../../support/process.ts";
 
 export const LONG_TIMEOUT = { timeoutMs: 90_000, intervalMs: 50 };
-export const signal = AbortSignal.timeout(280_000);
+/** Never aborted. Each test has its own timeout, and one for the module would also count the tests before it. */
+export const { signal } = new AbortController();
 
 interface TasksReport {
   readonly flags: readonly string[];

@@ -15,7 +15,8 @@ import type { Transaction, TxnResult } from "../../../../../store/client/types.t
 import { eventually } from "../../../../support/process.ts";
 import { statusOf } from "../status-fixture.ts";
 
-export const signal = AbortSignal.timeout(280_000);
+/** Never aborted. Each test has its own timeout, and one for the module would also count the tests before it. */
+export const { signal } = new AbortController();
 export const LONG_TIMEOUT = { timeoutMs: 90_000, intervalMs: 50 };
 export const HOUR_MS = 3_600_000;
 

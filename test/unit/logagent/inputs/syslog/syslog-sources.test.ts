@@ -126,11 +126,14 @@ test("a full buffer pauses all connections, and each keeps its order [slow]", as
   for (const [index, socket] of sockets.entries()) socket.end(asLines(all[index] ?? []));
   await fixture.problem(/buffer is full.*Senders are blocked/);
   for (const messages of all.slice(-10)) (await fixture.connect()).end(asLines(messages));
+  // The last messages may still be on their way to the disk.
+  await eventually(() => {
+    assert.equal(
+      filesOf(fixture, ".seg").reduce((sum, file) => sum + statSync(file).size, 0),
+      fixture.status.bytesBehind,
+    );
+  }, SLOW);
   assert.ok(fixture.status.bytesBehind < MIB + 128 * 1024, `${fixture.status.bytesBehind} bytes were read`);
-  assert.equal(
-    filesOf(fixture, ".seg").reduce((sum, file) => sum + statSync(file).size, 0),
-    fixture.status.bytesBehind,
-  );
 
   fixture.sink.openTopic("t");
   await eventually(() => assert.equal(fixture.status.linesAcked, 6_000), SLOW);
