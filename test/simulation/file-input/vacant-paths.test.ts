@@ -73,7 +73,13 @@ suite("a log that is rotated unseen, and whose path stays empty, is shipped", ()
 });
 
 test("a program that never writes to the bare name is not shipped", async () => {
-  for (const names of [["x.log.20270115"], ["x.log.0", "x.log.1"], ["sub/x.log.1"]]) {
+  for (const names of [
+    ["x.log.20270115"],
+    ["x.log.0", "x.log.1"],
+    ["x.log.2", "x.log.1"],
+    ["x.log.3.gz"],
+    ["sub/x.log.1"],
+  ]) {
     const writes = names.map((name): Operation => ({ op: "append to foreign", name }));
     await assertHolds({ ops: [...shipped, ...writes] }, { isLossless: true });
   }

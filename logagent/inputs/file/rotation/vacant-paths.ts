@@ -6,7 +6,7 @@ import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { foldersToSearch, hasChangedSince } from "../../../files/directory-cache.ts";
 import { statOf } from "../../../files/stat.ts";
-import { msOf, wasRenamed } from "../../../files/times.ts";
+import { KERNEL_TICK_MS, keepsMtime, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
 import { ARCHIVE_FOLDER } from "./classify.ts";
@@ -60,12 +60,16 @@ export async function findVacantPaths(
 
 /** Some programs never write to the bare name: `rotatelogs` writes to `app.log.20270101`, and Java to `app.log.0`. */
 function showsRotation(matches: readonly NameMatch[], view: DirectoryView): boolean {
-  const newest = matches
-    .flatMap((match) => view.stat(match) ?? [])
-    .sort(byAge)
-    .at(-1);
-  if (newest === undefined) return false;
-  if (isCompressedName(newest.path) || wasRenamed(newest.stats)) return true;
-  // A late write hides a rename. Then only logrotate's first number shows it.
-  return newest.path.endsWith(".1") && !matches.some(({ name }) => name.suffix === "0");
+  const files = matches.flatMap((match) => view.stat(match) ?? []).sort(byAge);
+  const newest = files.at(-1);
+  if (newest === undefined || newest.stats.size === 0n) return false;
+  // A write in the same kernel tick, or a later one, hides a rename. Then only logrotate's first number shows it.
+  return wasRotated(newest) || files.every((file) => file.path.endsWith(".1") || wasRotated(file));
+}
+
+function wasRotated({ path, stats }: NamedFile): boolean {
+  // Other archives were downloaded, or made from a pipe.
+  if (isCompressedName(path)) return keepsMtime(stats);
+  // `chmod` changes the ctime too, but not the directory.
+  return wasRenamed(stats) && hasChangedSince(dirname(path), msOf(stats.ctimeNs) - KERNEL_TICK_MS);
 }
