@@ -13,12 +13,18 @@ import {
   withUnknownVerdict,
 } from "./rotated-lines.ts";
 
-/**
- * A date and a time, as most logging libraries, logfmt and klog begin a line. A quote after a bare timestamp shows that it is a value
- * in the middle of a line.
- */
-const LEADING_TIME =
-  /^(?:(?:time|ts)="?\d{4}-\d\d-\d\dT|\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:[\d:.,+Z-]+[\s\]]|[IWEF]\d{4} \d\d:)/;
+/** How common formats begin a line. The rest of a line begins so only if it was split exactly where it quotes such text. */
+const LINE_STARTS = [
+  // Most logging libraries. A quote after the time would show that it is a value in the middle of a line.
+  /^\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:[\d:.,+Z-]+[\s\]]/,
+  // logfmt, klog, syslog and the Common Log Format.
+  /^(?:time|ts)="?\d{4}-\d\d-\d\dT/,
+  /^[IWEF]\d{4} \d\d:/,
+  /^[A-Z][a-z]{2} [ \d]\d \d\d:\d\d:\d\d /,
+  /^[\da-f.:]+ - \S+ \[\d\d\//,
+  // A crash of Go, Python or Java is often the first line on stderr.
+  /^(?:panic: |fatal error: |Traceback \(most recent call last\):|Exception in thread ")/,
+];
 
 interface Chunk extends Pick<LogInput, "bytes" | "base" | "from" | "end"> {
   readonly format: RowFormat;
@@ -67,7 +73,10 @@ export function resolveUnsure(
 }
 
 function isWholeLine(text: string): boolean {
-  return LEADING_TIME.test(text) || (text.startsWith('{"') && tryParseJson(text) !== undefined);
+  return (
+    LINE_STARTS.some((start) => start.test(text)) ||
+    (text.startsWith('{"') && tryParseJson(text) !== undefined)
+  );
 }
 
 /** Its verdict can stay, because a verdict applies only to later parts. */

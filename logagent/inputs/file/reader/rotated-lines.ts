@@ -99,11 +99,7 @@ export class RotatedLines {
       if (startPosition !== undefined && isAtEnd)
         this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
     }
-    if (this.#mayFollowLoss(shipment, previous))
-      this.#streams.dispatch(checkpoint, {
-        kind: "lineContinued",
-        startPosition: afterLostRows(0, checkpoint.startPosition),
-      });
+    if (this.#mayFollowLoss(shipment, previous)) this.#beginAfterLoss(checkpoint);
     cursor.position = checkpoint.startPosition ?? LINE_START;
     return true;
   }
@@ -152,6 +148,19 @@ export class RotatedLines {
       .sort((a, b) => (b?.startedAtMs ?? 0) - (a?.startedAtMs ?? 0))[0];
   }
 
+  #beginAfterLoss(checkpoint: Checkpoint): void {
+    const { path, id, startPosition } = checkpoint;
+    if (startPosition?.log?.unsure === undefined)
+      this.#streams.context.logger.warn(
+        { path, file: id },
+        "file follows a loss; its first lines are masked if they may be incomplete",
+      );
+    this.#streams.dispatch(checkpoint, {
+      kind: "lineContinued",
+      startPosition: afterLostRows(0, startPosition),
+    });
+  }
+
   /** Whether the rules must assume that rows are missing between `previous` and this file. */
   #mayFollowLoss(shipment: Shipment, previous: Checkpoint | undefined): boolean {
     const { checkpoint, stream } = shipment;
@@ -164,7 +173,10 @@ export class RotatedLines {
     );
     // A loss record waits for the acknowledgments of its stream.
     const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
-    return unordered.concat(previous ?? []).some((one) => hasLoss(one) || isMissing(one));
+    const isEmptyAfterLoss = (one: Checkpoint) => one.followsLoss === true && one.seen === 0;
+    return unordered
+      .concat(previous ?? [])
+      .some((one) => hasLoss(one) || isMissing(one) || isEmptyAfterLoss(one));
   }
 
   #protectsRows(shipment: Shipment): boolean {

@@ -66,6 +66,15 @@ const FIRST_HALF_LOST: Record<string, readonly Operation[]> = {
   ],
   truncated: [...shipped, begin, { op: "truncate" }, end],
   "truncated, and the agent restarts": [...shipped, begin, { op: "truncate" }, poll, poll, stop, end],
+  "truncated, and rotated while it is empty": [
+    ...shipped,
+    begin,
+    { op: "truncate" },
+    poll,
+    poll,
+    rotate,
+    end,
+  ],
   "truncated with lines in flight": [append, poll, begin, { op: "truncate" }, end, ...polls],
   "moved to an unknown name unseen": [...shipped, rotate, begin, { op: "rename" }, end],
 };

@@ -31,3 +31,27 @@ suite("not yet true: verify and replay know what was delivered", () => {
     },
   );
 });
+
+suite("not yet true: no secret is in Kafka", () => {
+  knownFault(
+    "if somebody deletes an unseen file with the first half of a line, and keeps the older files",
+    "no secret is in Kafka",
+    "The file leaves no trace, so there is no loss record. A runtime deletes only its oldest files.",
+    {
+      format: "json",
+      isContainer: true,
+      rules: { redact: true },
+      naming: "dated",
+      ops: [
+        append,
+        poll,
+        { op: "stop" },
+        { op: "rotate" },
+        { op: "begin line" },
+        { op: "rotate" },
+        { op: "end line" },
+        { op: "delete rotated" },
+      ],
+    },
+  );
+});
