@@ -238,7 +238,7 @@ export class CheckpointStore implements AsyncDisposable {
 
   /**
    * Adds the loss records of an earlier run, and returns those that were missing. Their bytes must no longer be pending in a
-   * checkpoint. Throws CodedError "EUNREADABLE".
+   * checkpoint. If the journal is unreadable, a loss may be reported twice.
    */
   async restoreLosses(losses: readonly LossRecord[]): Promise<readonly LossRecord[]> {
     if (losses.length === 0) return [];

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { errorCode } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { truncateTornLine } from "../../../base/fs/torn-line.ts";
 import type { Logger } from "../../../base/log/logger.ts";
@@ -85,10 +86,13 @@ export class LossJournal {
     for (const number of this.#unsaved.keys()) if (number <= last) this.#unsaved.delete(number);
   }
 
-  /** The losses that the accounts include, as far as the journal still has them. Throws CodedError "EUNREADABLE". */
+  /** The losses that the accounts include, as far as the journal still has them and can be read. */
   async accounted(): Promise<readonly LossRecord[]> {
     const pending = [...this.#pending];
-    const written = await readLosses(this.#options);
+    const written = await readLosses(this.#options).catch((error: unknown) => {
+      if (errorCode(error) !== "EUNREADABLE") throw error;
+      return [];
+    });
     return chainOf([...written, ...pending, ...this.#pending], this.#last.last);
   }
 
