@@ -58,14 +58,16 @@ export async function runAgent(
   const { watcher, collector, monitor, folder, login, store } = agent;
   void logStart(config, watcher, log);
 
+  const { supervisor, checkpoints } = collector.sinks.controls;
   const handlers: SessionHandlers = {
-    ...collector.sinks.controls,
+    supervisor,
+    checkpoints,
     ...requestHandlers(agent, signals.stop),
     buildStatus: () => buildStatus(monitor.view),
     onHostKeys: (host, keys) => collector.watermarkWriter.observe(host, keys),
   };
   const running = collector.run([
-    // The main path: each version of the config goes to `handlers.supervisor`.
+    // The main path: the watcher gives each version of the config to the supervisor, whose tasks send the lines.
     (signal) => watcher.watch(handlers, signal),
     (signal) => login?.run(store, signal),
     (signal) => folder.guard(signal),
@@ -88,7 +90,9 @@ export async function runAgent(
 }
 
 interface Agent extends OnDemandDeps, AsyncDisposable {
+  readonly store: AgentStore["store"];
   readonly login: AgentStore["login"];
+  readonly collector: Collector;
   readonly watcher: ConfigWatcher;
   readonly monitor: AgentMonitor;
   readonly memory: MemoryLimit | undefined;
