@@ -15,6 +15,7 @@ import type { World } from "./world.ts";
 const DURABLE_AFTER_MS = 2_000;
 /** The agent is idle after this many turns of the event loop without a call. */
 const QUIET_TURNS = 8;
+const SCAN_MS = 1_000;
 const LAST_BYTES = 64;
 
 /** What the disk has shown an agent of one content. */
@@ -34,6 +35,7 @@ export interface Trace {
   writtenNs: bigint;
   /** When it was truncated, or left its log's path. */
   leftPoll?: number;
+  leftAt?: number;
   /** Its size when it was last at a log's path. Later bytes were written to a rotated file. */
   liveSize: number;
   /** What the agent has seen since it opened the content, and must remember. Undefined: nothing. */
@@ -50,6 +52,8 @@ export interface Trace {
   wasStatted: boolean;
   firstSeenPoll?: number | undefined;
   firstSeenAt?: number;
+  /** The first poll that began after it had left its path, and was long enough for a scan. */
+  missedAt?: number;
   /** For how long the glob matched it while an agent was polling. */
   polledMs: number;
   /** For how long it has been matched and polled without being open. */
@@ -241,7 +245,10 @@ export class History implements FsWatcher {
       const trace = this.of(content);
       if (live.includes(content) || trace.leftPoll === undefined) trace.liveSize = content.size;
       if (live.includes(content)) trace.writtenNs = content.inode.mtimeNs;
-      else trace.leftPoll ??= this.#polls;
+      else {
+        trace.leftPoll ??= this.#polls;
+        trace.leftAt ??= this.now;
+      }
       if (!content.exists && !this.isOpen(content)) trace.unreachableAt ??= this.now;
       if (content.inode.paths.size > 0 || trace.isDeleted) continue;
       trace.isDeleted = true;
@@ -275,6 +282,7 @@ export class History implements FsWatcher {
     this.rested();
     for (const content of this.world.contents) {
       const trace = this.of(content);
+      if (elapsedMs >= SCAN_MS && (trace.leftAt ?? this.now) < this.now) trace.missedAt ??= this.now;
       if (!this.isMatched(content) || trace.createdPoll >= this.#polls) continue;
       trace.polledMs += elapsedMs;
       trace.closedMs = this.isOpen(content) ? 0 : (trace.closedMs ?? 0) + elapsedMs;

@@ -386,6 +386,24 @@ suite("not yet true: the files of a log keep their order", () => {
       ],
     },
   );
+  knownFault(
+    "if a copytruncate, two rotations and a compression fall into one kernel tick",
+    "the files of a log arrive in order",
+    "It orders the copy and the archive by their equal times, although their names show the order.",
+    {
+      pauseMs: 0,
+      ops: [
+        poll,
+        append,
+        { op: "poll", ms: 50 },
+        { op: "copytruncate" },
+        append,
+        { op: "rotate" },
+        { op: "rotate" },
+        { op: "compress", file: 2 },
+      ],
+    },
+  );
 });
 
 suite("not yet true: seen bytes are shipped or in a loss record", () => {

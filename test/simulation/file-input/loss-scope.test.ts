@@ -33,9 +33,11 @@ suite("a file that the agent has missed", () => {
   test("is not excused by a later loss of the file before it", async ({ mock }) => {
     mock.method(MissedFiles.prototype, "find", async () => undefined);
     const later = [poll, stop, { op: "delete rotated", file: 1 }, start] as const;
-    const { violation, losses } = await simulate({ ...missed, ops: [...missed.ops, ...later] });
-    assert.equal(losses, 1);
-    assert.equal(invariantOf(violation), "unseen bytes are shipped or reported as a possible loss");
+    for (const ops of [missed.ops, [...shipped, rotate, append, { op: "rotate", noCreate: true } as const]]) {
+      const { violation, losses } = await simulate({ ...missed, ops: [...ops, ...later] });
+      assert.equal(losses, 1);
+      assert.equal(invariantOf(violation), "unseen bytes are shipped or reported as a possible loss");
+    }
   });
 });
 

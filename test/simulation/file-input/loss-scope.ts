@@ -88,6 +88,7 @@ function blindWindowBeside(
     return history.world.at(loss.path)?.content === content ? before.unseen : after.unseen;
   }
   // A file that is lost later says nothing about a window that has closed.
-  const closedAt = (after.next && history.of(after.next).firstSeenAt) ?? history.now;
-  return (history.of(content).unreachableAt ?? history.now) <= closedAt ? after.unseen : [];
+  const lostAt = history.of(content).unreachableAt ?? history.now;
+  const nextSeenAt = after.next && history.of(after.next).firstSeenAt;
+  return after.unseen.filter((one) => lostAt <= (nextSeenAt ?? history.of(one).missedAt ?? history.now));
 }

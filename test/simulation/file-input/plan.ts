@@ -396,7 +396,3 @@ function choose<T>(rng: Rng, choices: readonly Choice<T>[]): T[] {
   }
   return [];
 }
-
-export function watermarkScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
-  return { ...scenarioOf(seed, delivery), ending: "idle", barriers: seed % 4 === 0 ? "periodic" : "urgent" };
-}

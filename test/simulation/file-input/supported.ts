@@ -1,8 +1,10 @@
 // The supported conditions. Within them every seed must pass, so the nightly run draws its new seeds from them.
-import { ENOUGH, flatMapOperations, type Operation, type Scenario } from "./scenario.ts";
+import { ENOUGH, flatMapOperations, isFileOperation, type Operation, type Scenario } from "./scenario.ts";
 
 /** A local file system with creation times, and enough descriptors. */
 const SETTINGS = { hasBirthTimes: true, openFilesMax: ENOUGH } as const;
+
+const COMMAND_TAKES_MS = 25;
 
 /** Each step is listed, so that a new one can't be left out by accident. */
 const STEPS: Readonly<Record<Operation["op"], boolean>> = {
@@ -67,15 +69,12 @@ const STEPS: Readonly<Record<Operation["op"], boolean>> = {
 };
 
 /**
- * Steps that are supported, but not in one scenario with another condition, because the agent lacks the evidence to decide. The
- * known faults have a case of each.
+ * Steps that are supported, but not in one scenario with another step. Together they meet a known fault.
  */
 const CONFLICTS: readonly {
-  readonly when: (operations: readonly Operation[], scenario: Scenario) => boolean;
+  readonly when: (operations: readonly Operation[]) => boolean;
   readonly without: readonly Operation["op"][];
 }[] = [
-  // The file times can't order `rm`, `mv` or another program's file within the kernel tick of a rotation.
-  { when: (_, { pauseMs }) => pauseMs === 0, without: ["delete", "rename", "append to foreign"] },
   // Nothing shows a write to an idle file right before `shred` overwrites it.
   { when: (all) => all.some(({ op }) => op === "shred"), without: ["append to rotated"] },
   // Of two files with the same lines, one then passes for a copy of the other.
@@ -86,7 +85,7 @@ const CONFLICTS: readonly {
 
 export function withinSupportedConditions(scenario: Scenario): Scenario {
   const all = scenario.ops.flatMap((op): readonly Operation[] => ("during" in op && op.during) || [op]);
-  const conflicting = CONFLICTS.flatMap(({ when, without }) => (when(all, scenario) ? without : []));
+  const conflicting = CONFLICTS.flatMap(({ when, without }) => (when(all) ? without : []));
   const supported = flatMapOperations(scenario, (one) => {
     if (!STEPS[one.op] || conflicting.includes(one.op)) return [];
     // `>` empties a file. No program cuts off only the end of its log.
@@ -95,7 +94,11 @@ export function withinSupportedConditions(scenario: Scenario): Scenario {
     if (one.op === "copytruncate" && "repeat" in one) return [];
     return [one.op === "append to rotated" ? { ...one, ifOpen: true } : one];
   });
-  // A file that is rotated in the kernel tick of an entry's first scan may or may not be older than the entry.
-  const firstPoll = supported.ops.findIndex(({ op }) => op === "poll");
-  return { ...supported, ...SETTINGS, ops: supported.ops.toSpliced(firstPoll, 0, { op: "wait", ms: 50 }) };
+  return { ...supported, ...SETTINGS, ops: supported.ops.flatMap(withPause) };
+}
+
+/** A write and a rotation may share a kernel tick. Two commands don't, and their file times would not show their order. */
+function withPause(operation: Operation): Operation[] {
+  const isCommand = "during" in operation || (isFileOperation(operation) && operation.op !== "append");
+  return isCommand ? [operation, { op: "wait", ms: COMMAND_TAKES_MS }] : [operation];
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FileWatermark } from "../../../logagent/inputs/file/reader/file-watermark.ts";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { watermarkScenarioOf } from "./plan.ts";
+import { scenarioOf } from "./plan.ts";
 import type { Scenario } from "./scenario.ts";
 import {
   ackAll,
@@ -84,7 +84,8 @@ for (const [name, scenario] of Object.entries(SCENARIOS))
 for (const delivery of ["at-least-once", "exactly-once"] as const)
   test(`the watermark is right for ${SEEDS} seeds, ${delivery}`, async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
-      const outcome = await simulate(watermarkScenarioOf(seed, delivery));
+      const barriers = seed % 4 === 0 ? "periodic" : "urgent";
+      const outcome = await simulate({ ...scenarioOf(seed, delivery), ending: "idle", barriers });
       if (KNOWN_FAULTS[delivery]?.includes(seed)) assert.equal(invariantOf(outcome.violation), INVARIANT);
       else if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
     }
