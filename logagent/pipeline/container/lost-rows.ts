@@ -17,6 +17,7 @@ import {
 const LINE_STARTS = [
   // Most logging libraries. A quote after the time would show that it is a value in the middle of a line.
   /^\[?\d{4}[-/]\d\d[-/]\d\d[T ]\d\d:[\d:.,+Z-]+[\s\]]/,
+  /^\[?(?:TRACE|DEBUG|INFO|WARN|WARNING|ERROR|FATAL)[\s:\]]/,
   // logfmt, klog, syslog and the Common Log Format.
   /^(?:time|ts)="?\d{4}-\d\d-\d\dT/,
   /^[IWEF]\d{4} \d\d:/,

@@ -84,3 +84,9 @@ test("a program that never writes to the bare name is not shipped", async () => 
     await assertHolds({ ops: [...shipped, ...writes] }, { isLossless: true });
   }
 });
+
+test("a file that is created together with the rotated file of an empty path raises no alarm", () =>
+  assertHolds(
+    { pauseMs: 0, ops: [...applied, { op: "append to foreign" }, append, noCreate] },
+    { isLossless: true },
+  ));

@@ -345,6 +345,7 @@ export class CandidateSearch {
       besideNames: beside.map(({ path, name }) => ({ ...name, isCompressed: isCompressedName(path) })),
       activeCreatedNs: active?.place.stats.birthtimeNs || undefined,
       isActiveKnown: active?.checkpoint !== undefined,
+      isVacant: active === undefined && facts.checkpoints.length === 0,
       isCyclicWriter,
     });
   }

@@ -46,6 +46,8 @@ export interface LogFacts {
   readonly activeCreatedNs: bigint | undefined;
   /** The active file has a checkpoint, so the log may be rotated by copying. */
   readonly isActiveKnown: boolean;
+  /** The path has neither a file nor a checkpoint, and is searched because a file was rotated from it. */
+  readonly isVacant?: boolean;
   /** The writer moves from `app.log` on to `app.log.1` without renaming, as `rotatelogs -n` does. */
   readonly isCyclicWriter?: boolean;
 }
@@ -158,6 +160,12 @@ const RULES: Readonly<Record<string, Rule>> = {
     when: (file) => file.hasEnded && file.isTemplateRotated,
     kind: "rotated",
     why: "renamed when the next file was created",
+  },
+  vacantPath: {
+    when: (file) =>
+      file.isVacant === true && showsRotation(file) && !mayBeUnrelated({ ...file, isCompressed: false }, []),
+    kind: "rotated",
+    why: "renamed, and the log was not created again",
   },
 };
 

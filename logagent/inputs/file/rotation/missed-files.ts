@@ -188,7 +188,8 @@ export class MissedFiles {
     const lastFile = fileOfPlace(places.get(last));
     const lastLeftByMs = lastFile === undefined ? last.seenAtMs : msOf(lastFile.stats.ctimeNs);
     // A rename in the kernel tick of the last write leaves no trace. Then only the times of the other files can suggest one.
-    if (!isMoved && active === undefined && msOf(createdNs(stats)) !== lastLeftByMs) return false;
+    const followsAtOnce = wasAtPath(last) && msOf(createdNs(stats)) === lastLeftByMs;
+    if (!isMoved && active === undefined && !followsAtOnce) return false;
     const hasUsableTimes =
       last.birthtimeNs !== 0n && !isFuture(lastAtPathMs(last), context.deps.clock.wallMs());
     if (!hasUsableTimes) return isMoved || msOf(stats.ctimeNs) <= lastLeftByMs;

@@ -9,7 +9,7 @@ import { statOf } from "../../../files/stat.ts";
 import { KERNEL_TICK_MS, keepsMtime, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
-import { ARCHIVE_FOLDER } from "./classify.ts";
+import { ARCHIVE_FOLDER, mayBeUnrelated } from "./classify.ts";
 import type { DirectoryView, NameMatch } from "./directory-view.ts";
 import type { SearchOptions } from "./findings.ts";
 
@@ -31,14 +31,18 @@ export async function findVacantPaths(
   const isNew = ({ identity }: NameMatch) =>
     identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
   // A file that the glob matches is shipped under its own name.
-  const isSuffixed = ({ name, path }: NameMatch) =>
-    name.isAppended && name.suffix !== "" && !context.matches(uncompressedPath(path));
+  const isRotatedName = ({ name, path }: NameMatch) =>
+    name.suffix !== "" &&
+    !mayBeUnrelated({ name, isCompressed: false }, []) &&
+    !context.matches(uncompressedPath(path));
   // The file at a path may be another log's, which was renamed.
   const isUnknownLog = (path: string) =>
     !known.has(path) && context.matches(path) && statOf(path) === undefined;
   const vacant = new Set(postponedPaths.values().filter(isUnknownLog));
   // Thousands of entries without wildcards may share a directory, so each looks up only its own name.
   const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);
+  for (const path of literals.values().flatMap((paths) => paths))
+    if ((await view.declared.matches(path)).length > 0) vacant.add(path);
   for (const logFolder of [...patternFolders, ...literals.keys()]) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (!hasChangedSince(logFolder, searchedAtMs)) continue;
@@ -50,7 +54,7 @@ export async function findVacantPaths(
         const matches = byLog.get(log) ?? [];
         const path = matches.some(isNew) ? join(logFolder, log) : undefined;
         if (path === undefined || !isUnknownLog(path)) continue;
-        const files = matches.filter((match) => match.name.original === log && isSuffixed(match));
+        const files = matches.filter((match) => match.name.original === log && isRotatedName(match));
         if (showsRotation(files, view)) vacant.add(path);
       }
     }

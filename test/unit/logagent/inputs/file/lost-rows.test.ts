@@ -20,6 +20,7 @@ const WHOLE_LINES = [
   "I0101 00:00:00.000000 1 main.go:1] started",
   "Jan  1 00:00:00 web1 app: started",
   '10.0.0.1 - - [01/Jan/2027:00:00:00 +0000] "GET / HTTP/1.1" 200 1',
+  "INFO:root:started",
   "panic: nil pointer",
 ];
 const RESTS = ["ter2 user=ann", '{"key":"ter2"},"user":"ann"}', '2027-01-01T00:00:00Z","key":"ter2"}'];
