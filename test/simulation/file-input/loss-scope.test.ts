@@ -53,3 +53,9 @@ test("a loss record counts for the stream that the agent saw, although it contin
       { op: "truncate" },
     ],
   }));
+
+test("a loss record counts for a file that overlayfs has copied up", () =>
+  assertHolds({
+    hasImage: true,
+    ops: [poll, { op: "copy up" }, { op: "copytruncate" }, { op: "stop" }, append, { op: "delete" }],
+  }));

@@ -5,6 +5,7 @@ import { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import type { Content } from "./content.ts";
 import type { History } from "./history.ts";
+import { IMAGE_BTIME_NS } from "./inode.ts";
 
 /** The file that a file ID named before the loss, which may move its stream to a copy. */
 interface NamedStream extends Pick<Checkpoint, "ino" | "birthtimeNs" | "fingerprint"> {
@@ -56,7 +57,9 @@ export function scopeOf(loss: LossRecord, named: NamedStream, history: History):
 
 function contentsNamed(named: NamedStream, contents: readonly Content[], history: History): Content[] {
   const { ino, birthtimeNs, fingerprint } = named;
-  const isInFile = ({ inode }: Content) => inode.ino === ino && inode.btimeNs === birthtimeNs;
+  const isInFile = ({ inode }: Content) =>
+    (inode.ino === ino && inode.btimeNs === birthtimeNs) ||
+    (inode.wasCopiedUp === true && birthtimeNs === IMAGE_BTIME_NS);
   const inFile = contents.filter(isInFile);
   if (fingerprint.length === 0)
     return inFile.filter((one) => one === inFile.at(-1) || (history.of(one).seen?.readTo ?? 0) === 0);
@@ -64,7 +67,7 @@ function contentsNamed(named: NamedStream, contents: readonly Content[], history
     isSameBytes(fingerprint, bytes.subarray(0, fingerprint.length)),
   );
   const first = alike.find(isInFile);
-  // A copy-up changes a file's identity.
+  // The checkpoint of a compressed or buffered stream may name another file.
   if (first === undefined) return alike;
   // A rewrite that can't be read looks like more of the same stream.
   return inFile.filter(
