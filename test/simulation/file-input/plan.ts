@@ -150,7 +150,7 @@ export function cutLinesScenarioOf(seed: number, delivery: Settings["delivery"])
   const rng = new Rng(seed);
   const choices: Choice<Operation>[] = [
     [6, () => ({ op: "poll", ms: rng.pick([250, 1_000, 2_500, 6_000]) })],
-    [3, () => ({ op: "append", lines: 1 + rng.below(4) })],
+    [3, () => ({ op: "append", lines: rng.pick([1, 2, 3, 60]) })],
     [3, () => ({ op: rng.pick(["ack all", "ack", "brokers down", "brokers up"] as const) })],
     [2, () => [rng.pick<Operation>([{ op: "stop" }, { op: "crash" }, POWER_CUT]), { op: "start" }]],
     [1, () => ({ op: "compress" })],

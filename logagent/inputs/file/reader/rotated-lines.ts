@@ -1,6 +1,6 @@
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
-import { hashOf, holdsBefore } from "../../../files/hash.ts";
+import { hashOf, holdsBefore, isSameBytes } from "../../../files/hash.ts";
 import { findHole } from "../../../files/holes.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { msOf } from "../../../files/times.ts";
@@ -93,7 +93,7 @@ export class RotatedLines {
       const { offset, position } = this.#streams.of(previous)?.cursor ?? previous;
       const head = position?.log?.joined?.head;
       if (head !== undefined && previous.offset < offset) return false;
-      const skipsJoined = head !== undefined && holdsBefore(file.fd, head, head.length);
+      const skipsJoined = head !== undefined && isSameBytes(head, bytesAt(file.fd, 0, head.length));
       const startPosition = startAfter(position, { skipsJoined });
       const isAtEnd = head !== undefined || offset >= previous.seen;
       if (startPosition !== undefined && isAtEnd)

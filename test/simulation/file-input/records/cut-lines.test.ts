@@ -35,6 +35,7 @@ const JOINED: Record<string, readonly Operation[]> = {
   "after a restart between its halves": [begin, poll, stop, rotate, end],
   "after a crash with its record in flight": [...cut, ...polls, { op: "crash" }],
   "after a stop before the next file has started": [...cut, ...polls, ackAll, stop, start],
+  "with many lines behind its second half": [...cut, { op: "append", lines: 60 }],
   "from an archive": [stop, ...cut, { op: "compress" }],
   "from the disk buffer": [down, ...cut, poll, poll, { op: "delete rotated" }, ...polls, stop],
 };
