@@ -57,6 +57,7 @@ suite("the test report", () => {
 suite("a test run fails if a file", () => {
   const CASES: Readonly<Record<string, readonly [source: string, report: RegExp]>> = {
     "can't be loaded": [`import "./missing.js";`, /Cannot find module/],
+    "skips a test": [`test("t", (context) => context.skip());`, /was skipped/],
     "is killed": [`${PASSING} test("t", () => process.kill(process.pid, "SIGKILL"));`, /ended with SIGKILL/],
     "exits with 0 in a test": [`${PASSING} test("t", () => process.exit(0));`, /ended before its tests did/],
     "exits with 3 after its tests": [`${PASSING} process.on("exit", () => process.exit(3));`, /ended with 3/],

@@ -70,12 +70,12 @@ export class Report {
     }
   }
 
-  /** Prints the failures and the totals, and returns whether all tests have passed. */
+  /** Prints the failures and the totals, and returns whether there were tests and all have passed. */
   finish(): boolean {
     const seconds = Math.round((performance.now() - this.#startMs) / 1000);
     for (const text of this.#details) this.#options.write(`\n${text}\n`);
     this.#options.write(`\nTotal: ${countsText(this.#total)} in ${seconds} s\n`);
-    return this.#total.failed === 0;
+    return this.#total.failed === 0 && this.#total.passed > 0;
   }
 
   #record(file: FileResult, { type, data }: TestEvent): void {
@@ -89,6 +89,10 @@ export class Report {
   }
 
   #recordPass(file: FileResult, test: EventData.TestPass): void {
+    if (test.skip || test.todo) {
+      this.#fail(file, fullTitle(file, test), "The test was skipped.");
+      return;
+    }
     // A file whose tests were all filtered out is reported as a test itself.
     if (test.details.type === "suite" || entryFile(test) === undefined) return;
     file.passed += 1;
