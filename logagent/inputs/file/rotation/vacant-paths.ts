@@ -33,6 +33,8 @@ export async function findVacantPaths(
   // A file that the glob matches is shipped under its own name.
   const isRotatedName = ({ name, path }: NameMatch) =>
     name.suffix !== "" &&
+    // With `*.log`, `old/app-20270101.log` was more likely written as `app-20270101.log`.
+    (name.isAppended || literalPaths.length > 0) &&
     !mayBeUnrelated({ name, isCompressed: false }, []) &&
     !context.matches(uncompressedPath(path));
   // The file at a path may be another log's, which was renamed.
@@ -52,10 +54,10 @@ export async function findVacantPaths(
       for (const log of literals.get(logFolder)?.map((path) => basename(path)) ?? byLog.keys()) {
         if (slice.isOver) await slice.yieldTurn(options);
         const matches = byLog.get(log) ?? [];
-        const path = matches.some(isNew) ? join(logFolder, log) : undefined;
-        if (path === undefined || !isUnknownLog(path)) continue;
+        if (!matches.some(isNew)) continue;
         const files = matches.filter((match) => match.name.original === log && isRotatedName(match));
-        if (showsRotation(files, view)) vacant.add(path);
+        const path = join(logFolder, log);
+        if (files.length > 0 && isUnknownLog(path) && showsRotation(files, view)) vacant.add(path);
       }
     }
   }
