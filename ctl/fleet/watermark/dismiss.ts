@@ -58,7 +58,7 @@ export async function dismissHosts(
   return dismissed;
 }
 
-/** The store refuses the put if the key is missing. */
+/** A host has no such key until it has shipped a line. */
 async function expireEpochs(
   { client, prefix, signal }: AskContext,
   agents: readonly string[],
@@ -66,8 +66,12 @@ async function expireEpochs(
   const { id: lease } = await client.leaseGrant(EPOCHS_TTL_SECONDS, { signal });
   for (const agent of agents) {
     const key = epochsKey(hostKeys(prefix, agent));
+    const exists = { key, target: "mod", result: ">", operand: 0 } as const;
     await client
-      .txn({ success: [{ kind: "put", key, value: "", ignoreValue: true, lease }] }, { signal })
+      .txn(
+        { compare: [exists], success: [{ kind: "put", key, value: "", ignoreValue: true, lease }] },
+        { signal },
+      )
       .catch(ignoreRefusal);
   }
 }

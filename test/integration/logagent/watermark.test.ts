@@ -37,3 +37,11 @@ test("a host is waited for after a stop, and again when it returns after a dismi
   await agent.restart();
   await isLateAfterStop();
 });
+
+test("a host that has never published an epoch can be dismissed", async () => {
+  await using store = await startLogstore();
+  const logctl = (...args: readonly string[]) => runBin("logctl", ["--endpoints", store.endpoint, ...args]);
+  await logctl("put", "/logagent/web1/collect_config", '[{"path": "/var/log/app.log", "topic": "app"}]');
+  const { code, stdout, stderr } = await logctl("watermark", "--dismiss", "--host", "web1");
+  assert.equal(code, 0, stdout + stderr);
+});
