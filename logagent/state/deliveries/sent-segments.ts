@@ -72,7 +72,8 @@ export class SentSegments {
   prepareCompaction(): () => Promise<void> {
     const [kept, length] = [[...this.#unsettled.values()].flat(), this.#contents.length];
     return async () => {
-      if (kept.length === length) return;
+      const needsRetry = length > 0 && this.#written === undefined;
+      if (kept.length === length && !needsRetry) return;
       this.#contents = [...kept, ...this.#contents.slice(length)];
       this.#written = undefined;
       this.#queueWrite();

@@ -176,3 +176,22 @@ test("a position does not bring back a truncated stream that the agent gave up d
       { op: "delete" },
     ],
   }));
+
+test("verify knows of a commit in doubt whose lines were sent while the data disk was full", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "current",
+    ops: [
+      { op: "fill data disk" },
+      { op: "append", log: "current" },
+      poll,
+      { op: "delete", log: "current" },
+      { op: "append", log: "current" },
+      { op: "free data disk" },
+      poll,
+      { op: "ack" },
+      { op: "ack" },
+      { op: "brokers down" },
+      { op: "stop" },
+    ],
+  }));
