@@ -562,4 +562,24 @@ suite("not yet true: no line arrives behind the watermark", () => {
       ops: [append, copytruncate, { op: "poll", ms: 1 }, poll, poll, poll, { op: "crash" }],
     },
   );
+  knownFault(
+    "if its log is created and gets a dated name in one kernel tick, and the path stays empty for a while",
+    "the watermark passes only lines that are accounted for",
+    "The file looks as if it was written under its dated name. Only inotify's rename events show that it was at the path.",
+    {
+      barriers: "periodic",
+      format: "multiline",
+      naming: "dated",
+      pauseMs: 0,
+      ops: [
+        poll,
+        append,
+        { op: "change topic" },
+        { op: "append", log: "app-2027-01-02.log" },
+        { op: "rotate", log: "app-2027-01-02.log", noCreate: true },
+        poll,
+        { op: "append", log: "app-2027-01-02.log" },
+      ],
+    },
+  );
 });

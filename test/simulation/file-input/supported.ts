@@ -4,7 +4,8 @@ import { ENOUGH, flatMapOperations, isFileOperation, type Operation, type Scenar
 /** A local file system with creation times, and enough descriptors. */
 const SETTINGS = { hasBirthTimes: true, openFilesMax: ENOUGH } as const;
 
-const COMMAND_TAKES_MS = 25;
+/** Longer than a kernel tick. */
+const PAUSE: Operation = { op: "wait", ms: 25 };
 
 /** Each step is listed, so that a new one can't be left out by accident. */
 const STEPS: Readonly<Record<Operation["op"], boolean>> = {
@@ -100,5 +101,8 @@ export function withinSupportedConditions(scenario: Scenario): Scenario {
 /** A write and a rotation may share a kernel tick. Two commands don't, and their file times would not show their order. */
 function withPause(operation: Operation): Operation[] {
   const isCommand = "during" in operation || (isFileOperation(operation) && operation.op !== "append");
-  return isCommand ? [operation, { op: "wait", ms: COMMAND_TAKES_MS }] : [operation];
+  // The write before it may have created the file.
+  const emptiesPath = operation.op === "rename" || "noCreate" in operation;
+  if (emptiesPath) return [PAUSE, operation, PAUSE];
+  return isCommand ? [operation, PAUSE] : [operation];
 }
