@@ -90,9 +90,7 @@ export async function runAgent(
 }
 
 interface Agent extends OnDemandDeps, AsyncDisposable {
-  readonly store: AgentStore["store"];
   readonly login: AgentStore["login"];
-  readonly collector: Collector;
   readonly watcher: ConfigWatcher;
   readonly monitor: AgentMonitor;
   readonly memory: MemoryLimit | undefined;

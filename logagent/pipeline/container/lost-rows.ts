@@ -51,21 +51,22 @@ export function resolveUnsure(
 ): { readonly start: LinePosition; readonly endOf: (after: LinePosition, offset: number) => LinePosition } {
   const { streams = [], to = 0 } = position.log?.unsure ?? {};
   const rows = rowsIn(bytes.subarray(from, end), format);
-  const firstOffsetOf = (name: StreamName) =>
-    base + from + rows.startOf(rowsOfStream(rows, name)[0] ?? rows.count);
-  const beginsWithLine = (name: StreamName) => {
-    if (firstOffsetOf(name) >= to) return true;
-    const own = rowsOfStream(rows, name);
+  const beginsWithLine = (name: StreamName, own: readonly number[]) => {
     const last = own.find((row) => rows.isLast(row));
     if (last === undefined) return false;
     const ofLine = rows.bytes.subarray(rows.startOf(own[0] ?? last), rows.startOf(last + 1));
     return isWholeLine(textIn(ofLine, STREAM_NAMES.indexOf(name)).toString());
   };
-  const whole = streams.filter(beginsWithLine);
+  const found = streams.map((name) => {
+    const own = rowsOfStream(rows, name);
+    const firstOffset = base + from + rows.startOf(own[0] ?? rows.count);
+    return { name, firstOffset, isWhole: firstOffset >= to || beginsWithLine(name, own) };
+  });
+  const whole = found.filter(({ isWhole }) => isWhole).map(({ name }) => name);
   return {
     start: whole.reduce(atLineStart, position),
     endOf(after, offset) {
-      const unread = streams.filter((name) => !whole.includes(name) && firstOffsetOf(name) >= offset);
+      const unread = found.filter((one) => !one.isWhole && one.firstOffset >= offset).map(({ name }) => name);
       return unread.length === 0
         ? after
         : { ...after, log: { ...after.log, unsure: { streams: unread, to } } };

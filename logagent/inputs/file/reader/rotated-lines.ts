@@ -180,8 +180,8 @@ export class RotatedLines {
   }
 
   #protectsRows(shipment: Shipment): boolean {
-    const rules = this.#streams.context.settings.rulesOf(shipment.checkpoint);
-    return this.#isContainerLog(shipment) && protectsText(rules);
+    const { settings } = this.#streams.context;
+    return this.#isContainerLog(shipment) && protectsText(settings.rulesOf(shipment.checkpoint));
   }
 
   #isContainerLog({ checkpoint }: Shipment): boolean {
