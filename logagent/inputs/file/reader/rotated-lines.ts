@@ -1,9 +1,13 @@
-import { unlessSystemError } from "../../../../base/errors.ts";
+import { closeSync } from "node:fs";
+import type { Abortable } from "../../../../base/async/abort.ts";
+import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
+import { eachChunk, isCompressed } from "../../../files/decompress.ts";
 import { hashOf, holdsBefore, isSameBytes } from "../../../files/hash.ts";
 import { findHole } from "../../../files/holes.ts";
+import { type OpenLimits, openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import { msOf } from "../../../files/times.ts";
+import { msOf, type NamedFile } from "../../../files/times.ts";
 import { afterLostRows } from "../../../pipeline/container/lost-rows.ts";
 import {
   FOLLOWING_BYTES,
@@ -61,7 +65,7 @@ export class RotatedLines {
     return this.#protectsRows(shipment) && this.#checkpointBefore(shipment) === undefined;
   }
 
-  /** Takes the file's start from the end of the newest rotated file. The kubelet leaves that one uncompressed. */
+  /** Takes the file's start from the end of the newest rotated file. Docker may have compressed that file. */
   async searchBefore({ file, checkpoint, abort }: Shipment): Promise<void> {
     const { context } = this.#streams;
     const view = new DirectoryView(context, abort);
@@ -74,12 +78,10 @@ export class RotatedLines {
           Math.floor(msOf(stats.mtimeNs)) <= (file.archiveMtimeMs ?? file.mtimeMs),
       )
       .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs));
-    const tail =
-      newest &&
-      context.peek(newest, ({ fd }) =>
-        bytesAt(fd, Math.max(0, Number(newest.stats.size) - FOLLOWING_BYTES), FOLLOWING_BYTES),
-      );
-    const startPosition = tail && startAfterBytes(tail, "auto");
+    if (newest === undefined) return;
+    const tail = await readTail(newest, context.openLimits, abort);
+    if (tail === undefined) return this.#beginAfterLoss(checkpoint);
+    const startPosition = startAfterBytes(tail, "auto");
     if (startPosition !== undefined)
       this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
   }
@@ -189,6 +191,31 @@ export class RotatedLines {
       containerFormat(this.#streams.context.settings.rulesOf(checkpoint).container, checkpoint.path) !==
       "none"
     );
+  }
+}
+
+/** The last bytes of a file's or an archive's content. Undefined if it is unreadable. */
+async function readTail(file: NamedFile, limits: OpenLimits, abort: Abortable): Promise<Buffer | undefined> {
+  const opened = openAgain(file, limits);
+  if (opened.kind !== "open") return undefined;
+  const { fd, stats } = opened;
+  try {
+    if (!isCompressed(fd))
+      return bytesAt(fd, Math.max(0, Number(stats.size) - FOLLOWING_BYTES), FOLLOWING_BYTES);
+    const chunks: Buffer[] = [];
+    let length = 0;
+    const isIntact = await eachChunk(fd, abort, (chunk) => {
+      chunks.push(chunk);
+      length += chunk.length;
+      while (length - (chunks[0]?.length ?? 0) >= FOLLOWING_BYTES) length -= chunks.shift()?.length ?? 0;
+      return true;
+    });
+    return isIntact ? Buffer.concat(chunks) : undefined;
+  } catch (error) {
+    if (errorCode(error) !== undefined && !abort.signal.aborted) return undefined;
+    throw error;
+  } finally {
+    closeSync(fd);
   }
 }
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { FOLLOWING_BYTES } from "../../../../../logagent/pipeline/container/rotated-lines.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -96,3 +97,21 @@ test("the rest of a line is masked if its first row is damaged in the disk buffe
     ["***"],
   );
 });
+
+const FIRST_HALF = `${JSON.stringify({ log: "password=hun", stream: "stderr", time: TIME })}\n`;
+for (const [name, archive, first] of [
+  ["ends in the middle of a line", gzipSync(FIRST_HALF), "***"],
+  ["is damaged", gzipSync(FIRST_HALF).subarray(0, 30), "***"],
+  ["ends with a whole line", gzipSync(ROWS.docker("whole")), "ter2"],
+] as const)
+  test(`a new entry's first line is ${first} if the archive before it ${name}`, async () => {
+    await using fixture = await SourceFixture.open();
+    const path = fixture.path("app.log");
+    writeFileSync(`${path}.1.gz`, archive);
+    utimesSync(`${path}.1.gz`, 1_000, 1_000);
+    writeFileSync(path, ROWS.docker("ter2") + ROWS.docker("next"));
+    const running = fixture.start({ path, container: "docker", ...REDACT });
+    await fixture.run(running, 2_000);
+    await fixture.stop(running);
+    assert.deepEqual(fixture.sink.lines(), [first, "next"]);
+  });
