@@ -154,6 +154,11 @@ export function currentPath(fd: number): string | undefined {
   }
 }
 
+/** Whether an open file had this real path when it was deleted. */
+export function wasDeletedAt(fd: number, path: string): boolean {
+  return unlessSystemError(() => pathOf(fd)) === `${path} (deleted)`;
+}
+
 /** The problem to report if an entry matches one of the agent's own files. `real` is the real path. */
 export function ownFileProblem(
   { path, stats, real }: { readonly path: string; readonly stats: FileIdentity; readonly real: string },

@@ -1051,3 +1051,43 @@ test("the random-named rotated file of a log in a subdirectory raises no alarm f
     ],
     glob: "**/*.log",
   }));
+
+test("another program's new file is no possible loss of a log that was never seen at its path", () =>
+  assertHolds({
+    barriers: "urgent",
+    ops: [
+      poll,
+      { op: "append", log: "app-1.log" },
+      { op: "wait" },
+      { op: "rotate", log: "app-1.log", noCreate: true },
+      { op: "poll", ms: 1 },
+      { op: "append to foreign" },
+      { op: "append", log: "app-1.log" },
+    ],
+  }));
+
+test("another log's moved file is no possible loss of a log that was deleted later", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [append, poll, { op: "append", log: "b.log" }, { op: "rename", log: "b.log" }, { op: "delete" }],
+  }));
+
+test("a matched rotated file that is compressed beside a copytruncate is no possible loss", () =>
+  assertHolds({
+    glob: "*.log*",
+    naming: "dated",
+    hasImage: true,
+    barriers: "periodic",
+    ops: [
+      { op: "rotate" },
+      poll,
+      poll,
+      { op: "rotate" },
+      append,
+      ackAll,
+      poll,
+      { op: "crash" },
+      { op: "copytruncate" },
+      { op: "compress", file: 2 },
+    ],
+  }));

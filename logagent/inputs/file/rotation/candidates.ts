@@ -119,7 +119,8 @@ export class CandidateSearch {
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
     const fresh: Traced[] = [];
     for (const file of unknown) {
-      const mayBeNew = this.#mayBeNew(file, emptyOrphans, isInWindow);
+      const orphans = emptyOrphans.concat(this.origins.emptyRotatedOrphan(logPath, file) ?? []);
+      const mayBeNew = this.#mayBeNew(file, orphans, isInWindow);
       const found =
         truncated !== undefined
           ? CHANGING
@@ -380,7 +381,9 @@ export class CandidateSearch {
     const { racedPaths } = this.findings;
     const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
     if (isAffected && this.#wasRotatedDuringScan(facts)) racedPaths.add(facts.path);
-    if (racedPaths.has(facts.path)) for (const { path } of unknown) racedPaths.add(path);
+    // The glob may have matched the original of an archive as a log of its own.
+    if (racedPaths.has(facts.path))
+      for (const { path } of unknown) racedPaths.add(path).add(uncompressedPath(path));
   }
 
   #wasRotatedDuringScan({ path, active }: PathFacts): boolean {

@@ -71,6 +71,8 @@ export class OriginIndex {
   readonly #byPath: ReadonlyMap<string, readonly Checkpoint[]>;
   readonly #byHash: ReadonlyMap<string, readonly Checkpoint[]>;
   readonly #headLengths: ReadonlySet<number>;
+  /** By the log that their paths are named after. */
+  readonly emptyRotatedOrphans: ReadonlyMap<string | undefined, readonly Checkpoint[]>;
   /** The path of each copy found so far. A stream has at most one. */
   readonly copies = new Map<Checkpoint, string>();
 
@@ -83,6 +85,8 @@ export class OriginIndex {
         checkpoint.archiveKey === undefined);
     const checkpoints = [...places.keys().filter(isCandidate)];
     this.#byPath = Map.groupBy(checkpoints, ({ path }) => path);
+    const empty = checkpoints.filter((one) => one.seen === 0 && this.isOrphan(one));
+    this.emptyRotatedOrphans = Map.groupBy(empty, ({ path }) => unambiguousActivePaths(path).at(-1));
     this.#byHash = Map.groupBy(checkpoints, ({ fingerprint }) => fingerprint.hash);
     this.#headLengths = new Set(checkpoints.map(({ fingerprint }) => fingerprint.length));
   }

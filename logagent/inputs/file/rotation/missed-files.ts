@@ -11,6 +11,7 @@ import {
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { toListedFile } from "../../../files/directory-cache.ts";
+import { wasDeletedAt } from "../../../files/open.ts";
 import { statOf } from "../../../files/stat.ts";
 import {
   createdNs,
@@ -188,8 +189,8 @@ export class MissedFiles {
     const lastFile = fileOfPlace(places.get(last));
     const lastLeftByMs = lastFile === undefined ? last.seenAtMs : msOf(lastFile.stats.ctimeNs);
     // A rename in the kernel tick of the last write leaves no trace. Then only the times of the other files can suggest one.
-    const followsAtOnce = wasAtPath(last) && msOf(createdNs(stats)) === lastLeftByMs;
-    if (!isMoved && active === undefined && !followsAtOnce) return false;
+    const fitsBetween = active !== undefined || msOf(createdNs(stats)) === lastLeftByMs;
+    if (!isMoved && !(wasAtPath(last) && fitsBetween)) return false;
     const hasUsableTimes =
       last.birthtimeNs !== 0n && !isFuture(lastAtPathMs(last), context.deps.clock.wallMs());
     if (!hasUsableTimes) return isMoved || msOf(stats.ctimeNs) <= lastLeftByMs;
@@ -202,8 +203,11 @@ export class MissedFiles {
 
   #knownIntervals({ path, checkpoints, active }: PathFacts): readonly Interval[] {
     const intervals = checkpoints.filter(wasAtPath).map((checkpoint) => {
-      const file = fileOfPlace(this.#search.places.get(checkpoint));
-      if (file !== undefined) return intervalOfFile(file);
+      const place = this.#search.places.get(checkpoint);
+      const file = fileOfPlace(place);
+      // If it was deleted without a rotation, its ctime is when it left the path.
+      const wasRemoved = place?.kind === "open" && wasDeletedAt(place.fd, path);
+      if (file !== undefined) return intervalOfFile(wasRemoved ? { ...file, path } : file);
       return { fromMs: msOf(checkpoint.birthtimeNs), toMs: lastAtPathMs(checkpoint) };
     });
     // A copy was never at the path.

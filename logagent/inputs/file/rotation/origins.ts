@@ -140,6 +140,13 @@ export class Origins {
     return index.at(path).filter((checkpoint) => index.isOrphan(checkpoint) && !index.copies.has(checkpoint));
   }
 
+  /** A missing empty file with this archive's mtime, which the glob first matched under a rotated name of the log. */
+  emptyRotatedOrphan(log: string, { stats }: Pick<NamedFile, "stats">): Checkpoint | undefined {
+    return this.#index.emptyRotatedOrphans
+      .get(log)
+      ?.find((one) => hasMtimeOf(stats, one) && !this.hasCopy(one));
+  }
+
   hasCopy(checkpoint: Checkpoint): boolean {
     return this.#index.copies.has(checkpoint);
   }
@@ -348,7 +355,9 @@ export class Origins {
     return {
       kind: "new",
       head: isIntact ? head : NEW.head,
-      emptyOrphan: mayBeNew ? this.orphansAt(logPath).find(wasEmpty) : undefined,
+      emptyOrphan: mayBeNew
+        ? (this.emptyRotatedOrphan(logPath, { stats }) ?? this.orphansAt(logPath).find(wasEmpty))
+        : undefined,
     };
   }
 

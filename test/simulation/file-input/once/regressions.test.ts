@@ -195,3 +195,12 @@ test("verify knows of a commit in doubt whose lines were sent while the data dis
       { op: "stop" },
     ],
   }));
+
+test("the archive of an empty file that the glob matched under its rotated name is no possible loss", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "*.log*",
+    hasImage: true,
+    barriers: "urgent",
+    ops: [{ op: "rotate" }, { op: "rotate" }, poll, { op: "lose session" }, { op: "compress" }],
+  }));
