@@ -287,6 +287,22 @@ suite("not yet true: there is no false alarm", () => {
       ],
     },
   );
+  knownFault(
+    "if a preallocated log is copied and truncated in the middle of a poll",
+    "a range is reported only if it was lost",
+    "The poll takes the size before the truncation, and then can't tell that the last bytes were padding.",
+    {
+      glob: "current",
+      pollsDuringScan: 3,
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "current", width: 0.85 },
+        { op: "preallocate", log: "current" },
+        { op: "poll", ms: 2500 },
+        { op: "poll", afterCalls: 13, during: [{ op: "copytruncate", log: "current", gap: false }] },
+      ],
+    },
+  );
 });
 
 suite("not yet true: a file keeps its id", () => {
@@ -579,6 +595,73 @@ suite("not yet true: no line arrives behind the watermark", () => {
         { op: "rotate", log: "app-2027-01-02.log", noCreate: true },
         poll,
         { op: "append", log: "app-2027-01-02.log" },
+      ],
+    },
+  );
+  knownFault(
+    "if its log is rotated between its entry's start and the first scan, and is written again",
+    "the watermark passes only lines that are accounted for",
+    "The first search takes the file for older than the entry. Only inotify's rename events show that it is not.",
+    {
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "app-2027-01-01.log" },
+        { op: "start" },
+        { op: "rotate", log: "app-2027-01-01.log", noCreate: true },
+        poll,
+        { op: "append to rotated" },
+        { op: "append", log: "app-2027-01-01.log" },
+        poll,
+        { op: "poll", ms: 2500 },
+        { op: "crash" },
+      ],
+    },
+  );
+  knownFault(
+    "if an unseen empty log is moved away, and is written under its new name",
+    "the watermark passes only lines that are accounted for",
+    "The write hides the rename. Only inotify's rename events show that the file was at the path.",
+    {
+      barriers: "periodic",
+      ops: [
+        append,
+        poll,
+        { op: "rotate" },
+        { op: "rename" },
+        { op: "stop" },
+        { op: "poll", during: [{ op: "append", log: "a.log", width: 0.66, part: 0.48 }] },
+        { op: "append to rotated" },
+      ],
+    },
+  );
+  knownFault(
+    "if an unseen log is rotated three times in one kernel tick, and is deleted",
+    "the watermark passes only lines that are accounted for",
+    "The file times show neither the renames nor their order.",
+    {
+      delivery: "exactly-once",
+      pauseMs: 0,
+      barriers: "periodic",
+      ops: [
+        {
+          op: "poll",
+          afterCalls: 6,
+          during: [
+            { op: "rotate", log: "b.log" },
+            { op: "append", log: "b.log", lines: 4, width: 0.82 },
+            { op: "rotate", log: "b.log" },
+            { op: "append", log: "b.log", lines: 3, width: 0.63 },
+            { op: "rotate", log: "b.log" },
+            { op: "append", log: "b.log", lines: 1, width: 0.13 },
+          ],
+        },
+        ackAll,
+        { op: "delete", log: "b.log" },
+        { op: "crash" },
+        { op: "start" },
+        append,
+        poll,
+        { op: "append", log: "b.log" },
       ],
     },
   );

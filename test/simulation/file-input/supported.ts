@@ -5,7 +5,7 @@ import { ENOUGH, flatMapOperations, isFileOperation, type Operation, type Scenar
 const SETTINGS = { hasBirthTimes: true, openFilesMax: ENOUGH } as const;
 
 /** Longer than a kernel tick. */
-const PAUSE: Operation = { op: "wait", ms: 25 };
+const PAUSE = { op: "wait", ms: 25 } as const;
 
 /** Each step is listed, so that a new one can't be left out by accident. */
 const STEPS: Readonly<Record<Operation["op"], boolean>> = {
@@ -95,7 +95,14 @@ export function withinSupportedConditions(scenario: Scenario): Scenario {
     if (one.op === "copytruncate" && "repeat" in one) return [];
     return [one.op === "append to rotated" ? { ...one, ifOpen: true } : one];
   });
-  return { ...supported, ...SETTINGS, ops: supported.ops.flatMap(withPause) };
+  // A pause can't stand between the steps of one poll.
+  const pause = supported.ops.some(rotatesTwice) ? { pauseMs: PAUSE.ms } : {};
+  return { ...supported, ...SETTINGS, ...pause, ops: supported.ops.flatMap(withPause) };
+}
+
+function rotatesTwice(operation: Operation): boolean {
+  const steps = ("during" in operation && operation.during) || [];
+  return steps.filter(({ op }) => op === "rotate").length > 1;
 }
 
 /** A write and a rotation may share a kernel tick. Two commands don't, and their file times would not show their order. */
