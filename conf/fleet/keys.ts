@@ -41,6 +41,11 @@ export function watermarkKey({ queries }: Pick<HostKeys, "queries">): string {
   return `${queries}watermark`;
 }
 
+/** The gaps that operators have acknowledged. Only a user who may change the host's collect config can write it. */
+export function acknowledgedKey({ list }: HostKeys): string {
+  return `${list}.acknowledged`;
+}
+
 /** The draft of an estimate. Like a replay request, only a user who may change the host's collect config can write it. */
 export function draftKey({ list }: HostKeys, id: string): string {
   return `${list}.drafts/${id}`;

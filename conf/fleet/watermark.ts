@@ -21,19 +21,39 @@ const topicWatermarkSchema = z.object({
   throughMs: time,
 });
 
-/** A time in which lines may have been written that were lost or rejected. */
-const gapSchema = z.object({
+/** What became of lines that will not arrive. `deselected`: their entry stopped selecting them while they waited. */
+export const GAP_FATES = ["lost", "rejected", "deselected", "possibly-lost"] as const;
+
+/** `atMs` is by the operator's clock. */
+const acknowledgmentSchema = z.object({ by: z.string(), atMs: time, reason: z.string() });
+
+/** A time in which lines may have been written that will not arrive. */
+export const gapSchema = z.object({
   topic: z.string(),
   /** The watermark when the first loss was noticed. */
   fromMs: time,
   /** When the last loss was noticed. */
   toMs: time,
   reason: z.string(),
+  /** Absent for 0.5.0, which merges certain and possible losses. */
+  fate: z.enum(GAP_FATES).optional().catch(undefined),
+  /** The files that lack the most, each with the bytes that it is known to lack. */
+  files: z.array(z.object({ path: z.string(), bytes: z.number() })).optional(),
+  /** Totals, which include the files that are not listed. */
+  fileCount: z.number().optional(),
+  bytes: z.number().optional(),
+  acknowledged: acknowledgmentSchema.optional(),
 });
+
+/** Acknowledged gaps have a list of their own, so that they pass with logctl 0.5.0 too. */
+const gapLists = { gaps: z.array(gapSchema), acknowledged: z.array(gapSchema).optional() };
+
+/** The value of `acknowledgedKey()`: the gaps as the operator saw them, oldest first. */
+const acknowledgedSchema = z.object({ acknowledged: z.array(gapSchema.required({ acknowledged: true })) });
 
 export const hostWatermarksSchema = z.object({
   topics: z.array(topicWatermarkSchema),
-  gaps: z.array(gapSchema),
+  ...gapLists,
 });
 
 /** The value of `watermarkKey()`. It answers for a host whose agent is offline. */
@@ -66,11 +86,13 @@ const responseSchema = z.object({
   earliest: topicWatermarkSchema.optional(),
   /** What holds it back, as a clause. Absent if it has passed the query's time, or the present. */
   cause: z.string().optional(),
-  gaps: z.array(gapSchema),
+  ...gapLists,
 });
 
 export type TopicWatermark = Readonly<z.output<typeof topicWatermarkSchema>>;
 export type Gap = Readonly<z.output<typeof gapSchema>>;
+export type GapFate = (typeof GAP_FATES)[number];
+export type Acknowledgment = Readonly<z.output<typeof acknowledgmentSchema>>;
 export type HostWatermarks = Readonly<z.output<typeof hostWatermarksSchema>>;
 export type StoredWatermarks = Readonly<z.output<typeof storedSchema>>;
 export type WatermarkQuery = Readonly<z.output<typeof querySchema>>;
@@ -78,6 +100,11 @@ export type WatermarkResponse = Readonly<z.output<typeof responseSchema>>;
 
 export function readStoredWatermarks(value: Uint8Array): StoredWatermarks | undefined {
   return untrustedValue(storedSchema, value);
+}
+
+/** An invalid value acknowledges nothing. */
+export function readAcknowledged(value: Uint8Array | undefined): readonly Gap[] {
+  return (value && untrustedValue(acknowledgedSchema, value)?.acknowledged) ?? [];
 }
 
 /** Undefined if the value is something else. See query.ts. */
@@ -95,7 +122,7 @@ export function topicPattern(topic: string): string {
 }
 
 /** Whether some topic matches both patterns. */
-function mayBeSameTopic(a: string, b: string): boolean {
+export function mayBeSameTopic(a: string, b: string): boolean {
   if (!a.includes(ANY_TOPIC)) return b.includes(ANY_TOPIC) ? mayBeSameTopic(b, a) : a === b;
   const [start = "", end = ""] = a.split(ANY_TOPIC);
   if (!b.includes(ANY_TOPIC)) return b.startsWith(start) && b.endsWith(end);
@@ -116,13 +143,4 @@ export function earliestOf<One extends TopicWatermark>(
     if (one.throughMs < (earliest?.throughMs ?? Number.POSITIVE_INFINITY) && mayBeSameTopic(one.topic, topic))
       earliest = one;
   return earliest;
-}
-
-export function gapsIn(
-  gaps: readonly Gap[],
-  { topic = ANY_TOPIC, sinceMs, untilMs }: Pick<WatermarkQuery, "topic" | "sinceMs" | "untilMs">,
-): Gap[] {
-  return gaps.filter(
-    (gap) => gap.fromMs < untilMs && gap.toMs >= sinceMs && mayBeSameTopic(gap.topic, topic),
-  );
 }

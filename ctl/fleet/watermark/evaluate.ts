@@ -1,9 +1,10 @@
 /** Decides whether a time range is complete. */
+
+import { gapsIn } from "../../../conf/fleet/verdict.ts";
 import {
   CLOCK_TOLERANCE_MS,
   earliestOf,
   type Gap,
-  gapsIn,
   type WatermarkQuery,
   type WatermarkResponse,
 } from "../../../conf/fleet/watermark.ts";

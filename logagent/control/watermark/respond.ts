@@ -1,10 +1,10 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { clipped } from "../../../base/text/format.ts";
 import { pathMatcher } from "../../../conf/fleet/replay.ts";
+import { gapsIn } from "../../../conf/fleet/verdict.ts";
 import {
   CLOCK_TOLERANCE_MS,
   earliestOf,
-  gapsIn,
   WATERMARK_WAIT_MS,
   type WatermarkQuery,
   type WatermarkResponse,
