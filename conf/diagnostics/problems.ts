@@ -21,6 +21,14 @@ export type ProblemParams = Readonly<Record<string, string | number | boolean | 
 
 export interface ProblemDefinition {
   readonly severity: Severity;
+  /**
+   * Whether the problem may keep selected lines from being found, read or shipped.
+   *
+   * - `no`: it affects no line, only slows lines down, or is about lines whose fate is recorded.
+   * - `until-fixed`: the lines are still owed, so the watermark waits.
+   * - `permanently`: the agent will never read the lines, so the watermark doesn't wait. Any pod could otherwise hold back a fleet.
+   */
+  readonly hidesLines: "no" | "until-fixed" | "permanently";
   /** What the code means, in Markdown. Also the default `message`. */
   readonly summary: string;
   readonly message?: (params: never) => string;
@@ -33,6 +41,8 @@ export interface ProblemDefinition {
   readonly isFixedInConfig?: true;
   /** The entry ships nothing from its input. This fails a rollout's sink gate. */
   readonly isInputDown?: true;
+  /** The next run repeats messages. This fails `run --once`, as unwritten checkpoints do. */
+  readonly isPositionUnsaved?: true;
 }
 
 interface Reason {
@@ -117,6 +127,7 @@ function loss({ path, from, bytes, isFile, reason, at }: Loss): string {
 const AGENT = {
   "identity-awaited": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "Another lease holds the agent's status key and has not been renewed yet. It may belong to a previous run that was killed and lost its data directory.",
     message: ({ ip }: { ip: string }) =>
@@ -126,23 +137,27 @@ const AGENT = {
   },
   "identity-conflict": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Another agent has the same agent ID and holds the status key.",
     advice: DUPLICATE_IDENTITY,
   },
   "identity-contested": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "This agent holds the status key, but another agent has the same agent ID.",
     message: ({ ip }: { ip: string }) => `Another agent also uses the agent ID ${ip}`,
     advice: DUPLICATE_IDENTITY,
   },
   "identity-not-written": {
     severity: "error",
+    hidesLines: "no",
     summary: "The agent cannot write `identity.json` in its data directory.",
     message: reasonOnly,
     advice: DATA_DIR,
   },
   "address-changed": {
     severity: "warning",
+    hidesLines: "no",
     summary: "The host has a [new address](identity.md), but still runs the collect config of the old one.",
     message: ({ address, ip, reason }: AtAddress & Reason & { ip: string }) =>
       `The host's address is now ${address}. The agent keeps the ID ${ip}, because ${reason}`,
@@ -151,6 +166,7 @@ const AGENT = {
   },
   "address-missing": {
     severity: "warning",
+    hidesLines: "no",
     summary: "The host has no unique IP address.",
     message: ({ ip, reason }: Reason & { ip: string | undefined }) =>
       `Cannot determine the host's address (${reason}): the agent ${ip === undefined ? "is waiting for one" : `keeps the ID ${ip}`}`,
@@ -158,6 +174,7 @@ const AGENT = {
   },
   "address-shared": {
     severity: "note",
+    hidesLines: "no",
     summary: "The agent runs the collect config of an address that every host has, such as 127.0.0.1.",
     message: ({ ip }: { ip: string }) =>
       `The agent uses the ID ${ip}, an address that every host has, because a collect config exists for it`,
@@ -166,6 +183,7 @@ const AGENT = {
   },
   "own-config-unused": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The agent runs the collect config of a shared address, although one exists for the host's own address.",
     message: ({ address, ip }: AtAddress & { ip: string }) =>
@@ -174,6 +192,7 @@ const AGENT = {
   },
   "another-machine": {
     severity: "note",
+    hidesLines: "no",
     summary: "The data directory comes from [another host](identity.md#clones).",
     message: ({ ip }: { ip: string | undefined }) =>
       `The data directory comes from another host${ip === undefined ? "" : ` (${ip})`}, so the files were given new IDs`,
@@ -182,6 +201,7 @@ const AGENT = {
   },
   "store-login-failed": {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary:
       "The agent has no [login from the controller](store-access.md#kubernetes-nodes) that the store accepts. It keeps running its last good collect config.",
     message: ({ reason }: { reason: string }) => `Cannot get a working login for the store: ${reason}`,
@@ -189,6 +209,7 @@ const AGENT = {
   },
   "groups-not-readable": {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary:
       "The agent's [store user](store-access.md#agents) has no permission to read groups, so the agent runs only the host's own collect config.",
     message: () => "The agent's store user has no permission to read the group keys",
@@ -196,6 +217,7 @@ const AGENT = {
   },
   "config-went-back": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "The store has an earlier revision of the collect config than the agent has run, as after a [restore](store-recovery.md#restore).",
     message: ({ keys, lost }: { keys: string; lost: string }) =>
@@ -205,6 +227,7 @@ const AGENT = {
   },
   "positions-vanished": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The [exactly-once](../guides/consume.md#exactly-once-delivery) positions topic has lost positions.",
     message: ({ files }: { files: number }) =>
@@ -214,6 +237,7 @@ const AGENT = {
   },
   "silent-since-change": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The agent has shipped [no lines since its collect config changed](../guides/rollouts.md#gates). This clears with the next line, or after an hour.",
     message: () => "The agent shipped lines steadily until its collect config changed, and none since",
@@ -223,6 +247,7 @@ const AGENT = {
   },
   "skipped-lines-lost": {
     severity: "error",
+    hidesLines: "no",
     summary:
       "Lines that a rate limit skipped [can no longer be sent](../guides/volume.md#how-long-you-have), because their file is gone. This clears after 24 hours.",
     message: ({ lines, path }: { lines: number; path: string }) =>
@@ -232,6 +257,7 @@ const AGENT = {
   },
   "kafka-throttled": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "Kafka [throttles the agent](../guides/troubleshooting.md#delivery-is-blocked) because a quota is exceeded. Lines are delayed, not lost. This clears 30 s after the throttling ends.",
     message: ({ clientId }: { clientId: string }) =>
@@ -240,6 +266,7 @@ const AGENT = {
   },
   "rack-unknown": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "An entry uses the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone), but the agent does not know its rack. It uses all partitions.",
     message: () => "the agent does not know its rack, so the rack-aware partitioner uses all partitions",
@@ -248,6 +275,7 @@ const AGENT = {
   },
   "brokers-without-racks": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "An entry uses the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone), but no preferred leader of its topic has reported a rack. It uses all partitions.",
     message: (topics: SomeTopics) => `${rackFallback(topics)}: no preferred leader has reported a rack`,
@@ -255,6 +283,7 @@ const AGENT = {
   },
   "no-local-partition": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "An entry uses the [`rack-aware` partitioner](../guides/connect-to-kafka.md#keep-traffic-in-the-zone), but no preferred leader of its topic is in the agent's rack. It uses all partitions.",
     message: ({ rack, racks, ...topics }: SomeTopics & { rack: string; racks: string }) =>
@@ -264,6 +293,7 @@ const AGENT = {
   },
   "node-zone-unknown": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "With `cloud.source: kubernetes`, the agent has not learned its node's zone. [Cloud variables](config-syntax.md#cloud-variables) without a value are `unknown`. The agent keeps asking.",
     message: ({ node, reason }: Reason & { node: string }) =>
@@ -272,6 +302,7 @@ const AGENT = {
   },
   "sink-slow": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "A line has been unacknowledged for more than ten seconds, although the sink reports no error. A frozen broker looks like this until a request times out. This clears when the sink keeps up again.",
     message: ({ topic, waited }: { topic: string | undefined; waited: string }) =>
@@ -280,6 +311,7 @@ const AGENT = {
   },
   "folder-lock-weak": {
     severity: "warning",
+    hidesLines: "no",
     summary: "The lock on the data directory does not protect it from an agent in another container.",
     message: ({ folder, reason }: InFolder & Reason) =>
       `The lock on ${folder} does not exclude other containers: ${reason}`,
@@ -287,77 +319,91 @@ const AGENT = {
   },
   "http-not-served": {
     severity: "warning",
+    hidesLines: "no",
     summary: "The agent cannot listen on its `http:` address.",
     message: reasonOnly,
     advice: "free the address, or change http: in the agent config; shipping is not affected",
   },
   "store-older-than-config": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The store is older than the agent's collect config: it has lost data, or is a different store.",
     advice: "put the host's collect config again, or put [] to stop its tasks",
   },
   "config-from-disk": {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary:
       "The agent runs the last good collect config from its disk. Either the store has not responded since startup, or the config in the store was rejected.",
     advice: "check that the agent can reach the store, or put a valid collect config",
   },
   "config-not-written": {
     severity: "error",
+    hidesLines: "no",
     summary: "The agent cannot save its last good collect config to disk.",
     advice: DATA_DIR,
   },
   "checkpoints-not-written": {
     severity: "error",
+    hidesLines: "no",
     summary:
       "The agent cannot write checkpoints. After a crash, lines since the last checkpoint are duplicated.",
     advice: DATA_DIR,
   },
   "checkpoints-lost": {
     severity: "warning",
+    hidesLines: "no",
     summary: "The checkpoints were corrupt when the agent started, so every file is read again.",
     advice: "expect duplicate lines, and check the disk",
   },
   "memory-above-limit": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "The agent is above its [memory limit](../guides/troubleshooting.md#memory) even without reading.",
     advice: "raise memory.max, which is too low for this number of files",
   },
   "memory-stops-reading": {
     severity: "warning",
+    hidesLines: "no",
     summary: "Reading is paused because the agent has reached its memory limit.",
     advice: "raise memory.max if this persists",
   },
   "memory-limits-reading": {
     severity: "note",
+    hidesLines: "no",
     summary: "Reading is throttled to stay below the memory limit. No lines are lost.",
     advice: "no action is needed; to read faster, raise memory.max",
   },
   "topic-waiting": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Delivery to a topic is blocked. The flag is `topic-waiting:TOPIC`.",
     advice: "find the cause in the agent's log, or at its HTTP endpoint /tasks",
   },
   "topic-one-replica": {
     severity: "note",
+    hidesLines: "no",
     summary: "A topic has only one replica. The flag is `topic-one-replica:TOPIC`.",
     advice: MORE_REPLICAS,
   },
   "topic-min-insync-1": {
     severity: "note",
+    hidesLines: "no",
     summary:
       "A topic has `min.insync.replicas=1`, so a single replica can acknowledge a write. The flag is `topic-min-insync-1:TOPIC`.",
     advice: MORE_REPLICAS,
   },
   "more-topic-flags": {
     severity: "note",
+    hidesLines: "no",
     summary:
       "Some topic flags do not fit into the status. Blocked topics are listed first. The flag is `more-topic-flags:N`.",
     advice: SEE_TASKS,
   },
   "worst-truncated": {
     severity: "note",
+    hidesLines: "no",
     summary: "Some tasks with problems do not fit into the status.",
     advice: SEE_TASKS,
   },
@@ -367,6 +413,7 @@ const AGENT = {
 const TASK = {
   "task-start-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The task cannot start.",
     message: ({ reason }: Reason) => `Cannot start the task: ${reason}`,
     advice: SEE_LOG,
@@ -374,6 +421,7 @@ const TASK = {
   },
   "message-shipping-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "An unexpected error blocks a journal or syslog entry.",
     message: ({ reason }: Reason) =>
       `Cannot ship any more messages for now: ${reason}; it is tried again, and nothing is skipped`,
@@ -382,6 +430,7 @@ const TASK = {
   },
   "internal-error": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A bug in the agent blocks one file. The agent retries, and other files are not affected.",
     message: ({ path, reason }: AtPath & Reason) =>
       `Cannot read ${path} because of an internal error: ${reason}`,
@@ -389,6 +438,7 @@ const TASK = {
   },
   "cpu-limited": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "An entry has spent nearly all its time on its rules for 15 seconds or more. Its lines are delayed, and other entries continue. This clears when the backlog is shipped.",
     message: () =>
@@ -399,6 +449,7 @@ const TASK = {
   },
   "rule-worker-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The worker thread for an entry's rules cannot start, or has crashed. Nothing is skipped.",
     message: ({ path, reason }: AtPath & Reason) =>
       `Cannot apply the rules to ${path}: ${reason}; it is tried again, and nothing is skipped`,
@@ -406,12 +457,14 @@ const TASK = {
   },
   "more-problems": {
     severity: "note",
+    hidesLines: "no",
     summary: "A task has more problems than the status lists.",
     message: ({ count }: { count: number }) => `And ${count} problems more`,
     advice: SEE_LOG_FOR_REST,
   },
   "more-topics-waiting": {
     severity: "note",
+    hidesLines: "no",
     summary: "A task has more blocked topics than the status lists.",
     message: ({ count }: { count: number }) => `And ${count} topics more are blocked`,
     advice: SEE_LOG_FOR_REST,
@@ -421,30 +474,35 @@ const TASK = {
 const FILES = {
   "file-permission-denied": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The agent's user has no permission to read a file.",
     message: fileError,
     advice: FILE_PERMISSIONS,
   },
   "folder-permission-denied": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The agent's user has no permission to list a directory.",
     message: fileError,
     advice: FILE_PERMISSIONS,
   },
   "file-unreadable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A system call on a file failed. The agent retries.",
     message: fileError,
     advice: CHECK_DISK,
   },
   "folder-unreadable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A directory cannot be listed. The agent retries.",
     message: fileError,
     advice: CHECK_DISK,
   },
   "file-read-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Reading an open file failed. The agent retries, and skips nothing.",
     message: ({ path, offset, reason }: AtPath & Reason & { offset: number }) =>
       `Cannot ship ${path} from byte ${offset}: ${reason}; it is tried again, and nothing is skipped`,
@@ -452,18 +510,21 @@ const FILES = {
   },
   "scan-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The scan for an entry's files failed.",
     message: ({ reason }: Reason) => `Cannot scan for files: ${reason}`,
     advice: SEE_LOG,
   },
   "out-of-descriptors": {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary: "The process or the system has no file descriptors left.",
     message: fileError,
     advice: RAISE_OPEN_FILES,
   },
   "open-files-limit": {
     severity: "warning",
+    hidesLines: "no",
     summary: "More files have unread data than can be open at once, so they are read in turns.",
     message: (p: { waiting: number; limit: number; isSystemLimit: boolean }) =>
       `Cannot hold every file open: ${p.waiting} waiting, and the limit is ${p.limit}${p.isSystemLimit ? " because the system has no file descriptors left" : " (openFilesMax)"}`,
@@ -471,6 +532,7 @@ const FILES = {
   },
   "not-a-regular-file": {
     severity: "warning",
+    hidesLines: "no",
     summary: "A path is a directory, FIFO, socket or device.",
     message: fileError,
     advice: FIX_PATH,
@@ -478,6 +540,7 @@ const FILES = {
   },
   "kernel-file": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A path is on a virtual file system such as /proc or /sys.",
     message: fileError,
     advice: FIX_PATH,
@@ -485,6 +548,7 @@ const FILES = {
   },
   "symlink-loop": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The symlinks in a path form a loop.",
     message: fileError,
     advice: FIX_PATH,
@@ -492,6 +556,7 @@ const FILES = {
   },
   "path-not-allowed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A file, or the target of a symlink, is outside `allow`.",
     message: fileError,
     advice: "add the path to allow: in the agent config, or remove the entry",
@@ -499,6 +564,7 @@ const FILES = {
   },
   "network-mount": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A path is on a network mount.",
     message: fileError,
     advice: "set networkMounts: true in the agent config, or remove the entry",
@@ -507,6 +573,7 @@ const FILES = {
   },
   "own-output": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The glob matches a file that the agent itself writes. The file is skipped to prevent a feedback loop. Loops through a pipe, a container runtime or Kafka are not detected.",
     message: ({ path, reason }: AtPath & Reason) =>
@@ -516,6 +583,7 @@ const FILES = {
   },
   "entries-overlap": {
     severity: "warning",
+    hidesLines: "no",
     summary: "An earlier entry already ships a matching file.",
     message: ({ path, more, reason }: AtPath & Reason & { more: number }) =>
       `Cannot ship ${more === 0 ? path : `${path} and ${more} more`}: ${reason}`,
@@ -524,6 +592,7 @@ const FILES = {
   },
   "too-many-files": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The glob matches more files than the limit for one entry.",
     message: ({ limit }: { limit: number }) => `Cannot ship every file: more than ${limit} paths match`,
     advice: NARROW_PATTERN,
@@ -531,6 +600,7 @@ const FILES = {
   },
   "too-many-folders": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The glob covers more directories than the limit for one scan.",
     message: ({ limit }: { limit: number }) =>
       `Cannot scan every directory: the glob leads to more than ${limit} directories`,
@@ -539,6 +609,7 @@ const FILES = {
   },
   "folder-too-deep": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A directory is nested deeper than the limit for a scan.",
     message: ({ path, limit }: AtPath & { limit: number }) =>
       `Cannot scan ${path}: it is more than ${limit} directories deep`,
@@ -547,6 +618,7 @@ const FILES = {
   },
   "name-not-utf8": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The name of a file or directory is not valid UTF-8.",
     message: ({ path, isFolder }: AtPath & { isFolder: boolean }) =>
       `Cannot ${isFolder ? "scan" : "ship"} ${path}: its name is not valid UTF-8`,
@@ -554,6 +626,7 @@ const FILES = {
   },
   "unescaped-wildcard": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A file name contains wildcard characters, and the entry's path does not escape them.",
     message: ({ reason }: Reason) => `Cannot find a file: ${reason}`,
     advice: "escape the wildcard characters in the entry's path",
@@ -562,6 +635,7 @@ const FILES = {
   },
   "wrong-encoding": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A file is clearly not in the entry's encoding.",
     message: ({ path, encoding, found, reason }: AtPath & Reason & { encoding: string; found: string }) =>
       `Cannot read ${path} as ${encoding}: its text is in ${found}, ${reason}`,
@@ -571,6 +645,7 @@ const FILES = {
   },
   "archive-not-shipped": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "The glob of `run --once` matches a compressed file that is not a rotated copy of a log that the agent follows.",
     message: ({ path }: AtPath) => `Not shipped: ${path} is compressed; decompress it, or narrow the glob`,
@@ -579,6 +654,7 @@ const FILES = {
   },
   "buffer-without-entry": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "At the end of `run --once` or a final stop, the disk buffer has lines of a removed entry or sink.",
     message: (_: Record<string, never>) =>
@@ -588,6 +664,7 @@ const FILES = {
   },
   "docker-local-driver": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A file is in the binary format of Docker's `local` logging driver, and is not shipped.",
     message: ({ path }: AtPath) =>
       `Cannot ship ${path}: it is in the binary format of Docker's "local" logging driver`,
@@ -596,6 +673,7 @@ const FILES = {
   },
   "no-topic-for-file": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A file's topic cannot be derived from its path, or the entry has too many topics.",
     message: ({ path, reason }: AtPath & Reason) => `Cannot ship ${path}, its lines wait: ${reason}`,
     advice: "change the entry's pathPattern or topic, or exclude the file with excludePaths",
@@ -603,6 +681,7 @@ const FILES = {
   },
   "kubernetes-unavailable": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The agent cannot watch its node's pods. New pods' lines wait if a rule needs their metadata, and are otherwise shipped without it.",
     message: ({ reason }: Reason) => `Cannot watch pods, so new pods have no metadata: ${reason}`,
@@ -611,6 +690,7 @@ const FILES = {
   },
   "kubernetes-metadata-incomplete": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The agent cannot watch namespaces or its node, or doesn't find one. The last known values apply. Without any, lines wait if a rule needs them.",
     message: ({ kind, reason }: Reason & { kind: string }) =>
@@ -620,6 +700,7 @@ const FILES = {
   },
   "pod-not-found": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "A pod has a log, but the API server doesn't list it on this node. It may have been deleted before the agent saw it, or be a static pod without a mirror pod.",
     message: ({ pod, node }: { pod: string; node: string }) =>
@@ -629,6 +710,7 @@ const FILES = {
   },
   "waiting-for-metadata": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "Lines stay on the host, because the entry's rules need pod or container metadata that is unknown. They are lost a day after their log is deleted.",
     message: ({ path, files, bytes }: AtPath & { files: number; bytes: number }) =>
@@ -638,6 +720,7 @@ const FILES = {
   },
   "volume-not-mounted": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "A pod's volume is mounted on the node, but not in the agent's container. Its files are not shipped.",
     message: ({ pod, path, reason }: AtPath & Reason & { pod: string }) =>
@@ -647,6 +730,7 @@ const FILES = {
   },
   "volume-unsupported": {
     severity: "warning",
+    hidesLines: "permanently",
     summary: "The agent cannot tell where a selected pod's files are on the node. They are not shipped.",
     message: ({ pod, path, reason }: AtPath & Reason & { pod: string }) =>
       `Cannot read ${path} of pod ${pod}: ${reason}`,
@@ -654,6 +738,7 @@ const FILES = {
   },
   "volume-missed": {
     severity: "warning",
+    hidesLines: "permanently",
     summary:
       "A selected pod exited before the agent read its volume, as a Job does that runs while the agent is down.",
     message: ({ pod, path }: AtPath & { pod: string }) =>
@@ -663,12 +748,14 @@ const FILES = {
   },
   "symlink-refused": {
     severity: "warning",
+    hidesLines: "permanently",
     summary: "A symlink leads out of a pod's volume, or the entry does not follow symlinks.",
     message: ({ path, reason }: AtPath & Reason) => `Not shipped: ${path} ${reason}`,
     advice: "name the file itself in the entry, or exclude the link with excludePaths",
   },
   "invalid-pod-hint": {
     severity: "warning",
+    hidesLines: "no",
     summary: "A pod's annotation names an unknown preset, and is ignored.",
     message: ({ pod, preset }: { pod: string; preset: string }) =>
       `An annotation of pod ${pod} names the unknown preset ${JSON.stringify(preset)}`,
@@ -677,6 +764,7 @@ const FILES = {
   },
   "docker-config-unreadable": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "A Docker container's config file cannot be read. Its lines wait if a rule needs its metadata, and are otherwise shipped without it.",
     message: ({ path }: AtPath) => `Cannot read ${path}, so the container has no metadata`,
@@ -684,6 +772,7 @@ const FILES = {
   },
   "decompression-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A compressed rotated file cannot be decompressed into the data directory.",
     message: ({ path, folder, reason }: AtPath & InFolder & Reason) =>
       `Cannot unpack ${path} into ${folder}: ${reason}`,
@@ -691,6 +780,7 @@ const FILES = {
   },
   "deleted-files-at-risk": {
     severity: "error",
+    hidesLines: "no",
     summary:
       "Unshipped lines of deleted files do not fit into the disk buffer. They exist only while the agent runs.",
     message: ({ path, bytes, reason }: AtPath & Reason & { bytes: number }) =>
@@ -700,6 +790,7 @@ const FILES = {
   },
   "deleted-file-in-use": {
     severity: "error",
+    hidesLines: "permanently",
     summary: "A program still writes to a log file that was deleted. Those lines cannot be read.",
     message: ({ path }: AtPath) => `A program still writes to a deleted ${path}, and those lines are lost`,
     advice:
@@ -707,6 +798,7 @@ const FILES = {
   },
   "waiting-for-older-file": {
     severity: "note",
+    hidesLines: "no",
     summary:
       "A file is not read until an older file of the same log is finished, which keeps the lines in order.",
     message: ({ path, older }: AtPath & { older: string | undefined }) =>
@@ -715,6 +807,7 @@ const FILES = {
   },
   "skip-not-stored": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "The agent cannot store the range that `rateLimit.maxBacklogBytes` would skip, so the lines wait.",
     message: ({ reason }: { reason: string }) =>
@@ -723,6 +816,7 @@ const FILES = {
   },
   "possibly-rotated-file": {
     severity: "warning",
+    hidesLines: "no",
     summary: "A file may be a rotated log that the agent has never seen. It is not shipped.",
     message: ({ path, log, reason }: AtPath & Reason & { log: string }) =>
       `Not shipped: ${path} may be a rotated ${log} that the agent has never seen, or another program's log; ${reason}`,
@@ -735,6 +829,7 @@ const FILES = {
 const JOURNAL = {
   "journal-unreadable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The journal cannot be read.",
     message: ({ reason }: Reason) => `Cannot read the journal: ${reason}`,
     advice: RUN_DOCTOR_FOR_JOURNAL,
@@ -742,12 +837,15 @@ const JOURNAL = {
   },
   "journal-partly-unreadable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Some journal files cannot be read.",
     message: ({ reason }: Reason) => `Cannot read all of the journal: ${reason}`,
     advice: RUN_DOCTOR_FOR_JOURNAL,
   },
   "journal-cursor-not-written": {
     severity: "error",
+    hidesLines: "no",
+    isPositionUnsaved: true,
     summary: "The journal cursor cannot be written. After a crash, messages are duplicated.",
     message: ({ path, reason }: AtPath & Reason) => `Cannot write the cursor to ${path}: ${reason}`,
     advice: DATA_DIR,
@@ -757,6 +855,7 @@ const JOURNAL = {
 const SYSLOG = {
   "syslog-listen-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary:
       "The port is in use or privileged, or the host does not have the address. The agent retries, and senders cannot connect until the port opens.",
     message: ({ address, reason }: AtAddress & Reason & { errno: string | undefined }) =>
@@ -768,6 +867,7 @@ const SYSLOG = {
   },
   "syslog-tls-missing": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A `tls://` port has no certificate.",
     message: () => "Cannot speak TLS without a certificate: syslog.tls.cert or syslog.tls.key is not set",
     advice: "set syslog.tls.cert and syslog.tls.key in the agent config, and restart the agent",
@@ -775,6 +875,7 @@ const SYSLOG = {
   },
   "syslog-tls-invalid": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A file under `syslog.tls` cannot be used.",
     message: ({ option, path, reason }: AtPath & Reason & { option: string }) =>
       `Cannot use syslog.tls.${option} ${path}: ${reason}`,
@@ -783,6 +884,7 @@ const SYSLOG = {
   },
   "syslog-tls-reload-failed": {
     severity: "error",
+    hidesLines: "no",
     summary:
       "The files under `syslog.tls` have changed and cannot be used. The port stays open with the previous certificate.",
     message: ({ reason }: Reason) => `${reason}. The earlier files stay in use`,
@@ -790,6 +892,7 @@ const SYSLOG = {
   },
   "syslog-buffer-open-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The disk buffer cannot be opened, so the port stays closed.",
     message: ({ folder, reason }: InFolder & Reason) => `Cannot open the buffer ${folder}: ${reason}`,
     advice: DATA_DIR,
@@ -797,12 +900,14 @@ const SYSLOG = {
   },
   "syslog-buffer-read-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The disk buffer cannot be read. The agent retries.",
     message: ({ folder, reason }: InFolder & Reason) => `Cannot read the buffer ${folder}: ${reason}`,
     advice: "check the disk of the agent's data directory",
   },
   "syslog-buffer-write-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The disk buffer cannot be written.",
     message: ({ folder, protocol, reason }: InFolder & Reason & { protocol: string }) =>
       `Cannot write to ${folder}: ${reason}. ${effectOnSenders(protocol)} until writes succeed`,
@@ -810,6 +915,8 @@ const SYSLOG = {
   },
   "syslog-offset-not-written": {
     severity: "error",
+    hidesLines: "no",
+    isPositionUnsaved: true,
     summary: "The buffer's acknowledged offset cannot be written. After a crash, messages are duplicated.",
     message: ({ folder, reason }: InFolder & Reason) =>
       `Cannot save the acknowledged offset in ${folder}: ${reason}`,
@@ -817,6 +924,7 @@ const SYSLOG = {
   },
   "syslog-buffer-full": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The disk buffer is full.",
     message: ({ protocol }: { protocol: string }) =>
       `Cannot accept more messages: the buffer is full (bufferBytes). ${effectOnSenders(protocol)} until it drains`,
@@ -825,6 +933,7 @@ const SYSLOG = {
   },
   "syslog-buffer-not-drained": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The buffer of a removed entry cannot be drained.",
     message: ({ folder }: InFolder) => `Cannot drain the buffer ${folder} of a removed entry`,
     advice:
@@ -832,6 +941,7 @@ const SYSLOG = {
   },
   "syslog-buffer-orphaned": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A buffer contains messages, but its entry is unknown.",
     message: ({ folder, address, reason }: InFolder & AtAddress & Reason) =>
       `Cannot ship the messages for ${address} that remain in ${folder}: ${reason}`,
@@ -840,6 +950,7 @@ const SYSLOG = {
   },
   "syslog-socket-error": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Accepting a connection or receiving a datagram failed.",
     message: ({ action, reason }: Reason & { action: "accept a connection" | "receive a datagram" }) =>
       `Cannot ${action}: ${reason}`,
@@ -847,6 +958,7 @@ const SYSLOG = {
   },
   "syslog-too-many-connections": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The port is near its connection limit.",
     message: ({ limit }: { limit: number }) =>
       `Cannot keep more than ${limit} connections open: idle ones are closed, and new ones may be refused`,
@@ -854,6 +966,7 @@ const SYSLOG = {
   },
   "syslog-wrong-count": {
     severity: "warning",
+    hidesLines: "no",
     summary: "A sender's octet count did not match its message in the last ten minutes.",
     message: ({ peer }: { peer: string }) =>
       `${peer} sends wrong octet counts, so some of its messages may be split or joined`,
@@ -861,6 +974,7 @@ const SYSLOG = {
   },
   "syslog-dropped-by-agent": {
     severity: "error",
+    hidesLines: "permanently",
     summary: "Datagrams were dropped because the disk buffer was full.",
     message: () => "Cannot keep all datagrams: some were dropped because the disk buffer was full",
     advice: "raise the entry's bufferBytes, or send over TCP",
@@ -868,6 +982,7 @@ const SYSLOG = {
   },
   "syslog-dropped-by-kernel": {
     severity: "error",
+    hidesLines: "permanently",
     summary: "Datagrams were dropped because the socket's receive buffer was full.",
     message: ({ bufferBytes }: { bufferBytes: number }) =>
       `Cannot keep all datagrams: the kernel dropped some. Send over TCP, or run "sysctl -w net.core.rmem_max=${bufferBytes}" and restart the agent`,
@@ -880,36 +995,42 @@ const SYSLOG = {
 const SINK = {
   "kafka-unreachable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A broker refuses or drops the connection, or does not respond.",
     message: sinkError,
     advice: "check that the brokers are running and reachable from this host",
   },
   "kafka-name-not-resolved": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A broker's host name cannot be resolved.",
     message: sinkError,
     advice: "check sink.brokers, the brokers' advertised.listeners, and this host's DNS",
   },
   "kafka-tls-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The TLS handshake fails, or a file under `sink.tls` cannot be used.",
     message: sinkError,
     advice: "check the files under sink.tls and the broker's certificate",
   },
   "kafka-login-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "SASL authentication fails.",
     message: sinkError,
     advice: "correct the credentials or the mechanism under sink.sasl",
   },
   "kafka-token-unavailable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The agent cannot get an OAuth token. It retries.",
     message: sinkError,
     advice: "check the token file or the token endpoint under sink.sasl",
   },
   "kafka-not-authorized": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Kafka's ACLs do not allow the agent to write.",
     message: sinkError,
     advice: "grant the missing ACL to the agent's Kafka user",
@@ -917,6 +1038,7 @@ const SINK = {
   },
   "kafka-cluster-mismatch": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The brokers belong to a different cluster than before.",
     message: sinkError,
     advice: "check which cluster sink.brokers points to, and accept it only if it is yours",
@@ -924,6 +1046,7 @@ const SINK = {
   },
   "kafka-quota-exceeded": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "A broker rejects records with `POLICY_VIOLATION`, as Azure Event Hubs does when it throttles. The agent retries.",
     message: sinkError,
@@ -932,6 +1055,7 @@ const SINK = {
   },
   "kafka-request-too-large": {
     severity: "warning",
+    hidesLines: "no",
     summary: "A broker or proxy closes the connection on large requests.",
     message: sinkError,
     advice:
@@ -939,6 +1063,7 @@ const SINK = {
   },
   "topic-not-found": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The topic does not exist, or its name is invalid.",
     message: sinkError,
     advice: "create the topic, or correct its name in the collect config",
@@ -946,6 +1071,7 @@ const SINK = {
   },
   "partition-unavailable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A partition has no leader, or too few in-sync replicas.",
     message: sinkError,
     advice:
@@ -953,6 +1079,7 @@ const SINK = {
   },
   "dead-letters-full": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The dead letter file has reached `sink.maxDeadLetterBytes`.",
     message: sinkError,
     advice: "move or delete the dead letter file; delivery resumes automatically",
@@ -960,24 +1087,28 @@ const SINK = {
   },
   "sink-disk-full": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The disk that holds the file sink's output or the dead letters is full.",
     message: sinkError,
     advice: "free space on that disk; delivery resumes automatically",
   },
   "sink-file-locked": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Another agent is writing to the same output file of the file sink.",
     message: sinkError,
     advice: "give each agent its own sink.path or its own topics",
   },
   "sink-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The sink failed for another reason.",
     message: sinkError,
     advice: SEE_LOG,
   },
   "transactional-id-not-authorized": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Kafka's ACLs do not allow the agent to use its transactional ID.",
     message: sinkError,
     advice: "grant the agent's Kafka user Write and Describe on the transactional ID",
@@ -985,6 +1116,7 @@ const SINK = {
   },
   "transaction-coordinator-unavailable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The transaction coordinator is unavailable, or has not finished the previous transaction.",
     message: sinkError,
     advice:
@@ -992,6 +1124,7 @@ const SINK = {
   },
   "transaction-failed": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Transactions time out or are fenced, or the cluster does not support them.",
     message: sinkError,
     advice:
@@ -999,6 +1132,7 @@ const SINK = {
   },
   "positions-topic-unusable": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The positions topic is missing, misconfigured or not readable.",
     message: sinkError,
     advice:
@@ -1006,6 +1140,7 @@ const SINK = {
   },
   "positions-too-new": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "The positions were written by a newer version of the agent.",
     message: sinkError,
     advice: "upgrade the agent",
@@ -1016,6 +1151,7 @@ const SINK = {
 const DELIVERY = {
   "exactly-once-superseded": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "Another agent with the same agent ID has taken over the exactly-once entries.",
     message: ({ ip }: { ip: string }) =>
       `Cannot ship exactly once: another agent has taken over as ${ip}. This agent resumes when the other one stops`,
@@ -1023,6 +1159,7 @@ const DELIVERY = {
   },
   "lines-too-large": {
     severity: "error",
+    hidesLines: "no",
     summary: "The topic rejects lines because they are too large.",
     message: rejection,
     advice:
@@ -1031,6 +1168,7 @@ const DELIVERY = {
   },
   "lines-exceed-request-limit": {
     severity: "error",
+    hidesLines: "no",
     summary: "Lines are larger than the broker's request size limit.",
     message: rejection,
     advice:
@@ -1038,6 +1176,7 @@ const DELIVERY = {
   },
   "lines-rejected": {
     severity: "error",
+    hidesLines: "no",
     summary:
       "The topic rejects lines as invalid. For example, a compacted topic rejects records without a key.",
     message: rejection,
@@ -1050,6 +1189,7 @@ const DELIVERY = {
 const FLEET = {
   "agent-offline": {
     severity: "critical",
+    hidesLines: "until-fixed",
     summary:
       "A host has a collect config or groups, but no status. Its agent has stopped, has never run, or cannot reach the store.",
     message: ({ hasGroups }: { hasGroups: boolean }) =>
@@ -1059,6 +1199,7 @@ const FLEET = {
   },
   "status-stale": {
     severity: "critical",
+    hidesLines: "until-fixed",
     summary: "The agent renews its lease, but its status is older than eleven minutes.",
     message: ({ age, limit }: { age: string; limit: string }) =>
       `status is ${age} old, expected at most ${limit}`,
@@ -1067,12 +1208,14 @@ const FLEET = {
   },
   "status-unreadable": {
     severity: "critical",
+    hidesLines: "until-fixed",
     summary: "The status is not valid.",
     message: ({ reason }: Reason) => `Cannot read the agent's status: ${reason}`,
     advice: "use a logctl that is at least as new as the agent",
   },
   "identity-duplicate": {
     severity: "error",
+    hidesLines: "until-fixed",
     summary: "A second agent has written a status under the same agent ID.",
     message: ({ host, pid }: { host: string | undefined; pid: number | undefined }) =>
       `another agent${host === undefined ? "" : ` (hostname ${host}, pid ${pid})`} has the same agent ID`,
@@ -1080,6 +1223,7 @@ const FLEET = {
   },
   "config-refused": {
     severity: "critical",
+    hidesLines: "until-fixed",
     summary:
       "The agent rejected its newest collect config, or that of one of its groups. The rejected config keeps its last good value. Other groups still change, but no later entry takes over the files that the rejected config names, because it may redact them. Rollouts count the host as rejecting, so make urgent changes without `--steps`. An invalid `groups` key blocks all changes.",
     message: ({ revision, reason }: Reason & { revision: number }) =>
@@ -1090,6 +1234,7 @@ const FLEET = {
   },
   "config-warning": {
     severity: "warning",
+    hidesLines: "no",
     summary: "An entry is valid, but probably does not do what was intended.",
     message: ({ revision, reason }: Reason & { revision: number }) => `revision ${revision}: ${reason}`,
     advice: "fix the entry and put the collect config again, or ignore this if it is intended",
@@ -1098,6 +1243,7 @@ const FLEET = {
   },
   "group-conflict": {
     severity: "warning",
+    hidesLines: "no",
     summary:
       "Two groups have different entries for the same path. A status lists up to five conflicts, and `logctl explain` shows all.",
     message: ({ path, first, second }: AtPath & { first: string; second: string }) =>
@@ -1108,6 +1254,7 @@ const FLEET = {
   },
   "group-without-list": {
     severity: "warning",
+    hidesLines: "no",
     summary: "A host is in a group that has no collect config.",
     message: ({ group, nearest }: { group: string; nearest: string | undefined }) =>
       `group ${group} has no collect config${nearest === undefined ? "" : `, did you mean ${nearest}?`}`,
@@ -1115,6 +1262,7 @@ const FLEET = {
   },
   "groups-unsupported": {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary: "The agent's version does not support groups.",
     message: ({ groups, version }: { groups: string; version: string }) =>
       `${unfollowed(groups)}: version ${version} does not support groups`,
@@ -1122,6 +1270,7 @@ const FLEET = {
   },
   "groups-key-layout": {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary: "The form of the agent's `store.key` does not support groups.",
     message: ({ groups }: { groups: string }) =>
       `${unfollowed(groups)}: its store.key does not support groups`,
@@ -1130,6 +1279,7 @@ const FLEET = {
   },
   "no-matching-file": {
     severity: "warning",
+    hidesLines: "no",
     summary: "No file matches an entry's path.",
     message: () => "waiting for file",
     advice: "check the path; no action is needed if the file has not been created yet",
@@ -1137,18 +1287,21 @@ const FLEET = {
   },
   "data-lost": {
     severity: "error",
+    hidesLines: "no",
     summary: "The agent has recorded a [loss](../guides/delivery.md). After 24 hours this is a note.",
     message: loss,
     advice: "run logagent audit --config /etc/logagent/agent.yaml on the host to list the lost byte ranges",
   },
   "file-truncated": {
     severity: "note",
+    hidesLines: "no",
     summary: "A file was truncated or rewritten. Lines written just before that may be lost.",
     message: loss,
     advice: "to rule out loss, rotate by renaming instead of truncating",
   },
   "rate-limited": {
     severity: "warning",
+    hidesLines: "no",
     summary: "Console only: an entry is behind because of its `rateLimit`.",
     message: (p: AtPath & TopSender & { limit: string | undefined; backlog: string; isCertain: boolean }) =>
       `the rateLimit${p.limit === undefined ? "" : ` of ${p.limit}`} ${p.isCertain ? "is" : "may be"} delaying ${p.backlog} of ${p.path}${topSenderText(p)}`,
@@ -1157,6 +1310,7 @@ const FLEET = {
   },
   "held-by-limit": {
     severity: "note",
+    hidesLines: "no",
     summary: "A log is behind because of its entry's `rateLimit`.",
     message: (p: AtPath & TopSender & { limit: string; backlog: string }) =>
       `the rateLimit of ${p.limit} is delaying ${p.backlog} of ${p.path}${topSenderText(p)}`,
@@ -1164,6 +1318,7 @@ const FLEET = {
   },
   "lines-withheld": {
     severity: "note",
+    hidesLines: "no",
     summary:
       "Since the agent's tasks started, `sample` or `rateLimit.maxBacklogBytes` has withheld lines. They are not lost while their files are on disk.",
     message: ({ sampled, skipped }: { sampled: number; skipped: number }) =>
@@ -1172,6 +1327,7 @@ const FLEET = {
   },
   "read-backlog": {
     severity: "warning",
+    hidesLines: "no",
     summary: "Console only: the agent is behind although the sink keeps up.",
     message: ({ path, backlog }: { path: string | undefined; backlog: string }) =>
       `${backlog} of ${path ?? "the agent's files"} not read yet, although the sink keeps up`,
@@ -1179,6 +1335,7 @@ const FLEET = {
   },
   "unclean-stop": {
     severity: "note",
+    hidesLines: "no",
     summary: "Console only: the agent's previous run did not stop cleanly.",
     message: () => "the agent's previous run did not stop cleanly (a kill, a crash or a power failure)",
     advice:
@@ -1186,6 +1343,7 @@ const FLEET = {
   },
   unclassified: {
     severity: "warning",
+    hidesLines: "until-fixed",
     summary:
       "This version of `logctl` does not know the problem. The agent may report it as an error or a note instead.",
     message: reasonOnly,
@@ -1237,6 +1395,14 @@ export function plainSummary(code: ProblemCode): string {
 
 export function definitionOf(code: ProblemCode): ProblemDefinition {
   return PROBLEMS[code];
+}
+
+export function mayHideLines({ code }: Pick<Problem, "code">): boolean {
+  return definitionOf(code).hidesLines !== "no";
+}
+
+export function holdsWatermark({ code }: Pick<Problem, "code">): boolean {
+  return definitionOf(code).hidesLines === "until-fixed";
 }
 
 /** False for a code that only a newer agent knows. */

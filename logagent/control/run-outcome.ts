@@ -1,5 +1,6 @@
 import { counted } from "../../base/text/format.ts";
-import { type EntryBacklog, mayHideLines, type StopGoal } from "../inputs/stop-goal.ts";
+import { mayHideLines } from "../../conf/diagnostics/problems.ts";
+import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
 import type { TaskCounts, TaskStatus } from "../inputs/task.ts";
 import type { ConfigState } from "./status/config-state.ts";
 

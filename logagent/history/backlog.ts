@@ -1,7 +1,7 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { counted } from "../../base/text/format.ts";
-import { definitionOf, severityRank } from "../../conf/diagnostics/problems.ts";
+import { mayHideLines } from "../../conf/diagnostics/problems.ts";
 import type { Watermarks } from "../control/watermark/watermarks.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { eachSegment } from "./delivered.ts";
@@ -35,9 +35,7 @@ export async function whyNotDrained({
     );
   for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems } of statuses()) {
     const why = problems[0] === undefined ? "" : ` (${problems[0].message})`;
-    const error = problems.find(
-      ({ code }) => severityRank(definitionOf(code).severity) <= severityRank("error"),
-    );
+    const error = problems.find(mayHideLines);
     const messages = Math.ceil(inputStats?.entriesBehind ?? 0);
     if (bytesBehind > 0) reasons.push(`${path}: ${counted(bytesBehind, "byte")} not acknowledged${why}`);
     else if (messages > 0 || oldestUnackedAgeMs > 0)

@@ -1,4 +1,4 @@
-import { definitionOf, type Problem, severityRank } from "../../conf/diagnostics/problems.ts";
+import { mayHideLines, type Problem } from "../../conf/diagnostics/problems.ts";
 
 /**
  * What the tasks ship before the agent exits: everything that is on disk when they first see this object.
@@ -33,25 +33,4 @@ export const UNKNOWN_BACKLOG: Backlog = { bytes: undefined, isPending: true, err
 export function startingBacklog(problems: readonly Problem[]): Backlog {
   const errors = problems.filter(mayHideLines);
   return { bytes: undefined, isPending: errors.length === 0, errors };
-}
-
-/** Rejected lines have a counter of their own. */
-const REJECTIONS: readonly Problem["code"][] = [
-  "lines-rejected",
-  "lines-too-large",
-  "lines-exceed-request-limit",
-];
-
-/** Warnings about files that are not read. */
-const UNREAD: readonly Problem["code"][] = [
-  "out-of-descriptors",
-  "symlink-refused",
-  "volume-missed",
-  "volume-unsupported",
-];
-
-/** Whether a problem may keep a task from finding, reading or shipping lines. */
-export function mayHideLines({ code }: Problem): boolean {
-  if (REJECTIONS.includes(code)) return false;
-  return UNREAD.includes(code) || severityRank(definitionOf(code).severity) <= severityRank("error");
 }

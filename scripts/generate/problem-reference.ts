@@ -25,19 +25,26 @@ logctl agents --problem topic-not-found    # list the agents that have this prob
 | \`warning\` | Something needs attention. |
 | \`note\` | No action is needed. |
 
+| Hides lines | Meaning | If a task has the problem |
+|---|---|---|
+| no | It affects no line, only slows lines down, or is about lines whose fate is recorded. | |
+| until fixed | Selected lines may not be found, read or shipped. | The watermark waits for the lines. \`run --once\` and \`verify --drained\` fail. |
+| permanently | The agent will never read some lines. | The watermark doesn't wait. \`run --once\` and \`verify --drained\` fail. |
+
 † marks a problem that stops an entry from reading its input at all. It fails the \`sink\` gate of a [rollout](../guides/rollouts.md).`;
 
 export function problemReference(): string {
   const sections = Object.entries(PROBLEM_SECTIONS).flatMap(([title, problems]) => {
     const rows = Object.entries<ProblemDefinition>(problems).map(
-      ([name, { severity, summary, advice, isInputDown }]) => [
+      ([name, { severity, hidesLines, summary, advice, isInputDown }]) => [
         `${code(name)}${isInputDown ? " †" : ""}`,
         severity,
+        hidesLines.replace("-", " "),
         prose(summary),
         prose(advice),
       ],
     );
-    return [`## ${title}`, table(["Code", "Severity", "Meaning", "What to do"], rows)];
+    return [`## ${title}`, table(["Code", "Severity", "Hides lines", "Meaning", "What to do"], rows)];
   });
   return page("conf/diagnostics/problems.ts", [INTRODUCTION, ...sections]);
 }

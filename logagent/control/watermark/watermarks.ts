@@ -4,6 +4,7 @@ import { isFileEntry } from "../../../conf/collect/entry.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
+import { mayHideLines } from "../../../conf/diagnostics/problems.ts";
 import {
   ANY_TOPIC,
   earliestOf,
@@ -13,7 +14,6 @@ import {
   topicPattern,
 } from "../../../conf/fleet/watermark.ts";
 import { type Barrier, type Lag, type MissingLines, NO_WATERMARK } from "../../inputs/barrier.ts";
-import { mayHideLines } from "../../inputs/stop-goal.ts";
 import type { Shipper, TaskStatus } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";

@@ -7,13 +7,13 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { rateLimitText } from "../../../conf/collect/volume-fields.ts";
-import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import { definitionOf, mayHideLines, type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import { topicProblems } from "../../outputs/output.ts";
 import type { Message, MessageParser } from "../../pipeline/messages/message.ts";
 import { MessageRules, type ProcessedMessage } from "../../pipeline/messages/message-rules.ts";
 import { RateLimit } from "../../pipeline/rules/rate-limit.ts";
 import { RuleScheduler } from "../../pipeline/scheduling/rule-scheduler.ts";
-import { type Backlog, mayHideLines } from "../stop-goal.ts";
+import type { Backlog } from "../stop-goal.ts";
 import type { MessageDeps, TaskStatus } from "../task.ts";
 import { type Chunk, SMALL_CHUNK_BYTES } from "./chunk-pool.ts";
 import { MessageBatch } from "./message-batch.ts";
@@ -176,7 +176,9 @@ export class MessageShipper<Mark, Input extends Message<Mark> = Message<Mark>> {
   /** See `InputTask`. `bytes` is the input's part of the {@link Backlog}. */
   catchUp(bytes: number | undefined, inputProblems: Iterable<Problem> = []): Backlog {
     this.#deps.flush?.hurry();
-    const errors = [...inputProblems, ...this.problems.all].filter(mayHideLines);
+    const errors = [...inputProblems, ...this.problems.all].filter(
+      (one) => mayHideLines(one) || definitionOf(one.code).isPositionUnsaved,
+    );
     const isPending = bytes === undefined ? errors.length === 0 : bytes > 0 && !this.isLeftToLimit;
     return { bytes, isPending, errors };
   }

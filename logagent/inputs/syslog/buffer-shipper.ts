@@ -2,7 +2,7 @@ import { untilAborted } from "../../../base/async/abort.ts";
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { SyslogEntry } from "../../../conf/collect/inputs/syslog.ts";
-import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import { holdsWatermark, problem } from "../../../conf/diagnostics/problems.ts";
 import type { Message } from "../../pipeline/messages/message.ts";
 import { type SyslogMessage, SyslogParser } from "../../pipeline/messages/syslog/syslog-parser.ts";
 import { type Barrier, NO_WATERMARK, PendingEnds, type TaskWatermark } from "../barrier.ts";
@@ -19,14 +19,6 @@ const RETRY_MS = 1_000;
 /** Messages wait for the flush interval only while this share of their buffer is free. */
 const FREE_SHARE_MIN = 3 / 4;
 const NO_ATTRIBUTES = {};
-/** With these problems, messages wait in a socket or at their senders. */
-const NOT_RECEIVING: readonly Problem["code"][] = [
-  "syslog-buffer-full",
-  "syslog-buffer-write-failed",
-  "syslog-listen-failed",
-  "syslog-tls-invalid",
-  "syslog-tls-missing",
-];
 
 /** Ships a port's buffer with one entry's rules, starting at the first unacknowledged message. */
 export class BufferShipper {
@@ -84,7 +76,7 @@ export class BufferShipper {
   watermark(newest: Barrier): TaskWatermark {
     const acked = this.#port?.buffer?.state.acked;
     if (acked === undefined) return NO_WATERMARK;
-    const areSendersWaiting = this.#port?.problems.list().some(({ code }) => NOT_RECEIVING.includes(code));
+    const areSendersWaiting = this.#port?.problems.list().some(holdsWatermark);
     if (newest !== this.#scanned && !areSendersWaiting) {
       this.#ends.add(this.#scanned, acked + this.#bytesBehind);
       this.#scanned = newest;

@@ -1,5 +1,6 @@
+import { mayHideLines } from "../../../../conf/diagnostics/problems.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
-import { type Backlog, mayHideLines, type StopGoal } from "../../stop-goal.ts";
+import type { Backlog, StopGoal } from "../../stop-goal.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { metadataWaitProblems } from "../task/missing-metadata.ts";

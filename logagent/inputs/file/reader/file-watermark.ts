@@ -1,11 +1,10 @@
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { holdsWatermark, problem } from "../../../../conf/diagnostics/problems.ts";
 import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { type Barrier, type Lag, PendingEnds } from "../../barrier.ts";
-import { mayHideLines } from "../../stop-goal.ts";
 import type { Stream } from "../stream/stream.ts";
 import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
 import type { Streams } from "../task/streams.ts";
@@ -13,9 +12,6 @@ import { hasUnsettledWrite } from "./same-size-write.ts";
 
 /** The end of a stream whose size is not known yet. */
 const WHOLE = Number.POSITIVE_INFINITY;
-
-/** The agent will never read these files, so it doesn't wait for them. Any pod could otherwise hold back a fleet. */
-const NOT_COLLECTED: readonly Problem["code"][] = ["symlink-refused", "volume-unsupported", "volume-missed"];
 
 /** Which barriers the streams of a task have passed. It only observes them. */
 export class FileWatermark {
@@ -70,7 +66,7 @@ export class FileWatermark {
     return [...problems.all, ...(metadata?.problems ?? [])].some((one) => {
       // Only the API server knows the volumes of new pods.
       if (one.code === "kubernetes-unavailable") return deps.volumes !== undefined;
-      return mayHideLines(one) && !NOT_COLLECTED.includes(one.code);
+      return holdsWatermark(one);
     });
   }
 
