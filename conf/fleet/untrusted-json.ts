@@ -5,7 +5,7 @@ import { tryParseJson } from "../../base/text/json.ts";
 import { fieldName } from "../schema/field-issues.ts";
 import { NESTING_MAX, TOO_DEEP } from "../schema/nesting.ts";
 
-const UNTRUSTED_BYTES_MAX = 64 * 1024;
+export const UNTRUSTED_BYTES_MAX = 64 * 1024;
 /** Applies to array items and object fields. */
 export const UNTRUSTED_ITEMS_MAX = 1_000;
 /** Linux's PATH_MAX. Longer strings are truncated, not rejected, because an agent may legitimately write them. */

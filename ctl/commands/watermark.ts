@@ -10,11 +10,19 @@ import { UsageError } from "../errors.ts";
 import { namesOption, type TargetFlags } from "../fleet/queries/targets.ts";
 import { rangeEndingAt } from "../fleet/queries/time-range.ts";
 import { fleetVerb, type Run } from "../fleet/verb.ts";
+import { acknowledgeGaps, REASON_CHARACTERS_MAX } from "../fleet/watermark/acknowledge.ts";
 import { awaitWatermark } from "../fleet/watermark/await-watermark.ts";
 import { dismissHosts } from "../fleet/watermark/dismiss.ts";
-import { fleetResult, type Result } from "../fleet/watermark/evaluate.ts";
+import { fleetVerdict } from "../fleet/watermark/evaluate.ts";
 import { readKnownHosts } from "../fleet/watermark/known-hosts.ts";
-import { watermarkJson, watermarkText } from "../fleet/watermark/report.ts";
+import {
+  acknowledgedJson,
+  acknowledgedText,
+  type Result,
+  resultOf,
+  watermarkJson,
+  watermarkText,
+} from "../fleet/watermark/report.ts";
 
 /** 1 and 2 mean that the command has failed, as everywhere. */
 const EXIT_CODES: Readonly<Record<Result, number>> = { complete: 0, unknown: 3, late: 4, lost: 5 };
@@ -22,12 +30,15 @@ const EXIT_CODES: Readonly<Record<Result, number>> = { complete: 0, unknown: 3, 
 interface Flags extends Pick<TargetFlags, "prefix" | "group" | "host" | "since" | "until"> {
   readonly topic?: string;
   readonly wait?: number;
+  readonly acceptPossible: boolean;
+  readonly acknowledge?: string;
   readonly dismiss: boolean;
 }
 
 const DETAILS = [
   "A watermark stands still while a file is unreadable, the config is rejected, or the agent is stopped. It covers only the configured entries, and a new entry with older lines moves it back. After a final stop or `run --once`, the host is not awaited until its agent connects again.",
-  "Each loss or rejection makes a gap, from the entry's watermark until the agent noticed it. The result is lost if a gap overlaps the range. A repair doesn't remove a gap, and `--dismiss` hides a host's gaps until its agent returns.",
+  "Each loss or rejection makes a gap, from the entry's watermark until the agent noticed it. The result is lost if an open gap overlaps the range. An agent of 0.5.0 doesn't say which losses are only possible, so its gaps count as certain.",
+  `\`--acknowledge\` takes each open gap that overlaps the range as a whole, and without \`--since\` and \`--until\` it takes the gaps of any time. The reason has at most ${REASON_CHARACTERS_MAX} characters. It needs write permission on each \`<agent-id>/collect_config.acknowledged\`, and exits with 3 if a host may still have an open gap.`,
   "Watermarks use each host's clock. The command reports a difference of over 5 s, and waits for both clocks, but can't check an offline host's. It needs read permission on the prefix, and write permission on each `<agent-id>/questions/`.",
 ];
 
@@ -51,14 +62,21 @@ export function addWatermark(program: Command, session: Session): void {
       "how long to wait for hosts that are late or unknown (default: 0s)",
       durationOption,
     )
+    .option("--accept-possible", "pass if all losses are only possible ones", false)
+    .option("--acknowledge <reason>", "accept the selected losses, and record who did so, when and why")
     .option("--dismiss", "stop waiting for the selected hosts that are offline", false)
     .addHelpText("after", "\nExit codes: 0 complete, 3 unknown, 4 late, 5 lost; 1 or 2 if the command failed")
     .action(() => {
       const flags = command.opts<Flags>();
+      if (flags.acknowledge !== undefined) return fleetVerb(session, flags, acknowledge);
       return fleetVerb(session, flags, flags.dismiss ? dismiss : check);
     });
   addDetails(command, DETAILS);
-  addFlagRules(command, { flags: ["--topic", "--since", "--until", "--wait"], without: "--dismiss" });
+  addFlagRules(command, {
+    flags: ["--topic", "--since", "--until", "--wait", "--accept-possible", "--acknowledge"],
+    without: "--dismiss",
+  });
+  addFlagRules(command, { flags: ["--wait", "--accept-possible"], without: "--acknowledge" });
 }
 
 async function check({ session, context }: Run, flags: Flags): Promise<void> {
@@ -70,11 +88,27 @@ async function check({ session, context }: Run, flags: Flags): Promise<void> {
     waitsFor: ["late", "unknown"],
     readHosts: () => readKnownHosts(context, flags),
   });
-  session.exitCode = EXIT_CODES[fleetResult(hosts)];
+  const view = { ...range, acceptsPossible: flags.acceptPossible };
+  session.exitCode = EXIT_CODES[resultOf(fleetVerdict(hosts), view)];
   session.io.out(
     session.formatName === "json"
-      ? `${JSON.stringify(watermarkJson(hosts, range))}\n`
-      : watermarkText(hosts, range),
+      ? `${JSON.stringify(watermarkJson(hosts, view))}\n`
+      : watermarkText(hosts, view),
+  );
+}
+
+async function acknowledge({ session, context }: Run, flags: Flags): Promise<void> {
+  const { topic, group, host, since, until, acknowledge: reason = "" } = flags;
+  if ((topic ?? group ?? host ?? since ?? until) === undefined)
+    throw new UsageError(
+      "select losses with --host, --group, --topic, --since or --until, or use --group all",
+    );
+  const nowMs = context.clock.wallMs();
+  const times = (since ?? until) === undefined ? { sinceMs: 0, untilMs: nowMs } : rangeEndingAt(flags, nowMs);
+  const hosts = await acknowledgeGaps(context, { ...flags, range: { topic, ...times }, reason });
+  if (hosts.some(({ failure }) => failure !== undefined)) session.exitCode = EXIT_CODES.unknown;
+  session.io.out(
+    session.formatName === "json" ? `${JSON.stringify(acknowledgedJson(hosts))}\n` : acknowledgedText(hosts),
   );
 }
 

@@ -37,7 +37,7 @@ export async function awaitBacklogs(
   return (host) => {
     const result = byAgent.get(host.agent);
     if (tooOld.has(host.agent)) return { ...host, notes: [...host.notes, TOO_OLD] };
-    const isExplained = result?.result === "unknown" && host.unknown.length > 0;
+    const isExplained = result?.verdict === "unknown" && host.unknown.length > 0;
     return result === undefined || isExplained
       ? host
       : { ...host, unknown: [...host.unknown, ...whyIncomplete(result, untilMs)] };
@@ -45,9 +45,9 @@ export async function awaitBacklogs(
 }
 
 /** The verification itself finds the losses that were noticed within the range. */
-function whyIncomplete({ result, cause, gaps }: HostResult, untilMs: number): readonly string[] {
-  if (result === "unknown") return [`lines of the range may still wait on its disk: ${cause}`];
-  if (result === "late")
+function whyIncomplete({ verdict, cause, gaps }: HostResult, untilMs: number): readonly string[] {
+  if (verdict === "unknown") return [`lines of the range may still wait on its disk: ${cause}`];
+  if (verdict === "late")
     return [`lines that were on its disk at ${timeText(untilMs)} have not arrived: ${cause}`];
   return gaps
     .filter(({ toMs }) => toMs >= untilMs)

@@ -1,4 +1,5 @@
 import { doubledMs } from "../../../base/async/backoff.ts";
+import type { Verdict } from "../../../conf/fleet/verdict.ts";
 import {
   readWatermarkResponse,
   WATERMARK_WAIT_MS,
@@ -8,7 +9,7 @@ import {
 import { ClientError } from "../../../store/client/client-error.ts";
 import { isTransient } from "../context.ts";
 import { type AskContext, askHosts } from "../queries/ask-hosts.ts";
-import { type HostResult, hostResult, type Range, type Result } from "./evaluate.ts";
+import { type HostResult, hostResult, type Range } from "./evaluate.ts";
 import type { KnownHost } from "./known-hosts.ts";
 
 /** The pause between two rounds. It is also at least this long for each host that was read, and each that was asked. */
@@ -19,18 +20,18 @@ const STORE = { perHostMs: 5, spreadMsMax: 60_000 } as const;
 interface Wait {
   readonly range: Range;
   readonly waitMs: number;
-  readonly waitsFor: readonly Result[];
+  readonly waitsFor: readonly Verdict[];
   readonly readHosts: () => Promise<readonly KnownHost[]>;
 }
 
-/** Asks the hosts until none has a result in `waitsFor`, or `waitMs` is over. Throws ClientError, or what `readHosts` throws. */
+/** Asks the hosts until none has a verdict in `waitsFor`, or `waitMs` is over. Throws ClientError, or what `readHosts` throws. */
 export async function awaitWatermark(
   context: AskContext,
   { range, waitMs, waitsFor, readHosts }: Wait,
 ): Promise<readonly HostResult[]> {
   const { clock } = context;
   const deadlineMs = clock.monotonicMs() + waitMs;
-  const isSettled = ({ result }: HostResult) => !waitsFor.includes(result);
+  const isSettled = ({ verdict }: HostResult) => !waitsFor.includes(verdict);
   // A host that has passed is not asked again.
   const passed = new Map<string, HostResult>();
   for (let round = 0; ; round += 1) {

@@ -2,8 +2,13 @@
 import { printable } from "../../../base/text/printable.ts";
 import { type AgentStatus, WATERMARK_FEATURE } from "../../../conf/diagnostics/agent-status.ts";
 import { hostLists } from "../../../conf/fleet/host-lists.ts";
-import { ALL, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
-import { readStoredWatermarks, type StoredWatermarks } from "../../../conf/fleet/watermark.ts";
+import { ALL, acknowledgedKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import {
+  type Gap,
+  readAcknowledged,
+  readStoredWatermarks,
+  type StoredWatermarks,
+} from "../../../conf/fleet/watermark.ts";
 import { CommandFailed } from "../../errors.ts";
 import { byName } from "../../format/text.ts";
 import { groupHint } from "../agents/group-findings.ts";
@@ -16,6 +21,8 @@ import { type TargetFlags, UNAVAILABLE } from "../queries/targets.ts";
 export type KnownHost = {
   readonly agent: string;
   readonly groups: readonly string[];
+  /** The value of its `acknowledgedKey()`. */
+  readonly acknowledged?: readonly Gap[];
 } /** `ifSilent` is what its keys say. A killed agent stays online until its lease expires. */ & (
   | { readonly state: "online"; readonly ifSilent?: () => OfflineHost }
   | { readonly state: "unknown"; readonly reason: string }
@@ -73,10 +80,17 @@ function hostsIn(fleet: KnownKeys, named: readonly string[]): KnownHost[] {
   }
   return [...agents].map((agent) => {
     const [own, ...duplicates]: readonly AgentReport[] = reports.get(agent) ?? [];
-    if (own?.state !== "alive") return offlineHost(agent, fleet);
+    const acknowledged = readAcknowledged(keys.get(acknowledgedKey(hostKeys(prefix, agent)))?.value);
+    if (own?.state !== "alive") return { ...offlineHost(agent, fleet), acknowledged };
     const reason = duplicates.length > 0 ? "two agents have this agent ID" : whyNotAsked(own.status);
     if (reason !== undefined) return { agent, groups: own.groups, state: "unknown", reason };
-    return { agent, groups: own.groups, state: "online", ifSilent: () => offlineHost(agent, fleet) };
+    return {
+      agent,
+      groups: own.groups,
+      acknowledged,
+      state: "online",
+      ifSilent: () => offlineHost(agent, fleet),
+    };
   });
 }
 

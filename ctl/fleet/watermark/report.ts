@@ -1,39 +1,59 @@
 import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
-import { formatSeconds } from "../../format/go-text.ts";
+import { type Verdict, verdictOfGap, worstVerdict } from "../../../conf/fleet/verdict.ts";
+import type { Gap } from "../../../conf/fleet/watermark.ts";
+import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { rangeText, timeText } from "../queries/time-range.ts";
-import { fleetResult, type HostResult, type Range } from "./evaluate.ts";
+import type { Acknowledged } from "./acknowledge.ts";
+import { fleetVerdict, type HostResult, type Range } from "./evaluate.ts";
 
 /** `-w json` lists all. */
 const HOSTS_SHOWN_MAX = 20;
 
-export function watermarkJson(hosts: readonly HostResult[], { topic, sinceMs, untilMs }: Range): object {
-  const time = (ms: number | undefined) => (ms ? new Date(ms) : null);
+const QUALIFIERS: Partial<Record<Verdict, string>> = {
+  "possibly-lost": " (possible losses only)",
+  acknowledged: " (with acknowledged losses)",
+};
+
+/** What a scheduler does with a verdict. Each has an exit code. */
+export type Result = Exclude<Verdict, "possibly-lost" | "acknowledged">;
+
+interface View extends Range {
+  readonly acceptsPossible: boolean;
+}
+
+export function resultOf(verdict: Verdict, { acceptsPossible }: Pick<View, "acceptsPossible">): Result {
+  if (verdict === "possibly-lost") return acceptsPossible ? "complete" : "lost";
+  return verdict === "acknowledged" ? "complete" : verdict;
+}
+
+export function watermarkJson(hosts: readonly HostResult[], view: View): object {
+  const { topic, sinceMs, untilMs } = view;
+  const verdict = fleetVerdict(hosts);
   return {
-    result: fleetResult(hosts),
+    result: resultOf(verdict, view),
+    verdict,
     topic: topic ?? null,
     since: new Date(sinceMs),
     until: new Date(untilMs),
-    completeThrough: time(fleetThroughMs(hosts, untilMs)),
+    completeThrough: dateOrNull(fleetThroughMs(hosts, untilMs)),
     hostCount: hosts.filter(isCovered).length,
     hosts: notable(hosts).map((host) => ({
       agent: host.agent,
-      result: host.result,
-      completeThrough: time(host.throughMs),
+      result: resultOf(host.verdict, view),
+      verdict: host.verdict,
+      completeThrough: dateOrNull(host.throughMs),
       topic: host.topic ?? null,
       cause: host.cause ?? null,
-      gaps: host.gaps.map((gap) => ({
-        topic: gap.topic,
-        from: time(gap.fromMs),
-        to: time(gap.toMs),
-        reason: gap.reason,
-      })),
+      gaps: host.gaps.filter(isOpen).map(gapJson),
+      acknowledged: host.gaps.filter((gap) => !isOpen(gap)).map(gapJson),
       clockAheadMs: host.clockAheadMs ?? null,
     })),
   };
 }
 
-export function watermarkText(hosts: readonly HostResult[], range: Range): string {
+export function watermarkText(hosts: readonly HostResult[], range: View): string {
+  const verdict = fleetVerdict(hosts);
   const subject = range.topic === undefined ? "all topics" : `topic ${range.topic}`;
   const count = hosts.filter(isCovered).length;
   const finished = hosts.filter(
@@ -41,7 +61,7 @@ export function watermarkText(hosts: readonly HostResult[], range: Range): strin
   ).length;
   const listed = notable(hosts);
   const lines = [
-    `${fleetResult(hosts)}: ${subject}, ${rangeText(range)}`,
+    `${resultOf(verdict, range)}: ${subject}, ${rangeText(range)}${QUALIFIERS[verdict] ?? ""}`,
     count === 0
       ? `No selected host ships to ${range.topic ?? "any topic"}`
       : `Watermark of ${counted(count, "host")}: ${timeOrNone(fleetThroughMs(hosts, range.untilMs))}`,
@@ -50,17 +70,90 @@ export function watermarkText(hosts: readonly HostResult[], range: Range): strin
     ...(listed.length > HOSTS_SHOWN_MAX
       ? [`and ${counted(listed.length - HOSTS_SHOWN_MAX, "more host")}: use -w json`]
       : []),
+    ...advice(hosts, range),
   ];
-  return lines.map((line) => `${printable(line)}\n`).join("");
+  return linesText(lines);
 }
 
-function hostLines({ agent, result, throughMs, cause, gaps, clockAheadMs }: HostResult): readonly string[] {
-  const lines = [`${agent}: ${result}${result === "late" ? `, watermark ${timeOrNone(throughMs)}` : ""}`];
-  if (cause !== undefined) lines.push(`  ${cause}`);
-  for (const { topic, fromMs, toMs, reason } of gaps)
+export function acknowledgedJson(hosts: readonly Acknowledged[]): object {
+  return {
+    hosts: hosts.map(({ agent, gaps, failure = null }) => ({
+      agent,
+      acknowledged: gaps.map(gapJson),
+      failure,
+    })),
+  };
+}
+
+export function acknowledgedText(hosts: readonly Acknowledged[]): string {
+  const count = hosts.flatMap(({ gaps }) => gaps).length;
+  return linesText([
+    hosts.length === 0 ? "No open gap to acknowledge" : `Acknowledged ${counted(count, "gap")}`,
+    ...hosts.flatMap(({ agent, gaps, failure }) => [
+      failure === undefined ? `${agent}:` : `${agent}: failed: ${failure}`,
+      ...gaps.flatMap(gapLines),
+    ]),
+  ]);
+}
+
+function gapJson({
+  topic,
+  fromMs,
+  toMs,
+  reason,
+  fate,
+  bytes,
+  fileCount,
+  files = [],
+  acknowledged,
+}: Gap): object {
+  return {
+    topic,
+    from: dateOrNull(fromMs),
+    to: dateOrNull(toMs),
+    reason,
+    fate: fate ?? null,
+    bytes: bytes ?? null,
+    fileCount: fileCount ?? null,
+    files,
+    acknowledged: acknowledged && {
+      by: acknowledged.by,
+      at: new Date(acknowledged.atMs),
+      reason: acknowledged.reason,
+    },
+  };
+}
+
+function gapLines(gap: Gap): readonly string[] {
+  const { topic, fromMs, toMs, reason, fate, bytes, files = [], fileCount = 0, acknowledged } = gap;
+  const times = `${fromMs === 0 ? "up" : `from ${timeText(fromMs)}`} to ${timeText(toMs)}`;
+  const lines = [`  gap in ${topic}, ${times}: ${reason}`];
+  if (fate !== undefined) lines.push(`    ${fate.replace("-", " ")}: ${sizeText(bytes)}`);
+  for (const file of files)
+    lines.push(`      ${file.path}${file.bytes > 0 ? `: ${formatBytes(file.bytes)}` : ""}`);
+  if (fileCount > files.length) lines.push(`      ${counted(fileCount, "file")} in all`);
+  if (acknowledged !== undefined)
     lines.push(
-      `  gap in ${topic}, ${fromMs === 0 ? "up" : `from ${timeText(fromMs)}`} to ${timeText(toMs)}: ${reason}`,
+      `    acknowledged by ${acknowledged.by} at ${timeText(acknowledged.atMs)}: ${acknowledged.reason}`,
     );
+  return lines;
+}
+
+function advice(hosts: readonly HostResult[], view: View): readonly string[] {
+  const verdicts = hosts.flatMap(({ gaps }) => gaps.map(verdictOfGap));
+  const lines: string[] = [];
+  if (verdicts.some((verdict) => resultOf(verdict, view) === "lost"))
+    lines.push(
+      `To accept these losses, use --acknowledge REASON${verdicts.includes("lost") ? "" : ", or pass with --accept-possible"}`,
+    );
+  return lines;
+}
+
+function hostLines({ agent, verdict, throughMs, cause, gaps, clockAheadMs }: HostResult): readonly string[] {
+  const state = verdict === "late" ? `late, watermark ${timeOrNone(throughMs)}` : verdict.replace("-", " ");
+  const lines = [`${agent}: ${state}`];
+  if (cause !== undefined) lines.push(`  ${cause}`);
+  lines.push(...gaps.flatMap(gapLines));
   if (clockAheadMs !== undefined)
     lines.push(
       `  its clock is about ${formatSeconds(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? "ahead of" : "behind"} this machine's`,
@@ -75,16 +168,36 @@ function fleetThroughMs(hosts: readonly HostResult[], untilMs: number): number {
   return hosts.some(isCovered) ? untilMs : 0;
 }
 
-function isCovered({ topic, result }: HostResult): boolean {
-  return topic !== undefined || result !== "complete";
+function isCovered({ topic, verdict }: HostResult): boolean {
+  return topic !== undefined || verdict !== "complete";
 }
 
-/** Furthest behind first. */
+/** The worst verdict first, and then the furthest behind. */
 function notable(hosts: readonly HostResult[]): readonly HostResult[] {
   const timeOf = ({ throughMs = Number.MAX_SAFE_INTEGER }: HostResult) => throughMs;
+  const order = (a: HostResult, b: HostResult) => {
+    if (a.verdict === b.verdict) return timeOf(a) - timeOf(b);
+    return worstVerdict([a.verdict, b.verdict]) === a.verdict ? -1 : 1;
+  };
   return hosts
-    .filter(({ result, clockAheadMs }) => result !== "complete" || clockAheadMs !== undefined)
-    .sort((a, b) => timeOf(a) - timeOf(b));
+    .filter(({ verdict, clockAheadMs }) => verdict !== "complete" || clockAheadMs !== undefined)
+    .sort(order);
+}
+
+function isOpen({ acknowledged }: Gap): boolean {
+  return acknowledged === undefined;
+}
+
+function sizeText(bytes: number | undefined): string {
+  return bytes ? formatBytes(bytes) : "size unknown";
+}
+
+function linesText(lines: readonly string[]): string {
+  return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+function dateOrNull(ms: number | undefined): Date | null {
+  return ms ? new Date(ms) : null;
 }
 
 function timeOrNone(ms: number | undefined): string {

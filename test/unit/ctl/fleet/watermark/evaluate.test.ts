@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rangeEndingAt } from "../../../../../ctl/fleet/queries/time-range.ts";
-import { fleetResult, hostResult } from "../../../../../ctl/fleet/watermark/evaluate.ts";
+import { fleetVerdict, hostResult } from "../../../../../ctl/fleet/watermark/evaluate.ts";
 
 const range = { topic: "web", sinceMs: 10_000, untilMs: 50_000, askedAtMs: 60_000, endedAtMs: 61_000 };
 const gap = { topic: "w*", fromMs: 40_000, toMs: 55_000, reason: "gone" };
@@ -39,7 +39,7 @@ for (const [name, hosts, expected] of [
   ],
 ] as const)
   test(`the watermark's result with ${name} is ${expected}`, () =>
-    assert.equal(fleetResult(hosts), expected));
+    assert.equal(fleetVerdict(hosts), expected));
 
 test("a clock is reported if it is off by more than the round and the tolerance", () => {
   assert.deepEqual(
