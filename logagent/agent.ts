@@ -12,6 +12,7 @@ import type { Logger } from "../base/log/logger.ts";
 import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import { type AgentConfig, isStandalone } from "../conf/agent/config.ts";
+import type { Acknowledgment } from "../conf/fleet/watermark.ts";
 import { Collector, type StopOptions, type StopSignals } from "./control/collector.ts";
 import { variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
@@ -38,6 +39,8 @@ export interface AgentOptions extends Pick<StopOptions, "once"> {
   /** Other agents run in the same process, so this one must not limit the memory or tune the heap. */
   readonly sharesProcess?: boolean;
   readonly systemd?: Notifier;
+  /** For what earlier runs have left open in the ledger. */
+  readonly acknowledgment?: Acknowledgment | undefined;
   /** Subscribes to new versions of the agent config. Only `deletedFiles` takes effect. */
   readonly onReload?: (listener: (config: AgentConfig) => void) => Disposable;
 }
@@ -101,7 +104,7 @@ interface Agent extends OnDemandDeps, AsyncDisposable {
 async function openAgent(
   config: AgentConfig,
   log: Logger,
-  { sharesProcess, onReload }: AgentOptions,
+  { sharesProcess, onReload, acknowledgment }: AgentOptions,
 ): Promise<Agent> {
   const { disk, clock, random } = systemPlatform;
   const instance = { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid };
@@ -131,6 +134,7 @@ async function openAgent(
       log,
     }),
   );
+  collector.sinks.ledger.acknowledge(() => acknowledgment);
   resources.use(onReload?.(({ deletedFiles }) => collector.sinks.setDeletedFiles(deletedFiles)));
 
   // Beside them: the memory limit, the status and the metrics.

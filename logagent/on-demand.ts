@@ -59,7 +59,7 @@ export async function watchSkippedLines(
 }
 
 function queryHandler(ip: string, deps: OnDemandDeps): QueryHandler {
-  const { config, watcher, collector, own, taps, clock, log } = deps;
+  const { config, collector, own, taps, clock, log } = deps;
   const { sinks, watermarkWriter } = collector;
   const parts = { ip, own, taps, log, supervisor: sinks, sink: sinks, checkpoints: sinks };
   return async (query, signal) => {
@@ -78,11 +78,9 @@ function queryHandler(ip: string, deps: OnDemandDeps): QueryHandler {
     const history = readHistoryQuery(query);
     if (history !== undefined) {
       const { respondToHistoryQuery } = await import("./history/respond.ts");
-      const isConfigRejected = () => watcher.state.failed !== undefined;
       return respondToHistoryQuery(history, {
         sinks: sinks.all,
         watermarks: watermarkWriter.watermarks,
-        isConfigRejected,
         clock,
         log,
       });

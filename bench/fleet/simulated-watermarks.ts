@@ -9,7 +9,9 @@ import { respondToWatermarkQuery } from "../../logagent/control/watermark/respon
 import { WatermarkWriter } from "../../logagent/control/watermark/watermark-writer.ts";
 import type { Barrier } from "../../logagent/inputs/barrier.ts";
 import type { Shipper } from "../../logagent/inputs/task.ts";
+import { Ledger } from "../../logagent/state/losses/ledger.ts";
 import { MemoryDisk } from "../../test/support/fakes/memory-disk.ts";
+import { watermarkSink } from "../../test/support/fakes/watermark-sink.ts";
 import { taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
 import { clockWithRandomUptime, type SimulatedAgent } from "../store/simulated-agent.ts";
 
@@ -45,15 +47,8 @@ export async function startWatermarks(
   const supervisor = { shippers: entries.map(busyTask), entryAt: () => undefined, hasUnlistedWork: false };
   const stored = Promise.withResolvers<void>();
   const writer = await WatermarkWriter.open({
-    sinks: [
-      {
-        name: "default",
-        supervisor,
-        checkpoints: { newestLosses: [] },
-        onMissing: () => undefined,
-        bufferedWithoutTask: () => [],
-      },
-    ],
+    sinks: [watermarkSink(supervisor)],
+    ledger: new Ledger(),
     config: () => config,
     instance,
     linesAcked: clock.wallMs,

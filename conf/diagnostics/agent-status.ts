@@ -210,6 +210,8 @@ export const HISTORY_TOPICS_FEATURE = "history-topics";
 export const VOLUME_FEATURE = "volume";
 /** The agent responds to the queries of `logctl watermark`. */
 export const WATERMARK_FEATURE = "watermark";
+/** The agent reports only the losses that are neither withdrawn nor acknowledged. */
+export const LEDGER_FEATURE = "ledger";
 
 export type AgentInstance = z.output<typeof agentInstanceSchema>;
 export type ConfigFailure = z.output<typeof configFailureSchema>;

@@ -63,12 +63,12 @@ export function allGaps(
 }
 
 /** An acknowledgment covers only what the operator saw. A later loss ends later, so it alarms again. */
-export function acknowledgmentOf(
-  { topic, fate, fromMs, toMs }: Pick<Gap, "topic" | "fate" | "fromMs" | "toMs">,
-  acknowledged: readonly Gap[],
-): Acknowledgment | undefined {
-  const isSameKind = (seen: Gap) =>
-    (seen.topic === topic || seen.topic === ANY_TOPIC) && (seen.fate === fate || seen.fate === undefined);
-  return acknowledged.find((seen) => isSameKind(seen) && seen.fromMs <= fromMs && toMs <= seen.toMs)
-    ?.acknowledged;
+export function acknowledgmentOf(gap: Gap, acknowledged: readonly Gap[]): Acknowledgment | undefined {
+  return acknowledged.find((seen) => covers(seen, gap))?.acknowledged;
+}
+
+export function covers(wide: Gap, { topic, fate, fromMs, toMs }: Gap): boolean {
+  const hasTopic = wide.topic === topic || wide.topic === ANY_TOPIC;
+  const hasFate = wide.fate === fate || wide.fate === undefined;
+  return hasTopic && hasFate && wide.fromMs <= fromMs && toMs <= wide.toMs;
 }

@@ -62,6 +62,8 @@ const storedSchema = hostWatermarksSchema.extend({
   state: z.enum(["active", "finished", "dismissed"]),
   /** The ID of the agent's process. */
   instance: z.string(),
+  /** Set if its data disk was full: the last process that its data directory knows of. */
+  savedInstance: z.string().optional(),
   /** As in its status. */
   groups: z.array(z.string()),
   digest: z.string().optional(),

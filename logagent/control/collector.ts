@@ -55,6 +55,7 @@ export class Collector implements AsyncDisposable {
     const sinks = await SinkRuntimes.open(config, deps);
     const watermarkWriter = await WatermarkWriter.open({
       sinks: sinks.all,
+      ledger: sinks.ledger,
       config: configState,
       instance,
       barrierEveryMs,
@@ -68,7 +69,9 @@ export class Collector implements AsyncDisposable {
       log,
     });
     const view = { ...sinks.view, config: configState };
-    const shutdown = new Shutdown({ options: config.shutdown, sinks, view, clock, log });
+    const run = { startedAtMs: clock.wallMs(), failedSinceMs: watermarkWriter.failedSinceMs };
+    const ledger = () => ({ ...run, items: sinks.ledger.items });
+    const shutdown = new Shutdown({ options: config.shutdown, sinks, view, ledger, clock, log });
     return new Collector(sinks, watermarkWriter, shutdown);
   }
 
@@ -100,6 +103,7 @@ export class Collector implements AsyncDisposable {
     this.watermarkWriter.watermarks.freeze();
     const outcome = await this.#shutdown.drain(AbortSignal.any([force, this.sinks.gone]));
     await Promise.allSettled(this.#loops);
+    this.watermarkWriter.failedSinceMs = outcome.failedSinceMs;
     await this.watermarkWriter.close({ isFinished: outcome.isFinished, signal: force });
     return outcome;
   }

@@ -1,13 +1,20 @@
 import { counted } from "../../base/text/format.ts";
+import { LOSS_RECENT_MS } from "../../conf/diagnostics/agent-status.ts";
 import { mayHideLines } from "../../conf/diagnostics/problems.ts";
 import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
 import type { TaskCounts, TaskStatus } from "../inputs/task.ts";
+import { isOpen } from "../state/losses/ledger.ts";
+import { describeItem, type LedgerItem, mergeItems, totalBytes } from "../state/losses/ledger-item.ts";
 import type { ConfigState } from "./status/config-state.ts";
 
 export interface RunOutcome {
   readonly counts: TaskCounts;
-  /** Empty if every line that was on disk has arrived, or was left out by a filter or by sampling. */
+  /** Empty if every line that was on disk has arrived, or was left out by a filter or by sampling, or is acknowledged. */
   readonly failures: readonly string[];
+  /** What has not arrived, by cause. Counts of 0 are left out. */
+  readonly leftOut: Readonly<Record<string, number>>;
+  /** Set if the ledger has failed the run. Every retry counts the gaps since this time, however late it comes. */
+  readonly failedSinceMs: number | undefined;
   /** The run ended with a final stop or `--once`, and has left no line behind. Some may be lost. */
   readonly isFinished: boolean;
   /** What each entry has left behind. */
@@ -24,19 +31,59 @@ interface EndOfRun {
   readonly backlogs: readonly EntryBacklog[];
   readonly counts: TaskCounts;
   readonly checkpointFailure: string | undefined;
+  readonly ledger: RunLedger;
+}
+
+export interface RunLedger {
+  readonly items: readonly LedgerItem[];
+  /** A run answers for its own gaps, for those of the day before it, and for those that have failed an earlier run. */
+  readonly startedAtMs: number;
+  readonly failedSinceMs: number | undefined;
 }
 
 export function outcomeOf(end: EndOfRun): RunOutcome {
   const idle = end.tasks.filter(
     ({ path, files, bytesRead }) => path.startsWith("/") && files + bytesRead === 0,
   );
+  const { items, startedAtMs, failedSinceMs } = end.ledger;
+  const sinceMs = Math.min(startedAtMs - LOSS_RECENT_MS, failedSinceMs ?? startedAtMs);
+  const isJob = end.goal !== undefined && end.goal.kind !== "restart";
+  // Withheld lines are still on the disk, whatever their age.
+  const missing = items.filter(({ fate, lastNoticedMs }) => fate === "withheld" || lastNoticedMs >= sinceMs);
+  const open = mergeItems(missing.filter(isOpen), 0);
   return {
     counts: end.counts,
     backlogs: end.backlogs,
     isFinished: isFinished(end),
-    failures: whyIncomplete(end),
+    failures: [...whyIncomplete(end), ...open.map(describeItem)],
+    leftOut: leftOut(end, missing),
+    failedSinceMs: open.length > 0 && (isJob || failedSinceMs !== undefined) ? sinceMs : undefined,
     withoutFiles: idle.map(({ path }) => path),
   };
+}
+
+function leftOut({ tasks, backlogs }: EndOfRun, missing: readonly LedgerItem[]): RunOutcome["leftOut"] {
+  // With routes, the same lines have an item for each topic.
+  const distinct = [
+    ...new Map(
+      missing
+        .filter(isOpen)
+        .map((item) => [item.source ? JSON.stringify([item.fate, item.source]) : item, item]),
+    ).values(),
+  ];
+  const ofFate = (wanted: LedgerItem["fate"]) => distinct.filter(({ fate }) => fate === wanted);
+  const counts = {
+    filteredLines: tasks.reduce((sum, task) => sum + task.linesDropped, 0),
+    sampledLines: tasks.reduce((sum, task) => sum + task.linesSampled, 0),
+    owedBytes: bytesOf(backlogs),
+    skippedBytes: totalBytes(ofFate("withheld")),
+    rejectedBytes: totalBytes(ofFate("rejected")),
+    deselectedBytes: totalBytes(ofFate("deselected")),
+    lostBytes: totalBytes(ofFate("lost")),
+    possibleLosses: ofFate("possibly-lost").length,
+    acknowledgedGaps: missing.filter(({ acknowledged }) => acknowledged !== undefined).length,
+  };
+  return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
 }
 
 function isFinished({ goal, config, tasks, backlogs }: EndOfRun): boolean {
@@ -47,19 +94,10 @@ function isFinished({ goal, config, tasks, backlogs }: EndOfRun): boolean {
   return backlogs.every(({ bytes, errors }) => bytes === 0 && errors.length === 0);
 }
 
-function whyIncomplete({ goal, config, tasks, backlogs, counts, checkpointFailure }: EndOfRun): string[] {
-  const missing: readonly (readonly [count: number, noun: string, outcome: string])[] = [
-    [counts.bytesLost, "byte", "lost"],
-    [counts.lossesUnknown - counts.copyTruncations, "gap", "of unknown size reported as a possible loss"],
-    [counts.linesRejected, "line", "rejected by the sink"],
-    [tasks.reduce((sum, task) => sum + task.linesSkipped, 0), "line", "skipped by a rate limit"],
-  ];
+function whyIncomplete({ goal, config, tasks, backlogs, checkpointFailure }: EndOfRun): string[] {
   return [
     configFailure(config, goal),
     ...backlogs.map((backlog) => backlogFailure(backlog, tasks)),
-    ...missing.map(([count, noun, outcome]) =>
-      count > 0 ? `${counted(count, noun)} ${outcome}` : undefined,
-    ),
     checkpointFailure && `cannot write the checkpoints, so the next run repeats lines: ${checkpointFailure}`,
   ].filter((failure) => failure !== undefined);
 }

@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
 import { addCounts } from "../inputs/task.ts";
 import type { SinkRuntimes } from "../runtime/sink-runtimes.ts";
-import { awaitsConfig, bytesOf, outcomeOf, type RunOutcome } from "./run-outcome.ts";
+import { awaitsConfig, bytesOf, outcomeOf, type RunLedger, type RunOutcome } from "./run-outcome.ts";
 import type { AgentView } from "./status/agent-view.ts";
 
 /** The pause between two checks of the backlog. With many files it is longer: this many times the duration of a check. */
@@ -25,6 +25,7 @@ export interface ShutdownDeps {
   readonly options: AgentConfig["shutdown"];
   readonly sinks: Pick<SinkRuntimes, "pursue" | "catchUp" | "drain">;
   readonly view: Pick<AgentView, "config" | "tasks" | "countsWithoutTask" | "checkpointFailure">;
+  readonly ledger: () => RunLedger;
   readonly clock: Clock;
   readonly log: Logger;
 }
@@ -100,7 +101,7 @@ export class Shutdown {
         "stopped before everything on disk was shipped",
       );
     const facts = { goal: this.#goal, config: view.config(), checkpointFailure: view.checkpointFailure() };
-    return outcomeOf({ ...facts, tasks, backlogs, counts: this.#counts });
+    return outcomeOf({ ...facts, tasks, backlogs, counts: this.#counts, ledger: this.#deps.ledger() });
   }
 
   get #counts(): RunOutcome["counts"] {

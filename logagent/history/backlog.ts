@@ -4,18 +4,21 @@ import { counted } from "../../base/text/format.ts";
 import { mayHideLines } from "../../conf/diagnostics/problems.ts";
 import type { Watermarks } from "../control/watermark/watermarks.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import { isOpen } from "../state/losses/ledger.ts";
+import { describeItem } from "../state/losses/ledger-item.ts";
 import { eachSegment } from "./delivered.ts";
 
 /** How long the tasks get to note where their inputs end. A task with very many files pauses for long between two scans. */
 const SCAN = { waitMs: 6_000, perFileMs: 1, pollMs: 100 } as const;
+const CAUSES_MAX = 20;
 
 export interface DrainDeps {
   readonly sinks: readonly SinkRuntime[];
-  readonly watermarks: Pick<Watermarks, "hurry" | "unscannedSince">;
+  readonly watermarks: Pick<Watermarks, "hurry" | "measure" | "unscannedSince">;
   readonly clock: Clock;
 }
 
-/** Why deleting this machine would lose lines. Unlike the watermark, this counts unfinished lines, and those after the barrier. */
+/** Why deleting this machine would lose lines. Besides what the ledger owes, this counts unfinished lines, and those after the barrier. */
 export async function whyNotDrained({
   sinks,
   watermarks,
@@ -27,24 +30,26 @@ export async function whyNotDrained({
   const barrier = watermarks.hurry();
   do await clock.sleep(SCAN.pollMs, { signal });
   while (watermarks.unscannedSince(barrier).length > 0 && clock.monotonicMs() < barrier.monotonicMs + waitMs);
-  const unscanned = new Set(watermarks.unscannedSince(barrier));
-  const reasons = sinks
-    .flatMap((runtime) => runtime.bufferedWithoutTask())
-    .map(
-      ({ path, bytes }) => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
-    );
-  for (const { path, bytesBehind, oldestUnackedAgeMs, inputStats, problems } of statuses()) {
-    const why = problems[0] === undefined ? "" : ` (${problems[0].message})`;
-    const error = problems.find(mayHideLines);
-    const messages = Math.ceil(inputStats?.entriesBehind ?? 0);
-    if (bytesBehind > 0) reasons.push(`${path}: ${counted(bytesBehind, "byte")} not acknowledged${why}`);
-    else if (messages > 0 || oldestUnackedAgeMs > 0)
-      reasons.push(`${path}: messages are not acknowledged${why}`);
-    // What the task cannot read is in no count.
-    else if (error !== undefined) reasons.push(`${path}: ${error.message}`);
-    else if (unscanned.has(path)) reasons.push(`${path}: its task has not finished a scan yet${why}`);
-  }
-  return reasons;
+  const unacknowledged = statuses().flatMap(
+    ({ path, bytesBehind, oldestUnackedAgeMs, inputStats, problems }) => {
+      const why = problems[0] === undefined ? "" : ` (${problems[0].message})`;
+      if (bytesBehind > 0) return `${path}: ${counted(bytesBehind, "byte")} not acknowledged${why}`;
+      if ((inputStats?.entriesBehind ?? 0) > 0 || oldestUnackedAgeMs > 0)
+        return `${path}: messages are not acknowledged${why}`;
+      // What the task cannot read is in no count.
+      const error = problems.find(mayHideLines);
+      return error === undefined ? [] : `${path}: ${error.message}`;
+    },
+  );
+  if (unacknowledged.length > 0) return unacknowledged;
+  const owed = watermarks
+    .measure()
+    .filter(({ throughMs }) => throughMs < barrier.wallMs)
+    .slice(0, CAUSES_MAX);
+  const onDisk = (sinks[0]?.ledger.gaps ?? []).filter(
+    (gap) => isOpen(gap) && gap.fate === "deselected" && gap.closesBy !== undefined,
+  );
+  return [...new Set(owed.map(({ cause }) => cause())), ...onDisk.map(describeItem)];
 }
 
 /** The sampled and skipped lines of the files that have a checkpoint. */

@@ -56,9 +56,11 @@ export async function deliveredFiles(
       runtime.supervisor.tasks.some(({ entry }) => entry.path === runtime.checkpoints.get(id)?.entry);
     if (isPending && isWanted(path)) fileOf(id, path).pending = { from: offset, to: seen };
   }
-  for (const { file, path, from, to, reason, noticedAtMs } of await readLosses(runtime.checkpoints))
-    if (file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(path))
-      fileOf(file, path).losses.push({ from, to, reason });
+  for (const loss of await readLosses(runtime.checkpoints)) {
+    const { file, path, from, to, reason, noticedAtMs } = loss;
+    const isSelected = file > after && noticedAtMs >= sinceMs && noticedAtMs < untilMs && isWanted(path);
+    if (isSelected && runtime.ledger.isOpen(loss)) fileOf(file, path).losses.push({ from, to, reason });
+  }
   return { files: [...files.values()].sort((a, b) => (a.id < b.id ? -1 : 1)), coveredSinceMs };
 }
 

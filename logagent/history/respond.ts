@@ -34,7 +34,6 @@ const START = { waitMs: 10_000, pollMs: 100 } as const;
 const GROWTH_SHARE = 0.8;
 
 export interface HistoryDeps extends DrainDeps {
-  readonly isConfigRejected: () => boolean;
   readonly log: Logger;
 }
 
@@ -64,8 +63,6 @@ export function respondToHistoryQuery(query: HistoryQuery, deps: HistoryDeps): L
 async function resultOf(query: HistoryQuery, deps: HistoryDeps & Abortable): Promise<ResultOf<HistoryKind>> {
   if (query.kind === "backlog") {
     const reasons = await whyNotDrained(deps);
-    if (deps.isConfigRejected())
-      reasons.unshift("the agent has rejected its config, so it may not collect every log");
     let withheldLines = 0;
     for (const runtime of deps.sinks) withheldLines += await countWithheld(runtime, deps);
     return { reasons: shortened(reasons), ...(withheldLines > 0 && { withheldLines }) };

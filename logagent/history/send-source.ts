@@ -1,10 +1,12 @@
 /** Sends the records of one file of a replay. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { Wakeable } from "../../base/async/wakeable.ts";
-import { type ByteRange, hasOffset, subtract } from "../../base/byte-ranges.ts";
+import { type ByteRange, hasOffset, subtract, union } from "../../base/byte-ranges.ts";
 import { CodedError } from "../../base/errors.ts";
+import { qualifiedTopic } from "../../conf/collect/sink-names.ts";
 import {
   REPLAY_HEADER,
   type RepairedRoute,
@@ -16,6 +18,8 @@ import { someLines } from "../outputs/batching/partitioner.ts";
 import type { ShippedFile } from "../outputs/output.ts";
 import type { LineSpans } from "../pipeline/framing/types.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
+import type { StreamId } from "../state/checkpoints/checkpoint.ts";
+import type { LedgerItem } from "../state/losses/ledger-item.ts";
 import type { MissingTopics } from "./missing-topics.ts";
 import type { RecordRun } from "./read-records.ts";
 import type { ReplaySource } from "./replay-sources.ts";
@@ -101,7 +105,12 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
         }
         if (bytes > 0) runtime.sink.deps.flush?.hurry();
         await acks.settled(bytes);
-        if (unsent !== undefined) skips.replayed(file.stream, replayedRanges(run, selected, unsent.ranges));
+        const rejected = union(acks.rejectedRanges.splice(0));
+        const delivered = (missing: readonly ByteRange[]) =>
+          subtract(replayedRanges(run, selected, missing), rejected);
+        if (unsent !== undefined) skips.replayed(file.stream, delivered(unsent.ranges));
+        for (const gap of repairableGaps(runtime, file.stream, topics))
+          runtime.ledger.settle(gap, delivered(gap.source?.ranges ?? []));
         progress.bytes += bytes;
         progress.records += selected.reduce((sum, { count }) => sum + count, 0);
         // A file without selected records must not replace the cursor of one that is still to be resumed.
@@ -115,18 +124,30 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
   }
 }
 
-/** The bytes of a run, except the skipped records that were left out. Lines that the filters drop need no other replay. */
+/** The gaps of a stream that a replay to these topics can close. */
+function repairableGaps(
+  { name: sink, ledger, checkpoints }: SinkRuntime,
+  stream: StreamId,
+  topics: readonly string[],
+): readonly LedgerItem[] {
+  const targets = topics.map((topic) => qualifiedTopic({ sink, topic }));
+  return ledger
+    .ofStream({ sink, stream, path: checkpoints.everNamed(stream)?.path ?? "" })
+    .filter(({ closesBy, topic }) => closesBy !== undefined && targets.includes(topic));
+}
+
+/** The bytes of a run, except the missing records that were left out. Lines that the filters drop need no other replay. */
 function replayedRanges(
   { spans }: RecordRun,
   selected: readonly LineSpans[],
-  skipped: readonly ByteRange[],
+  missing: readonly ByteRange[],
 ): readonly ByteRange[] {
   const { base, count, starts, positions = starts } = spans;
   const sent = selected.map(({ from, to }): ByteRange => [from, to]);
   const offsets = Array.from({ length: count }, (_, record) => base + positions[record]!);
   const leftOut = offsets
     .map((from, record): ByteRange => [from, offsets[record + 1] ?? spans.to])
-    .filter(([from]) => hasOffset(skipped, from) && !hasOffset(sent, from));
+    .filter(([from]) => hasOffset(missing, from) && !hasOffset(sent, from));
   return subtract([[spans.from, spans.to]], leftOut);
 }
 
@@ -243,6 +264,7 @@ class ReplayAcks implements ShippedFile {
   readonly path: string;
   readonly entry: string;
   readonly isRepair: boolean;
+  readonly rejectedRanges: ByteRange[] = [];
   readonly #sending: Sending;
   readonly #changed: Wakeable;
   #settledBytes = 0;
@@ -267,6 +289,7 @@ class ReplayAcks implements ShippedFile {
     const { problems } = this.#sending.progress;
     const problem = `${this.path}: the sink rejected records: ${error.message}`;
     if (!problems.includes(problem)) problems.push(problem);
+    this.rejectedRanges.push([from, to]);
     this.acked(from, to);
   }
 

@@ -1,6 +1,3 @@
-import { describeLossReason } from "../../conf/diagnostics/loss-reasons.ts";
-import type { LossRecord } from "../state/losses/loss.ts";
-
 /**
  * A point in time that the agent hands to its tasks. A task then notes where its inputs end. It has passed the barrier once
  * everything before those ends is acknowledged, dropped by a rule, rejected or reported as lost.
@@ -33,23 +30,6 @@ export interface TaskWatermark {
 }
 
 export const NO_WATERMARK: TaskWatermark = { scanned: undefined, lags: [] };
-
-/** Lines of an entry that will not arrive, or may not. */
-export interface MissingLines {
-  /** The entry's path. */
-  readonly entry: string;
-  /** As a loss record has it, which ignores routes and labels. */
-  readonly topic: string;
-  readonly reason: string;
-}
-
-export function missingLinesOf({ entry, topic, path, to, reason }: LossRecord): MissingLines {
-  return {
-    entry,
-    topic,
-    reason: `${to === "unknown" ? "possible loss" : "lost"} (${describeLossReason(reason)}): ${path}`,
-  };
-}
 
 /** Beyond this, neighbors are merged, and the watermark of a long backlog advances in larger steps. */
 const ENDS_MAX = 16;

@@ -5,7 +5,6 @@ import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-nam
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import type { Folders } from "../files/directory-cache.ts";
 import { compileAllowList } from "../files/open.ts";
-import { type MissingLines, missingLinesOf } from "../inputs/barrier.ts";
 import {
   FileRegistry,
   followPaths,
@@ -16,6 +15,7 @@ import {
 } from "../inputs/file/public.ts";
 import type { InputDeps } from "../inputs/input.ts";
 import { openInputs } from "../inputs/kinds.ts";
+import { type MissingLines, missingLinesOf } from "../inputs/missing-lines.ts";
 import { CHUNK_POOL_BYTES, ChunkPool } from "../inputs/shared/chunk-pool.ts";
 import { VolumeMeter } from "../inputs/shared/volume-meter.ts";
 import type { StopGoal } from "../inputs/stop-goal.ts";
@@ -26,6 +26,7 @@ import type { TopicStatus } from "../outputs/output.ts";
 import { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { dataPath } from "../state/data-files.ts";
 import { DeliveryLog } from "../state/deliveries/delivery-log.ts";
+import type { Ledger } from "../state/losses/ledger.ts";
 import { descriptorsOfProcess, openFilesLimit } from "./open-files-limit.ts";
 import type { WrittenFiles } from "./own-files/written-files.ts";
 import type { Output, Platform } from "./platform.ts";
@@ -47,6 +48,9 @@ export interface SinkRuntime extends AsyncDisposable {
   readonly deliveries: DeliveryLog | undefined;
   readonly registry: FileRegistry;
   readonly meter: VolumeMeter;
+  /** All sinks share it. */
+  readonly ledger: Ledger;
+  readonly shipperOf: PathOwners["shipperOf"];
   readonly folders: Folders;
   /** See `TailDeps`. */
   readonly scanned: ReadonlyMap<string, SourceContext>;
@@ -61,6 +65,7 @@ export interface SinkRuntime extends AsyncDisposable {
   setDeletedFiles(options: AgentConfig["deletedFiles"]): void;
   /** The copies in the disk buffer whose entry was removed. They are in no task's backlog. */
   bufferedWithoutTask(): readonly {
+    readonly id: string;
     readonly path: string;
     readonly entry: string;
     readonly topic: string | undefined;
@@ -73,6 +78,7 @@ export interface SinkRuntimeDeps
     Pick<TailDeps, "hashKey">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
+  readonly ledger: Ledger;
   readonly platform: Platform;
   readonly taps: Taps;
   readonly own: WrittenFiles;
@@ -131,6 +137,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     config,
     deliveries,
     meter,
+    ledger: deps.ledger,
+    shipperOf: (checkpoint) => owners.shipperOf(checkpoint),
     folders: scans.folders,
     scanned,
     sink,
@@ -159,11 +167,11 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     },
     bufferedWithoutTask() {
       const running = new Set(supervisor.tasks.map(({ entry }) => entry.path));
-      const byInode = [...registry.buffer.copies.all].flatMap(([id, { size, stats }]) => {
-        const { path = id, entry = "", topic, offset = 0 } = checkpoints.everNamed(id) ?? {};
+      const byInode = [...registry.buffer.copies.all].flatMap(([name, { size, stats }]) => {
+        const { id = name, path = name, entry = "", topic, offset = 0 } = checkpoints.everNamed(name) ?? {};
         return running.has(entry) || size <= offset
           ? []
-          : [[stats.ino, { path, entry, topic, bytes: size - offset }] as const];
+          : [[stats.ino, { id, path, entry, topic, bytes: size - offset }] as const];
       });
       // A copy can have several names.
       return [...new Map(byInode).values()];

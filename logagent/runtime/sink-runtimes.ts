@@ -2,7 +2,6 @@ import type { Logger } from "../../base/log/logger.ts";
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import { configOfSink, sinkNames } from "../../conf/agent/sinks.ts";
 import { DEFAULT_SINK, qualifiedTopic, splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
-
 import { type Condition, problem } from "../../conf/diagnostics/problems.ts";
 import type { NamespaceBytes } from "../inputs/shared/volume-meter.ts";
 import type { EntryBacklog, StopGoal } from "../inputs/stop-goal.ts";
@@ -10,13 +9,14 @@ import { addCounts, type InputTask, NO_COUNTS, type TaskCounts, type TaskStatus 
 import type { SinkObserver } from "../outputs/options.ts";
 import type { TopicStatus, TransactionCounts } from "../outputs/output.ts";
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
+import { Ledger } from "../state/losses/ledger.ts";
 import type { LossRecord } from "../state/losses/loss.ts";
 import { abandonedBuffers } from "./abandoned-buffers.ts";
 import { openFilesLimit } from "./open-files-limit.ts";
 import { openSinkRuntime, type SinkRuntime, type SinkRuntimeDeps } from "./sink-runtime.ts";
 import type { Supervisor } from "./supervisor.ts";
 
-export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer"> {
+export interface SinkRuntimesDeps extends Omit<SinkRuntimeDeps, "name" | "observer" | "ledger"> {
   readonly observerOf: (name: string) => Omit<SinkObserver, "onGone" | "onOpenFile">;
 }
 
@@ -36,7 +36,8 @@ export interface SinksView {
   checkpointFailure(): string | undefined;
   /** The checkpoints were corrupt at startup, so every file is read again. */
   readonly hasLostCheckpoints: boolean;
-  /** The last few losses, newest first. */
+  readonly ledger: Pick<Ledger, "gaps" | "isOpen">;
+  /** The last loss records, newest first. The ledger says which are open. */
   newestLosses(): readonly LossRecord[];
   /** The bytes lost in the last day, also in earlier runs. */
   recentBytesLost(): number;
@@ -89,6 +90,7 @@ export class SinkRuntimes implements AsyncDisposable {
     const shared = withDividedLimits(config, names.length, deps.log);
     const gone = new AbortController();
     const all: SinkRuntime[] = [];
+    const ledger = new Ledger();
     for (const name of names) {
       const log = name === DEFAULT_SINK ? deps.log : deps.log.child({ sink: name });
       const observer: SinkObserver = {
@@ -96,7 +98,7 @@ export class SinkRuntimes implements AsyncDisposable {
         onGone: (error) => gone.abort(error),
         onOpenFile: (topic) => deps.own.addTopics([topic]),
       };
-      const parts = { ...deps, name, log, observer };
+      const parts = { ...deps, name, log, observer, ledger };
       all.push(resources.use(await openSinkRuntime(configOfSink(shared, name), parts)));
     }
     return new SinkRuntimes(all, gone.signal, resources.move());
@@ -104,6 +106,10 @@ export class SinkRuntimes implements AsyncDisposable {
 
   get all(): readonly SinkRuntime[] {
     return this.#all;
+  }
+
+  get ledger(): Ledger {
+    return this.#all[0]!.ledger;
   }
 
   get controls(): SinkControls {
@@ -141,6 +147,7 @@ export class SinkRuntimes implements AsyncDisposable {
       },
       checkpointFailure: () => checkpoints.failure,
       hasLostCheckpoints: all.some((one) => one.checkpoints.lostEverything),
+      ledger: this.ledger,
       newestLosses: () =>
         all.flatMap((one) => one.checkpoints.newestLosses).sort((a, b) => b.noticedAtMs - a.noticedAtMs),
       recentBytesLost: () => all.reduce((sum, one) => sum + one.checkpoints.recentBytesLost, 0),
@@ -240,7 +247,11 @@ export class SinkRuntimes implements AsyncDisposable {
 }
 
 function lostSkipsConditions(all: readonly SinkRuntime[]): readonly Condition[] {
-  const lost = all.flatMap(({ checkpoints }) => checkpoints.skips.recentlyLost());
+  const lost = all.flatMap(({ checkpoints, ledger }) =>
+    checkpoints.skips
+      .recentlyLost()
+      .filter(({ path, lostAtMs }) => ledger.isOpen({ path, noticedAtMs: lostAtMs })),
+  );
   const [newest] = lost.sort((a, b) => b.lostAtMs - a.lostAtMs);
   if (newest === undefined) return [];
   return [problem("skipped-lines-lost", { lines: sums(lost, "lostLines").lostLines, path: newest.path })];

@@ -1,10 +1,12 @@
-import { Command } from "commander";
-import { errorMessage } from "../../../base/errors.ts";
+import { userInfo } from "node:os";
+import { Command, InvalidArgumentError } from "commander";
+import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { LoadedAgentConfig } from "../../../conf/agent/load.ts";
+import type { Acknowledgment } from "../../../conf/fleet/watermark.ts";
 import type { RunOutcome } from "../../control/run-outcome.ts";
 import { configOption, loadConfig, MISSING_CONFIG } from "./config-option.ts";
 import { ProgressLine } from "./progress-line.ts";
@@ -12,14 +14,36 @@ import { configOfFlags, type RunFlags, runFlagsError, withRunFlags } from "./run
 
 /** After a second signal, the process exits within this time even if something hangs. */
 const FORCE_EXIT_MS = 2_000;
+const REASON_CHARACTERS_MAX = 200;
+const GAP_ADVICE =
+  'gaps fail every retry until their lines arrive, or you run once with --acknowledge "REASON"';
 
 /** `logagent run`: runs the agent until SIGTERM or SIGINT. */
 export function runCommand(): Command {
   return withRunFlags(new Command("run").addOption(configOption("required without --path")))
     .description("Run the agent until it receives SIGTERM or SIGINT (a second signal forces it to exit)")
     .option("--once", "ship what is on disk now and exit; the exit code is 1 unless every line has arrived")
+    .option(
+      "--acknowledge <reason>",
+      "accept the losses and skipped lines of earlier runs, and record this reason",
+      reasonOption,
+    )
     .allowExcessArguments()
     .action((_, command: Command) => run(command));
+}
+
+function reasonOption(text: string): string {
+  if (text.trim() === "" || text.startsWith("--") || text.length > REASON_CHARACTERS_MAX)
+    throw new InvalidArgumentError(`expected a reason of 1 to ${REASON_CHARACTERS_MAX} characters`);
+  return text;
+}
+
+/** A container's user may have no name. */
+function acknowledgmentOf(reason: string | undefined): Acknowledgment | undefined {
+  if (reason === undefined) return undefined;
+  const by =
+    process.env.SUDO_USER || unlessSystemError(() => userInfo().username) || `uid ${process.getuid?.()}`;
+  return { by, atMs: Date.now(), reason };
 }
 
 async function configOf(command: Command): Promise<LoadedAgentConfig> {
@@ -50,7 +74,12 @@ async function run(command: Command): Promise<void> {
       config,
       log,
       { stop: stop.signal, force: force.signal },
-      { systemd, once, onReload: (listener) => reloadOnHangup(command, listener, log) },
+      {
+        systemd,
+        once,
+        acknowledgment: acknowledgmentOf(command.opts().acknowledge),
+        onReload: (listener) => reloadOnHangup(command, listener, log),
+      },
     );
     if (isOnce || config.shutdown.final) report(outcome, log);
   } finally {
@@ -72,12 +101,19 @@ function reloadOnHangup(command: Command, apply: (config: AgentConfig) => void, 
   return { [Symbol.dispose]: () => void process.off("SIGHUP", reload) };
 }
 
-function report({ counts, failures, withoutFiles }: RunOutcome, log: Logger): void {
+function report({ counts, failures, leftOut, failedSinceMs, withoutFiles }: RunOutcome, log: Logger): void {
   for (const path of withoutFiles) log.warn({ path }, "no file matches the entry");
-  const shipped = { lines: counts.linesAcked, bytes: counts.bytesAcked };
-  if (failures.length === 0) log.info(shipped, "every line has arrived");
+  const shipped = { lines: counts.linesAcked, bytes: counts.bytesAcked, leftOut };
+  const exceptions =
+    Object.keys(leftOut).length > 0
+      ? ", except those that the config leaves out or that are acknowledged as missing"
+      : "";
+  if (failures.length === 0) log.info(shipped, `every line has arrived${exceptions}`);
   else {
-    log.error({ ...shipped, reasons: failures }, "not every line has arrived");
+    log.error(
+      { ...shipped, reasons: failures, advice: failedSinceMs === undefined ? undefined : GAP_ADVICE },
+      "not every line has arrived",
+    );
     process.exitCode = 1;
   }
 }

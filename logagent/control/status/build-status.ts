@@ -6,6 +6,8 @@ import {
   type AgentStatus,
   HISTORY_FEATURE,
   HISTORY_TOPICS_FEATURE,
+  LEDGER_FEATURE,
+  LOSS_RECENT_MS,
   STATUS_ACCEPTS_BYTES_MAX,
   STATUS_BYTES_MAX,
   STATUS_CONFLICTS_MAX,
@@ -26,7 +28,7 @@ import { earliestOf } from "../../../conf/fleet/watermark.ts";
 import type { TaskCounts, TaskStatus } from "../../inputs/task.ts";
 import type { TopicStatus } from "../../outputs/output.ts";
 import type { MemoryState } from "../../runtime/memory/memory-limit.ts";
-import type { LossRecord } from "../../state/losses/loss.ts";
+import { type LossRecord, lostBytes } from "../../state/losses/loss.ts";
 import type { AgentView } from "./agent-view.ts";
 import type { ConfigState } from "./config-state.ts";
 
@@ -66,7 +68,7 @@ export function buildStatus(view: AgentView): AgentStatus {
     totals: { ...totalsOf(tasks, view.countsWithoutTask()), sinkErrors: view.sinkErrors() },
     worst: worstOf(tasks, view),
     losses,
-    ...(losses.length > 0 && { recentBytesLost: view.recentBytesLost() }),
+    ...(losses.length > 0 && { recentBytesLost: openBytesLost(view) }),
     ...parseFailuresOf(tasks),
     knownFields: [...LIST_FIELDS],
     features: [
@@ -77,6 +79,7 @@ export function buildStatus(view: AgentView): AgentStatus {
       POD_VOLUMES_FEATURE,
       VOLUME_FEATURE,
       WATERMARK_FEATURE,
+      LEDGER_FEATURE,
     ],
     accepts: publishedRules(view.listRules()),
     flags: [...flagsOf(view, tasks)],
@@ -133,14 +136,30 @@ function shownConflict({ path, groups }: Conflict): { path: string; groups: [str
   return { path: truncated(path), groups: [...groups] };
 }
 
-/** Losses without a byte range are reported as of unknown extent, which every logctl version can show. */
+/** Only open losses. Those without a byte range are reported as of unknown extent, which every logctl version can show. */
 function newestLosses(view: AgentView, tasks: readonly TaskStatus[]): StatusLoss[] {
   const ofInputs = tasks.flatMap(({ path, inputStats }) =>
-    (inputStats?.losses ?? []).map((loss) => statusLoss({ ...loss, path, from: 0, to: "unknown" })),
+    (inputStats?.losses ?? []).map((loss) => ({ ...loss, path, from: 0, to: "unknown" }) as const),
   );
-  const losses = view.newestLosses().map(statusLoss);
-  if (ofInputs.length === 0) return losses.slice(0, STATUS_LOSSES_MAX);
-  return [...losses, ...ofInputs].sort((a, b) => b.at.localeCompare(a.at)).slice(0, STATUS_LOSSES_MAX);
+  const all = [...view.newestLosses(), ...ofInputs];
+  if (ofInputs.length > 0) all.sort((a, b) => b.noticedAtMs - a.noticedAtMs);
+  return all
+    .values()
+    .filter((loss) => view.ledger.isOpen(loss))
+    .take(STATUS_LOSSES_MAX)
+    .map(statusLoss)
+    .toArray();
+}
+
+function openBytesLost(view: AgentView): number {
+  const sinceMs = view.nowMs() - LOSS_RECENT_MS;
+  const closed = view
+    .newestLosses()
+    .filter((loss) => loss.noticedAtMs >= sinceMs && lostBytes(loss) > 0 && !view.ledger.isOpen(loss));
+  return Math.max(
+    0,
+    closed.reduce((bytes, loss) => bytes - lostBytes(loss), view.recentBytesLost()),
+  );
 }
 
 function statusLoss({

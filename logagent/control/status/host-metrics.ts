@@ -2,7 +2,9 @@ import type { StatusSource } from "../../../conf/diagnostics/agent-status.ts";
 import { definitionOf } from "../../../conf/diagnostics/problems.ts";
 import { digestOfLists } from "../../../conf/fleet/host-lists.ts";
 import { ALL } from "../../../conf/fleet/keys.ts";
+import { GAP_FATES } from "../../../conf/fleet/watermark.ts";
 import { addCounts, type TaskCounts, type TaskStatus } from "../../inputs/task.ts";
+import { isOpen } from "../../state/losses/ledger.ts";
 import type { AgentView } from "./agent-view.ts";
 import { flagsOf, problemsOf } from "./build-status.ts";
 import { unreadyReasons } from "./readiness.ts";
@@ -114,6 +116,18 @@ const HEALTH: readonly Metric[] = [
         value: throughMs / 1000,
       })),
   },
+  {
+    name: "logagent_host_open_gap_age_seconds",
+    help: "Time since the agent noticed its newest gap of each fate that is neither withdrawn, repaired nor acknowledged. +Inf if there is none.",
+    labelNames: ["fate"],
+    of: ({ view }) => {
+      const byFate = Map.groupBy(view.ledger.gaps.filter(isOpen), ({ fate = "lost" }) => fate);
+      return GAP_FATES.map((fate) => {
+        const agesMs = (byFate.get(fate) ?? []).map((gap) => Math.max(0, view.nowMs() - gap.lastNoticedMs));
+        return { labels: { fate }, value: Math.min(...agesMs) / 1000 };
+      });
+    },
+  },
   { name: "logagent_tasks", help: "Tasks that are running or stopping.", of: ({ tasks }) => tasks.length },
   {
     name: "logagent_tasks_with_problems",
@@ -210,7 +224,7 @@ export function hostMetricsText(scrape: Scrape): string {
 }
 
 function seriesText({ labels, value }: Series): string {
-  return `{${Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`)}} ${value}`;
+  return `{${Object.entries(labels).map(([label, text]) => `${label}="${escapeLabel(text)}"`)}} ${value === Number.POSITIVE_INFINITY ? "+Inf" : value}`;
 }
 
 function countsOf({ view, tasks }: Scrape): TaskCounts {

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../base/async/clock.ts";
 import { clipped } from "../../../base/text/format.ts";
+import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { pathMatcher } from "../../../conf/fleet/replay.ts";
 import { gapsIn } from "../../../conf/fleet/verdict.ts";
 import {
@@ -9,7 +10,9 @@ import {
   type WatermarkQuery,
   type WatermarkResponse,
 } from "../../../conf/fleet/watermark.ts";
+import type { GapItem } from "../../state/losses/ledger.ts";
 import type { LongRunningResponse } from "../queries/responder.ts";
+import { publishedGaps } from "./summary.ts";
 import type { WatermarkWriter } from "./watermark-writer.ts";
 import type { SourceWatermark } from "./watermarks.ts";
 
@@ -20,7 +23,7 @@ const CAUSE_CHARACTERS_MAX = 600;
 /** Responds as soon as the watermark has passed the query's time, or else after a short wait. */
 export function respondToWatermarkQuery(
   query: WatermarkQuery,
-  writer: Pick<WatermarkWriter, "watermarks" | "reported">,
+  writer: Pick<WatermarkWriter, "watermarks" | "ledger" | "reported">,
   clock: Clock,
 ): LongRunningResponse {
   const { watermarks } = writer;
@@ -42,15 +45,16 @@ export function respondToWatermarkQuery(
     }
     if (!isRepeated || !isBehind()) writer.reported(query.spreadMs);
     const earliest = earliestOf(sources, query.topic);
-    const gaps = gapsIn(watermarks.summary.gaps, widenedBySkew(query, aheadMs));
+    const gaps = gapsIn(writer.ledger.gaps, widenedBySkew(query, aheadMs));
+    const isOfSelection = ({ source, topic }: GapItem) =>
+      source === undefined
+        ? query.files === undefined || earliestOf(sources, topic) !== undefined
+        : isSelected({ source: { ...source, kind: isDerivedPath(source.path) ? "messages" : "file" } });
     return JSON.stringify({
       nowMs: clock.wallMs(),
       earliest: earliest && { topic: earliest.topic, throughMs: earliest.throughMs },
       cause: earliest && isBehind() ? clipped(earliest.cause(), CAUSE_CHARACTERS_MAX) : undefined,
-      gaps:
-        query.files === undefined
-          ? gaps
-          : gaps.filter(({ topic }) => earliestOf(sources, topic) !== undefined),
+      ...publishedGaps(gaps.filter(isOfSelection)),
     } satisfies WatermarkResponse);
   };
   return { run };
@@ -66,7 +70,7 @@ function widenedBySkew(query: WatermarkQuery, aheadMs: number): WatermarkQuery {
   };
 }
 
-function sourceFilter(files: WatermarkQuery["files"]): (one: SourceWatermark) => boolean {
+function sourceFilter(files: WatermarkQuery["files"]): (one: Pick<SourceWatermark, "source">) => boolean {
   const matches = pathMatcher(files?.path);
   return ({ source }) => {
     if (files === undefined || source === undefined) return true;

@@ -1,8 +1,19 @@
 // Keeps a host's watermarks and gaps small enough to store. Merging only makes a watermark earlier, and a gap wider.
-import { ANY_TOPIC, type Gap, type TopicWatermark } from "../../../conf/fleet/watermark.ts";
+import {
+  ANY_TOPIC,
+  type Gap,
+  gapSchema,
+  type HostWatermarks,
+  type TopicWatermark,
+} from "../../../conf/fleet/watermark.ts";
+import { type GapItem, isOpen } from "../../state/losses/ledger.ts";
+import { type LedgerItem, mergeItems } from "../../state/losses/ledger-item.ts";
 
 const TOPICS_MAX = 64;
-const GAPS_MAX = 32;
+/** Unless more topics have one. */
+const GAPS_MAX = 48;
+/** Readers accept 64 KiB, with the topics. */
+const BYTES_MAX = { open: 32 * 1024, acknowledged: 6 * 1024 } as const;
 
 /** The earliest watermark of each topic. */
 export function byTopic(all: readonly TopicWatermark[]): TopicWatermark[] {
@@ -18,20 +29,45 @@ export function limitedTopics(topics: readonly TopicWatermark[]): TopicWatermark
   return sorted.map((one, index) => (index < TOPICS_MAX ? one : { ...one, topic: ANY_TOPIC }));
 }
 
-/** `gaps` has the oldest first. */
-export function withGap(gaps: readonly Gap[], gap: Gap): Gap[] {
-  const overlapping = gaps.find(
-    ({ topic, fromMs, toMs }) => topic === gap.topic && toMs >= gap.fromMs && fromMs <= gap.toMs,
+/** The published form. If it is too large, it first loses its details. Only with hundreds of topics do the oldest gaps lose their topics. */
+export function publishedGaps(items: readonly GapItem[]): Pick<HostWatermarks, "gaps" | "acknowledged"> {
+  const acknowledged = newestWithin(
+    mergeItems(
+      items.filter((item) => !isOpen(item)),
+      GAPS_MAX,
+    ).map(gapOf),
+    BYTES_MAX.acknowledged,
   );
-  const all = [...gaps.filter((one) => one !== overlapping), overlapping ? merged(overlapping, gap) : gap];
-  return all.length <= GAPS_MAX ? all : [merged(all[0]!, all[1]!), ...all.slice(2)];
+  return {
+    gaps: limitedGaps(mergeItems(items.filter(isOpen), GAPS_MAX)),
+    ...(acknowledged.length > 0 && { acknowledged }),
+  };
 }
 
-function merged(older: Gap, newer: Gap): Gap {
-  return {
-    topic: older.topic === newer.topic ? older.topic : ANY_TOPIC,
-    fromMs: Math.min(older.fromMs, newer.fromMs),
-    toMs: Math.max(older.toMs, newer.toMs),
-    reason: older.reason,
-  };
+function limitedGaps(items: readonly LedgerItem[]): Gap[] {
+  const detailed = newestWithin(items.map(gapOf), BYTES_MAX.open);
+  if (detailed.length === items.length) return detailed;
+  const brief = items.map((item) => ({
+    ...item,
+    files: undefined,
+    fileCount: undefined,
+    reason: item.fate ?? "lost",
+  }));
+  const newest = newestWithin(brief.map(gapOf), BYTES_MAX.open);
+  const oldest = brief.slice(0, brief.length - newest.length).map((item) => ({ ...item, topic: ANY_TOPIC }));
+  return [...mergeItems(oldest, 0).map(gapOf), ...newest];
+}
+
+function newestWithin(gaps: readonly Gap[], bytesMax: number): Gap[] {
+  let bytes = 0;
+  const lastLeftOut = gaps.findLastIndex((gap) => {
+    bytes += Buffer.byteLength(JSON.stringify(gap));
+    return bytes > bytesMax;
+  });
+  return gaps.slice(lastLeftOut + 1);
+}
+
+/** Drops the fields that only the agent uses. */
+function gapOf(item: LedgerItem): Gap {
+  return gapSchema.parse(item);
 }

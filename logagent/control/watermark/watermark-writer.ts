@@ -1,34 +1,32 @@
-import { z } from "zod";
 import { backoffMs } from "../../../base/async/backoff.ts";
 import { sleepUnlessAborted, untilGridMs } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
-import { type VersionedFile, versionedFile } from "../../../base/fs/versioned-file.ts";
+import type { VersionedFile } from "../../../base/fs/versioned-file.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
-import { type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { acknowledgedKey, type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { allGaps, covers } from "../../../conf/fleet/verdict.ts";
 import {
-  ANY_TOPIC,
-  hostWatermarksSchema,
+  type Gap,
+  readAcknowledged,
   readStoredWatermarks,
   type StoredWatermarks,
 } from "../../../conf/fleet/watermark.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
-import { missingLinesOf } from "../../inputs/barrier.ts";
-import { dataPath } from "../../state/data-files.ts";
+import type { Ledger } from "../../state/losses/ledger.ts";
 import type { ConfigState } from "../status/config-state.ts";
-import { Watermarks, type WatermarksDeps } from "./watermarks.ts";
+import { type SavedWatermarks, watermarkFile } from "./watermark-file.ts";
+import { BEHIND_MS, Watermarks, type WatermarksDeps } from "./watermarks.ts";
 
 const MEASURE_MS = 10_000;
 /** New entries have no watermark until they are measured, so that is done more often after a config change. */
 const SETTLING = { everyMs: 1_000, forMs: 3_000 } as const;
-/** A key with a watermark that was older than this is written again when the host has caught up. */
-const BEHIND_MS = 120_000;
 /** How often the file is refreshed, and the key of a host that ships lines. An idle host leaves its key alone until it is asked. */
 const REFRESH_MS = 600_000;
 /** While lines keep getting lost, the file is written this often, and the key this often. */
@@ -40,15 +38,8 @@ const WRITE_TIMEOUT_MS = { running: 10_000, stopping: 2_000 } as const;
 const FINISHED_TTL_SECONDS = 86_400;
 const INSTANCES_MAX = 32;
 
-const fileSchema = hostWatermarksSchema.extend({
-  entries: z.array(z.tuple([z.string(), z.number()])),
-  savedAtMs: z.number(),
-  /** The processes that have written the key from this data directory, newest first. */
-  instances: z.array(z.string()),
-});
-type Saved = z.output<typeof fileSchema>;
-
-export interface WatermarkWriterDeps extends Pick<WatermarksDeps, "sinks" | "barrierEveryMs" | "clock"> {
+export interface WatermarkWriterDeps
+  extends Pick<WatermarksDeps, "sinks" | "ledger" | "barrierEveryMs" | "clock"> {
   readonly config: () => ConfigState;
   readonly instance: string;
   readonly linesAcked: () => number;
@@ -64,12 +55,21 @@ export interface WatermarkWriterDeps extends Pick<WatermarksDeps, "sinks" | "bar
 /** Keeps the watermarks moving, and saves them: in a file for the next run, and in a key for `logctl` while the agent is offline. */
 export class WatermarkWriter {
   readonly watermarks: Watermarks;
+  readonly ledger: Ledger;
+  /** See `RunOutcome`. It is saved for the retry. */
+  failedSinceMs: number | undefined;
   /** The lease of the key, if `close()` has given it one. */
   expiry = 0n;
   readonly #deps: WatermarkWriterDeps;
-  readonly #file: VersionedFile<Saved>;
+  readonly #file: VersionedFile<SavedWatermarks>;
   readonly #loop: Wakeable;
   #instances: string[];
+  /** The newest of `#instances` in the file. */
+  #savedInstance: string | undefined;
+  /** The number of changes to the ledger, and how many of them the file has. */
+  #changes = 0;
+  #savedChanges = 0;
+  #fileWritten: Promise<void> = Promise.resolve();
   #settling: { readonly digest: string | undefined; readonly untilMs: number } | undefined;
   /** Undefined until the agent has read its keys. */
   #host: { readonly key: string; readonly hasSettings: boolean; readonly revision: number } | undefined;
@@ -88,32 +88,34 @@ export class WatermarkWriter {
       }
     | undefined;
 
-  private constructor(deps: WatermarkWriterDeps, file: VersionedFile<Saved>, saved: Saved | undefined) {
+  private constructor(
+    deps: WatermarkWriterDeps,
+    file: VersionedFile<SavedWatermarks>,
+    saved: SavedWatermarks | undefined,
+  ) {
     this.#deps = deps;
     this.#file = file;
     this.#loop = new Wakeable(deps.clock);
     this.#instances = saved?.instances ?? [];
     this.#fileDueMs = deps.clock.monotonicMs() + REFRESH_MS;
-    this.watermarks = new Watermarks({ ...deps, onGap: () => this.#gapAdded() }, saved);
-    // A crash may have come between a loss record and its gap. Only the newest records are at hand, so the gap is in all topics.
-    for (const { name, checkpoints } of deps.sinks) {
-      const [loss] = checkpoints.newestLosses;
-      if (loss !== undefined && loss.noticedAtMs > (saved?.savedAtMs ?? 0))
-        this.watermarks.noteMissing(name, { ...missingLinesOf(loss), topic: ANY_TOPIC }, loss.noticedAtMs);
-    }
+    this.ledger = deps.ledger;
+    this.failedSinceMs = saved?.failedSinceMs;
+    this.#savedInstance = saved?.instances[0];
+    deps.ledger.restore(saved?.ledger ?? saved?.gaps ?? []);
+    deps.ledger.onChange = () => this.#ledgerChanged();
+    this.watermarks = new Watermarks(deps, saved);
+    // A fate is durable before any checkpoint that passes its lines.
+    for (const { checkpoints } of deps.sinks)
+      checkpoints.onSnapshot.push(() =>
+        this.#savedChanges === this.#changes ? undefined : this.#writeFile(),
+      );
   }
 
   /** Without its file the agent claims nothing about the past, and takes the gaps from the key. */
   static async open(deps: WatermarkWriterDeps): Promise<WatermarkWriter> {
-    const path = dataPath(deps.dataDir, "watermarks");
-    const file = versionedFile({
-      disk: deps.disk,
-      path,
-      version: 1,
-      parse: (value) => fileSchema.parse(value),
-    });
+    const file = watermarkFile(deps.disk, deps.dataDir);
     const saved = await file.read().catch((error: unknown) => {
-      deps.log.warn({ path, reason: errorMessage(error) }, "cannot read the saved watermarks");
+      deps.log.warn({ path: file.path, reason: errorMessage(error) }, "cannot read the saved watermarks");
       return undefined;
     });
     return new WatermarkWriter(deps, file, saved);
@@ -122,6 +124,11 @@ export class WatermarkWriter {
   /** Takes the host's current keys. A key that was deleted, dismissed or written by another process is written again. */
   observe(host: HostKeys, keys: ReadonlyMap<string, KeyValue>): void {
     this.#noteConfig();
+    this.#observeKey(host, keys);
+    this.ledger.applyAcknowledged(readAcknowledged(keys.get(acknowledgedKey(host))?.value));
+  }
+
+  #observeKey(host: HostKeys, keys: ReadonlyMap<string, KeyValue>): void {
     const key = watermarkKey(host);
     const kv = keys.get(key);
     const revision = kv?.modRevision ?? 0;
@@ -212,16 +219,21 @@ export class WatermarkWriter {
     );
   }
 
-  /** Another data directory had this agent ID. Nothing shows what became of the lines after its watermarks. */
-  #inherit({ state, topics, gaps }: StoredWatermarks): void {
-    const nowMs = this.#deps.clock.wallMs();
+  /** If another data directory had this agent ID, nothing shows what became of the lines after its watermarks. */
+  #inherit(stored: StoredWatermarks): void {
+    const own = allGaps(this.watermarks.summary, []);
+    const isOwn = (gap: Gap) => own.some((one) => covers(one, gap));
+    this.ledger.restore(allGaps(stored, []).filter((gap) => !isOwn(gap)));
+    const isSameFolder = stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
+    if (stored.state !== "active" || isSameFolder) return;
+    const toMs = this.#deps.clock.wallMs();
     const reason = "possible loss: the host or its data directory was replaced without a final stop";
-    for (const gap of gaps) this.watermarks.addGap(gap);
-    for (const { topic, throughMs } of state === "active" ? topics : [])
-      this.watermarks.addGap({ topic, fromMs: throughMs, toMs: nowMs, reason });
+    const gap = { fate: "possibly-lost", toMs, firstNoticedMs: toMs, reason } as const;
+    this.ledger.restore(stored.topics.map(({ topic, throughMs }) => ({ ...gap, topic, fromMs: throughMs })));
   }
 
-  #gapAdded(): void {
+  #ledgerChanged(): void {
+    this.#changes += 1;
     const { file, key } = this.#gapDueMs;
     if (file < this.#fileDueMs) this.#loop.wake();
     this.#fileDueMs = Math.min(this.#fileDueMs, file);
@@ -234,16 +246,27 @@ export class WatermarkWriter {
     this.#loop.wake();
   }
 
-  async #writeFile(): Promise<void> {
+  /** Writes run one at a time. */
+  #writeFile(): Promise<void> {
+    this.#fileWritten = this.#fileWritten.then(() => this.#writeFileNow());
+    return this.#fileWritten;
+  }
+
+  async #writeFileNow(): Promise<void> {
     const { clock, log } = this.#deps;
+    const changes = this.#changes;
+    const instances = this.#instances;
     this.#fileDueMs = clock.monotonicMs() + REFRESH_MS;
     this.#gapDueMs.file = clock.monotonicMs() + GAP_PAUSE_MS.file;
     try {
       await this.#file.write({
         ...this.watermarks.saved,
         savedAtMs: clock.wallMs(),
-        instances: this.#instances,
+        failedSinceMs: this.failedSinceMs,
+        instances,
       });
+      this.#savedChanges = changes;
+      this.#savedInstance = instances[0];
     } catch (error) {
       // The checkpoints report a failing data disk.
       log.debug({ reason: errorMessage(error) }, "watermarks not saved, trying again");
@@ -259,27 +282,29 @@ export class WatermarkWriter {
     const { groups = [], applied } = config();
     const { summary } = this.watermarks;
     const digest = applied?.digest;
-    const value = JSON.stringify({
+    const stored: StoredWatermarks = {
       state,
       instance,
       groups: [...groups],
       digest,
       ...summary,
-    } satisfies StoredWatermarks);
+    };
     this.#keyDueMs = Number.POSITIVE_INFINITY;
     const written = {
-      value,
+      value: JSON.stringify(stored),
       digest,
       wasBehind: this.#isBehind,
       linesAcked: linesAcked(),
       atMs: clock.monotonicMs(),
     };
-    const isUnchanged = value === this.#written?.value;
+    const isUnchanged = written.value === this.#written?.value;
     this.#written = written;
     if (isUnchanged) return true;
     this.#instances = [...new Set([instance, ...this.#instances])].slice(0, INSTANCES_MAX);
     // The next run must recognize the key as its own, and must not start from an earlier watermark.
     await this.#writeFile();
+    const savedInstance = this.#savedInstance === instance ? undefined : this.#savedInstance;
+    const value = JSON.stringify({ ...stored, savedInstance } satisfies StoredWatermarks);
     const timeout = new AbortController();
     void sleepUnlessAborted(clock, timeoutMs, timeout).then(() => timeout.abort("timed out"));
     const options = { signal: AbortSignal.any([stop, timeout.signal]) };

@@ -1,47 +1,47 @@
 import type { Clock } from "../../../base/async/clock.ts";
-import { clipped, counted } from "../../../base/text/format.ts";
-import { isFileEntry } from "../../../conf/collect/entry.ts";
-import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
-import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
+import { counted } from "../../../base/text/format.ts";
+import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { mayHideLines } from "../../../conf/diagnostics/problems.ts";
 import {
   ANY_TOPIC,
   earliestOf,
-  type Gap,
   type HostWatermarks,
   type TopicWatermark,
-  topicPattern,
 } from "../../../conf/fleet/watermark.ts";
-import { type Barrier, type Lag, type MissingLines, NO_WATERMARK } from "../../inputs/barrier.ts";
+import { type Barrier, type Lag, NO_WATERMARK } from "../../inputs/barrier.ts";
+import { EXCLUDED } from "../../inputs/file/public.ts";
+import type { MissingLines } from "../../inputs/missing-lines.ts";
 import type { Shipper, TaskStatus } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
+import type { Ledger } from "../../state/losses/ledger.ts";
 import type { ConfigState } from "../status/config-state.ts";
-import { byTopic, limitedTopics, withGap } from "./summary.ts";
+import { FateRecorder, qualifiedPattern, type RecordedSink } from "./fate-recorder.ts";
+import { byTopic, limitedTopics, publishedGaps } from "./summary.ts";
+import type { SavedWatermarks } from "./watermark-file.ts";
 
 /** Each barrier costs one `fstat` for each open file. */
 const BARRIER_EVERY_MS = 30_000;
 /** The wall clock and the monotonic clock can't be read at the same instant. */
 const CLOCK_JITTER_MS = 1_000;
 const REMOVED_ENTRIES_MAX = 100;
-const REASON_CHARACTERS_MAX = 200;
+/** The watermark of an entry that keeps up is newer than this. */
+export const BEHIND_MS = 120_000;
 
-interface Sink extends Pick<SinkRuntime, "name" | "onMissing" | "bufferedWithoutTask"> {
+interface Sink extends RecordedSink {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
-  readonly checkpoints: Pick<SinkRuntime["checkpoints"], "newestLosses">;
+  readonly checkpoints: RecordedSink["checkpoints"] & Pick<SinkRuntime["checkpoints"], "onSnapshot">;
 }
 
 export interface WatermarksDeps {
   readonly sinks: readonly Sink[];
   readonly config: () => Pick<ConfigState, "applied" | "failed" | "storeAway">;
-  readonly onGap: () => void;
+  readonly ledger: Ledger;
   /** Default: BARRIER_EVERY_MS. The simulation lowers it, because most of its scenarios are shorter. */
   readonly barrierEveryMs?: number | undefined;
   readonly clock: Clock;
 }
-
-type SavedWatermarks = HostWatermarks & { readonly entries: [string, number][] };
 
 /** The watermark of one entry or file. */
 export interface SourceWatermark extends TopicWatermark {
@@ -55,7 +55,7 @@ export interface SourceWatermark extends TopicWatermark {
   cause(): string;
 }
 
-/** Hands barriers to the tasks, and combines how far they have come. See conf/fleet/watermark.ts. It does no I/O. */
+/** Hands barriers to the tasks, and combines how far they have come. See conf/fleet/watermark.ts. */
 export class Watermarks {
   readonly #deps: WatermarksDeps;
   #barrier: Barrier;
@@ -67,20 +67,23 @@ export class Watermarks {
    */
   readonly #entries: Map<string, number>;
   #lastUrgent: Barrier | undefined;
-  #gaps: Gap[];
+  /** By {@link entryKey}: the entries of the last measurement. One from the last run has no task. */
+  readonly #running: Map<string, Shipper | undefined>;
+  /** By {@link entryKey}. The backlog of a removed entry was meant for its routes. */
+  readonly #configs = new Map<string, Entry>();
+  readonly #recorders: ReadonlyMap<Sink, FateRecorder>;
   /** The last measurement, once the tasks are stopping. */
   #frozen: readonly SourceWatermark[] | undefined;
 
-  constructor(
-    deps: WatermarksDeps,
-    { topics, entries, gaps }: SavedWatermarks = { topics: [], entries: [], gaps: [] },
-  ) {
+  constructor(deps: WatermarksDeps, saved: SavedWatermarks | undefined) {
     this.#deps = deps;
-    this.#topics = topics;
-    this.#entries = new Map(entries);
-    this.#gaps = gaps;
+    this.#topics = saved?.topics ?? [];
+    this.#entries = new Map(saved?.entries);
+    this.#running = new Map(saved?.running?.map((key) => [key, undefined]));
     this.#barrier = this.#newBarrier(false);
-    for (const sink of deps.sinks) sink.onMissing((lines) => this.noteMissing(sink.name, lines));
+    this.#recorders = new Map(
+      deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved?.savedAtMs ?? 0)]),
+    );
   }
 
   /** As of the last measurement. */
@@ -90,12 +93,17 @@ export class Watermarks {
 
   /** Small enough to store. */
   get summary(): HostWatermarks {
-    return { topics: limitedTopics(this.#topics), gaps: this.#gaps };
+    return { topics: limitedTopics(this.#topics), ...publishedGaps(this.#deps.ledger.gaps) };
   }
 
   /** For the next run. */
-  get saved(): SavedWatermarks {
-    return { ...this.summary, entries: [...this.#entries] };
+  get saved(): Omit<SavedWatermarks, "savedAtMs" | "instances"> {
+    return {
+      ...this.summary,
+      entries: [...this.#entries],
+      running: [...this.#running.keys()],
+      ledger: this.#deps.ledger.items,
+    };
   }
 
   /** Makes the tasks note the ends of their inputs now. */
@@ -126,10 +134,17 @@ export class Watermarks {
     if (clock.monotonicMs() - this.#barrier.monotonicMs >= barrierEveryMs)
       this.#barrier = this.#newBarrier(false);
     const ofHost = this.#ofHost();
-    const all = [...ofHost, ...sinks.flatMap((sink) => this.#ofSink(sink))];
+    const recorders = this.#deps.config().applied === undefined ? [] : [...this.#recorders];
+    const undecided = recorders.flatMap(([sink, recorder]) => this.#recordFates(sink, recorder));
+    const ofSinks = sinks.flatMap((sink) => this.#ofSink(sink));
+    for (const [, recorder] of recorders) recorder.closeDelivered();
+    const all = [...ofHost, ...undecided, ...ofSinks, ...this.#ofReturnedFiles()];
     this.#topics = byTopic(all);
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
-    for (const key of this.#entries.keys().take(excess)) this.#entries.delete(key);
+    for (const key of this.#entries.keys().take(excess)) {
+      this.#entries.delete(key);
+      this.#configs.delete(key);
+    }
     return all;
   }
 
@@ -138,23 +153,69 @@ export class Watermarks {
     this.#frozen = this.measure();
   }
 
-  /** The missing lines were written after the watermark, or they would have been accounted for already. */
-  noteMissing(
-    sink: string,
-    { entry: path, topic, reason }: MissingLines,
-    noticedAtMs = this.#deps.clock.wallMs(),
-  ): void {
-    const entry = this.#deps.sinks.find(({ name }) => name === sink)?.supervisor.entryAt(path);
-    const isExact =
-      entry === undefined || (entry.routes === undefined && !(isFileEntry(entry) && hasMetadata(entry)));
-    const fromMs = Math.min(this.#entries.get(entryKey(sink, path)) ?? 0, this.#deps.clock.wallMs());
-    for (const one of isExact ? [topic] : topicsOfEntry(entry))
-      this.addGap({ topic: qualifiedPattern(sink, one), fromMs, toMs: noticedAtMs, reason });
+  #newRecorder(sink: Sink, savedAtMs: number): FateRecorder {
+    return new FateRecorder(sink, {
+      ...this.#deps,
+      savedAtMs,
+      entryAt: (path) => sink.supervisor.entryAt(path) ?? this.#configs.get(entryKey(sink.name, path)),
+      watermarkOf: (lines) => this.#watermarkOf(sink.name, lines),
+      onReturn: () => {
+        this.#barrier = this.#newBarrier(true);
+      },
+    });
   }
 
-  addGap(gap: Gap): void {
-    this.#gaps = withGap(this.#gaps, { ...gap, reason: clipped(gap.reason, REASON_CHARACTERS_MAX) });
-    this.#deps.onGap();
+  /** An excluded file no longer knows its entry. */
+  #watermarkOf(sink: string, { entry, topic }: Pick<MissingLines, "entry" | "topic">): number {
+    if (entry !== EXCLUDED) return this.#previousMs(sink, entry);
+    return this.#unlessInFuture(earliestOf(this.#topics, qualifiedPattern(sink, topic))?.throughMs ?? 0);
+  }
+
+  /** Records the fates of the lines that no task owes any more. Returns the backlogs whose fate is still open. */
+  #recordFates(sink: Sink, recorder: FateRecorder): SourceWatermark[] {
+    const { name, supervisor, scanned } = sink;
+    recorder.reconcile();
+    const backlogs = recorder.unrecordedBacklogs();
+    // A task that stops may yet ship a backlog, and one that starts may find the file under another name.
+    const isChanging = supervisor.shippers.some(
+      ({ entry }) => isFileEntry(entry) && !scanned.has(entry.path),
+    );
+    if (isChanging)
+      return backlogs.flatMap((lines) =>
+        recorder
+          .topicsOf(lines)
+          .map((topic) =>
+            owedFile(
+              { sink: name, path: lines.path, topic, throughMs: this.#watermarkOf(name, lines) },
+              "its entry is changing",
+            ),
+          ),
+      );
+    for (const lines of backlogs) recorder.record(lines);
+    const current = new Set(supervisor.shippers.map(({ entry }) => entryKey(name, entry.path)));
+    const prefix = entryKey(name, "");
+    for (const [key, task] of this.#running) {
+      if (current.has(key) || !key.startsWith(prefix)) continue;
+      this.#running.delete(key);
+      const entry = key.slice(prefix.length);
+      if (task?.watermark?.(this.#barrier).lags.length) recorder.recordUnreadMessages(task.entry);
+      if (this.#previousMs(name, entry) < this.#deps.clock.wallMs() - BEHIND_MS)
+        recorder.recordUnreadGrowth(entry);
+    }
+    return [];
+  }
+
+  #ofReturnedFiles(): SourceWatermark[] {
+    return this.#deps.ledger.items.flatMap(({ returnedAtMs, source, topic, fromMs }) =>
+      returnedAtMs === undefined ||
+      !this.#deps.sinks.some(({ name }) => name === source?.sink) ||
+      source === undefined
+        ? []
+        : owedFile(
+            { ...source, topic, throughMs: this.#unlessInFuture(fromMs) },
+            "it is back, and its lines wait to be sent",
+          ),
+    );
   }
 
   /** While the agent doesn't know all that it has to ship, no topic advances. */
@@ -187,13 +248,11 @@ export class Watermarks {
   }
 
   #ofSink({ name: sink, supervisor, bufferedWithoutTask }: Sink): SourceWatermark[] {
-    const buffered = bufferedWithoutTask().map(
-      ({ path, entry, topic = ANY_TOPIC, bytes }): SourceWatermark => ({
-        topic: qualifiedPattern(sink, topic),
-        throughMs: this.#previousMs(sink, entry),
-        source: { sink, path, kind: "file" },
-        cause: () => `${path}: ${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
-      }),
+    const buffered = bufferedWithoutTask().map(({ path, entry, topic = ANY_TOPIC, bytes }) =>
+      owedFile(
+        { sink, path, topic: qualifiedPattern(sink, topic), throughMs: this.#previousMs(sink, entry) },
+        `${counted(bytes, "byte")} in the disk buffer, and no entry ships them`,
+      ),
     );
     return [...buffered, ...supervisor.shippers.flatMap((task) => this.#measureTask(sink, task))];
   }
@@ -224,6 +283,8 @@ export class Watermarks {
       "its task has not finished a scan since then",
     );
     const key = entryKey(sink, entry.path);
+    this.#running.set(key, task);
+    this.#configs.set(key, entry);
     this.#entries.delete(key);
     this.#entries.set(key, earliestOf(all)?.throughMs ?? 0);
     return all;
@@ -258,8 +319,11 @@ function entryKey(sink: string, path: string): string {
   return `${sink} ${path}`;
 }
 
-function qualifiedPattern(sink: string, topic: string): string {
-  return qualifiedTopic({ sink, topic: topicPattern(topic) });
+function owedFile(
+  { sink, path, topic, throughMs }: TopicWatermark & { readonly sink: string; readonly path: string },
+  cause: string,
+): SourceWatermark {
+  return { topic, throughMs, source: { sink, path, kind: "file" }, cause: () => `${path}: ${cause}` };
 }
 
 function whyBehind({ state, problems, heldBy, bytesBehind }: TaskStatus): string | undefined {

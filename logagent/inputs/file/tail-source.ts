@@ -9,6 +9,7 @@ import { msOf } from "../../files/times.ts";
 import { FINAL_FLUSH } from "../../pipeline/framing/types.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
+import { linesOf } from "../missing-lines.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
 import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
@@ -47,6 +48,8 @@ export class TailSource {
   #pollDuringScan: Promise<void> | undefined;
   /** Set when the files are closed. */
   #remainder: Backlog | undefined;
+  /** The files without a backlog when the task stopped. */
+  #fullyRead: readonly Pick<OpenFile, "checkpoint" | "cursor">[] | undefined;
   readonly #stopping = new AbortController();
 
   constructor(
@@ -237,6 +240,9 @@ export class TailSource {
 
   /** Aborts waiting deliveries, and stops reading. Files stay open. */
   async stop(): Promise<void> {
+    this.#fullyRead ??= [...this.files]
+      .filter((file) => !file.hasUnread && file.stream.shipment === undefined)
+      .map(({ checkpoint, cursor }) => ({ checkpoint, cursor }));
     const reason = new Error("the task is stopping");
     this.#stopping.abort(reason);
     for (const { shipment } of this.streams.all) shipment?.abort.abort(reason);
@@ -255,6 +261,7 @@ export class TailSource {
   /** Closes every file. Call this after `stop()`. Later acknowledgements move no checkpoint. */
   close(): void {
     for (const file of [...this.streams.files.values()]) closeFile(file, this.streams);
+    this.#reportUnselectedEnds();
     this.streams.settle();
     this.#remainder ??= this.#tailer.catchUp?.remainder();
     const { entry, deps } = this.#context;
@@ -270,6 +277,23 @@ export class TailSource {
       files: inFlight.filter(({ checkpoint }) => !isKept(checkpoint)),
     });
     this.streams.clear();
+  }
+
+  /** A removed entry owes neither an unfinished record, nor what was written after its last read. */
+  #reportUnselectedEnds(): void {
+    const { owners, onMissing } = this.#context.deps;
+    for (const { checkpoint, cursor } of this.#fullyRead ?? []) {
+      const { offset, seen } = checkpoint;
+      if (seen <= offset || !cursor.acks.isSettled || owners.shipperOf(checkpoint) !== undefined) continue;
+      const cause = "no record yet when its entry was removed";
+      onMissing?.({
+        ...linesOf(checkpoint),
+        fate: "dropped",
+        closesBy: "return",
+        ranges: [[offset, seen]],
+        cause,
+      });
+    }
   }
 
   /** Returns the files that may just have been copied to this folder. A new watch also sends a hint, so the mtime tells when. */

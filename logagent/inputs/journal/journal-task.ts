@@ -289,7 +289,15 @@ class RunningJournalTask implements JournalTask {
   #lost(loss: JournalLoss, isNew: boolean): void {
     this.#entriesLost += loss.entries ?? 0;
     const { path, topic } = this.entry;
-    this.#deps.onMissing?.({ entry: path, topic, reason: `${lossText(loss)}: ${path}` });
+    const fate = loss.entries === undefined ? "possibly-lost" : "lost";
+    this.#deps.onMissing?.({
+      fate,
+      entry: path,
+      topic,
+      path,
+      cause: lossText(loss),
+      noticedAtMs: loss.noticedAtMs,
+    });
     if (!isNew) return;
     // The size of lost entries is unknown.
     this.#shipper.totals.lossesUnknown += 1;

@@ -5,7 +5,7 @@ import { problem } from "../../../conf/diagnostics/problems.ts";
 import type { Rejection } from "../../outputs/output.ts";
 import { topicOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
-import type { MissingLines } from "../barrier.ts";
+import type { MissingLines } from "../missing-lines.ts";
 import type { Problems } from "./problems.ts";
 
 /** While a destination refuses lines of an entry, the log says so this often, with their number. */
@@ -57,7 +57,17 @@ export class RefusedLines {
     const { clock, entry, logger, problems, onMissing } = this.#parts;
     const nowMs = clock.monotonicMs();
     const topic = error.topic ?? topicOfFile(entry, path);
-    onMissing?.({ entry: entry.path, topic, reason: `lines were rejected (${error.code}): ${path}` });
+    const cause = `lines were rejected (${error.code})`;
+    onMissing?.({
+      fate: "rejected",
+      closesBy: "replay",
+      entry: entry.path,
+      topic,
+      path,
+      file: id,
+      ranges: [[from, to]],
+      cause,
+    });
     this.#lines += lines;
     if (nowMs - this.#toldAtMs < REFUSED_TELL_MS) return;
     const reason = error.message;

@@ -50,8 +50,8 @@ export class CheckpointStore implements AsyncDisposable {
   onChange: ((changed: Checkpoint | string) => void) | undefined;
   /** These hooks run before each write, which includes their changes. */
   readonly beforeWrite: (() => Promise<void>)[] = [];
-  /** Called at the instant that a write captures the checkpoints. The write waits for this hook, which must not reject. */
-  onSnapshot: (() => Promise<void>) | undefined;
+  /** Called at the instant that a write captures the checkpoints. The write waits for these hooks, which must not reject. */
+  readonly onSnapshot: (() => Promise<void> | undefined)[] = [];
   readonly tombstones: Tombstones;
   readonly skips: SkipJournal;
   readonly #options: CheckpointStoreOptions;
@@ -216,7 +216,7 @@ export class CheckpointStore implements AsyncDisposable {
     return losses.map((loss) => this.#appendLoss(checkpoint, loss));
   }
 
-  /** The last few losses, newest first. */
+  /** The last losses, newest first. */
   get newestLosses(): readonly LossRecord[] {
     return this.#losses.newest;
   }
@@ -350,7 +350,7 @@ export class CheckpointStore implements AsyncDisposable {
       },
       this.#cache,
     );
-    if (this.onSnapshot !== undefined) await this.onSnapshot();
+    if (this.onSnapshot.length > 0) await Promise.all(this.onSnapshot.map((hook) => hook()));
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content, this.#cache));
     // The folder may have been deleted while the agent was running.
     if (how.isRetry) await disk.makeFolder(folder);

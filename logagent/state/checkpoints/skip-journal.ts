@@ -49,6 +49,8 @@ export interface SkipJournalOptions {
 export class SkipJournal {
   /** Skipped lines that can no longer be sent, since the agent started. */
   linesLost = 0;
+  /** Called before and after skipped lines are given up. */
+  aroundLoss: (() => void) | undefined;
   readonly #options: SkipJournalOptions;
   readonly #folder: string;
   /** By stream ID: the ranges that the checkpoint has not passed yet. */
@@ -119,6 +121,10 @@ export class SkipJournal {
     return new Map(this.#unsent.entries().filter(([, { ranges }]) => ranges.length > 0));
   }
 
+  summaryOf(stream: StreamId): Readonly<UnsentSkips> | undefined {
+    return this.#unsent.get(stream);
+  }
+
   /** The streams that have lost skipped lines in the last day, also in earlier runs. */
   recentlyLost(): readonly Readonly<UnsentSkips>[] {
     return [...this.#unsent.values()].filter((unsent) => this.#hasRecentLoss(unsent));
@@ -142,11 +148,13 @@ export class SkipJournal {
   lose(stream: StreamId, from: number): number {
     const unsent = this.#unsent.get(stream);
     if (unsent === undefined || from >= (unsent.ranges.at(-1)?.[1] ?? 0)) return 0;
+    this.aroundLoss?.();
     const lines = settle(unsent, [[from, Number.POSITIVE_INFINITY]]);
     unsent.lostLines = lines + (this.#hasRecentLoss(unsent) ? unsent.lostLines : 0);
     unsent.lostAtMs = this.#options.clock.wallMs();
     this.linesLost += lines;
     this.#dirty.add(stream);
+    this.aroundLoss?.();
     return lines;
   }
 

@@ -130,7 +130,7 @@ export class DeliveryLog {
       offsetOf: (file) => checkpoints.offsetOf(file),
       hasOtherWriter: (file, writer) => checkpoints.get(file)?.mirrored?.[writer] === undefined,
     });
-    checkpoints.onSnapshot = () => log.flush();
+    checkpoints.onSnapshot.push(() => log.flush());
     return log;
   }
 

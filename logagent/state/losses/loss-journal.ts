@@ -14,8 +14,8 @@ import { chainOf, LOSSES_FILE, LOSSES_PREVIOUS_FILE, readJournalFile, readLosses
 const LOSSES_BYTES_MAX = 8 * 1024 * 1024;
 /** Limit of buffered loss records while writes fail. Further losses are summed into the last one. */
 export const LOSSES_PENDING_MAX = 1_000;
-/** Losses kept in memory for the status. */
-export const LOSSES_NEWEST_MAX = 5;
+/** Losses kept in memory for the status, which shows those that are still open. */
+export const LOSSES_NEWEST_MAX = 1_000;
 
 export interface LossJournalOptions {
   readonly folder: string;

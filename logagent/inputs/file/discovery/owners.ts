@@ -158,6 +158,11 @@ export class PathOwners {
     return this.#order.get(entry)?.isElsewhere === false ? entry : undefined;
   }
 
+  /** The entry that ships the rest of a stream. A file that was first seen after its rotation stays with its entry. */
+  shipperOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
+    return this.known(this.newOwnerOf({ path, entry }) ?? entry);
+  }
+
   #find(path: string): string | undefined {
     let isExcluded = false;
     const candidates = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);

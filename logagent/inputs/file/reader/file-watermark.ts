@@ -1,5 +1,5 @@
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { holdsWatermark, problem } from "../../../../conf/diagnostics/problems.ts";
+import { holdsWatermark } from "../../../../conf/diagnostics/problems.ts";
 import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
@@ -75,11 +75,11 @@ export class FileWatermark {
     const { entry, metadata, deps } = this.#streams.context;
     const missed =
       metadata?.problems.flatMap(({ code, message }) => (code === "volume-missed" ? message : [])) ?? [];
-    const late = deps.registry.lateWrites
-      .writtenPaths(entry.path)
-      .map((path) => problem("deleted-file-in-use", { path }).message);
-    for (const reason of [...missed.filter((message) => !this.#missed.includes(message)), ...late])
-      deps.onMissing?.({ entry: entry.path, topic: entry.topic, reason });
+    const report = (path: string, cause: string) =>
+      deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic: entry.topic, path, cause });
+    for (const message of missed) if (!this.#missed.includes(message)) report(entry.path, message);
+    for (const path of deps.registry.lateWrites.writtenPaths(entry.path))
+      report(path, "possible loss (a program writes to the deleted file)");
     this.#missed = missed;
   }
 

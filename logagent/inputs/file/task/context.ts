@@ -23,7 +23,7 @@ import type { RuleWorkers } from "../../../pipeline/scheduling/rule-workers.ts";
 import type { BytesHash, Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { DeliveryLog } from "../../../state/deliveries/delivery-log.ts";
-import type { MissingLines } from "../../barrier.ts";
+import type { MissingLines } from "../../missing-lines.ts";
 import type { ChunkPool } from "../../shared/chunk-pool.ts";
 import { Problems } from "../../shared/problems.ts";
 import { RefusedLines } from "../../shared/refused-lines.ts";

@@ -76,9 +76,9 @@ export async function verifyAgainst(life: AgentLife, records: readonly KafkaReco
   const ask: AskAgent = async (_agent, query) => {
     const { run } = respondToHistoryQuery(query, {
       sinks: [runtime],
-      isConfigRejected: () => false,
       watermarks: {
         hurry: () => assert.fail("not simulated"),
+        measure: () => assert.fail("not simulated"),
         unscannedSince: () => assert.fail("not simulated"),
       },
       clock,

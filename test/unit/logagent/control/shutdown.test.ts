@@ -9,6 +9,7 @@ import { NO_COUNTS, type TaskStatus } from "../../../../logagent/inputs/task.ts"
 import { taskStatus } from "./status/task-status.ts";
 
 const NEVER = new AbortController().signal;
+const NO_GAPS = { items: [], startedAtMs: 0, failedSinceMs: undefined };
 
 /** One task, whose state is a function of the time. Each sleep advances the clock. */
 function fixture(
@@ -41,6 +42,7 @@ function fixture(
       countsWithoutTask: () => NO_COUNTS,
       checkpointFailure: () => undefined,
     },
+    ledger: () => NO_GAPS,
     clock,
     log: pino({ level: "silent" }),
   });
@@ -79,15 +81,43 @@ test("--once goes on for as long as it makes progress, and gives up when it stal
   }
 });
 
-test("lost, rejected and skipped lines make a run incomplete, and filtered or sampled ones don't", async () => {
-  const failuresWith = async (counts: Partial<TaskStatus>) =>
-    (await fixture(() => counts).shutdown.drain(NEVER)).failures.length;
-  for (const name of ["bytesLost", "lossesUnknown", "linesRejected", "linesSkipped"])
-    assert.equal(await failuresWith({ [name]: 1 }), 1, name);
-  assert.equal(
-    await failuresWith({ linesDropped: 1, linesSampled: 1, lossesUnknown: 1, copyTruncations: 1 }),
-    0,
-  );
+const DAY = 86_400_000;
+const ONCE = {
+  goal: { kind: "once", untilMs: 0 },
+  config: { ...NO_CONFIG, applied: { revision: 1, entries: 1, origin: "store" } },
+  tasks: [taskStatus({ linesDropped: 2, linesSampled: 3, lossesUnknown: 1, copyTruncations: 1 })],
+  backlogs: [],
+  counts: NO_COUNTS,
+  checkpointFailure: undefined,
+} as const;
+const ITEM = {
+  topic: "t",
+  fate: "lost",
+  reason: "r",
+  bytes: 7,
+  fromMs: 0,
+  toMs: 1,
+  firstNoticedMs: 1,
+  lastNoticedMs: 1,
+} as const;
+
+test("lost, rejected and skipped lines make a run incomplete, and filtered or sampled ones don't", () => {
+  const outcome = (fields: object) =>
+    outcomeOf({ ...ONCE, ledger: { ...NO_GAPS, items: [{ ...ITEM, ...fields }] } });
+  for (const fate of ["lost", "possibly-lost", "rejected", "deselected", "withheld", undefined]) {
+    assert.equal(outcome({ fate }).failures.length, 1, fate);
+    assert.deepEqual(outcome({ fate, acknowledged: { by: "ann", atMs: 2, reason: "known" } }).failures, []);
+  }
+  assert.deepEqual(outcome({ fate: "dropped" }).failures, []);
+  assert.deepEqual(outcome({}).leftOut, { filteredLines: 2, sampledLines: 3, lostBytes: 7 });
+});
+
+test("a gap that has failed a run fails a retry a month later, and one of a service does not", () => {
+  const run = (ledger: object, kind: StopGoal["kind"] = "once") =>
+    outcomeOf({ ...ONCE, goal: { kind, untilMs: 0 }, ledger: { ...NO_GAPS, items: [ITEM], ...ledger } });
+  const failuresAfter = (kind: StopGoal["kind"]) =>
+    run({ startedAtMs: 30 * DAY, failedSinceMs: run({}, kind).failedSinceMs }).failures.length;
+  assert.deepEqual([failuresAfter("once"), failuresAfter("final"), failuresAfter("restart")], [1, 1, 0]);
 });
 
 test("--once waits for the store while it runs the last good config, and fails without it", async () => {
@@ -99,7 +129,7 @@ test("--once waits for the store while it runs the last good config, and fails w
 
 test("--once has not finished the host if a file has grown meanwhile", () => {
   const config = { ...NO_CONFIG, applied: { revision: 1, entries: 1, origin: "store" } } as const;
-  const end = { config, backlogs: [], counts: NO_COUNTS, checkpointFailure: undefined };
+  const end = { config, backlogs: [], counts: NO_COUNTS, checkpointFailure: undefined, ledger: NO_GAPS };
   const isFinished = (bytesBehind: number) =>
     outcomeOf({ ...end, goal: { kind: "once", untilMs: 0 }, tasks: [taskStatus({ bytesBehind })] })
       .isFinished;

@@ -24,6 +24,7 @@ import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
 import { SkipJournal } from "../../../../logagent/state/checkpoints/skip-journal.ts";
 import { streamIdOf } from "../../../../logagent/state/checkpoints/stream-ids.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
+import { Ledger } from "../../../../logagent/state/losses/ledger.ts";
 import { MemorySink } from "../../../support/fakes/memory-sink.ts";
 import type { Running } from "../../../support/source-fixture.ts";
 import { openFixture } from "../../../support/ticking-fixture.ts";
@@ -133,7 +134,15 @@ async function openLog(agoMs = 0) {
           isWithheld: true,
           ...more,
         },
-        runtime: { scanned, checkpoints, deliveries, sink, supervisor: { tasks: [] } },
+        runtime: {
+          ledger: new Ledger(),
+          name: "default",
+          scanned,
+          checkpoints,
+          deliveries,
+          sink,
+          supervisor: { tasks: [] },
+        },
         clock: systemClock,
         progress,
         signal: new AbortController().signal,

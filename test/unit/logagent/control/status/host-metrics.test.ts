@@ -41,6 +41,9 @@ suite("hostMetricsText()", () => {
       "host_sink_errors_total 0",
       "host_bytes_behind 8",
       "host_oldest_unacked_age_seconds 2.5",
+      ...["lost", "rejected", "deselected", "possibly-lost"].map(
+        (fate) => `host_open_gap_age_seconds{fate="${fate}"} +Inf`,
+      ),
     ]);
   });
 

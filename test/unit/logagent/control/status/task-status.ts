@@ -63,6 +63,7 @@ export function agentView(fields: Partial<AgentView> = {}): AgentView {
     sinkErrors: () => 0,
     checkpointFailure: () => undefined,
     hasLostCheckpoints: false,
+    ledger: { gaps: [], isOpen: () => true },
     newestLosses: () => [],
     recentBytesLost: () => 0,
     skippedLinesLost: () => 0,

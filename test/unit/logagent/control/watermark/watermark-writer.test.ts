@@ -2,16 +2,20 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { hostKeys, watermarkKey } from "../../../../../conf/fleet/keys.ts";
-import { earliestOf, gapsIn } from "../../../../../conf/fleet/watermark.ts";
+import { gapsIn } from "../../../../../conf/fleet/verdict.ts";
+import { earliestOf } from "../../../../../conf/fleet/watermark.ts";
 import { type ConfigState, NO_CONFIG } from "../../../../../logagent/control/status/config-state.ts";
 import { respondToWatermarkQuery } from "../../../../../logagent/control/watermark/respond.ts";
-import { limitedTopics, withGap } from "../../../../../logagent/control/watermark/summary.ts";
+import { limitedTopics, publishedGaps } from "../../../../../logagent/control/watermark/summary.ts";
 import { WatermarkWriter } from "../../../../../logagent/control/watermark/watermark-writer.ts";
 import type { Barrier, Lag } from "../../../../../logagent/inputs/barrier.ts";
 import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
+import type { MissingLines } from "../../../../../logagent/inputs/missing-lines.ts";
+import { Ledger } from "../../../../../logagent/state/losses/ledger.ts";
 import { MemoryDisk } from "../../../../support/fakes/memory-disk.ts";
 import { recordedLog } from "../../../../support/fakes/recorded-log.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
+import { watermarkSink } from "../../../../support/fakes/watermark-sink.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const HOST = hostKeys("/logagent", "web1");
@@ -41,6 +45,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
     losses: [] as object[],
     puts: [] as string[],
     runs: 0,
+    report: (_: MissingLines): void => undefined,
     start,
   };
   async function start() {
@@ -55,13 +60,13 @@ function hostFixture(t: TestContext, fields: object = {}) {
     const writer = await WatermarkWriter.open({
       sinks: [
         {
-          name: "default",
-          supervisor,
-          onMissing: () => undefined,
-          bufferedWithoutTask: () => [],
-          checkpoints: { newestLosses: host.losses as never },
+          ...watermarkSink(supervisor, host.losses as never),
+          onMissing: (listener) => {
+            host.report = listener;
+          },
         },
       ],
+      ledger: new Ledger(),
       config: () => host.config,
       instance: `run ${++host.runs}`,
       linesAcked: () => 0,
@@ -147,16 +152,27 @@ test("a file holds back only its own topic and path", async (t) => {
 
 test("a loss is a gap from the watermark on, in each route, in the key and in the next run", async (t) => {
   const host = hostFixture(t, { routes: [{ topic: "errors" }] });
-  const { writer, kill } = await host.start();
+  const { kill } = await host.start();
   const fromMs = host.clock.wallMs();
   host.lags = [{ passed: undefined }];
   await host.clock.advance(5 * MINUTE);
-  writer.watermarks.noteMissing("default", { entry: "/log/*", topic: "web", reason: "gone" });
+  host.report({
+    entry: "/log/*",
+    topic: "web",
+    path: "/log/a",
+    fate: "lost",
+    ranges: [[1, 9]],
+    cause: "gone",
+  });
   const gaps = ["web", "errors"].map((topic) => ({
     topic,
     fromMs,
     toMs: host.clock.wallMs(),
-    reason: "gone",
+    reason: "gone: /log/a",
+    fate: "lost",
+    files: [{ path: "/log/a", bytes: 8 }],
+    fileCount: 1,
+    bytes: 8,
   }));
   await host.clock.advance(1);
   assert.deepEqual(JSON.parse(host.puts.at(-1) ?? "").gaps, gaps);
@@ -170,7 +186,15 @@ test("a loss record from just before a crash becomes a gap", async (t) => {
   const host = hostFixture(t);
   (await host.start()).kill();
   host.losses = [
-    { entry: "/log/*", path: "/log/a", to: 9, reason: "gone", noticedAtMs: host.clock.wallMs() },
+    {
+      entry: "/log/*",
+      topic: "web",
+      path: "/log/a",
+      from: 0,
+      to: 9,
+      reason: "gone",
+      noticedAtMs: host.clock.wallMs(),
+    },
   ];
   assert.equal((await (await host.start()).ask({ topic: "web" })).gaps.length, 1);
 });
@@ -220,10 +244,10 @@ test("a host whose clock is slightly ahead passes only when the client's time ha
 test("the stored form of many topics and gaps claims no more than the full one", () => {
   const topics = Array.from({ length: 200 }, (_, n) => ({ topic: `t${n}`, throughMs: 1_000 - n }));
   const limited = limitedTopics(topics);
-  const gaps = topics
-    .map(({ topic }, n) => ({ topic, fromMs: 10 * n, toMs: 10 * n + 1, reason: "" }))
-    .reduce(withGap, []);
-  assert.deepEqual([limited.length, gaps.length], [65, 32]);
+  const ledger = new Ledger();
+  ledger.restore(topics.map(({ topic }, n) => ({ topic, fromMs: 10 * n, toMs: 10 * n + 1, reason: "" })));
+  const { gaps } = publishedGaps(ledger.gaps);
+  assert.deepEqual([limited.length, gaps.length], [65, 200]);
   for (const [n, { topic, throughMs }] of topics.entries()) {
     assert.equal(earliestOf(limited, topic)?.throughMs, Math.min(throughMs, 865));
     assert.equal(gapsIn(gaps, { topic, sinceMs: 10 * n, untilMs: 10 * n + 1 }).length, 1);

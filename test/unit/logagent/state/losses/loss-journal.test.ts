@@ -222,6 +222,8 @@ suite("the loss journal on disk", () => {
         all.map(({ number }) => number),
       );
       assert.equal(all.at(-1)?.number, 19);
+      for (let n = 0; n < LOSSES_NEWEST_MAX; n += 1)
+        journal.append(checkpoint, { from: 0, to: "unknown", reason: "rewritten in place" }, 0);
       assert.equal(journal.newest.length, LOSSES_NEWEST_MAX);
     });
 

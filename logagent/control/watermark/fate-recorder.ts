@@ -1,0 +1,254 @@
+import type { Clock } from "../../../base/async/clock.ts";
+import { type ByteRange, subtract, union } from "../../../base/byte-ranges.ts";
+import type { Entry } from "../../../conf/collect/entry.ts";
+import { isFileEntry } from "../../../conf/collect/entry.ts";
+import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
+import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
+import { topicsOfEntry } from "../../../conf/collect/topic.ts";
+import { ANY_TOPIC, topicPattern } from "../../../conf/fleet/watermark.ts";
+import { statOf } from "../../files/stat.ts";
+import { linesOf, type MissingLines, missingLinesOf } from "../../inputs/missing-lines.ts";
+import { NO_TOPIC } from "../../outputs/output.ts";
+import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
+import type { Checkpoint, StreamId } from "../../state/checkpoints/checkpoint.ts";
+import { streamIdOf } from "../../state/checkpoints/stream-ids.ts";
+import type { Ledger } from "../../state/losses/ledger.ts";
+import type { ItemSource, LedgerItem } from "../../state/losses/ledger-item.ts";
+import type { LossRecord } from "../../state/losses/loss.ts";
+
+export interface RecordedSink
+  extends Pick<SinkRuntime, "name" | "onMissing" | "scanned" | "shipperOf" | "bufferedWithoutTask"> {
+  readonly checkpoints: Pick<SinkRuntime["checkpoints"], "all" | "everNamed" | "newestLosses"> & {
+    readonly skips: Pick<SinkRuntime["checkpoints"]["skips"], "unsent" | "summaryOf" | "aroundLoss">;
+  };
+}
+
+interface RecorderDeps {
+  readonly ledger: Ledger;
+  /** When the ledger was saved. */
+  readonly savedAtMs: number;
+  /** An entry that runs, or has run lately. */
+  readonly entryAt: (path: string) => Entry | undefined;
+  /** As of the last measurement. Lines that go missing were written after it, or they would have been accounted for already. */
+  readonly watermarkOf: (lines: Pick<MissingLines, "entry" | "topic">) => number;
+  /** Lines are owed again. */
+  readonly onReturn: () => void;
+  readonly clock: Clock;
+}
+
+/**
+ * Keeps the ledger in step with one sink. Tasks report losses and rejections. All other fates follow from the checkpoints and the
+ * skip journal, so no crash and no config change can leave them out.
+ */
+export class FateRecorder {
+  readonly #sink: RecordedSink;
+  readonly #deps: RecorderDeps;
+  /** The loss records that are newer than the saved ledger. They are recorded again once the routes of their entries are known. */
+  readonly #unsaved: LossRecord[];
+
+  constructor(sink: RecordedSink, deps: RecorderDeps) {
+    this.#sink = sink;
+    this.#deps = deps;
+    this.#unsaved = sink.checkpoints.newestLosses
+      .filter(({ noticedAtMs }) => noticedAtMs > deps.savedAtMs)
+      .reverse();
+    for (const loss of this.#unsaved) this.#recordAgain(loss);
+    sink.onMissing((lines) => this.record(lines));
+    sink.checkpoints.skips.aroundLoss = () => this.reconcile();
+  }
+
+  record(lines: MissingLines, topics = this.topicsOf(lines)): void {
+    const { ledger, watermarkOf, clock } = this.#deps;
+    const { fate, closesBy, path, cause, noticedAtMs = clock.wallMs(), writtenByMs = noticedAtMs } = lines;
+    const source = this.#sourceOf(lines);
+    const mayReturn = ledger.ofStream(source).filter((item) => item.closesBy === "return");
+    // The deletion of a deselected file loses nothing more.
+    const isRecorded = mayReturn.some(isUnselected) && this.#sink.shipperOf(lines) === undefined;
+    if (isRecorded && (fate === "lost" || fate === "possibly-lost")) return;
+    const fromMs = Math.min(
+      watermarkOf(lines),
+      writtenByMs,
+      ...mayReturn.filter(isUnacknowledged).map((item) => item.fromMs),
+    );
+    const fields = {
+      fate,
+      closesBy,
+      source,
+      reason: `${cause}: ${path}`,
+      fromMs,
+      toMs: writtenByMs,
+      noticedAtMs,
+    };
+    for (const topic of topics) ledger.add({ ...fields, topic });
+  }
+
+  /** For a loss record of an earlier run, which the ledger may have or lack. */
+  #recordAgain(loss: LossRecord): void {
+    const lines = missingLinesOf(loss);
+    const known = this.#deps.ledger.gapsOf(loss).filter(({ fate }) => fate === lines.fate);
+    this.record(
+      lines,
+      this.topicsOf(lines).filter((topic) => !known.some((gap) => gap.topic === topic)),
+    );
+  }
+
+  /** The topics that the lines were meant for, or may have been. */
+  topicsOf({ entry: entryPath, topic, fate, file = "" }: MissingLines): readonly string[] {
+    const { name, checkpoints, scanned } = this.#sink;
+    const entry = this.#deps.entryAt(entryPath);
+    if (entry === undefined || fate === "rejected") return [qualifiedPattern(name, topic)];
+    const checkpoint = checkpoints.everNamed(file);
+    const byMetadata = () =>
+      (checkpoint && scanned.get(entryPath)?.settings.topicOf(checkpoint)) ?? entry.topic;
+    const own = isFileEntry(entry) && hasMetadata(entry) ? byMetadata() : topic;
+    const topics = own === NO_TOPIC ? [] : topicsOfEntry({ ...entry, topic: own });
+    return [...new Set(topics.map((one) => qualifiedPattern(name, one)))];
+  }
+
+  /** The backlogs that no entry ships, and that the ledger lacks. Those in the disk buffer stay owed. */
+  unrecordedBacklogs(): readonly MissingLines[] {
+    const { checkpoints, shipperOf, bufferedWithoutTask } = this.#sink;
+    const buffered = new Set(bufferedWithoutTask().map(({ id }) => id));
+    const backlogs: MissingLines[] = [];
+    for (const checkpoint of checkpoints.all()) {
+      const { id, offset, seen, doubted = 0, seenAtMs, writtenAtMs = 0 } = checkpoint;
+      const end = Math.max(seen, doubted);
+      if (end <= offset || shipperOf(checkpoint) !== undefined || buffered.has(id)) continue;
+      const lines = { ...linesOf(checkpoint), fate: "deselected", closesBy: "return" } as const;
+      const ranges = this.#unrecorded(lines, [[offset, end]], isUnselected);
+      const writtenByMs = Math.min(Math.max(seenAtMs, writtenAtMs), this.#deps.clock.wallMs());
+      if (ranges.length > 0)
+        backlogs.push({ ...lines, ranges, writtenByMs, cause: "not shipped (no entry selects it any more)" });
+    }
+    return backlogs;
+  }
+
+  /** The filters may have dropped all of them. */
+  recordUnreadMessages({ path, topic }: Entry): void {
+    this.record({
+      fate: "possibly-lost",
+      entry: path,
+      path,
+      topic,
+      cause: "possible loss (the entry was removed with a backlog)",
+    });
+  }
+
+  /** An entry was removed while it could not read its files. Nothing shows whether they have grown before that or since. */
+  recordUnreadGrowth(entry: string): void {
+    for (const checkpoint of this.#sink.checkpoints.all()) {
+      const { path, seen, offset, writes, statSize } = checkpoint;
+      if (checkpoint.entry !== entry || writes !== "expected" || seen > offset) continue;
+      if (this.#sink.shipperOf(checkpoint) !== undefined || Number(statOf(path)?.size) === (statSize ?? seen))
+        continue;
+      const cause = "possible loss (it changed unread, and no entry selects it any more)";
+      this.record({ ...linesOf(checkpoint), fate: "possibly-lost", closesBy: "return", cause });
+    }
+  }
+
+  /** Call this before the watermarks advance. */
+  reconcile(): void {
+    const { name, checkpoints, shipperOf } = this.#sink;
+    for (const loss of this.#unsaved.splice(0)) this.#recordAgain(loss);
+    for (const [file, { path, ranges: unsent }] of checkpoints.skips.unsent()) {
+      const entry = shipperOf({ path, entry: "" }) ?? "";
+      const owner = checkpoints.everNamed(file) ?? {
+        entry,
+        topic: this.#deps.entryAt(entry)?.topic ?? ANY_TOPIC,
+      };
+      const lines = { entry: owner.entry, topic: owner.topic, path, file, fate: "withheld" } as const;
+      const ranges = this.#unrecorded(lines, unsent, ({ fate }) => fate === "withheld");
+      if (ranges.length > 0) this.record({ ...lines, ranges, cause: "skipped by a rate limit" });
+    }
+    for (const item of this.#deps.ledger.items) {
+      if (item.source?.sink !== name) continue;
+      if (item.fate === "withheld") this.#followSkips(item, item.source);
+      else if (item.closesBy !== undefined) this.#followFile(item, item.source);
+    }
+  }
+
+  /** Call this when the watermarks have advanced. A file that has returned is owed until its entry has passed the return. */
+  closeDelivered(): void {
+    const { name, checkpoints, shipperOf } = this.#sink;
+    const { ledger, watermarkOf } = this.#deps;
+    for (const item of ledger.items) {
+      const { source, returnedAtMs, topic } = item;
+      if (source?.sink !== name || returnedAtMs === undefined) continue;
+      const entry = shipperOf(checkpoints.everNamed(source.stream ?? "") ?? source);
+      if (entry !== undefined && watermarkOf({ entry, topic }) >= returnedAtMs)
+        ledger.replace(item, undefined);
+    }
+  }
+
+  /** Ranges leave the skip journal when a replay has sent them, or when their file is gone. */
+  #followSkips(item: LedgerItem, source: ItemSource): void {
+    const { ledger } = this.#deps;
+    const summary = this.#sink.checkpoints.skips.summaryOf(source.stream as StreamId);
+    const ranges = subtract(source.ranges, summary?.ranges ?? []);
+    if (ranges.length === 0) return;
+    ledger.settle(item, ranges);
+    if (summary === undefined || summary.lostAtMs < item.firstNoticedMs) return;
+    const reason = `lost (skipped by a rate limit, and gone before a replay): ${source.path}`;
+    const noticedAtMs = summary.lostAtMs;
+    ledger.add({
+      ...item,
+      fate: "lost",
+      closesBy: "replay",
+      source: { ...source, ranges },
+      reason,
+      noticedAtMs,
+    });
+  }
+
+  #followFile(item: LedgerItem, source: ItemSource): void {
+    const { ledger, onReturn, clock } = this.#deps;
+    const { returnedAtMs } = item;
+    const checkpoint = this.#sink.checkpoints.everNamed(source.stream ?? "");
+    const entry = isBack(item, checkpoint) ? this.#sink.shipperOf(checkpoint ?? source) : undefined;
+    if (item.fate === "dropped") {
+      if (entry !== undefined || checkpoint === undefined) ledger.replace(item, undefined);
+    } else if (entry === undefined) {
+      // Only its checkpoint identifies a file.
+      const closesBy = checkpoint && item.closesBy;
+      if (returnedAtMs !== undefined || closesBy === undefined)
+        ledger.replace(item, { ...item, closesBy, returnedAtMs: undefined });
+    } else if (returnedAtMs === undefined || returnedAtMs > clock.wallMs()) {
+      ledger.replace(item, { ...item, returnedAtMs: clock.wallMs() });
+      onReturn();
+    }
+  }
+
+  #unrecorded(
+    lines: Omit<MissingLines, "cause">,
+    ranges: readonly ByteRange[],
+    counts: (item: LedgerItem) => boolean,
+  ): ByteRange[] {
+    const items = this.#deps.ledger.ofStream(this.#sourceOf(lines)).filter(counts);
+    return subtract(ranges, union(items.flatMap(({ source }) => source?.ranges ?? [])));
+  }
+
+  #sourceOf({ entry, path, file, fate, ranges = [] }: Omit<MissingLines, "cause">): ItemSource {
+    // The skip journal has stream IDs already.
+    const checkpoint = fate === "withheld" ? undefined : this.#sink.checkpoints.everNamed(file ?? "");
+    return { sink: this.#sink.name, entry, path, stream: checkpoint ? streamIdOf(checkpoint) : file, ranges };
+  }
+}
+
+export function qualifiedPattern(sink: string, topic: string): string {
+  return qualifiedTopic({ sink, topic: topicPattern(topic) });
+}
+
+/** Whether an entry that selects the file will ship the item's lines, or report them anew. */
+function isBack(item: LedgerItem, checkpoint: Checkpoint | undefined): boolean {
+  if (item.closesBy !== "return") return false;
+  if (isUnselected(item)) return checkpoint !== undefined || item.returnedAtMs !== undefined;
+  return checkpoint !== undefined && checkpoint.presence !== "missing";
+}
+
+function isUnselected({ fate }: LedgerItem): boolean {
+  return fate === "deselected" || fate === "dropped";
+}
+
+function isUnacknowledged({ acknowledged }: LedgerItem): boolean {
+  return acknowledged === undefined;
+}
