@@ -197,6 +197,11 @@ export class CheckpointStore implements AsyncDisposable {
     this.#writer.writeIfSmall();
   }
 
+  /** Saves the checkpoints' new timestamps if the last write is this old, unless there are hundreds of checkpoints. */
+  refreshAfter(ageMs: number): void {
+    this.#writer.refreshAfter(ageMs);
+  }
+
   /** True once the write of the id and first fingerprint has finished, or failed. Otherwise await `persisted()`. */
   isDurable(checkpoint: Checkpoint): boolean {
     return !this.#pending.has(checkpoint);

@@ -17,6 +17,8 @@ export const CHECKPOINT_INTERVAL_MAX_MS = 30_000;
 export const NEW_ID_BYTES_PER_SECOND_MAX = 16 * 1024 * 1024;
 /** Below this size, writes for new ids are not rate limited. */
 const NEW_ID_FREE_BYTES = 1024 * 1024;
+/** Above this size, about 500 files, new timestamps alone are not worth a write. */
+const REFRESH_BYTES_MAX = 256 * 1024;
 
 /** The limit on writes that start ahead of their schedule although no line waits for them. */
 export const EARLY_WRITES = { burst: 16, everyMs: 5_000 } as const;
@@ -74,6 +76,10 @@ export class CheckpointWriter {
     this.#version += 1;
     if (!this.#scheduled)
       void this.#schedule(this.#failure === undefined ? this.#limiter.untilProgressMs : CHECKPOINT_RETRY_MS);
+  }
+
+  refreshAfter(ageMs: number): void {
+    if (this.#limiter.allowsRefresh(ageMs)) this.touch();
   }
 
   /** Writes early if the store is small. A large one waits for the end of the scan, which may add thousands of files. */
@@ -189,6 +195,10 @@ export class WriteRateLimiter {
   get expectsWriteForIds(): boolean {
     const nowMs = this.#clock.monotonicMs();
     return nowMs - this.#refusedAtMs < CHECKPOINT_INTERVAL_MS && nowMs - this.#wroteAtMs < ACKS_TAKE_MS;
+  }
+
+  allowsRefresh(ageMs: number): boolean {
+    return this.#bytes <= REFRESH_BYTES_MAX && this.#clock.monotonicMs() - this.#wroteAtMs >= ageMs;
   }
 
   /** Returns false if there have been too many writes ahead of their schedule. */

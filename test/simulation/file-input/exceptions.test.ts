@@ -58,6 +58,11 @@ const PAIRS: Record<Name, Pair> = {
     ordinary: [wait, { op: "delete rotated" }],
     excused: [{ op: "append to rotated" }, wait, { op: "delete rotated" }],
   },
+  "lines written to an idle log just before it is deleted or overwritten": {
+    before: [...shipped, { op: "poll", ms: 3_600_000 }, { op: "stop" }],
+    ordinary: [wait, { op: "delete" }],
+    excused: [write("two"), wait, { op: "delete" }],
+  },
   "a shortened file": {
     before: [write("one"), write("two"), poll, { op: "ack all" }],
     ordinary: [{ op: "truncate" }, write("one")],

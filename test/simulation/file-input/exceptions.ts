@@ -7,6 +7,7 @@ import { ENOUGH } from "./scenario.ts";
 
 /** An agent scans once a second. It must have opened a file that its glob has matched for this long. */
 export const OPENED_WITHIN_MS = 5_000;
+const MINUTE_MS = 60_000;
 
 /** `content` has the bytes at `offset` that the invariant is about. For `order`, it is the older content. */
 type Exception = (content: Content, history: History, offset: number, newer?: Content) => boolean;
@@ -67,6 +68,14 @@ export const EXCEPTIONS = {
         offset >= Math.max(liveSize, seen?.size ?? 0) &&
         offset < heldSize
       );
+    },
+
+    "lines written to an idle log just before it is deleted or overwritten": (content, history, offset) => {
+      const { idle, leftMs, seenSinceCrash, ackedTo = 0 } = history.of(content.original);
+      if (idle === undefined || leftMs === undefined || history.of(content).unreachableAt === undefined)
+        return false;
+      const wasShipped = ackedTo >= idle.size && seenSinceCrash <= idle.size;
+      return wasShipped && offset >= idle.size && leftMs - idle.atMs < MINUTE_MS;
     },
   },
 

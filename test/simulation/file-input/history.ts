@@ -16,6 +16,7 @@ const DURABLE_AFTER_MS = 2_000;
 /** The agent is idle after this many turns of the event loop without a call. */
 const QUIET_TURNS = 8;
 const SCAN_MS = 1_000;
+const HOUR_MS = 3_600_000;
 const LAST_BYTES = 64;
 
 /** What the disk has shown an agent of one content. */
@@ -36,6 +37,12 @@ export interface Trace {
   /** When it was truncated, or left its log's path. */
   leftPoll?: number;
   leftAt?: number;
+  /** The same by the wall clock. */
+  leftMs?: number;
+  /** The end of its furthest acknowledged line. */
+  ackedTo?: number;
+  /** The last `stat` that showed it at its log's path with an mtime of at least an hour ago. */
+  idle?: { readonly size: number; readonly atMs: number };
   /** Its size when it was last at a log's path. Later bytes were written to a rotated file. */
   liveSize: number;
   /** What the agent has seen since it opened the content, and must remember. Undefined: nothing. */
@@ -248,6 +255,7 @@ export class History implements FsWatcher {
       else {
         trace.leftPoll ??= this.#polls;
         trace.leftAt ??= this.now;
+        trace.leftMs ??= this.world.wallMs();
       }
       if (!content.exists && !this.isOpen(content)) trace.unreachableAt ??= this.now;
       if (content.inode.paths.size > 0 || trace.isDeleted) continue;
@@ -412,6 +420,9 @@ export class History implements FsWatcher {
     trace.firstSize ??= content.size;
     trace.largestSize = Math.max(trace.largestSize, Number(stats.size));
     trace.wasStatted ||= !this.isFenced;
+    const atMs = this.world.wallMs();
+    if (trace.leftAt === undefined && atMs - Number(content.inode.mtimeNs / 1_000_000n) >= HOUR_MS)
+      trace.idle = { size: content.size, atMs };
     // The size of a compressed or preallocated file does not show how much text it has.
     const size = Number(stats.size) === content.size ? content.size : 0;
     if (fd !== undefined) this.#served.push({ fd, content, size, readTo: 0 });

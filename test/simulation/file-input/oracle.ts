@@ -97,6 +97,8 @@ export class Oracle {
   /** Also for lines that the brokers reject permanently. */
   acked(batch: Batch): void {
     this.#acked.push(batch);
+    for (const trace of this.#holders(batch).map((one) => this.#history.of(one)))
+      trace.ackedTo = Math.max(trace.ackedTo ?? 0, endOf(batch));
   }
 
   /** A delivery that passes over a hole or over damage has no bytes, so each has its end. */

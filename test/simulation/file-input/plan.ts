@@ -124,6 +124,29 @@ export function supportedScenarioOf(seed: number, delivery: Settings["delivery"]
   return withinSupportedConditions(scenarioOf(seed, delivery));
 }
 
+/** The supported scenario of a seed, with an idle hour before some of the changes that replace a log. */
+export function idleScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = supportedScenarioOf(seed, delivery);
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  const ops = scenario.ops.flatMap((op): Operation[] => {
+    if (!["delete", "truncate", "copytruncate", "rotate"].includes(op.op) || rng.chance(0.3)) return [op];
+    const end = rng.pick<Operation>([{ op: "poll" }, { op: "stop" }, { op: "crash" }]);
+    const writes: Operation[] = "log" in op && rng.chance(0.7) ? [{ op: "append", log: op.log }] : [];
+    const unobserved: Operation = { op: "wait", ms: rng.pick([1, 20_000, 61_000]) };
+    return [
+      ...settle(),
+      { op: "poll", ms: HOUR_MS },
+      ...settle(),
+      end,
+      unobserved,
+      ...writes,
+      op,
+      { op: "start" },
+    ];
+  });
+  return withinSupportedConditions({ ...scenario, ops });
+}
+
 /** The ordinary scenario of a seed, with an outage that fills the disk buffer, and then a time of unreadable state. */
 export function unreadableScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = ordinaryScenarioOf(seed, delivery);

@@ -1,7 +1,13 @@
 import { parseArgs } from "node:util";
 import { perCpuSecond, readTotal, writeTotal } from "../../support/simulation/running-total.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { ordinaryScenarioOf, scenarioOf, supportedScenarioOf, unreadableScenarioOf } from "./plan.ts";
+import {
+  idleScenarioOf,
+  ordinaryScenarioOf,
+  scenarioOf,
+  supportedScenarioOf,
+  unreadableScenarioOf,
+} from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -24,6 +30,8 @@ const { values } = parseArgs({
     "count-from": { type: "string" },
     /** Only what logrotate, the kubelet and logging libraries do. */
     ordinary: { type: "boolean", default: false },
+    /** Supported histories in which logs are idle for an hour. */
+    idle: { type: "boolean", default: false },
     /** Ordinary histories in which the agent's state is unreadable for a while. */
     unreadable: { type: "boolean", default: false },
     /** Only the conditions of supported.ts, in which every seed must pass. */
@@ -46,15 +54,18 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
-const variant = (["unreadable", "ordinary", "supported"] as const).find((name) => values[name]);
+const variant = (["idle", "unreadable", "ordinary", "supported"] as const).find((name) => values[name]);
 const totalPath =
   values.total ??
   `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${variant ? `-${variant}` : ""}.json`;
 
 const generate = variant
-  ? { ordinary: ordinaryScenarioOf, unreadable: unreadableScenarioOf, supported: supportedScenarioOf }[
-      variant
-    ]
+  ? {
+      idle: idleScenarioOf,
+      ordinary: ordinaryScenarioOf,
+      unreadable: unreadableScenarioOf,
+      supported: supportedScenarioOf,
+    }[variant]
   : scenarioOf;
 const { MODEL_SEED } = process.env;
 const countFrom = values["count-from"];

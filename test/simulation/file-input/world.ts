@@ -58,6 +58,10 @@ export class World {
     real.mkdirSync(`${this.folder}.c`);
   }
 
+  wallMs(): number {
+    return this.#options.wallMs();
+  }
+
   path(name: string): string {
     return name === "" ? this.folder : join(this.folder, name);
   }

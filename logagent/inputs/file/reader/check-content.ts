@@ -29,8 +29,8 @@ import { headBeforeWindow } from "../rotation/findings.ts";
 import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
 import { lastAtPathMs } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
+import { isIdle } from "../stream/idle-rule.ts";
 import { createSuccessor } from "../task/new-checkpoints.ts";
-import { IDLE_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import { takeFilledHoles } from "./late-fills.ts";
 import { checkPolledWrite } from "./same-size-write.ts";
@@ -93,9 +93,10 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
       ? isOverwritten(file)
       : unlessSystemError(() => isShredded(file)) === true;
   const noise = isOverwrite ? hashBefore(file.fd, file.size) : NO_BYTES;
-  const wasQuiet = wasAtRest(file);
+  const wasIdle = usage === "in use" && isIdle(before, context.deps.clock.wallMs());
+  const wasQuiet = wasIdle || wasAtRest(file);
   const hasLeftPath = isRotated(file);
-  if (usage === "idle") streams.dispatch(before, { kind: "ended", isCyclic: true });
+  if (wasIdle) streams.dispatch(before, { kind: "ended", isCyclic: true });
   const successor = createSuccessor(before, { fd: file.fd, identity: before }, context);
   const { path } = file;
   for (const checkpoint of [before, successor]) streams.noteDirectory(checkpoint, path);
@@ -137,7 +138,7 @@ export function truncate(
   if (successor !== undefined && (!isComplete || checkpoint.followsTruncation === true))
     streams.dispatch(successor, { kind: "predecessorTruncated" });
   if (!mayBeCopied) {
-    streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: streams.sentTo(checkpoint) });
+    streams.writeOff(checkpoint);
     return;
   }
   // The file may have had other streams between these two.
@@ -228,15 +229,13 @@ export function observeEnd(file: FileBytes, size: number, checkpoint: Checkpoint
 }
 
 function usageOf(file: OpenFile, nowMs: number): Usage {
-  const quietMs = nowMs - file.grownAtMs;
-  if (!file.stream.isActive && hasRotatedName(file))
-    return quietMs >= ROTATE_QUIET_MS ? "at rest" : "rotated";
-  return quietMs >= IDLE_MS ? "idle" : "in use";
+  if (file.stream.isActive || !hasRotatedName(file)) return "in use";
+  return nowMs - file.grownAtMs >= ROTATE_QUIET_MS ? "at rest" : "rotated";
 }
 
 /** Whether a file was rotated before it was rewritten. It then has no new lines: it was shredded or redacted. */
 function isOverwritten(file: OpenFile): boolean {
-  const wasRotated = file.usage !== "in use" && file.usage !== "idle";
+  const wasRotated = file.usage !== "in use";
   // If it was renamed after the write, it may have been back at its path.
   const mayHaveReturned = () => isWrittenUnseen(file.checkpoint, file.mtimeMs) && wasRenamed(file.stamp());
   return (
@@ -254,8 +253,7 @@ function isShredded(file: OpenFile): boolean {
 /** Whether the last poll saw all that the file had before it changed. */
 function wasAtRest(file: OpenFile): boolean {
   const { usage, stream, checkpoint } = file;
-  if (usage === "idle" || usage === "overwritten" || (stream.isActive && hasEndedInPlace(checkpoint)))
-    return true;
+  if (usage === "overwritten" || (stream.isActive && hasEndedInPlace(checkpoint))) return true;
   return usage === "at rest" && isRotated(file) && !hasSecondName(file);
 }
 

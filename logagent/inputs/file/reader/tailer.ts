@@ -13,7 +13,7 @@ import { neverAtPathMs } from "../stream/blind-window.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { giveUpOnMetadata, hasMetadataWaitExpired } from "../task/missing-metadata.ts";
-import { IDLE_MS, IN_FULL_MS } from "../task/quiet-files.ts";
+import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
@@ -309,7 +309,7 @@ export class Tailer {
     if (this.#context.pacing.outpacesSweeps(file, nowMs)) return;
     quiet.add(file, nowMs);
     const fullMs = Math.min(nextPollMs(file, nowMs) + IN_FULL_MS, watched.watchDueMs(file, nowMs));
-    file.pollAt(file.usage === "idle" ? fullMs : Math.min(fullMs, file.grownAtMs + IDLE_MS));
+    file.pollAt(fullMs);
   }
 
   #warnLate(file: OpenFile): void {
@@ -358,9 +358,10 @@ export class Tailer {
 
   #nextInSeries(file: OpenFile): OpenFile | undefined {
     const { series } = this.#streams;
-    const end = series.endOf(file);
+    const nowMs = this.#context.deps.clock.monotonicMs();
+    const end = series.endOf(file, nowMs);
     if (end !== undefined) this.#streams.dispatch(file.checkpoint, { kind: "ended", ...end });
-    return series.reachedEnd(file, this.#context.deps.clock.monotonicMs());
+    return series.reachedEnd(file, nowMs);
   }
 
   #nextToRead(file: OpenFile): OpenFile | undefined {

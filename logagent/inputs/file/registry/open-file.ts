@@ -42,8 +42,6 @@ export interface NewlyOpen {
 /** How the file was used as of the last poll. This decides what a change of its content means. */
 export type Usage =
   | "in use"
-  /** The file has not been written for a long time. */
-  | "idle"
   /** The file has the name of a rotated file. */
   | "rotated"
   /** The file is rotated, and has not been written since. */

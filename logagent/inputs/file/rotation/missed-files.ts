@@ -24,6 +24,7 @@ import {
 } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { isIdle } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import type { Classification } from "./classify.ts";
 import { hasStem } from "./declared-files.ts";
@@ -116,7 +117,8 @@ export class MissedFiles {
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
     const hasSuccessor = checkpoints.some((one) => wasAtPath(one) && lastAtPathMs(one) > lastAtPathMs(last));
-    const isCovered = last.writes === "expected" && isMissing && !hasSuccessor;
+    const getsLossRecord = last.writes === "expected" && !isIdle(last, context.deps.clock.wallMs());
+    const isCovered = getsLossRecord && isMissing && !hasSuccessor;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
   }

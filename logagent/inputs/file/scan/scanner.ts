@@ -173,7 +173,7 @@ export class Scanner {
         invariant(checkpoint !== undefined, "a stream that is written off has a checkpoint");
         // An archive that is still being written may have its rest.
         if (isRaced) return { stream, state: "pending" };
-        this.#streams.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset });
+        this.#streams.writeOff(checkpoint);
         return { stream, state: "closed" };
       case "open": {
         invariant("stats" in place, "a stream that is opened has a file");

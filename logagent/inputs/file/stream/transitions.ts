@@ -14,7 +14,7 @@
 //   archiveFound          missing               archived   bytes seen after the end of the archive
 //   bufferOpened          unlinked, archived    archived   bytes seen after the end of the copy in the disk buffer
 //   bufferDamaged         archived              the same   the damaged lines
-//   searchEnded           missing               done       the rest
+//   searchEnded           missing               done       the rest; none if the idle rule holds
 //   archiveUnreadable     archived              done       the rest
 //   evicted, unowned      unlinked              done       the rest
 //   metadataExpired       unlinked, archived    done       the rest
@@ -125,8 +125,8 @@ export type StreamEvent =
       readonly hasFile: boolean;
       readonly sentTo: number;
     }
-  /** No file with its bytes was found, or can be. */
-  | { readonly kind: "searchEnded"; readonly sentTo: number }
+  /** No file with its bytes was found, or can be. For `wasIdle`, see idle-rule.ts. */
+  | { readonly kind: "searchEnded"; readonly sentTo: number; readonly wasIdle?: boolean }
   /** Streams that the agent never saw may have been at its path, and will not be shipped. */
   | { readonly kind: "streamsMissed"; readonly reason: LossReason }
   /** These files may be rotated files of its path, or other programs' logs. */
@@ -354,7 +354,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
         location === "missing" || location === "done",
         `a search ends for a stream that is ${location}`,
       );
-      giveUp(next, before, event.sentTo);
+      giveUp(next, before, event);
       return;
 
     case "streamsMissed":
@@ -524,7 +524,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
     case "evicted":
       changes.truncatedBy = "deleted, and held for longer than there was room";
       expectWrites(changes);
-      giveUp(next, before, event.sentTo);
+      giveUp(next, before, event);
       return;
 
     case "unowned":
@@ -575,9 +575,14 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 }
 
 /** Reports the rest of a stream that is in no file. Its checkpoint stays if the file may turn up, or bytes are in flight. */
-function giveUp(next: Draft, before: Checkpoint, sentTo: number): void {
+function giveUp(
+  next: Draft,
+  before: Checkpoint,
+  { sentTo, wasIdle }: { readonly sentTo: number; readonly wasIdle?: boolean },
+): void {
   const { changes } = next;
-  loseRest(next, sentTo, changes.truncatedBy ?? "gone while nobody held it");
+  if (wasIdle === true) next.location = "done";
+  else loseRest(next, sentTo, changes.truncatedBy ?? "gone while nobody held it");
   // A crash must report the bytes in flight as lost.
   raiseSeen(changes, sentTo);
   endWrites(changes);

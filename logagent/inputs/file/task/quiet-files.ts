@@ -10,8 +10,6 @@ export const WIDE_FILES_MIN = 256;
 export const SWEEP_SILENT_MS = 10_000;
 /** A wide task polls each file in full, and scans in full, at least this often. */
 export const IN_FULL_MS = 300_000;
-/** An active file that has not grown for this long may be truncated without loss. Some programs reuse names daily. */
-export const IDLE_MS = 3_600_000;
 /** After a change that the kernel has not reported, no sweep is left out for this long. */
 const DISTRUST_MS = 3_600_000;
 
@@ -108,11 +106,7 @@ export class QuietFiles {
       if (file.hasChanged()) changed.push(file);
       if (slice.isOver) await slice.yieldTurn();
     }
-    if (changed.length > 0 && (await this.#staysSilent())) {
-      this.#distrustedUntilMs = nowMs + DISTRUST_MS;
-      // The files may have been written for seconds, so a truncation has to be reported.
-      for (const file of changed) file.usage = "in use";
-    }
+    if (changed.length > 0 && (await this.#staysSilent())) this.#distrustedUntilMs = nowMs + DISTRUST_MS;
     for (const file of changed) this.wake(file);
     if (isAll) this.#allSweptAtMs = nowMs;
   }

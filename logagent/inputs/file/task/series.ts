@@ -3,7 +3,7 @@ import { compareSuffixes, FOLDER_DATE } from "../../../../base/patterns/rotated-
 import { KERNEL_TICK_MS } from "../../../files/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { type Age, compareAges } from "../stream/age.ts";
-import { IDLE_MS } from "./quiet-files.ts";
+import { IDLE_MS } from "../stream/idle-rule.ts";
 
 /** A file that is still written this long after the next one began to wait belongs to another writer. */
 const SERIES_OVERLAP_MS = 10_000;
@@ -132,7 +132,7 @@ export class Series {
   }
 
   /** A file has ended if the next one began after its last write. Returns undefined if it has not. */
-  endOf(file: OpenFile): { readonly isCyclic: boolean } | undefined {
+  endOf(file: OpenFile, nowMs: number): { readonly isCyclic: boolean } | undefined {
     const next = this.#nextOf(file);
     if (next?.before === undefined || file.checkpoint.birthtimeNs === 0n) return undefined;
     // An empty file may be waiting for its first line, unless its container has been replaced.
@@ -140,7 +140,7 @@ export class Series {
     if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
     const isCyclicWriter = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
-    const isCyclic = isReused(next) || file.usage === "idle" || isCyclicWriter;
+    const isCyclic = isReused(next) || nowMs - file.grownAtMs >= IDLE_MS || isCyclicWriter;
     return isCyclic || !mayBeOfWorker(next.before, next) ? { isCyclic } : undefined;
   }
 

@@ -10,6 +10,7 @@ import { PollSchedule } from "../registry/poll-schedule.ts";
 import { AckTracker, type AckTrackerOptions } from "../stream/acks.ts";
 import { UNKNOWN_AGE } from "../stream/age.ts";
 import { isFuture } from "../stream/blind-window.ts";
+import { isIdle, SAVE_IDLE_MS } from "../stream/idle-rule.ts";
 import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts";
 import type { Location, StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
@@ -141,10 +142,13 @@ export class Streams {
     const state = stream === undefined ? { checkpoint } : { checkpoint, location: stream.location };
     const { location, isRemoved, losses } = commit(checkpoints, state, event);
     for (const loss of losses) reportLoss(loss, this.context);
-    if (losses.length > 0)
+    // The idle rule spares an alarm, but must not expose the rest of a secret whose start may be lost.
+    if (losses.length > 0 || (event.kind === "searchEnded" && event.wasIdle === true))
       for (const next of this.#successorsOf(checkpoint)) this.dispatch(next, { kind: "predecessorLost" });
     if (stream === undefined) return;
     if (location !== stream.location) this.#move(stream, location);
+    if (event.kind === "searched" && checkpoint.writes === "expected" && isIdle(checkpoint, event.atMs))
+      checkpoints.refreshAfter(SAVE_IDLE_MS);
     if (event.kind === "observed") this.#order(stream);
     // A rotated file often ships in one burst, which a crash should not repeat.
     const hasCaughtUp =
@@ -152,6 +156,12 @@ export class Streams {
     if (hasCaughtUp && !stream.hasCaughtUp) checkpoints.writeSoon();
     stream.hasCaughtUp ||= hasCaughtUp;
     if (isRemoved && !stream.isInFlight) this.remove(stream);
+  }
+
+  /** Ends a stream whose bytes are in no file, and reports what may be lost. */
+  writeOff(checkpoint: Checkpoint): void {
+    const wasIdle = isIdle(checkpoint, this.context.deps.clock.wallMs());
+    this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
   /** The next stream of its path, and the stream that has replaced it in its file. */

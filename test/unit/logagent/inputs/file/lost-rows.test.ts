@@ -27,8 +27,9 @@ const WHOLE_LINES = [
 const RESTS = ["ter2 user=ann", '{"key":"ter2"},"user":"ann"}', '2027-01-01T00:00:00Z","key":"ter2"}'];
 
 /** What is shipped of `rows`, which replace the content of a container's log. */
-async function shippedAfterTruncation(container: keyof typeof ROWS, rules: object, rows: string) {
+async function shippedAfterTruncation(container: keyof typeof ROWS, rules: object, rows: string, idleMs = 0) {
   await using fixture = await SourceFixture.open();
+  fixture.clock.wallOffsetMs = Date.now() + idleMs;
   const path = fixture.path("app.log");
   appendFileSync(path, ROWS[container]('{"first":true}', "stdout"));
   const running = fixture.start({ path, container, ...rules });
@@ -49,6 +50,10 @@ for (const container of ["cri", "docker"] as const)
           "***",
           "next",
         ]);
+    });
+
+    test("the idle rule does not unmask that line", async () => {
+      assert.deepEqual(await shippedAfterTruncation(container, REDACT, row("ter2"), 86_400_000), ["***"]);
     });
 
     test("a line that is evidently whole is shipped", async () => {

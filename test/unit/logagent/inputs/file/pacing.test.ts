@@ -365,6 +365,7 @@ suite("a file that may be truncated, next to busy files", () => {
 
   test("is polled four times a second in an entry with many files, if no event comes", async () => {
     await using fixture = await SourceFixture.open();
+    fixture.clock.wallOffsetMs = Date.now();
     const log = fixture.path("a.log");
     writeFileSync(log, "before the truncation\n");
     const flush = new FlushSchedule(fixture.clock, 1_000);

@@ -52,6 +52,7 @@ suite("TailSource", () => {
 
   test("poll() reports no loss for the extra bytes of a longer file that replaces a shipped one", async () => {
     await using fixture = await SourceFixture.open();
+    fixture.clock.wallOffsetMs = Date.now();
     writeFileSync(fixture.path("a.log"), "1\n".repeat(600));
     const running = fixture.start({ path: fixture.path("a.log") });
     await fixture.step(running);

@@ -30,10 +30,10 @@ import {
 } from "../../../../../logagent/inputs/file/registry/poll-schedule.ts";
 import { KNOWN_BYTES_MIN } from "../../../../../logagent/inputs/file/rotation/match-copy.ts";
 import { GlobMatcher } from "../../../../../logagent/inputs/file/scan/matches.ts";
+import { IDLE_MS } from "../../../../../logagent/inputs/file/stream/idle-rule.ts";
 import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import {
-  IDLE_MS,
   IN_FULL_MS,
   SWEEP_SILENT_MS,
   WIDE_FILES_MIN,
@@ -87,20 +87,25 @@ function mounted(at: string, type: string): string {
 }
 
 suite("a wide task", () => {
-  test("reports the truncation of an idle file whose writes the watch has hidden [slow]", async () => {
-    await using fixture = await SourceFixture.open();
-    writeFileSync(fixture.path("lone.log"), "first\n");
-    await using running = await startWide(fixture, DEAF);
-    fixture.clock.advance(IDLE_MS);
-    await fixture.run(running, 2 * SCAN_MS);
-    appendFileSync(fixture.path("lone.log"), "hidden\n");
-    writeFileSync(fixture.path("lone.log"), "");
-    await fixture.run(running, 2 * SWEEP_SILENT_MS);
-    assert.deepEqual(
-      fixture.checkpoints.newestLosses.map(({ to }) => to),
-      ["unknown"],
-    );
-  });
+  for (const [name, quietMs, losses] of [
+    ["reports the truncation of a quiet file whose writes the watch has hidden", IDLE_MS / 2, ["unknown"]],
+    ["applies the idle rule to a file that it only sweeps", IDLE_MS, []],
+  ] as const) {
+    test(`${name} [slow]`, async () => {
+      await using fixture = await SourceFixture.open();
+      writeFileSync(fixture.path("lone.log"), "first\n");
+      await using running = await startWide(fixture, DEAF);
+      fixture.clock.advance(quietMs);
+      await fixture.run(running, 7 * SWEEP_SILENT_MS);
+      appendFileSync(fixture.path("lone.log"), "hidden\n");
+      writeFileSync(fixture.path("lone.log"), "");
+      await fixture.run(running, 2 * SWEEP_SILENT_MS);
+      assert.deepEqual(
+        fixture.checkpoints.newestLosses.map(({ to }) => to),
+        losses,
+      );
+    });
+  }
 
   test("no longer trusts a watch that has hidden a write [slow]", async () => {
     await using fixture = await SourceFixture.open();

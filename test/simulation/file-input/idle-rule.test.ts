@@ -1,0 +1,110 @@
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { Streams } from "../../../logagent/inputs/file/task/streams.ts";
+import type { Checkpoint } from "../../../logagent/state/checkpoints/checkpoint.ts";
+import { seedCount } from "../../support/seed-count.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
+import { idleScenarioOf } from "./plan.ts";
+import type { Operation, Scenario } from "./scenario.ts";
+import {
+  ackAll,
+  append,
+  assertHolds,
+  copytruncate,
+  poll,
+  rotate,
+  shipped,
+  stop,
+  truncate,
+} from "./scenario-test.ts";
+import { report, shrink } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const SEEDS = seedCount({ ci: 30, all: 100 });
+const HOUR_MS = 3_600_000;
+const hour = { op: "poll", ms: HOUR_MS } as const;
+const idle = [...shipped, hour];
+const remove = { op: "delete" } as const;
+const wait = (ms: number) => ({ op: "wait", ms }) as const;
+const times = (count: number, ...ops: Operation[]) => Array.from({ length: count }, () => ops).flat();
+
+const WITHIN: Record<string, Scenario> = {
+  "while the agent runs": { ops: idle },
+  "right after a start": { ops: [...shipped, stop, wait(HOUR_MS), { op: "start" }, poll, poll] },
+  "during a restart of 58 s": { ops: [...idle, stop, wait(57_000)] },
+  "after a crash": {
+    ops: [...idle, ...times(12, { op: "poll", ms: 10_000 }), { op: "crash" }, wait(15_000)],
+  },
+  "above the limit of open files": {
+    openFilesMax: 1,
+    ops: [...shipped, { ...append, log: "b.log" }, ...times(8, poll, ackAll), hour, poll],
+  },
+};
+
+const OUTSIDE: Record<string, readonly Operation[]> = {
+  "was idle for just under an hour": [...shipped, { op: "poll", ms: HOUR_MS - 5_000 }, stop],
+  "was unobserved for a minute": [...idle, stop, wait(60_000)],
+  "was unobserved for a minute after a crash": [...idle, poll, poll, { op: "crash" }, wait(60_000)],
+  "was not fully shipped": [{ op: "brokers down" }, append, poll, hour, stop],
+  "has been seen to grow again": [...idle, ...shipped, stop],
+};
+
+for (const [verb, end] of [
+  ["deleted", [remove]],
+  ["overwritten", [truncate, append]],
+] as const) {
+  suite(`a log that is ${verb}`, () => {
+    for (const [name, scenario] of Object.entries(WITHIN))
+      test(`after an idle hour is no loss ${name}`, () =>
+        assertHolds({ ...scenario, ops: [...scenario.ops, ...end] }, { isLossless: true }));
+
+    for (const [name, before] of Object.entries(OUTSIDE))
+      test(`gets a loss record if it ${name}, and the oracle insists on that`, async (t) => {
+        const ops = [...before, append, ...end];
+        await assertHolds({ ops });
+        t.mock.method(Streams.prototype, "writeOff", function (this: Streams, checkpoint: Checkpoint) {
+          this.dispatch(checkpoint, { kind: "searchEnded", sentTo: checkpoint.offset, wasIdle: true });
+        });
+        const { violation, exceptionsUsed } = await simulate({ ops });
+        assert.match(invariantOf(violation), /seen bytes are shipped/);
+        assert.deepEqual(exceptionsUsed, []);
+      });
+  });
+}
+
+suite("the idle rule", () => {
+  test("does not cover a running agent that stalls for a minute", () =>
+    assertHolds({ ops: [...idle, wait(60_000), append, truncate] }));
+
+  test("does not cover a preallocated log, or a clock that was set back", async () => {
+    for (const before of [
+      [...shipped, { op: "preallocate", blocks: 2 }, poll, hour, stop],
+      [...idle, stop, wait(120_000), { op: "jump clock", ms: -HOUR_MS }],
+    ] as const)
+      assert.equal((await simulate({ ops: [...before, remove] })).losses, 1);
+  });
+
+  test("still ships the last lines from a copy or an archive", async () => {
+    for (const pause of [poll, stop])
+      for (const rotation of [
+        [copytruncate],
+        [copytruncate, { op: "compress" }],
+        [rotate, { op: "compress" }],
+      ] as const)
+        await assertHolds({ ops: [...idle, pause, append, ...rotation] }, { isLossless: true });
+  });
+
+  test("still reports a later file that was rotated to an unknown name", () =>
+    assertHolds({ naming: "random", ops: [...idle, stop, remove, append, rotate, append] }));
+
+  for (const delivery of ["at-least-once", "exactly-once"] as const)
+    test(`keeps the invariants for ${SEEDS} seeds, ${delivery} [slow]`, async () => {
+      const used = [];
+      for (let seed = 1; seed <= SEEDS; seed += 1) {
+        const outcome = await simulate(idleScenarioOf(seed, delivery));
+        if (outcome.violation !== undefined) assert.fail(`seed ${seed}\n${report(await shrink(outcome))}`);
+        used.push(...outcome.exceptionsUsed);
+      }
+      assert.ok(used.includes("lines written to an idle log just before it is deleted or overwritten"));
+    });
+});
