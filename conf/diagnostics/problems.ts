@@ -581,6 +581,14 @@ const FILES = {
     advice: "narrow the glob, or exclude the file with excludePaths",
     isFixedInConfig: true,
   },
+  "binary-files-skipped": {
+    severity: "note",
+    hidesLines: "no",
+    summary:
+      "The glob matches [binary system files](../guides/collect-files.md#binary-files), such as `wtmp` or `lastlog`. They have no lines, and are skipped.",
+    message: ({ paths }: { paths: string; count: number }) => `Skipped binary system files: ${paths}`,
+    advice: "no action is needed; to remove this note, exclude the files with excludePaths",
+  },
   "entries-overlap": {
     severity: "warning",
     hidesLines: "no",

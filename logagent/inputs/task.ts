@@ -101,6 +101,8 @@ export interface TaskStatus {
   readonly state: TaskState;
   /** Empty if the task is healthy. */
   readonly problems: readonly Problem[];
+  /** Shown after the problems. A healthy task may have them for as long as it runs. */
+  readonly notes?: readonly Problem[];
   /** Reading is throttled by the entry's `rateLimit`. */
   readonly isHeldByRate?: true;
   readonly heldBy?: StatusTask["heldBy"];

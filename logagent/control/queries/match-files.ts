@@ -21,6 +21,7 @@ import { type FoundFiles, fileAt, findFiles } from "../../files/glob-walk.ts";
 import { type MountRefusal, MountTable } from "../../files/mounts.ts";
 import { type AllowList, compileAllowList, type OwnFiles } from "../../files/open.ts";
 import { type FileStats, realPathOf } from "../../files/stat.ts";
+import { isSystemBinary } from "../../files/system-binaries.ts";
 import { fileKeyOf } from "../../files/times.ts";
 
 /** For all entries of a query together. */
@@ -37,6 +38,7 @@ const NOTES = {
   mount: "network mounts and virtual file systems are not searched",
   outside: "a symlink points outside the allow list",
   own: "the agent's own files are excluded",
+  binary: "binary system files are skipped",
   unreadable: "some files cannot be read",
 } as const;
 
@@ -114,7 +116,7 @@ function acceptedEntry(requested: QueryEntry, rules: ListRules): Entry | undefin
 function probe(
   path: string,
   globs: readonly Glob[],
-  { allow, own }: MatchContext,
+  { allow, own, mounts }: MatchContext,
 ): FileStats | string | undefined {
   const real = realPathOf(path);
   if (real !== undefined && !allow.allows(real)) return NOTES.outside;
@@ -122,6 +124,7 @@ function probe(
   if (found.kind === "refused") return NOTES.unreadable;
   if (found.kind === "none" || real === undefined) return undefined;
   if (own?.whatIs(real, found.stats) !== undefined) return NOTES.own;
+  if (isSystemBinary(path, { allow, mounts })) return NOTES.binary;
   return mayOpen(path) ? found.stats : NOTES.unreadable;
 }
 

@@ -210,7 +210,7 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
   const numberOf = entryNumbers(view.config().applied);
   return tasks
     .map((task) => ({ task, problems: problemsOf(task, view.topic(task.topic)) }))
-    .filter(({ task, problems }) => rank(task, problems) > 0)
+    .filter(({ task, problems }) => rank(task, problems) > 0 || task.notes !== undefined)
     .sort(
       (a, b) =>
         rank(b.task, b.problems) - rank(a.task, a.problems) || b.task.bytesBehind - a.task.bytesBehind,
@@ -236,7 +236,7 @@ function worstOf(tasks: readonly TaskStatus[], view: AgentView): StatusTask[] {
             }),
           },
         }),
-        ...reportProblems(problems.slice(0, PROBLEMS_OF_TASK_MAX), truncated),
+        ...reportProblems([...problems, ...(task.notes ?? [])].slice(0, PROBLEMS_OF_TASK_MAX), truncated),
       };
     });
 }

@@ -121,8 +121,9 @@ function tasksOf(view: AgentView) {
       ...task,
       // Internal. /tasks shows a kind's stats in its own field, such as `journal`.
       inputStats: undefined,
+      notes: undefined,
       entry: numberOf(task.path),
-      ...reportProblems(problemsOf(task, view.topic(task.topic))),
+      ...reportProblems([...problemsOf(task, view.topic(task.topic)), ...(task.notes ?? [])]),
     })),
   };
 }

@@ -292,8 +292,12 @@ const NORMAL_LAG = { bytesBehind: 256 * 1024, oldestUnackedAgeMs: KEEPS_UP_MS_MA
 function notableStats({ totals, worst, losses, parseFailures }: AgentStatus): string {
   const { tasks, bytesLost, lossesUnknown, sinkErrors } = totals;
   const lag = isBehind(totals) && [totals.bytesBehind, totals.oldestUnackedAgeMs];
+  // A healthy task may have this note for ever, so only the note is news, and not the task's counters.
+  const notesOf = ({ problemDetails = [] }: AgentStatus["worst"][number]) =>
+    problemDetails.filter(({ code }) => code === "binary-files-skipped");
   const unhealthy = worst.filter(
-    (task) => task.problems.length > 0 || task.state === "waiting for file" || isBehind(task),
+    (task) =>
+      task.problems.length > notesOf(task).length || task.state === "waiting for file" || isBehind(task),
   );
   // The magnitude of the count and the rounded share, so that a steady trickle of failures is not news.
   const unparsed = parseFailures?.map(({ path, failures, records }) => [
@@ -311,6 +315,7 @@ function notableStats({ totals, worst, losses, parseFailures }: AgentStatus): st
     sinkErrors,
     lag,
     unhealthy,
+    worst.flatMap(notesOf).length,
     losses,
     unparsed,
     withheld,

@@ -1,7 +1,7 @@
 import { counted, someOf } from "../../../base/text/format.ts";
 import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
 import { folderOf, grantRead, hiddenBy, type Obstacle, obstacleText } from "./access.ts";
-import { type Finding, failed, orOk, warning } from "./finding.ts";
+import { type Finding, failed, ok, orOk, warning } from "./finding.ts";
 import { editConfig } from "./fixes.ts";
 import { command } from "./format.ts";
 import type { Target } from "./target.ts";
@@ -30,6 +30,7 @@ export interface FileFacts {
   readonly denials: readonly Denial[];
   /** Problems other than the denials. */
   readonly problems: readonly Problem[];
+  readonly notes?: readonly Problem[];
   /** The directories that the agent may watch, except those that only hold copies. */
   readonly folders: readonly string[];
   readonly topics: readonly string[];
@@ -58,9 +59,11 @@ export function checkFiles(facts: FileFacts, target: Target): readonly Finding[]
         advice: "Set the path to the active log file. The agent finds its rotated files automatically.",
       }),
     );
+  const notes = (facts.notes ?? []).map(({ message }) => ok(message));
   if (findings.length > 0 || readable > 0)
-    return orOk(findings, `${pattern}: ${counted(readable, "file")}, readable`);
+    return [...orOk(findings, `${pattern}: ${counted(readable, "file")}, readable`), ...notes];
   return [
+    ...notes,
     warning(`${pattern}: no file matches`, {
       advice: "Check the path. If the application has not created its log yet, no action is needed.",
       commands: [command("ls", "-la", root === pattern ? folderOf(root) : root)],

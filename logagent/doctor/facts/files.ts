@@ -12,6 +12,7 @@ import { problem } from "../../../conf/diagnostics/problems.ts";
 import { isCompressed } from "../../files/decompress.ts";
 import { fileAt, findFiles, literalNameProblem } from "../../files/glob-walk.ts";
 import { openLogFile } from "../../files/open.ts";
+import { binaryFileNotes, isSystemBinary } from "../../files/system-binaries.ts";
 import { fileKeyOf } from "../../files/times.ts";
 import { ALL_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../../inputs/file/public.ts";
 import { textsOfFile } from "../../pipeline/rules/path-variables.ts";
@@ -39,6 +40,7 @@ export async function collectFileFacts(
     ...found.refusals,
   ];
   const denied: string[] = [];
+  const binaries: string[] = [];
   const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
   const slice = new TimeSlice(systemClock);
   let readable = 0;
@@ -46,6 +48,10 @@ export async function collectFileFacts(
   for (const path of found.paths) {
     if (slice.isOver) await slice.yieldTurn(probe);
     const there = fileAt(path, globs);
+    if (there.kind === "file" && isSystemBinary(path, limits)) {
+      binaries.push(path);
+      continue;
+    }
     const opened = there.kind === "file" ? openLogFile(path, limits) : there;
     if (opened.kind === "refused") {
       if (opened.problem.code === "file-permission-denied") denied.push(path);
@@ -68,7 +74,7 @@ export async function collectFileFacts(
   const matched = new Set(found.paths);
   const rotated = { unshipped: [] as string[], unknown: [] as string[] };
   for (const refused of await refusedRotatedFiles(entry, checkpoints, probe)) {
-    if (matched.has(refused.path)) continue;
+    if (matched.has(refused.path) || isSystemBinary(refused.path, limits)) continue;
     if (refused.problem.code === "file-permission-denied") rotated[refused.kind].push(refused.path);
     else problems.push(refused.problem);
   }
@@ -91,6 +97,7 @@ export async function collectFileFacts(
       ...(await denialsOf(rotated.unknown, "unknown", probe)),
     ],
     problems,
+    notes: binaryFileNotes(binaries),
     folders: [...watchedFolders].slice(0, ALL_FOLDERS_MAX),
     topics: [...topics],
   };

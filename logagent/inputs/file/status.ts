@@ -1,5 +1,6 @@
 import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 import type { FileProgress, RotatedFile } from "../../../conf/fleet/tasks-query.ts";
+import { binaryFileNotes } from "../../files/system-binaries.ts";
 import { topicProblems } from "../../outputs/output.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { TaskState, TaskStatus } from "../task.ts";
@@ -51,6 +52,7 @@ export function tailStatus(
     topics,
     state: state === "running" ? runningState(isBlocked, context, source) : state,
     problems: [...shortened(waiting), ...problems],
+    ...(context.binaryPaths.size > 0 && { notes: binaryFileNotes(context.binaryPaths) }),
     ...shipping.throttle?.status,
     files: openFiles + closedFiles,
     openFiles,

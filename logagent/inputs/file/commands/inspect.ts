@@ -2,6 +2,7 @@ import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { hashOf } from "../../../files/hash.ts";
+import { binaryFileNotes } from "../../../files/system-binaries.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { CHECKPOINT_RETENTION_MS } from "../registry/pruner.ts";
 import type { BlindWindowRule, Candidate, PathFacts } from "../rotation/findings.ts";
@@ -73,7 +74,7 @@ export async function inspect(entry: FileEntry, deps: TailDeps): Promise<Inspect
     candidates,
     unclear,
     missed: candidates.filter(isMissed),
-    problems: context.problems.list(),
+    problems: [...context.problems.list(), ...binaryFileNotes(context.binaryPaths)],
   };
 }
 

@@ -3,6 +3,7 @@ import { CodedError } from "../../../../base/errors.ts";
 import { counted } from "../../../../base/text/format.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { hasMetadata } from "../../../../conf/collect/metadata-fields.ts";
+import { binaryFileNotes } from "../../../files/system-binaries.ts";
 import type { PreviewContext, RuleCounts } from "../../input.ts";
 import { awaitsFill } from "../reader/late-fills.ts";
 import { POLL_MS } from "../registry/poll-schedule.ts";
@@ -38,6 +39,7 @@ export async function previewFiles(entry: FileEntry, preview: PreviewContext): P
     await showIncompleteEnds(source, entry, preview);
     for (const problem of [...context.problems.list(), ...(context.metadata?.problems ?? [])])
       note(problem.message);
+    for (const { message } of binaryFileNotes(context.binaryPaths)) note(message);
     if (source.openFiles > 0) return { ...context.totals, ...source.shipping.report.redactions.status };
     throw new CodedError("ENOFILE", `Cannot preview ${entry.path}: no readable file matches`);
   } finally {

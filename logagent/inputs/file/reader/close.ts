@@ -36,6 +36,13 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   else registry.release(file);
 }
 
+/** Closes a file that has turned out to have no lines, and removes its checkpoint. */
+export function discardFile(file: OpenFile, streams: Streams): void {
+  streams.close(file);
+  streams.dispatch(file.checkpoint, { kind: "forgotten" });
+  streams.context.deps.registry.release(file);
+}
+
 /** Closes a file to free its descriptor, if a scan can find it again. Returns false if it stays open. */
 export function yieldDescriptor(file: OpenFile, streams: Streams): boolean {
   const { checkpoint, closeCost, stream } = file;

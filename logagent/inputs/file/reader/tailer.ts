@@ -3,6 +3,7 @@ import { doubledMs } from "../../../../base/async/backoff.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { errorCode, errorMessage } from "../../../../base/errors.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { isOpenSystemBinary } from "../../../files/system-binaries.ts";
 import { FINAL_FLUSH, type Flush, NO_FLUSH, STOP_FLUSH } from "../../../pipeline/framing/types.ts";
 import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { RULE_WORKER_FAILED } from "../../../pipeline/scheduling/rule-workers.ts";
@@ -17,7 +18,7 @@ import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
 import type { CatchUp } from "./catch-up.ts";
 import { checkContent, observeEnd, ROTATE_QUIET_MS, replaceStream } from "./check-content.ts";
-import { closeEvicted, closeFile, evict, moveToBuffer, yieldDescriptor } from "./close.ts";
+import { closeEvicted, closeFile, discardFile, evict, moveToBuffer, yieldDescriptor } from "./close.ts";
 import type { Shipment } from "./read-chunk.ts";
 import { type Shipping, shipFile } from "./ship.ts";
 
@@ -244,7 +245,9 @@ export class Tailer {
   #advance(file: OpenFile, nowMs: number): void {
     const streams = this.#streams;
     const { stream, cursor } = file;
-    if (stream.isLeaving) {
+    if (file.size > cursor.offset && isOpenSystemBinary(stream.logPath, file.fd, this.#context.openLimits)) {
+      if (cursor.acks.isSettled && !this.isScanning) discardFile(file, streams);
+    } else if (stream.isLeaving) {
       // The next task must find the oldest file first.
       if (cursor.acks.isSettled && streams.filesAt(stream.logPath)[0] === file) closeFile(file, streams);
     } else if (file.size > cursor.offset && this.#context.settings.lacksMetadata(file.checkpoint)) {

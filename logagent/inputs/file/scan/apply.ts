@@ -32,6 +32,15 @@ import type { Step } from "./plan.ts";
 /** An entry keeps at most this many checkpoints of shipped and deleted files. The oldest are dropped first. */
 export const FINISHED_KEPT_MAX = 1_000;
 
+/** A binary system file has a checkpoint if it was empty at first, or if an agent before 0.6.0 has shipped it. */
+export function forgetBinaries(streams: Streams): void {
+  const { context } = streams;
+  for (const path of context.binaryPaths)
+    for (const checkpoint of [...context.deps.checkpoints.ofPath(path)])
+      if (context.owns(checkpoint) && !streams.isInFlight(checkpoint))
+        streams.dispatch(checkpoint, { kind: "forgotten" });
+}
+
 /** Applies the search's verdicts on files without a checkpoint. Each stream among them gets a scan result. */
 export function applyCandidates(findings: Findings, streams: Streams): void {
   // First, because a candidate may replace one of these checkpoints.

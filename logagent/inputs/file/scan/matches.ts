@@ -11,7 +11,8 @@ import { type FoundFiles, fileAt, findFiles, literalNameProblem } from "../../..
 import { ownFileProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
-import { fileKeyOf } from "../../../files/times.ts";
+import { isSystemBinary } from "../../../files/system-binaries.ts";
+import { type FileStamp, fileKeyOf, sameStamp } from "../../../files/times.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "../../shared/problems.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
@@ -45,6 +46,8 @@ export class GlobMatcher {
   readonly #excluded: ExcludedPaths | undefined;
   /** The glob has a wildcard in a directory, so a new directory may bring matches. */
   readonly #hasWildFolders: boolean;
+  /** The binary system files of the last scan. Each is opened again only when it changes. */
+  #binaries: ReadonlyMap<string, FileStamp> = new Map();
 
   constructor(context: SourceContext) {
     this.#context = context;
@@ -101,9 +104,15 @@ export class GlobMatcher {
     return new Set([...folders, ...(this.#hasWildFolders ? paths.map(dirname) : [])]);
   }
 
-  /** Returns the files at these paths, except those that other entries ship. */
-  async #statAll(paths: readonly string[], options: Abortable): Promise<Map<string, MatchedFile>> {
-    const { deps, entry, problems, confine } = this.#context;
+  /** Returns the files at these paths, except those that other entries ship and binary system files. */
+  async #statAll(
+    paths: readonly string[],
+    options: Abortable & { readonly within?: Subtrees },
+  ): Promise<Map<string, MatchedFile>> {
+    const { deps, entry, problems, confine, openLimits } = this.#context;
+    const binaries = new Map(
+      this.#binaries.entries().filter(([path]) => options.within?.has(path) === false),
+    );
     const present = new Map<string, MatchedFile>();
     const refused = new Map<string, Problem>();
     const overlaps = new Overlaps();
@@ -128,11 +137,18 @@ export class GlobMatcher {
         refused.set(path, allowed);
         continue;
       }
+      const stamp = this.#binaries.get(path);
+      if ((stamp !== undefined && sameStamp(stamp, there.stats)) || isSystemBinary(path, openLimits)) {
+        binaries.set(path, there.stats);
+        continue;
+      }
       const key = fileKeyOf(there.stats);
       const known = present.get(key);
       if (known === undefined) present.set(key, { paths: [path], stats: there.stats });
       else known.paths.push(path);
     }
+    this.#binaries = binaries;
+    this.#context.binaryPaths = new Set(binaries.keys());
     overlaps.report(problems);
     problems.replace("stat of ", refused);
     return present;

@@ -18,7 +18,7 @@ import { blindSinceMs, isCreatedSince, mayBeArchiveOf, mayHideTruncation } from 
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
-import { applyCandidates, applyLocations } from "./apply.ts";
+import { applyCandidates, applyLocations, forgetBinaries } from "./apply.ts";
 import { CoveredSince } from "./covered-since.ts";
 import { needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches } from "./matches.ts";
@@ -102,6 +102,7 @@ export class ScanPlanner {
     this.#sameNames.remember(undefined);
     const { present, isComplete, patternFolders, literalPaths, hasNoLinks } =
       await this.#matchPattern(options);
+    forgetBinaries(streams);
     const isSteady = this.#isSteady(present);
     this.#foundOnlyOpenFiles = isSteady && hasNoLinks;
     if (isSteady && !this.#isSearchDue) {

@@ -15,6 +15,7 @@ import {
   type OwnFiles,
   peek,
 } from "../../../files/open.ts";
+import { isSystemBinary } from "../../../files/system-binaries.ts";
 import type { NamedFile } from "../../../files/times.ts";
 import { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import type { Sink } from "../../../outputs/output.ts";
@@ -117,6 +118,8 @@ export class SourceContext {
   readonly isFirstRun: boolean;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
+  /** The matching paths of binary system files, as of the last scan. */
+  binaryPaths: ReadonlySet<string> = new Set();
 
   constructor(entry: FileEntry, deps: TailDeps) {
     this.entry = entry;
@@ -161,8 +164,9 @@ export class SourceContext {
     return this.deps.owners.ownerOf(path) === this.entry.path;
   }
 
-  /** Whether the path belongs to another entry, is excluded, or is one of the agent's own files. */
+  /** Whether the path belongs to another entry, is excluded, is one of the agent's own files, or is a binary system file. */
   isForeign(path: string): boolean {
+    if (this.binaryPaths.has(path) || isSystemBinary(path, this.openLimits)) return true;
     return this.ownPaths.has(path) || (this.deps.owners.ownerOf(path) ?? this.entry.path) !== this.entry.path;
   }
 
