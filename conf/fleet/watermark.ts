@@ -67,6 +67,10 @@ const storedSchema = hostWatermarksSchema.extend({
   /** As in its status. */
   groups: z.array(z.string()),
   digest: z.string().optional(),
+  /** The entries that it ran; see entry-digests.ts. Absent for 0.5.0, like `stop`. */
+  entryDigests: z.array(z.string()).readonly().optional(),
+  /** Whether its stop has left lines behind. `none` while it runs, and so after a crash. */
+  stop: z.enum(["none", "pending", "drained"]).optional().catch("none"),
 });
 
 const querySchema = z.object({

@@ -1,6 +1,5 @@
 import { type Command, InvalidArgumentError } from "commander";
 import { addFlagRules } from "../../base/flag-rules.ts";
-import { printable } from "../../base/text/printable.ts";
 import { qualifiedTopic, splitQualifiedTopic } from "../../conf/collect/sink-names.ts";
 import { expectedOfTopic } from "../../conf/collect/topic.ts";
 import { addPrefixOption, durationOption } from "../cli/flags.ts";
@@ -18,6 +17,8 @@ import { readKnownHosts } from "../fleet/watermark/known-hosts.ts";
 import {
   acknowledgedJson,
   acknowledgedText,
+  dismissedJson,
+  dismissedText,
   type Result,
   resultOf,
   watermarkJson,
@@ -39,6 +40,8 @@ const DETAILS = [
   "A watermark stands still while a file is unreadable, the config is rejected, or the agent is stopped. It covers only the configured entries, and a new entry with older lines moves it back. After a final stop or `run --once`, the host is not awaited until its agent connects again.",
   "Each loss or rejection makes a gap, from the entry's watermark until the agent noticed it. The result is lost if an open gap overlaps the range. An agent of 0.5.0 doesn't say which losses are only possible, so its gaps count as certain.",
   `\`--acknowledge\` takes each open gap that overlaps the range as a whole, and without \`--since\` and \`--until\` it takes the gaps of any time. The reason has at most ${REASON_CHARACTERS_MAX} characters. It needs write permission on each \`<agent-id>/collect_config.acknowledged\`, and exits with 3 if a host may still have an open gap.`,
+  "An offline host owes all lines of an entry that it has never run, for earlier hours too. For an agent of 0.5.0, that is noticed only if the topic is new as well.",
+  "`--dismiss` keeps a host's gaps, and records what it still owes as an acknowledged possible loss. With `--group` it keeps waiting for a host that has crashed or owes lines, and exits with 4: name that host with `--host`. An agent of 0.5.0 doesn't record how it stopped, so its host is always dismissed.",
   "Watermarks use each host's clock. The command reports a difference of over 5 s, and waits for both clocks, but can't check an offline host's. It needs read permission on the prefix, and write permission on each `<agent-id>/questions/`.",
 ];
 
@@ -64,7 +67,11 @@ export function addWatermark(program: Command, session: Session): void {
     )
     .option("--accept-possible", "pass if all losses are only possible ones", false)
     .option("--acknowledge <reason>", "accept the selected losses, and record who did so, when and why")
-    .option("--dismiss", "stop waiting for the selected hosts that are offline", false)
+    .option(
+      "--dismiss",
+      "stop waiting for the selected hosts that are offline, and show what they owe",
+      false,
+    )
     .addHelpText("after", "\nExit codes: 0 complete, 3 unknown, 4 late, 5 lost; 1 or 2 if the command failed")
     .action(() => {
       const flags = command.opts<Flags>();
@@ -115,10 +122,11 @@ async function acknowledge({ session, context }: Run, flags: Flags): Promise<voi
 async function dismiss({ session, context }: Run, flags: Flags): Promise<void> {
   if (flags.group === undefined && flags.host === undefined)
     throw new UsageError("select hosts with --group or --host, or use --group all");
-  const dismissed = await dismissHosts(context, await readKnownHosts(context, flags), flags.host ?? []);
-  const text =
-    dismissed.length === 0 ? "No offline host to dismiss" : printable(`Dismissed ${dismissed.join(", ")}`);
-  session.io.out(`${session.formatName === "json" ? JSON.stringify({ dismissed }) : text}\n`);
+  const hosts = await dismissHosts(context, await readKnownHosts(context, flags), flags.host ?? []);
+  if (hosts.some(({ result }) => result !== "dismissed")) session.exitCode = EXIT_CODES.late;
+  session.io.out(
+    session.formatName === "json" ? `${JSON.stringify(dismissedJson(hosts))}\n` : dismissedText(hosts),
+  );
 }
 
 function topicOption(text: string, earlier: string | undefined): string {

@@ -104,7 +104,7 @@ export class Collector implements AsyncDisposable {
     const outcome = await this.#shutdown.drain(AbortSignal.any([force, this.sinks.gone]));
     await Promise.allSettled(this.#loops);
     this.watermarkWriter.failedSinceMs = outcome.failedSinceMs;
-    await this.watermarkWriter.close({ isFinished: outcome.isFinished, signal: force });
+    await this.watermarkWriter.close({ ...outcome, signal: force });
     return outcome;
   }
 

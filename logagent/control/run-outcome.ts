@@ -17,6 +17,8 @@ export interface RunOutcome {
   readonly failedSinceMs: number | undefined;
   /** The run ended with a final stop or `--once`, and has left no line behind. Some may be lost. */
   readonly isFinished: boolean;
+  /** The run has left no line behind, whatever ended it. */
+  readonly isDrained: boolean;
   /** What each entry has left behind. */
   readonly backlogs: readonly EntryBacklog[];
   /** The file entries that have found nothing. */
@@ -54,7 +56,8 @@ export function outcomeOf(end: EndOfRun): RunOutcome {
   return {
     counts: end.counts,
     backlogs: end.backlogs,
-    isFinished: isFinished(end),
+    isFinished: isJob && isDrained(end),
+    isDrained: isDrained(end),
     failures: [...whyIncomplete(end), ...open.map(describeItem)],
     leftOut: leftOut(end, missing),
     failedSinceMs: open.length > 0 && (isJob || failedSinceMs !== undefined) ? sinceMs : undefined,
@@ -86,11 +89,11 @@ function leftOut({ tasks, backlogs }: EndOfRun, missing: readonly LedgerItem[]):
   return Object.fromEntries(Object.entries(counts).filter(([, count]) => count > 0));
 }
 
-function isFinished({ goal, config, tasks, backlogs }: EndOfRun): boolean {
-  if (goal === undefined || goal.kind === "restart") return false;
+function isDrained({ goal, config, tasks, backlogs }: EndOfRun): boolean {
+  if (goal === undefined) return false;
   if (config.failed !== undefined || awaitsConfig(config, goal)) return false;
-  // `--once` succeeds although it leaves the lines that were written meanwhile.
-  if (goal.kind === "once" && tasks.some(({ bytesBehind }) => bytesBehind > 0)) return false;
+  // `--once` and a restart leave the lines that were written meanwhile, and a restart also leaves unfinished ones.
+  if (goal.kind !== "final" && tasks.some(({ bytesBehind }) => bytesBehind > 0)) return false;
   return backlogs.every(({ bytes, errors }) => bytes === 0 && errors.length === 0);
 }
 

@@ -1,24 +1,42 @@
 import { epochsKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
-import type { StoredWatermarks } from "../../../conf/fleet/watermark.ts";
+import {
+  type Acknowledgment,
+  ANY_TOPIC,
+  earliestOf,
+  type Gap,
+  readStoredWatermarks,
+  type StoredWatermarks,
+  type TopicWatermark,
+} from "../../../conf/fleet/watermark.ts";
 import { ignoreRefusal, isDenied } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
 import { setKey, unchanged } from "../batches.ts";
+import type { FleetContext } from "../context.ts";
 import { statusKeyOf } from "../key-names.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
-import type { KnownHost } from "./known-hosts.ts";
+import { type KnownHost, type OfflineHost, storedTopics } from "./known-hosts.ts";
 
 /** A dismissed host may still be restored from a snapshot. */
-const EPOCHS_TTL_SECONDS = 30 * 86_400;
+const KEYS_TTL_SECONDS = 30 * 86_400;
+
+export interface Dismissal {
+  readonly agent: string;
+  /** `kept`: it owes lines, and was selected only by its group. `changed`: its agent has returned, or its key was written meanwhile. */
+  readonly result: "dismissed" | "kept" | "changed";
+  readonly stop: NonNullable<StoredWatermarks["stop"]> | "unknown";
+  /** Lines after these watermarks may still be on its disk. */
+  readonly owed: readonly TopicWatermark[];
+}
 
 /**
- * Stops waiting for the offline hosts among these, and forgets their gaps. Returns their names. An agent that returns writes its key
- * again. Throws CommandFailed if a `named` host is online or unknown.
+ * Stops waiting for the offline hosts among these. Their gaps stay as they are, and what they owe is recorded as an acknowledged
+ * possible loss. An agent that returns writes its key again. Throws CommandFailed if a `named` host is online or unknown.
  */
 export async function dismissHosts(
-  context: AskContext,
+  context: AskContext & Pick<FleetContext, "user">,
   hosts: readonly KnownHost[],
   named: readonly string[],
-): Promise<readonly string[]> {
+): Promise<readonly Dismissal[]> {
   for (const host of hosts.filter(({ agent }) => named.includes(agent))) {
     if (host.state !== "offline")
       throw new CommandFailed(
@@ -27,51 +45,101 @@ export async function dismissHosts(
     if (host.revision === 0 && !host.hasSettings)
       throw new CommandFailed(`cannot dismiss ${host.agent}: the store has no such host`);
   }
-  const { client, prefix, signal } = context;
-  const dismissed: string[] = [];
+  const { client, signal, user, clock } = context;
+  const dismissals: Dismissal[] = [];
+  let lease: bigint | undefined;
   for (const host of hosts) {
     if (host.state !== "offline") continue;
-    const { agent, stored, revision, hasSettings } = host;
-    if ((stored?.state ?? "active") !== "active" && !named.includes(agent)) continue;
-    const keys = hostKeys(prefix, agent);
-    const key = watermarkKey(keys);
-    // Without the key, a host with settings would be unknown.
-    const marker: StoredWatermarks = {
-      state: "dismissed",
-      instance: "",
-      groups: stored?.groups ?? [],
-      topics: [],
-      gaps: [],
-    };
-    const compare = [unchanged(key, revision), unchanged(statusKeyOf(keys.list), 0)];
-    const success = [setKey(key, hasSettings ? JSON.stringify(marker) : null)];
-    const { succeeded } = await client.txn({ compare, success }, { signal }).catch((error: unknown) => {
-      throw isDenied(error)
-        ? new CommandFailed(
-            `permission denied: dismissing ${agent} requires write permission on ${keys.queries}`,
-          )
-        : error;
-    });
-    if (succeeded) dismissed.push(agent);
+    const { agent, stored } = host;
+    const isNamed = named.includes(agent);
+    if ((stored?.state ?? "active") !== "active" && !isNamed) continue;
+    const debt = debtOf(host);
+    // Every stop of 0.5.0 is unknown, and scripts rely on the dismissal of those hosts.
+    if (!isNamed && debt.owed.length > 0 && debt.stop !== "unknown") {
+      dismissals.push({ agent, result: "kept", ...debt });
+      continue;
+    }
+    lease ??= (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
+    const marker = markerOf(stored, debt.owed, { by: user, atMs: clock.wallMs(), reason: "dismissed" });
+    const isWritten = await writeMarker(context, host, { marker, lease });
+    if (isWritten) await expireEpochs(context, agent, lease);
+    dismissals.push({ agent, result: isWritten ? "dismissed" : "changed", ...debt });
   }
-  if (dismissed.length > 0) await expireEpochs(context, dismissed);
-  return dismissed;
+  return dismissals;
+}
+
+function debtOf(host: OfflineHost): Pick<Dismissal, "stop" | "owed"> {
+  const { stored, newTopics } = host;
+  const stop = stored?.stop ?? "unknown";
+  if (stored?.state !== "active") return { stop: stored?.state === "finished" ? "drained" : stop, owed: [] };
+  return {
+    stop,
+    owed: storedTopics(host).filter(({ topic }) => stop !== "drained" || newTopics.includes(topic)),
+  };
+}
+
+/** It keeps the `instance`, so an agent that returns with its data directory doesn't inherit what was written off. */
+function markerOf(
+  stored: StoredWatermarks | undefined,
+  owed: readonly TopicWatermark[],
+  acknowledged: Acknowledgment,
+): StoredWatermarks {
+  const {
+    instance = "",
+    savedInstance,
+    groups = [],
+    gaps = [],
+    acknowledged: earlier = [],
+    stop,
+  } = stored ?? {};
+  const gapAfter = ({ topic, throughMs }: TopicWatermark): Gap => ({
+    topic,
+    fromMs: Math.min(throughMs, acknowledged.atMs),
+    toMs: acknowledged.atMs,
+    reason: "possible loss: the host was dismissed, and may have had lines left",
+    fate: "possibly-lost",
+    acknowledged,
+  });
+  const kept = { state: "dismissed" as const, instance, savedInstance, groups, stop, topics: [], gaps };
+  const marker = { ...kept, acknowledged: [...earlier, ...owed.map(gapAfter)] };
+  const fits = readStoredWatermarks(Buffer.from(JSON.stringify(marker))) !== undefined;
+  if (fits) return marker;
+  const throughMs = earliestOf(owed)?.throughMs ?? 0;
+  return { ...kept, acknowledged: [...earlier, gapAfter({ topic: ANY_TOPIC, throughMs })] };
+}
+
+/** Returns false if the host's keys have changed. */
+async function writeMarker(
+  { client, prefix, signal }: AskContext,
+  { agent, stored, revision, hasSettings }: KnownHost & OfflineHost,
+  { marker, lease }: { readonly marker: StoredWatermarks; readonly lease: bigint },
+): Promise<boolean> {
+  const keys = hostKeys(prefix, agent);
+  const key = watermarkKey(keys);
+  // Without the key, a host with settings would be unknown.
+  const isPermanent = hasSettings || marker.gaps.length > 0 || Boolean(stored?.acknowledged?.length);
+  const isNeeded = isPermanent || Boolean(marker.acknowledged?.length);
+  const put = { kind: "put", key, value: JSON.stringify(marker), lease: isPermanent ? 0n : lease } as const;
+  const compare = [unchanged(key, revision), unchanged(statusKeyOf(keys.list), 0)];
+  try {
+    return (await client.txn({ compare, success: [isNeeded ? put : setKey(key, null)] }, { signal }))
+      .succeeded;
+  } catch (error) {
+    if (!isDenied(error)) throw error;
+    throw new CommandFailed(
+      `permission denied: dismissing ${agent} requires write permission on ${keys.queries}`,
+    );
+  }
 }
 
 /** A host has no such key until it has shipped a line. */
 async function expireEpochs(
   { client, prefix, signal }: AskContext,
-  agents: readonly string[],
+  agent: string,
+  lease: bigint,
 ): Promise<void> {
-  const { id: lease } = await client.leaseGrant(EPOCHS_TTL_SECONDS, { signal });
-  for (const agent of agents) {
-    const key = epochsKey(hostKeys(prefix, agent));
-    const exists = { key, target: "mod", result: ">", operand: 0 } as const;
-    await client
-      .txn(
-        { compare: [exists], success: [{ kind: "put", key, value: "", ignoreValue: true, lease }] },
-        { signal },
-      )
-      .catch(ignoreRefusal);
-  }
+  const key = epochsKey(hostKeys(prefix, agent));
+  const exists = { key, target: "mod", result: ">", operand: 0 } as const;
+  const put = { kind: "put", key, value: "", ignoreValue: true, lease } as const;
+  await client.txn({ compare: [exists], success: [put] }, { signal }).catch(ignoreRefusal);
 }

@@ -20,7 +20,7 @@ import {
 } from "../../../conf/fleet/watermark.ts";
 import type { Outcome } from "../queries/ask-hosts.ts";
 import { UNAVAILABLE } from "../queries/targets.ts";
-import type { KnownHost, OfflineHost } from "./known-hosts.ts";
+import { type KnownHost, type OfflineHost, storedTopics } from "./known-hosts.ts";
 
 export type Range = Pick<WatermarkQuery, "topic" | "files" | "sinceMs" | "untilMs">;
 
@@ -33,6 +33,7 @@ export interface HostResult {
   readonly topic?: string | undefined;
   /** Why it is late or unknown. */
   readonly cause?: string | undefined;
+  readonly isOffline?: true;
   /** The open and the acknowledged gaps in the range. */
   readonly gaps: readonly Gap[];
   /** By how much its clock is ahead at least. Negative if it is behind, and absent within the tolerance. */
@@ -61,7 +62,8 @@ export function hostResult(
 ): HostResult {
   const { agent } = host;
   if (host.state === "unknown") return unknown(agent, host.reason);
-  if (host.state === "offline") return fromKeys(host, host, { ...range, cause: UNAVAILABLE.offline });
+  if (host.state === "offline")
+    return { ...fromKeys(host, host, { ...range, cause: UNAVAILABLE.offline }), isOffline: true };
   if (typeof outcome === "object")
     return "error" in outcome ? unknown(agent, outcome.error) : fromResponse(host, outcome, range);
   if (outcome !== "silent")
@@ -94,21 +96,26 @@ function fromResponse(host: KnownHost, response: WatermarkResponse, range: Range
 
 function fromKeys(
   host: KnownHost,
-  { stored, hasNewConfig }: OfflineHost,
+  keys: OfflineHost,
   range: Range & RoundTimes & { readonly cause: string },
 ): HostResult {
   const { agent } = host;
+  const { stored, newTopics } = keys;
   if (stored === undefined) return unknown(agent, `${range.cause}, and has left no watermark`);
-  const earliest = earliestOf(stored.topics, range.topic);
+  const earliest = earliestOf(storedTopics(keys), range.topic);
   const gaps = gapsIn(gapsOfHost(host, stored, range), range);
   const known = { agent, gaps, topic: earliest?.topic };
-  if (stored.state !== "active" || (earliest === undefined && !hasNewConfig))
+  if (stored.state !== "active" || earliest === undefined)
     return { ...known, verdict: verdictOf({ throughMs: Number.POSITIVE_INFINITY, gaps }, range) };
-  const throughMs = (earliest ?? earliestOf(stored.topics))?.throughMs ?? 0;
+  const { topic, throughMs } = earliest;
   if (throughMs > range.endedAtMs + CLOCK_TOLERANCE_MS)
     return unknown(agent, `${range.cause}, and its clock was ahead`);
   const verdict = verdictOf({ throughMs, gaps }, range);
-  return { ...known, throughMs, verdict, cause: verdict === "late" ? range.cause : undefined };
+  if (verdict !== "late") return { ...known, throughMs, verdict };
+  const cause = newTopics.includes(topic)
+    ? `${range.cause}, and has never run an entry for ${topic}`
+    : range.cause;
+  return { ...known, throughMs, verdict, cause };
 }
 
 /** An acknowledgment stays on record after the agent has dropped its gap, or merged it with a later loss. */

@@ -5,6 +5,7 @@ import type { Gap } from "../../../conf/fleet/watermark.ts";
 import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { rangeText, timeText } from "../queries/time-range.ts";
 import type { Acknowledged } from "./acknowledge.ts";
+import type { Dismissal } from "./dismiss.ts";
 import { fleetVerdict, type HostResult, type Range } from "./evaluate.ts";
 
 /** `-w json` lists all. */
@@ -13,6 +14,13 @@ const HOSTS_SHOWN_MAX = 20;
 const QUALIFIERS: Partial<Record<Verdict, string>> = {
   "possibly-lost": " (possible losses only)",
   acknowledged: " (with acknowledged losses)",
+};
+
+const STOPS: Readonly<Record<Dismissal["stop"], string>> = {
+  drained: "its agent had shipped everything when it stopped",
+  pending: "its agent left lines behind when it stopped",
+  none: "its agent has crashed, or cannot reach the store",
+  unknown: "its agent has not recorded whether it shipped everything",
 };
 
 /** What a scheduler does with a verdict. Each has an exit code. */
@@ -96,7 +104,39 @@ export function acknowledgedText(hosts: readonly Acknowledged[]): string {
   ]);
 }
 
-function gapJson({
+export function dismissedJson(hosts: readonly Dismissal[]): object {
+  return {
+    dismissed: dismissedAgents(hosts),
+    hosts: hosts.map((host) => ({
+      ...host,
+      owed: host.owed.map(({ topic, throughMs }) => ({ topic, since: dateOrNull(throughMs) })),
+    })),
+  };
+}
+
+export function dismissedText(hosts: readonly Dismissal[]): string {
+  if (hosts.length === 0) return "No offline host to dismiss\n";
+  const kept = hosts.flatMap(({ agent, result }) => (result === "kept" ? agent : []));
+  return linesText([
+    `Dismissed ${dismissedAgents(hosts).join(", ") || "no host"}`,
+    ...hosts.flatMap(({ agent, result, stop, owed }) => [
+      `${agent}: ${result === "dismissed" ? "" : "not "}dismissed: ${result === "changed" ? "its keys have just changed" : STOPS[stop]}`,
+      ...owed.map(
+        ({ topic, throughMs }) =>
+          `  owes ${topic}: ${throughMs === 0 ? "all lines" : `any lines after ${timeText(throughMs)}`}`,
+      ),
+    ]),
+    ...(kept.length > 0
+      ? [`Start these agents, or write their lines off with --dismiss --host ${kept.join(",")}`]
+      : []),
+  ]);
+}
+
+function dismissedAgents(hosts: readonly Dismissal[]): string[] {
+  return hosts.flatMap(({ agent, result }) => (result === "dismissed" ? agent : []));
+}
+
+export function gapJson({
   topic,
   fromMs,
   toMs,
@@ -124,7 +164,7 @@ function gapJson({
   };
 }
 
-function gapLines(gap: Gap): readonly string[] {
+export function gapLines(gap: Gap): readonly string[] {
   const { topic, fromMs, toMs, reason, fate, bytes, files = [], fileCount = 0, acknowledged } = gap;
   const times = `${fromMs === 0 ? "up" : `from ${timeText(fromMs)}`} to ${timeText(toMs)}`;
   const lines = [`  gap in ${topic}, ${times}: ${reason}`];
@@ -142,6 +182,8 @@ function gapLines(gap: Gap): readonly string[] {
 function advice(hosts: readonly HostResult[], view: View): readonly string[] {
   const verdicts = hosts.flatMap(({ gaps }) => gaps.map(verdictOfGap));
   const lines: string[] = [];
+  if (hosts.some(({ isOffline, cause }) => isOffline && cause !== undefined))
+    lines.push("If an offline host is gone permanently, run logctl watermark --dismiss --host AGENT");
   if (verdicts.some((verdict) => resultOf(verdict, view) === "lost"))
     lines.push(
       `To accept these losses, use --acknowledge REASON${verdicts.includes("lost") ? "" : ", or pass with --accept-possible"}`,

@@ -7,6 +7,7 @@ import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { CollectConfigError, type MergedConfig, readEntries } from "../../../conf/collect/parse-config.ts";
+import { storedDigests } from "../../../conf/fleet/entry-digests.ts";
 import {
   type Host,
   type HostLists,
@@ -411,10 +412,11 @@ function resolveLists(
 
 /** Summarizes the running config for the status and the metrics. */
 export function appliedConfig(
-  { entries, warnings, merged: { conflicts } }: MergedConfig,
+  { entries, warnings, merged }: MergedConfig,
   from: { readonly lists: HostLists } & Pick<AppliedConfig, "revision" | "origin">,
 ): AppliedConfig {
   const { lists, digest, groups } = from.lists;
+  const { conflicts } = merged;
   const sources = lists.map(({ group, revision, isStaged }) => ({
     ...(group !== undefined && { group }),
     revision,
@@ -429,6 +431,7 @@ export function appliedConfig(
     origin: from.origin,
     ...(warnings.length > 0 && { warnings }),
     paths: entries.map(({ path }) => path),
+    entryDigests: storedDigests(merged),
     digest,
     groups,
     ...(!isOwnAlone && { sources }),

@@ -18,6 +18,8 @@ export interface AppliedConfig {
   readonly warnings?: readonly string[];
   /** The entries' paths, in order. */
   readonly paths?: readonly string[];
+  /** For the stored watermarks. */
+  readonly entryDigests?: readonly string[];
   /** All groups that the agent belongs to, in merge order. */
   readonly groups?: readonly string[];
   /** These three fields are as in the status. */

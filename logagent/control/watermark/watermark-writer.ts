@@ -78,6 +78,7 @@ export class WatermarkWriter {
   #keyDueMs = Number.POSITIVE_INFINITY;
   #gapDueMs = { file: 0, key: 0 };
   #isDenied = false;
+  #stop: StoredWatermarks["stop"] = "none";
   #written:
     | {
         readonly value: string;
@@ -176,13 +177,16 @@ export class WatermarkWriter {
   /** Call this after `run()` has ended and the tasks have stopped, while the agent still holds its status key. */
   async close({
     isFinished,
+    isDrained = isFinished,
     signal,
   }: {
     readonly isFinished: boolean;
+    readonly isDrained?: boolean;
     readonly signal: AbortSignal;
   }): Promise<void> {
     await this.#writeFile();
     if (this.#host === undefined) return;
+    this.#stop = isDrained ? "drained" : "pending";
     const state = isFinished ? "finished" : "active";
     const isWritten =
       this.#deps.isAlone() && (await this.#writeKey(state, WRITE_TIMEOUT_MS.stopping, signal));
@@ -287,6 +291,8 @@ export class WatermarkWriter {
       instance,
       groups: [...groups],
       digest,
+      entryDigests: applied?.entryDigests ?? [],
+      stop: this.#stop,
       ...summary,
     };
     this.#keyDueMs = Number.POSITIVE_INFINITY;

@@ -11,10 +11,10 @@ const online = (throughMs: number, more = {}) =>
 
 function offline(
   throughMs: number,
-  { topic = "web", hasNewConfig = false, ...more }: Record<string, unknown> = {},
+  { topic = "web", newTopics = [], ...more }: Record<string, unknown> = {},
 ) {
   const stored = { state: "active", topics: [{ topic, throughMs }], gaps: [], ...more };
-  return hostResult({ ...host, state: "offline", stored, hasNewConfig } as never, undefined, range);
+  return hostResult({ ...host, state: "offline", stored, newTopics } as never, undefined, range);
 }
 
 for (const [name, hosts, expected] of [
@@ -34,7 +34,7 @@ for (const [name, hosts, expected] of [
   ["an offline host of another topic", [online(60_000), offline(0, { topic: "db" })], "complete"],
   [
     "such a host whose config has changed",
-    [online(60_000), offline(0, { topic: "db", hasNewConfig: true })],
+    [online(60_000), offline(0, { topic: "db", newTopics: ["web"] })],
     "late",
   ],
 ] as const)

@@ -3,8 +3,10 @@ import { suite, test } from "node:test";
 import { CodedError } from "../../../../../base/errors.ts";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
 import { parseLists } from "../../../../../conf/collect/parse-config.ts";
+import { storedDigests } from "../../../../../conf/fleet/entry-digests.ts";
 import { digestOfLists } from "../../../../../conf/fleet/host-lists.ts";
 import { hostKeys } from "../../../../../conf/fleet/keys.ts";
+import { mergeLists } from "../../../../../conf/fleet/merge-lists.ts";
 import { LAST_GOOD_RETRY_MS, type LastGood } from "../../../../../logagent/control/config/last-good.ts";
 import { RemoteConfig } from "../../../../../logagent/control/config/remote-config.ts";
 import { STORE_OUTAGE_AFTER_MS } from "../../../../../logagent/control/config/store-availability.ts";
@@ -68,7 +70,8 @@ const digestOfOwn = (value: string) => digestOfLists([{ group: undefined, value:
 
 function applies(value: string, revision: number, origin: string) {
   const paths = [JSON.parse(value)[0].path];
-  return { revision, entries: 1, origin, paths, digest: digestOfOwn(value), groups: ["all"] };
+  const entryDigests = storedDigests(mergeLists([{ group: undefined, entries: JSON.parse(value) }]));
+  return { revision, entries: 1, origin, paths, entryDigests, digest: digestOfOwn(value), groups: ["all"] };
 }
 
 /** A store that returns scripted responses, then hangs. */

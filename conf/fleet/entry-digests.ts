@@ -1,0 +1,40 @@
+/** Lets `logctl` tell which entries an offline host has never run. It lacks the host's variables, so both sides digest raw entries. */
+import { hash } from "node:crypto";
+import { z } from "zod";
+import { qualifiedTopic, sinksOfEntry } from "../collect/sink-names.ts";
+import { topicsOfEntry } from "../collect/topic.ts";
+import type { MergedList } from "./merge-lists.ts";
+import { topicPattern } from "./watermark.ts";
+
+/** After a config change, further entries count as never run. */
+const STORED_MAX = 500;
+const DIGEST_CHARACTERS = 8;
+/** Besides the path, a change of these fields can select files that the host has never read. */
+const SELECTORS = ["excludePaths", "followSymlinks", "ignoreOlderThanSeconds", "kubernetes", "docker"];
+
+const destinationsSchema = z.looseObject({
+  topic: z.string(),
+  routes: z.array(z.object({ topic: z.string() })).optional(),
+  sinks: z.array(z.string()).optional(),
+});
+
+/** One for each topic of each entry. An entry that no agent would accept may have none. */
+export function entryDigests({ entries }: MergedList): { readonly topic: string; readonly digest: string }[] {
+  return entries.flatMap(({ path, written }) => {
+    const entry = destinationsSchema.safeParse(written).data;
+    if (entry === undefined) return [];
+    const selection = JSON.stringify([path, ...SELECTORS.map((name) => entry[name])]);
+    return sinksOfEntry(entry).flatMap((sink) =>
+      topicsOfEntry(entry).map((topic) => ({
+        topic: qualifiedTopic({ sink, topic: topicPattern(topic) }),
+        digest: hash("sha256", `${sink} ${topic} ${selection}`, "base64url").slice(0, DIGEST_CHARACTERS),
+      })),
+    );
+  });
+}
+
+export function storedDigests(merged: MergedList): string[] {
+  return entryDigests(merged)
+    .slice(0, STORED_MAX)
+    .map(({ digest }) => digest);
+}
