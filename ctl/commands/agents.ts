@@ -156,8 +156,16 @@ function emptyGroups(agents: readonly AgentReport[], { group: requested = [] }: 
   return empty.map((group) => oneLine(`no agent is in group ${group}${groupHint(group, known)}`));
 }
 
-async function read(session: Session, { prefix, ip }: AgentsRequest): Promise<readonly AgentReport[]> {
-  const source = { client: await session.client(), prefix, nowMs: Date.now(), signal: session.signal };
+async function read(session: Session, { prefix, ip, check }: AgentsRequest): Promise<readonly AgentReport[]> {
+  // Such hosts have only a warning, so `--check` would report OK for a group in which no agent runs.
+  const listsAwaited = !check;
+  const source = {
+    client: await session.client(),
+    prefix,
+    nowMs: Date.now(),
+    listsAwaited,
+    signal: session.signal,
+  };
   return ip === undefined ? await readFleet(source) : await readAgent(source, ip);
 }
 

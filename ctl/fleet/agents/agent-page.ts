@@ -2,6 +2,7 @@ import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { isDerivedPath } from "../../../conf/collect/entry.ts";
 import { interpolate } from "../../../conf/collect/variables.ts";
+import type { StatusLoss } from "../../../conf/diagnostics/agent-status.ts";
 import { type AgentStatus, STATUS_WORST_TASKS_MAX } from "../../../conf/diagnostics/agent-status.ts";
 import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { pathValues } from "../../../conf/fleet/merge-lists.ts";
@@ -9,9 +10,10 @@ import { formatBytes, formatSeconds } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
 import { oneLine } from "../../format/text.ts";
 import { machineNameOf, shownVariables } from "../hosts.ts";
+import { gapLines } from "../watermark/report.ts";
 import { configText } from "./agent-format.ts";
 import type { AgentTask } from "./agent-tasks.ts";
-import { isActionable, taskFindings, worstFirst } from "./findings.ts";
+import { isActionable, isPossibleLoss, taskFindings, worstFirst } from "./findings.ts";
 import { type ReadableFinding, readableFindings } from "./readable-findings.ts";
 import type { AgentReport } from "./report.ts";
 import { shownState } from "./state-names.ts";
@@ -22,13 +24,16 @@ const TASKS_SHOWN_MAX = 100;
 /** The text of `logctl agents IP`: identity, findings, losses and tasks. */
 export function agentPage(agent: AgentReport, options: { readonly configKey: string }): string {
   const { status, tasks = [] } = agent;
+  const losses = status?.losses ?? [];
   const findings = readableFindings(agent.findings);
   const notes = findings.filter((finding) => !isActionable(finding));
   return [
     identityLines(agent, options.configKey),
     section("problems", findingLines(findings.filter(isActionable))),
     section("notes", findingLines(notes)),
-    section("losses", lossLines(agent)),
+    section("losses", lossLines(losses.filter((loss) => !isPossibleLoss(loss)))),
+    section("possible losses", lossLines(losses.filter(isPossibleLoss))),
+    gapsSection(agent),
     tasks.length === 0 ? "" : `\n${tasksOf(agent)}:\n${tasksTable(tasks, status)}`,
     status === undefined ? "" : `\n${notShown(agent)}`,
   ].join("");
@@ -60,8 +65,15 @@ function findingLines(findings: readonly ReadableFinding[]): string[] {
   ]);
 }
 
-function lossLines({ status }: AgentReport): string[] {
-  return (status?.losses ?? []).map(({ path, from, to, reason, at }) => {
+function gapsSection({ id, gaps = [] }: AgentReport): string {
+  const lines = gaps.flatMap(gapLines);
+  if (gaps.some(({ acknowledged }) => acknowledged === undefined))
+    lines.push(`  → to accept these losses, run logctl watermark --host ${id} --acknowledge REASON`);
+  return lines.length === 0 ? "" : `\ngaps:\n${lines.map((line) => `${printable(line)}\n`).join("")}`;
+}
+
+function lossLines(losses: readonly StatusLoss[]): string[] {
+  return losses.map(({ path, from, to, reason, at }) => {
     // Byte offsets mean nothing to the user for a journal or syslog input.
     const size = to === "unknown" ? "" : `, ${to - from} bytes`;
     return oneLine(

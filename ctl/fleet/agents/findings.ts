@@ -91,6 +91,16 @@ export function livenessFindings(agent: {
   return [finding(problem("status-stale", { age, limit }))];
 }
 
+/** Only a warning, because no setting says that this host should exist. */
+export function awaitedFinding(id: string): Finding {
+  return {
+    ...finding(problem("agent-offline", { hasGroups: false })),
+    severity: "warning",
+    problem: "agent is offline, and logctl watermark waits for it",
+    next: `start the agent; if the host is gone permanently, run logctl watermark --dismiss --host ${id}`,
+  };
+}
+
 /** Everything in a status, worst first. A problem that several tasks share appears once. */
 export function statusFindings(status: AgentStatus): Finding[] {
   const { applied, failed, warnings = [] } = status.config;
@@ -98,7 +108,7 @@ export function statusFindings(status: AgentStatus): Finding[] {
     ...(failed === undefined ? [] : [refusalFinding(failed)]),
     ...warnings.map((reason) => finding(problem("config-warning", { revision: applied, reason }))),
     ...status.flags.map((flag) => flagFinding(flag, status)).filter((flag) => !isRedundant(flag, status)),
-    ...worstFirst(certainFirst(status.losses ?? []).map((loss) => lossFinding(loss, status))).slice(0, 1),
+    ...lossFindings(status),
     ...sharedTaskFindings(status),
     ...volumeFindings(status),
     ...missingFiles(
@@ -198,9 +208,30 @@ function isRedundant({ code, params }: Finding, { flags, worst }: AgentStatus): 
   );
 }
 
+/** A loss of unknown size in a file may be none. Messages of the journal and syslog never have a size. */
+export function isPossibleLoss({ path, to }: StatusLoss): boolean {
+  return to === "unknown" && !isDerivedPath(path);
+}
+
+/** The worst loss. If that is a certain one, also a possible loss of another file. */
+function lossFindings(status: AgentStatus): Finding[] {
+  const { losses = [] } = status;
+  const worst = worstFirst(certainFirst(losses).map((loss) => lossFinding(loss, status))).slice(0, 1);
+  const certainPaths = losses.flatMap((loss) => (isPossibleLoss(loss) ? [] : loss.path));
+  if (!certainPaths.some((path) => path === worst[0]?.params.path)) return worst;
+  const possible = losses
+    .filter(({ path }) => !certainPaths.includes(path))
+    .map((loss) => lossFinding(loss, { ...status, recentBytesLost: 0 }));
+  return [...worst, ...possible.filter(isActionable).slice(0, 1)];
+}
+
 /** A deleted file has two records: the bytes that were seen, and whatever followed them. */
 function certainFirst(losses: readonly StatusLoss[]): StatusLoss[] {
-  return losses.toSorted((a, b) => Number(a.to === "unknown") - Number(b.to === "unknown"));
+  return losses.toSorted(
+    (a, b) =>
+      Number(a.to === "unknown") - Number(b.to === "unknown") ||
+      Number(isPossibleLoss(a)) - Number(isPossibleLoss(b)),
+  );
 }
 
 /** The finding stands for all losses, so it starts with their total if that is more than this one. */

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { addFlagRules } from "../../../base/flag-rules.ts";
 import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { addPrefixOption } from "../../cli/flags.ts";
 import { type Filters, type Lag, readLag, SORT_COLUMNS, type SortColumn, STATES } from "./selection.ts";
@@ -26,6 +27,11 @@ export function addAgentsOptions(command: Command): Command {
   const sort = new Option("--sort <column>", "sort by this column, worst or largest first")
     .choices(SORT_COLUMNS)
     .conflicts(["count", "summary"]);
+  addFlagRules(command, {
+    flags: ["--ignore"],
+    text: "requires --problem without a text",
+    holds: (running) => running.opts().problem === true,
+  });
   return addPrefixOption(command)
     .addOption(check)
     .option("--group <names>", "show only agents in these comma-separated groups", moreNames)
@@ -35,6 +41,7 @@ export function addAgentsOptions(command: Command): Command {
       moreStates,
     )
     .option("--problem [text]", "show only agents with a problem, optionally one with this code or text")
+    .option("--ignore <codes>", "with --problem: ignore these comma-separated problem codes", moreNames)
     .option(
       "--behind [size|age|config]",
       'show only agents with a backlog or an outdated config; narrow it with a minimum size (10MB), a minimum age (30s) or "config"',

@@ -9,9 +9,10 @@ import { listsOf, readStatusesAhead } from "../hosts.ts";
 import { hostHint, namesOf } from "../known-names.ts";
 import { type RunningLists, readRunningLists } from "../running-lists.ts";
 import { agentTasks, listedEntries } from "./agent-tasks.ts";
-import { type AgentReport, fleetReport, identityReports } from "./report.ts";
+import { storedGaps } from "./open-losses.ts";
+import { type AgentReport, identityReports, joinedReports, type ReportOptions } from "./report.ts";
 
-export interface FleetSource {
+export interface FleetSource extends Pick<ReportOptions, "listsAwaited"> {
   readonly client: Pick<StoreClient, "range" | "get">;
   /** The fleet's key prefix, without a trailing slash. */
   readonly prefix: string;
@@ -21,7 +22,7 @@ export interface FleetSource {
 
 export async function readFleet(source: FleetSource): Promise<readonly AgentReport[]> {
   const { kvs } = await readFolder(source, `${source.prefix}/`, readStatusesAhead);
-  return fleetReport(source.prefix, kvs, source.nowMs);
+  return joinedReports(identityReports({ prefix: source.prefix, keys: byKey(kvs) }, source));
 }
 
 /** Reads the agent with this identity and any duplicates, with their tasks. Empty if the identity has no keys. */
@@ -38,6 +39,7 @@ export async function readAgent(source: FleetSource, id: string): Promise<readon
       const missing = running.kind === "hidden" ? "hidden" : "gone";
       return {
         ...report,
+        gaps: storedGaps(fleet, id),
         tasks: agentTasks(status, entries),
         ...(entries === undefined && { list: missing }),
       };
@@ -51,7 +53,7 @@ export async function readIdentity(
   id: string,
 ): Promise<{ readonly fleet: KnownKeys; readonly reports: readonly AgentReport[] }> {
   const fleet = await readHostKeys(source, id);
-  const own = identityReports(fleet, { nowMs: source.nowMs, ids: new Set([id]) }).get(id) ?? [];
+  const own = identityReports(fleet, { ...source, ids: new Set([id]) }).get(id) ?? [];
   // The machine with this address may use another identity.
   const isSettled = isIP(id) === 0 || own.some(({ status }) => status !== undefined);
   const all = isSettled ? undefined : await unlessDenied(readFleet(source));

@@ -1,7 +1,8 @@
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { messagesOf, type Problem, problem } from "../../../conf/diagnostics/problems.ts";
-import type { HostLists } from "../../../conf/fleet/host-lists.ts";
-import { ALL, settingOfKey, switchKey } from "../../../conf/fleet/keys.ts";
+import { type HostLists, hostLists } from "../../../conf/fleet/host-lists.ts";
+import { ALL, hostKeys, settingOfKey, switchKey, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { type Gap, readStoredWatermarks } from "../../../conf/fleet/watermark.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
 import { byKey, type KnownKeys } from "../fleet-keys.ts";
 import {
@@ -16,6 +17,7 @@ import {
 import { STATUS_KEY } from "../key-names.ts";
 import type { AgentTask } from "./agent-tasks.ts";
 import {
+  awaitedFinding,
   type Finding,
   finding,
   flagFinding,
@@ -26,6 +28,7 @@ import {
   worstFirst,
 } from "./findings.ts";
 import { groupProblems, type MissingListCheck, missingListCheck } from "./group-findings.ts";
+import { withOpenLosses } from "./open-losses.ts";
 
 /** The results of {@link listsOf} and {@link assignedLists} for a host. */
 interface ListsOfHost {
@@ -41,7 +44,7 @@ export interface AgentReport {
   readonly id: string;
   /**
    * - "alive": it holds its status key, or the machine with this address holds another identity's.
-   * - "absent": it has a config but no status.
+   * - "absent": it has a config but no status, or the watermark waits for it.
    * - "duplicate": it's running, but another agent holds the status key of its identity.
    */
   readonly state: "alive" | "absent" | "duplicate";
@@ -60,6 +63,8 @@ export interface AgentReport {
   readonly findings: readonly Finding[];
   /** Set only if the agent was requested by name. */
   readonly tasks?: readonly AgentTask[];
+  /** Set like `tasks`. */
+  readonly gaps?: readonly Gap[];
   /** Set if the running list is compacted or not permitted. `tasks` then has only the tasks in the status. */
   readonly list?: "gone" | "hidden";
 }
@@ -95,10 +100,17 @@ export function fleetReport(prefix: string, kvs: readonly KeyValue[], nowMs: num
   return joinedReports(identityReports({ prefix: prefix.replace(/\/+$/, ""), keys: byKey(kvs) }, { nowMs }));
 }
 
+export interface ReportOptions {
+  readonly nowMs: number;
+  readonly ids?: ReadonlySet<string>;
+  /** Also report the hosts that the watermark waits for, although they have neither settings nor a status. */
+  readonly listsAwaited?: boolean | undefined;
+}
+
 /** The reports for each identity that has a key, optionally limited to `ids`. */
 export function identityReports(
   fleet: KnownKeys,
-  { nowMs, ids }: { readonly nowMs: number; readonly ids?: ReadonlySet<string> },
+  { nowMs, ids, listsAwaited }: ReportOptions,
 ): Map<string, readonly AgentReport[]> {
   const start = `${fleet.prefix}/`;
   const folders = new Map<string, Folder>();
@@ -116,7 +128,29 @@ export function identityReports(
   const context = { fleet, nowMs, missingList, lists: listsCache(fleet) };
   const reports = new Map<string, readonly AgentReport[]>();
   for (const [id, folder] of folders) reports.set(id, folderReports(id, folder, context));
+  for (const [key, kv] of listsAwaited ? fleet.keys : []) {
+    const id = key.slice(start.length, key.indexOf("/", start.length));
+    if (reports.has(id) || ids?.has(id) === false || key !== watermarkKey(hostKeys(fleet.prefix, id)))
+      continue;
+    const { state = "active", groups = [] } = readStoredWatermarks(kv.value) ?? {};
+    if (state === "active") reports.set(id, [awaitedReport(id, groups, fleet)]);
+  }
   return reports;
+}
+
+function awaitedReport(id: string, ownGroups: readonly string[], { prefix, keys }: KnownKeys): AgentReport {
+  const { groups, revision } = hostLists({ ip: id, keys: hostKeys(prefix, id), groups: ownGroups }, keys);
+  return {
+    id,
+    state: "absent",
+    groups: groups.filter((group) => group !== ALL),
+    configRevision: revision || undefined,
+    configState: "unknown",
+    status: undefined,
+    ageMs: undefined,
+    problems: [],
+    findings: [awaitedFinding(id)],
+  };
 }
 
 /** Flattens the result of {@link identityReports} into the order of {@link fleetReport}. */
@@ -216,13 +250,13 @@ function agentReport(
       ? [problem("status-unreadable", { reason: read.unreadable })]
       : [];
   const further = [...unreadable, ...groupProblems({ status, assigned }, missingList)];
-  const mayHaveProblems = status !== undefined && !isQuiet(status);
+  const open = status === undefined || isQuiet(status) ? undefined : withOpenLosses(status, fleet, id);
   const findings = worstFirst([
     ...livenessFindings({ state, ageMs, hasGroupsKey: wanted.membership !== undefined }),
-    ...(mayHaveProblems ? statusFindings(status) : []),
+    ...(open ? statusFindings(open) : []),
     ...further.map(finding),
   ]);
-  const problems = [...(mayHaveProblems ? problemsOf(status) : []), ...messagesOf(further)];
+  const problems = [...(open ? problemsOf(open) : []), ...messagesOf(further)];
   return { id, state, groups, configRevision, configState, status, ageMs, problems, findings };
 }
 

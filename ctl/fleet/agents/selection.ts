@@ -5,7 +5,7 @@ import { ALL } from "../../../conf/fleet/keys.ts";
 import { readNumber } from "../../../conf/schema/coerce.ts";
 import { parseGoDuration } from "../../../conf/schema/go-parse.ts";
 import { byName } from "../../format/text.ts";
-import { isActionable } from "./findings.ts";
+import { type Finding, isActionable } from "./findings.ts";
 import { readableFindings } from "./readable-findings.ts";
 import type { AgentReport } from "./report.ts";
 
@@ -17,6 +17,8 @@ export interface Filters {
   readonly state?: readonly string[];
   /** `true` matches any actionable finding. A string matches a finding's code or part of a message. */
   readonly problem?: string | true;
+  /** The codes that a `problem` of `true` does not match. */
+  readonly ignore?: readonly string[];
   /** `true` matches any backlog, or a config that isn't applied. */
   readonly behind?: Lag | true;
 }
@@ -77,11 +79,13 @@ export function readLag(text: string): Lag | undefined {
   return ms === undefined || ms < 0 ? undefined : { kind: "ms", least: ms };
 }
 
-function passes(agent: AgentReport, { group, state, problem, behind }: Filters): boolean {
+function passes(agent: AgentReport, { group, state, problem, ignore = [], behind }: Filters): boolean {
+  const counts = (found: Finding) => isActionable(found) && !ignore.includes(found.code);
   return (
     (group === undefined || group.some((name) => isInGroup(agent, name))) &&
     (state === undefined || state.includes(agent.state) || state.includes(agent.configState)) &&
-    (problem === undefined || (problem === true ? hasProblem(agent) : matchesProblem(agent, problem))) &&
+    (problem === undefined ||
+      (problem === true ? agent.findings.some(counts) : matchesProblem(agent, problem))) &&
     (behind === undefined || isBehind(agent, behind))
   );
 }

@@ -30,7 +30,7 @@ export async function* watchAgents({
   clock,
   signal,
 }: WatchedFleet): AsyncGenerator<FleetSample, never> {
-  using cache = new AgentReportCache(live, clock);
+  using cache = new AgentReportCache(live, clock, { listsAwaited: true });
   for (; ; await sleepUnlessAborted(clock, SHOW_EVERY_MS, { signal })) {
     signal.throwIfAborted();
     yield cache.sample(storeError());
@@ -41,12 +41,14 @@ export async function* watchAgents({
 export class AgentReportCache implements Disposable {
   readonly #live: LiveKeys;
   readonly #clock: Clock;
+  readonly #listsAwaited: boolean;
   readonly #changes: HostChanges;
   #reports = new Map<string, readonly AgentReport[]>();
   #agents: readonly AgentReport[] = [];
   #renewAtMs = 0;
 
-  constructor(live: LiveKeys, clock: Clock) {
+  constructor(live: LiveKeys, clock: Clock, { listsAwaited = false } = {}) {
+    this.#listsAwaited = listsAwaited;
     this.#live = live;
     this.#clock = clock;
     this.#changes = new HostChanges(live, clock);
@@ -56,13 +58,14 @@ export class AgentReportCache implements Disposable {
   sample(storeError: string | undefined): FleetSample {
     const clock = this.#clock;
     const [fleet, nowMs, changed] = [this.#live.current, clock.wallMs(), this.#changes.take()];
+    const options = { nowMs, listsAwaited: this.#listsAwaited };
     if (changed === "all" || (clock.monotonicMs() >= this.#renewAtMs && storeError === undefined)) {
-      this.#reports = identityReports(fleet, { nowMs });
+      this.#reports = identityReports(fleet, options);
       this.#agents = joinedReports(this.#reports);
       this.#renewAtMs = clock.monotonicMs() + RENEW_ALL_EVERY_MS;
     } else if (changed.size > 0) {
       for (const id of changed) this.#reports.delete(id);
-      for (const [id, renewed] of identityReports(fleet, { nowMs, ids: changed }))
+      for (const [id, renewed] of identityReports(fleet, { ...options, ids: changed }))
         this.#reports.set(id, renewed);
       this.#agents = joinedReports(this.#reports);
     }
