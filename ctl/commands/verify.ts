@@ -17,6 +17,7 @@ import { repair } from "../fleet/verify/repair.ts";
 import { fileVerdict, hostVerdict, type Verdict, worstVerdict } from "../fleet/verify/report.ts";
 import { reportText } from "../fleet/verify/report-text.ts";
 import { type Verification, verify } from "../fleet/verify/verify.ts";
+import { gapJson, gapLines } from "../fleet/watermark/report.ts";
 
 const TIMEOUT_DEFAULT_MS = 60_000;
 /** An agent takes up to 6 s to respond. */
@@ -44,7 +45,7 @@ const DETAILS = [
   "The range is when the agents read the lines, rounded outward by up to a minute. The Kafka login needs Read, Describe and DescribeConfigs on the topics. No consumer group is used. The command fails if a partition returns nothing for 90 s, as behind an open transaction.",
   "The result is unknown for an offline host, an entry without headers, records that compaction may have removed, and a range that the agent's delivery log no longer covers. The time before a data directory was lost is not verified. `--group` can miss an offline host that joins the group only in its agent config.",
   "`--repair` repeats for up to an hour while it makes progress, and doesn't start during another repair of the same host. It doesn't remove dead letters. It can't send rejected records if the topic is compacted, if the entry's rules now make other records, or if retention has deleted records of the same minute.",
-  "`--drained` ignores the files of removed entries, unless they are in the disk buffer.",
+  "`--drained` fails for a backlog that no entry selects any more, until that gap is acknowledged. It lists the other gaps of the last 24 hours without failing.",
 ];
 
 /** `verify`: compares Kafka with what the agents have delivered. */
@@ -125,7 +126,7 @@ async function verifyRange(run: Run, flags: Flags): Promise<void> {
   if (!isJson) return show(verification);
   const withResults = hosts.map((host) => {
     const files = host.files.map((file) => ({ ...file, result: fileVerdict(file) }));
-    return { ...host, result: hostVerdict(host), files };
+    return { ...host, result: hostVerdict(host), files, gaps: (host.gaps ?? []).map(gapJson) };
   });
   const [since, until] = [selection.sinceMs, selection.untilMs].map((ms) => new Date(ms));
   const found = { result, since, until, recordsRead, topics: verification.topics, hosts: withResults };
@@ -143,11 +144,13 @@ async function drained({ session, context }: Run, flags: Flags): Promise<void> {
   const result =
     (["pending", "unknown"] as const).find((one) => hosts.some((host) => host.result === one)) ?? "drained";
   session.exitCode = EXIT_CODES[result];
-  if (session.formatName === "json") return session.io.out(`${JSON.stringify({ result, hosts })}\n`);
+  const json = { result, hosts: hosts.map((host) => ({ ...host, gaps: host.gaps?.map(gapJson) })) };
+  if (session.formatName === "json") return session.io.out(`${JSON.stringify(json)}\n`);
   const words = { drained: "drained", pending: "not drained", unknown: "unknown" };
   const lines = hosts.flatMap((host) => [
     `${host.agent}: ${words[host.result]}`,
     ...host.reasons.map((reason) => `  ${reason}`),
+    ...(host.gaps ?? []).flatMap(gapLines),
     ...(host.withheldLines
       ? [
           `  note: its files have withheld lines (${host.withheldLines}). To keep them, run logctl replay --withheld, unless you have already`,
@@ -155,4 +158,8 @@ async function drained({ session, context }: Run, flags: Flags): Promise<void> {
       : []),
   ]);
   session.io.out(lines.map((line) => `${printable(line)}\n`).join(""));
+  if (result === "drained")
+    session.io.err(
+      "To retire a host, stop its agent, and then run logctl watermark --dismiss --host AGENT\n",
+    );
 }

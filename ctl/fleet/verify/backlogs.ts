@@ -1,9 +1,15 @@
+import { acknowledgedKey, hostKeys } from "../../../conf/fleet/keys.ts";
 import type { Selection } from "../../../conf/fleet/replay.ts";
+import { verdictOfGap } from "../../../conf/fleet/verdict.ts";
+import { type Gap, readAcknowledged } from "../../../conf/fleet/watermark.ts";
+import { unlessDenied } from "../agents/read-fleet.ts";
+import { inBatches, unguarded } from "../batches.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
 import type { Target } from "../queries/targets.ts";
 import { timeText } from "../queries/time-range.ts";
 import { awaitWatermark } from "../watermark/await-watermark.ts";
 import type { HostResult } from "../watermark/evaluate.ts";
+import type { KnownHost } from "../watermark/known-hosts.ts";
 import type { HostReport } from "./report.ts";
 
 const TOO_OLD = "its agent is too old to say whether lines of the range still wait on its disk";
@@ -20,9 +26,7 @@ export async function awaitBacklogs(
     waitMs,
   }: { readonly selection: Selection; readonly waitMs: number },
 ): Promise<(host: HostReport) => HostReport> {
-  const hosts = targets
-    .filter(({ hasWatermarks }) => hasWatermarks)
-    .map(({ agent }) => ({ agent, groups: [], state: "online" }) as const);
+  const hosts = await hostsWithWatermarks(context, targets);
   const tooOld = new Set(
     targets.flatMap(({ agent, state, hasWatermarks }) => (state === "online" && !hasWatermarks ? agent : [])),
   );
@@ -38,9 +42,49 @@ export async function awaitBacklogs(
     const result = byAgent.get(host.agent);
     if (tooOld.has(host.agent)) return { ...host, notes: [...host.notes, TOO_OLD] };
     const isExplained = result?.verdict === "unknown" && host.unknown.length > 0;
-    return result === undefined || isExplained
-      ? host
-      : { ...host, unknown: [...host.unknown, ...whyIncomplete(result, untilMs)] };
+    return result === undefined || isExplained ? host : withLedger(host, result, untilMs);
+  };
+}
+
+/** If the user may not read the acknowledgments, only those count that the agents have applied. */
+export async function hostsWithWatermarks(
+  { client, prefix, signal }: AskContext,
+  targets: readonly Target[],
+): Promise<readonly KnownHost[]> {
+  const agents = targets.flatMap(({ agent, hasWatermarks }) => (hasWatermarks ? agent : []));
+  const keyOf = (agent: string) => acknowledgedKey(hostKeys(prefix, agent));
+  const values = new Map<string, Uint8Array>();
+  for (const { success } of inBatches(
+    agents.map((agent) => unguarded({ kind: "range", key: keyOf(agent) })),
+  )) {
+    const { responses = [] } = (await unlessDenied(client.txn({ success }, { signal }))) ?? {};
+    for (const { key, value } of responses.flatMap((one) => (one.kind === "range" ? one.kvs : [])))
+      values.set(key.toString("utf8"), value);
+  }
+  return agents.map((agent) => ({
+    agent,
+    groups: [],
+    state: "online",
+    acknowledged: readAcknowledged(values.get(keyOf(agent))),
+  }));
+}
+
+function withLedger(host: HostReport, result: HostResult, untilMs: number): HostReport {
+  const isAcknowledged = (gap: Gap) => verdictOfGap(gap) === "acknowledged";
+  // Kafka shows whether rejected records have arrived by now, and each gap of 0.5.0 has a loss record or a rejection.
+  const isLost = ({ fate, toMs }: Gap) => (fate === "lost" || fate === "deselected") && toMs < untilMs;
+  const acknowledged = (["lost", "rejected"] as const).filter((kind) => {
+    // An agent that knows fates lists only its open loss records.
+    const gaps = result.gaps.filter(
+      ({ fate }) => fate === undefined || (kind === "rejected" && fate === kind),
+    );
+    return gaps.length > 0 && gaps.every(isAcknowledged);
+  });
+  return {
+    ...host,
+    unknown: [...host.unknown, ...whyIncomplete(result, untilMs)],
+    files: acknowledged.length === 0 ? host.files : host.files.map((file) => ({ ...file, acknowledged })),
+    gaps: result.gaps.filter((gap) => isAcknowledged(gap) || isLost(gap)),
   };
 }
 
@@ -50,7 +94,7 @@ function whyIncomplete({ verdict, cause, gaps }: HostResult, untilMs: number): r
   if (verdict === "late")
     return [`lines that were on its disk at ${timeText(untilMs)} have not arrived: ${cause}`];
   return gaps
-    .filter(({ toMs }) => toMs >= untilMs)
+    .filter(({ toMs, acknowledged }) => toMs >= untilMs && acknowledged === undefined)
     .map(
       ({ toMs, reason }) =>
         `a later loss may include lines of the range, so verify until ${timeText(toMs + 1000)}: ${reason}`,

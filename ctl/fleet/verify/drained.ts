@@ -1,7 +1,11 @@
+import { LOSS_RECENT_MS } from "../../../conf/diagnostics/agent-status.ts";
+import type { Gap } from "../../../conf/fleet/watermark.ts";
 import type { StoreClient } from "../../../store/client/client.ts";
-import type { FleetContext } from "../context.ts";
+import { type FleetContext, withRetries } from "../context.ts";
 import { type AskAgent, noResponseReason } from "../queries/ask-agent.ts";
 import { readTargets, type Target, type TargetFlags, UNAVAILABLE } from "../queries/targets.ts";
+import { awaitWatermark } from "../watermark/await-watermark.ts";
+import { hostsWithWatermarks } from "./backlogs.ts";
 
 const POLL_MS = 1_000;
 
@@ -10,6 +14,8 @@ export interface DrainState {
   readonly result: "drained" | "pending" | "unknown";
   readonly reasons: readonly string[];
   readonly withheldLines?: number | undefined;
+  /** Its recent gaps. The agent names those in `reasons` whose lines are still on its disk. */
+  readonly gaps?: readonly Gap[] | undefined;
 }
 
 /** Asks until every host has had all its lines acknowledged, or `waitMs` has passed. */
@@ -20,13 +26,29 @@ export async function waitUntilDrained(
   const { clock } = context;
   const endsAtMs = clock.monotonicMs() + waitMs;
   for (;;) {
-    const states = await Promise.all(
-      (await readTargets(context, flags)).targets.map((target) => drainState(target, ask)),
-    );
-    if (states.every(({ result }) => result === "drained") || clock.monotonicMs() + POLL_MS > endsAtMs)
-      return states;
+    const { targets } = await readTargets(context, flags);
+    const states = await Promise.all(targets.map((target) => drainState(target, ask)));
+    if (states.every(({ result }) => result === "drained") || clock.monotonicMs() + POLL_MS > endsAtMs) {
+      const gaps = await recentGaps(
+        withRetries(context),
+        targets.filter((_, index) => states[index]?.result !== "unknown"),
+      );
+      return states.map((state) => ({ ...state, gaps: gaps.get(state.agent) }));
+    }
     await clock.sleep(POLL_MS, context);
   }
+}
+
+/** By agent ID, for the hosts that have any. */
+async function recentGaps(
+  context: FleetContext,
+  targets: readonly Target[],
+): Promise<Map<string, readonly Gap[]>> {
+  const untilMs = context.clock.wallMs();
+  const range = { sinceMs: untilMs - LOSS_RECENT_MS, untilMs };
+  const readHosts = () => hostsWithWatermarks(context, targets);
+  const results = await awaitWatermark(context, { range, waitMs: 0, waitsFor: [], readHosts });
+  return new Map(results.flatMap(({ agent, gaps }) => (gaps.length === 0 ? [] : [[agent, gaps]])));
 }
 
 async function drainState({ agent, state }: Target, ask: AskAgent): Promise<DrainState> {

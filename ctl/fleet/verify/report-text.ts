@@ -3,6 +3,7 @@ import { printable } from "../../../base/text/printable.ts";
 import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { formatBytes } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
+import { gapLines } from "../watermark/report.ts";
 import {
   type AbsentRange,
   type Cause,
@@ -60,11 +61,16 @@ export function reportText(
           : [withheldLine(agent, files)],
       )
       .flat(),
+    ...hosts.flatMap(({ agent, gaps = [] }) =>
+      gaps.length === 0 ? [] : [`${agent}:`, ...gaps.flatMap(gapLines)],
+    ),
     ...hosts.flatMap(({ agent, notes }) => notes.map((note) => `${agent}: note: ${note}`)),
   ];
   const verdict = worstVerdict(hosts.map(hostVerdict));
   const isEmpty = verdict === "complete" && hosts.every(({ files }) => files.length === 0);
-  const mayHaveLost = hosts.some(({ files }) => files.some(({ lost }) => lost.length > 0));
+  const mayHaveLost = hosts.some(({ files }) =>
+    files.some(({ lost }) => lost.some(({ to }) => to === "unknown")),
+  );
   const hasRejected = hosts.some(({ files }) =>
     files.some(({ rejectedRanges }) => rejectedRanges.length > 0),
   );
@@ -73,7 +79,7 @@ export function reportText(
     : ". Once the topic accepts the rejected records, add --repair to send them";
   const hints: Partial<Record<Verdict, string>> = {
     complete: mayHaveLost ? ". They have reported possible losses before delivery" : "",
-    lost: hasRejected ? rejectedHint : "",
+    lost: hasRejected ? rejectedHint : ". To accept that, use logctl watermark --acknowledge",
     missing: isRepairing
       ? ". A repair needs their files, and rules that still ship them"
       : ". To send them again, add --repair",

@@ -1,5 +1,8 @@
 /** The result of a verification. It is also the output of `-w json`. */
+
 import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
+import { verdictOfGap } from "../../../conf/fleet/verdict.ts";
+import type { Gap } from "../../../conf/fleet/watermark.ts";
 import type { PartitionStart } from "../../../kafka/consumer/topic-reader.ts";
 
 /** From best to worst. */
@@ -56,6 +59,8 @@ export interface FileReport {
   readonly rejectedRanges: AbsentRange[];
   readonly pending: ByteRange | null;
   readonly lost: DeliveredFile["losses"];
+  /** Which of `lost` and `rejected` an operator has accepted. */
+  readonly acknowledged?: readonly ("lost" | "rejected")[];
   readonly missing: AbsentRange[];
   readonly expired: AbsentRange[];
   readonly unknown: (ByteRange & { readonly reason: string })[];
@@ -67,6 +72,8 @@ export interface HostReport {
   readonly unknown: string[];
   readonly notes: string[];
   readonly files: FileReport[];
+  /** The acknowledged gaps, and the certain losses of the range. Some of those have no loss record. */
+  readonly gaps?: readonly Gap[];
 }
 
 export function newFileReport({ id, path, isExactlyOnce, pending, losses }: DeliveredFile): FileReport {
@@ -86,15 +93,26 @@ export function newFileReport({ id, path, isExactlyOnce, pending, losses }: Deli
 }
 
 /** A loss of unknown extent may be no loss at all, so it is listed without changing the verdict. */
-export function fileVerdict({ missing, lost, rejected, unknown, expired }: FileReport): Verdict {
+export function fileVerdict({
+  missing,
+  lost,
+  rejected,
+  unknown,
+  expired,
+  acknowledged = [],
+}: FileReport): Verdict {
   if (missing.length > 0) return "missing";
-  if (rejected > 0 || lost.some(({ to }) => to !== "unknown")) return "lost";
+  if (rejected > 0 && !acknowledged.includes("rejected")) return "lost";
+  if (lost.some(({ to }) => to !== "unknown") && !acknowledged.includes("lost")) return "lost";
   if (unknown.length > 0) return "unknown";
   return expired.length > 0 ? "expired" : "complete";
 }
 
-export function hostVerdict({ unknown, files }: HostReport): Verdict {
-  return worstVerdict([unknown.length > 0 ? "unknown" : "complete", ...files.map(fileVerdict)]);
+export function hostVerdict({ unknown, files, gaps = [] }: HostReport): Verdict {
+  const verdicts = files.map(fileVerdict);
+  if (unknown.length > 0) verdicts.push("unknown");
+  if (gaps.some((gap) => verdictOfGap(gap) === "lost")) verdicts.push("lost");
+  return worstVerdict(verdicts);
 }
 
 export function worstVerdict(verdicts: readonly Verdict[]): Verdict {
