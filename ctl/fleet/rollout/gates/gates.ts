@@ -7,7 +7,10 @@ import { counted, someOf } from "../../../../base/text/format.ts";
 import {
   type AgentStatus,
   type ConfigFailure,
+  LEDGER_FEATURE,
+  STATUS_LOSSES_MAX,
   STATUS_WORST_TASKS_MAX,
+  type StatusLoss,
 } from "../../../../conf/diagnostics/agent-status.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { formatBytes, formatSeconds } from "../../../format/go-text.ts";
@@ -189,13 +192,25 @@ function death({ before, now }: ObservedHost): string | undefined {
 function loss({ before, isBeforeKnown, now }: ObservedHost): string | undefined {
   if (now === undefined) return undefined;
   const known = new Set(before.losses?.map((one) => JSON.stringify(one)));
-  const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)));
+  // When a loss is closed, an older one can move up into a list that was full.
+  const oldestAt = before.losses?.[STATUS_LOSSES_MAX - 1]?.at ?? "";
+  const fresh = (now.losses ?? []).filter((one) => !known.has(JSON.stringify(one)) && one.at >= oldestAt);
   // Use the listed losses too: before 0.4.0, the total is a sum over tasks, and drops when a task is removed.
   const listed = lostBytes(fresh);
   const { rise, usual } = riseOf(({ totals }) => totals.bytesLost, { before, isBeforeKnown, now });
-  const bytes = Math.max(rise, listed);
+  const bytes = Math.max(Math.min(rise, openBytesMax(now, fresh)), listed);
   const where = fresh[0] === undefined ? "" : ` of ${fresh[0].path} (${describeLossReason(fresh[0].reason)})`;
   return bytes > usual ? formatBytes(bytes) + where : undefined;
+}
+
+/** Bounds the new losses that are neither withdrawn nor acknowledged. The total in a status keeps counting those. */
+function openBytesMax(
+  { features, losses = [], recentBytesLost = 0 }: AgentStatus,
+  fresh: readonly StatusLoss[],
+): number {
+  if (!features?.includes(LEDGER_FEATURE)) return Number.POSITIVE_INFINITY;
+  const listsAllFresh = fresh.length < losses.length;
+  return listsAllFresh ? lostBytes(fresh) : recentBytesLost;
 }
 
 function sinkProblem({ before, isBeforeKnown, now }: ObservedHost): string | undefined {

@@ -1,5 +1,6 @@
 import type { AgentStatus } from "../../../../conf/diagnostics/agent-status.ts";
 import { settingOfKey, switchKey } from "../../../../conf/fleet/keys.ts";
+import { withOpenLosses } from "../../agents/open-losses.ts";
 import type { FleetKeys } from "../../fleet-keys.ts";
 import { fleetHosts, outcomeOf } from "../../hosts.ts";
 import { STATUS_KEY } from "../../key-names.ts";
@@ -91,7 +92,7 @@ export class HostTracker {
     const online = new Map<string, AgentStatus>();
     for (const { ip, status } of fleetHosts(fleet)) {
       if (status === undefined) continue;
-      online.set(ip, status);
+      online.set(ip, withOpenLosses(status, fleet, ip));
       const tracked = this.#hosts.get(ip) ?? { before: status, isBeforeKnown: false, last: status };
       tracked.last = status;
       this.#hosts.set(ip, tracked);

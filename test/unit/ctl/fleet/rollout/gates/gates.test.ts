@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AgentStatus } from "../../../../../../conf/diagnostics/agent-status.ts";
+import type { AgentStatus, StatusLoss } from "../../../../../../conf/diagnostics/agent-status.ts";
 import {
   DEFAULT_GATES,
   failedGates,
@@ -62,6 +62,15 @@ const refusing = (reason: string, mistakesDigest?: string) =>
   later({}, { config: { applied: 7, failed: { revision: 9, reason, mistakesDigest } } });
 const WAITING = later({ sinkErrors: 50 }, { flags: ["topic-waiting:web"] });
 const LOSS = { path: "/a.log", from: 0, to: 70, reason: "deleted", at: "2026-01-02T03:06:00Z" };
+const OLD_LOSS = { ...LOSS, at: "2026-01-02T01:00:00Z" };
+const fiveOf = (loss: StatusLoss) => [1, 2, 3, 4, 5].map((from) => ({ ...loss, from }));
+/** The agent has lost 70 bytes since the step began, and lists only its open losses. */
+const withLedger = (before: StatusLoss[], losses: StatusLoss[], recentBytesLost = 70) => [
+  host({
+    before: statusOf({ losses: before }),
+    now: later({ bytesLost: 70 }, { features: ["ledger"], losses, recentBytesLost }),
+  }),
+];
 const SILENT = { flags: ["silent-since-change"] };
 const NOT_LISTENING = {
   worst: [
@@ -78,6 +87,12 @@ const GONE = { now: undefined, outcome: undefined };
 
 const CASES: readonly (readonly [string, readonly RolloutHost[], readonly string[]])[] = [
   ["a healthy host", [host()], []],
+  ["an open loss", withLedger([], [LOSS]), ["lost"]],
+  ["a closed loss", withLedger([], [], 0), []],
+  ["a closed loss beside an old open one", withLedger([OLD_LOSS], [OLD_LOSS]), []],
+  ["an old loss that closed ones had hidden", withLedger(fiveOf(LOSS), [OLD_LOSS]), []],
+  ["an open loss that possible ones hide", withLedger([], fiveOf({ ...LOSS, to: "unknown" })), ["lost"]],
+  ["an open loss in a truncated status", withLedger([], []), ["lost"]],
   [
     "an old rejection of a renumbered entry",
     [host({ outcome: "refused", before: refusing("entry 1: x"), now: refusing("entry 2: x") })],
