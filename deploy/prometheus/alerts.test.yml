@@ -68,6 +68,130 @@ tests:
           - { labels: '{alertname="LogagentLostBytes",instance="old"}', value: 1 }
       - { expr: *firing, eval_time: 26m, exp_samples: [] }
 
+  - name: LogagentLostBytes ends when the gap is closed, also if the agent then stops, and fires for a later gap
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="a"}', values: 1x12 }
+      - series: 'logagent_host_bytes_lost_total{job="logagent",instance="a"}'
+        values: 0 0 7x5 9x5
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="a",fate="lost"}'
+        values: Inf Inf 5+60x2 Inf stale _ 5+60x5
+      - series: 'logagent_host_bytes_lost_total{job="logagent",instance="late-mount"}'
+        values: 0 0 7x11
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="late-mount",fate="lost"}'
+        values: _ _ 5 Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="LogagentLostBytes",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LogagentLostBytes",instance="a"}', value: 1 }
+
+  - name: LogagentPossibleLoss ends when the gap is closed, also if the agent then stops, and fires for a later gap
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="a"}', values: 1x12 }
+      - series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="a"}'
+        values: 0 0 7x5 9x5
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="a",fate="possibly-lost"}'
+        values: Inf Inf 5+60x2 Inf stale _ 5+60x5
+      - series: 'logagent_host_unknown_loss_records_total{job="logagent",instance="late-mount"}'
+        values: 0 0 7x11
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="late-mount",fate="possibly-lost"}'
+        values: _ _ 5 Inf Inf Inf Inf Inf Inf Inf Inf Inf Inf
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="LogagentPossibleLoss",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LogagentPossibleLoss",instance="a"}', value: 1 }
+
+  - name: LogagentSkippedLinesLost ends when the gap is closed, also if the agent then stops, and fires for a later gap
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="a"}', values: 1x12 }
+      - series: 'logagent_host_skipped_lines_lost_total{job="logagent",instance="a"}'
+        values: 0 0 7x5 9x5
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="a",fate="lost"}'
+        values: Inf Inf 5+60x2 Inf stale _ 5+60x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="LogagentSkippedLinesLost",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LogagentSkippedLinesLost",instance="a"}', value: 1 }
+
+  - name: LogagentDeadLetters ends when the gap is closed, also if the agent then stops, and fires for a later gap
+    interval: 1m
+    input_series:
+      - { series: 'up{job="logagent",instance="a"}', values: 1x12 }
+      - series: 'logagent_host_dead_letters_total{job="logagent",instance="a"}'
+        values: 0 0 7x5 9x5
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="a",fate="rejected"}'
+        values: Inf Inf 5+60x2 Inf stale _ 5+60x5
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="LogagentDeadLetters",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 7m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="LogagentDeadLetters",instance="a"}', value: 1 }
+
+  - name: a deselected backlog fires until it is acknowledged
+    interval: 1m
+    input_series:
+      - series: 'logagent_host_open_gap_age_seconds{job="logagent",instance="a",fate="deselected"}'
+        values: Inf 5+60x3 Inf
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - { labels: '{alertname="LogagentBacklogDeselected",instance="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+
   - name: a loss or dead letter before the first scrape fires, even if the previous process had the same count
     interval: 1m
     input_series:

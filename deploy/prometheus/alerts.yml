@@ -6,6 +6,9 @@
 #
 # "runbook" is a path in the logagent package. Agent 0.1.0 has no logagent_host_* metrics, so the rules for loss and
 # delivery also read the per-task metrics.
+#
+# A counter keeps a loss that was withdrawn, repaired or acknowledged. So the rules for loss end with "unless": the agent has
+# no recent open gap, or the gap is so new that a late mount may still withdraw it. Agents before 0.6.0 lack that gauge.
 groups:
   - name: logagent-critical
     rules:
@@ -19,6 +22,11 @@ groups:
               (logagent_host_bytes_lost_total > 0 or logagent_bytes_lost_total > 0)
               and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
             )
+          )
+          unless min by (job, instance) (last_over_time(logagent_host_open_gap_age_seconds{fate=~"lost|deselected"}[15m])) > 900
+          unless on (job, instance) (
+            logagent_host_open_gap_age_seconds
+            unless on (job, instance) min_over_time(logagent_host_open_gap_age_seconds{fate=~"lost|deselected"}[15m] offset 1m) <= 900
           )
         labels: { severity: critical }
         annotations:
@@ -37,6 +45,7 @@ groups:
               and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
             )
           )
+          unless min by (job, instance) (last_over_time(logagent_host_open_gap_age_seconds{fate="lost"}[15m])) > 900
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has lost lines that a rate limit skipped."
@@ -101,6 +110,11 @@ groups:
               and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
             )
           )
+          unless min by (job, instance) (last_over_time(logagent_host_open_gap_age_seconds{fate!="rejected"}[15m])) > 900
+          unless on (job, instance) (
+            logagent_host_open_gap_age_seconds
+            unless on (job, instance) min_over_time(logagent_host_open_gap_age_seconds{fate!="rejected"}[15m] offset 2m) <= 900
+          )
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} may have lost log data."
@@ -108,6 +122,17 @@ groups:
             A file was deleted or replaced before the agent read to its end, for example while the agent was offline.
             The amount lost is unknown, and may be zero. Run "logagent audit" on the host to see the files and reasons.
           runbook: docs/guides/delivery.md#lost-with-a-loss-record
+
+      - alert: LogagentBacklogDeselected
+        expr: min by (job, instance) (logagent_host_open_gap_age_seconds{fate="deselected"}) <= 900
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "A config change has left lines on {{ $labels.instance }} unshipped."
+          description: >-
+            An entry was removed or edited while its files had a backlog. Run "logctl agents" with the agent ID to see the
+            files. Restore the entry, or accept the loss with "logctl watermark --acknowledge".
+          runbook: docs/guides/verify.md#acknowledge-a-loss
 
       - alert: LogagentNotScraped
         expr: absent(up{job=~".*logagent.*"})
@@ -205,6 +230,7 @@ groups:
               and on (job, instance) time() - process_start_time_seconds{job=~".*logagent.*"} < 900
             )
           )
+          unless min by (job, instance) (last_over_time(logagent_host_open_gap_age_seconds{fate="rejected"}[15m])) > 900
         labels: { severity: warning }
         annotations:
           summary: "The destination permanently rejected lines from {{ $labels.instance }}."
