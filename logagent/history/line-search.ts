@@ -26,6 +26,9 @@ const PROBE_LINES = 5;
 /** Only this much of a line is searched. Docker writes its timestamp after up to 16 KiB of escaped text. */
 const LINE_BYTES_MAX = 128 * 1024;
 
+/** The longest time that any zone repeats at the end of DST. */
+const REPEATED_MAX_MS = 2 * 3_600_000;
+
 const sharedFields = new Fields();
 
 export interface SearchedFile {
@@ -36,21 +39,34 @@ export interface SearchedFile {
   readonly mtimeMs: number;
 }
 
+/** One way to turn timestamps into instants. */
+interface Reading {
+  readonly times: LineTimes;
+  /** Absent if only the full search applies. */
+  readonly hours: HourCache | undefined;
+}
+
+/** A local time in the hour that repeats at the end of DST stands for two instants. Otherwise they are equal. */
+interface TimedLine {
+  readonly offset: number;
+  readonly ms: number;
+  readonly firstPassMs: number;
+}
+
 export class LineSearch {
   /** The file's encoding, by the entry or its byte order mark. */
   readonly encoding: string;
   readonly #file: SearchedFile;
   readonly #coding: LineCoding;
   readonly #decoder: InstanceType<typeof TextDecoder>;
-  readonly #times: LineTimes;
-  /** Absent if only the full search applies. */
-  readonly #hours: HourCache | undefined;
+  readonly #usual: Reading;
+  readonly #firstPass: Reading;
   /** Set if the timestamp is in a field that the entry's `parse` produces. */
   readonly #parser: Parser | undefined;
   readonly #line = new Text();
   readonly #time = new Timestamp();
   readonly #nowMs: number;
-  #first: { readonly ms: number | undefined } | undefined;
+  #first: { readonly line: TimedLine | undefined } | undefined;
 
   constructor(file: SearchedFile, entry: FileEntry, nowMs: number) {
     this.#file = file;
@@ -61,47 +77,81 @@ export class LineSearch {
     // A container runtime's timestamp is exact, and the entry's time rules are for the text inside.
     const rules: Pick<FileEntry, "timeField" | "timePattern" | "timeZone" | "parse"> =
       containerFormat(entry.container, file.logPath) === "none" ? entry : {};
-    this.#times = new LineTimes(rules);
     const { parse, timeField } = rules;
     if (parse !== undefined && timeField !== undefined) this.#parser = compileParser(parse, [timeField]);
-    if (this.encoding === UTF_8 && rules.timeField === undefined && rules.timePattern === undefined)
-      this.#hours = new HourCache((parts) => this.#times.instantOf(parts, nowMs, file.mtimeMs));
+    const isCacheable = this.encoding === UTF_8 && timeField === undefined && rules.timePattern === undefined;
+    const readingBy = (times: LineTimes): Reading => ({
+      times,
+      hours: isCacheable ? new HourCache((parts) => times.instantOf(parts, nowMs, file.mtimeMs)) : undefined,
+    });
+    this.#usual = readingBy(new LineTimes(rules));
+    this.#firstPass = readingBy(new LineTimes(rules, { takesFirstPass: true }));
   }
 
   /** The time of the first lines. Undefined if they have none. */
   firstMs(): number | undefined {
-    this.#first ??= { ms: this.#timedLines(0).next().value?.ms };
-    return this.#first.ms;
+    return this.#firstLine?.ms;
+  }
+
+  /** Like `firstMs`, but the earlier instant if the file begins in a repeated hour. */
+  earliestMs(): number | undefined {
+    return this.#firstLine?.firstPassMs;
+  }
+
+  get #firstLine(): TimedLine | undefined {
+    this.#first ??= { line: this.#timedLines(0).next().value };
+    return this.#first.line;
+  }
+
+  /** Whether the line at `bytes[start]` may be from this range. Undefined if it has no plausible timestamp. */
+  isInRange(
+    bytes: Buffer,
+    start: number,
+    { sinceMs, untilMs }: { readonly sinceMs: number; readonly untilMs: number },
+  ): boolean | undefined {
+    const ms = this.timeAt(bytes, start);
+    if (ms === undefined) return undefined;
+    const mayFitEarlier = ms >= untilMs && ms < untilMs + REPEATED_MAX_MS;
+    const bestMs = mayFitEarlier ? (this.#parseTimeAt(bytes, start, this.#firstPass) ?? ms) : ms;
+    if (bestMs >= sinceMs && bestMs < untilMs) return true;
+    return this.isPlausible(ms) ? false : undefined;
+  }
+
+  /** Whether the lines around this time have timestamps that stand for two instants. */
+  repeatsAround(timeMs: number): boolean {
+    // The search begins with the line after a newline.
+    const [line] = this.#plausibleLines(Math.max(0, this.offsetOf(timeMs, "early") - 1));
+    return line !== undefined && line.ms > line.firstPassMs && boundOf(line, "late") < timeMs;
   }
 
   /** A time from before the file's first line, or after its last write, is probably a date in a message. */
   isPlausible(ms: number): boolean {
-    const [firstMs = ms, lastMs] = [this.firstMs(), this.#file.mtimeMs + DISORDER_MS];
+    const [firstMs = ms, lastMs] = [this.earliestMs(), this.#file.mtimeMs + DISORDER_MS];
     return ms >= firstMs - DISORDER_MS && (ms <= lastMs || firstMs > lastMs);
   }
 
-  #plausibleLines(offset: number): IteratorObject<{ readonly offset: number; readonly ms: number }> {
+  #plausibleLines(offset: number): IteratorObject<TimedLine> {
     return this.#timedLines(offset).filter(({ ms }) => this.isPlausible(ms));
   }
 
   /** The time of the line that starts at `bytes[start]`. */
   timeAt(bytes: Buffer, start: number): number | undefined {
-    const ms = this.#parseTimeAt(bytes, start);
+    const ms = this.#parseTimeAt(bytes, start, this.#usual);
     return ms !== undefined && ms >= EARLIEST_MS ? ms : undefined;
   }
 
-  #parseTimeAt(bytes: Buffer, start: number): number | undefined {
+  #parseTimeAt(bytes: Buffer, start: number, { times, hours }: Reading): number | undefined {
     const limit = Math.min(bytes.length, start + LINE_BYTES_MAX);
     const newline = this.#coding.newline(bytes, start, limit);
     const end = newline === -1 ? limit : newline;
     const [line, time] = [this.#line, this.#time];
     line.moveTo(bytes, start, end);
-    const cached = mayBeJson(line) ? undefined : this.#hours?.find(line, start, end, time);
+    const cached = mayBeJson(line) ? undefined : hours?.find(line, start, end, time);
     if (cached === "none") return undefined;
     if (cached === "found" && time.seconds * 1000 <= this.#nowMs + AHEAD_MAX_MS)
       return time.seconds * 1000 + Math.floor(time.nanos / 1e6);
     const text = this.#decoder.decode(bytes.subarray(start, end));
-    const instant = this.#times.of(text, this.#fieldsOf(text), this.#nowMs, this.#file.mtimeMs);
+    const instant = times.of(text, this.#fieldsOf(text), this.#nowMs, this.#file.mtimeMs);
     return instant && instant.seconds * 1000 + Number(instant.fraction.padEnd(3, "0").slice(0, 3));
   }
 
@@ -114,8 +164,8 @@ export class LineSearch {
   }
 
   /**
-   * Bisects for the first line at or after a time. Where long stretches have no timestamp, the result errs to the side
-   * that `bias` names.
+   * Bisects for the first line at or after a time. Where long stretches have no timestamp, or an hour repeats, the result
+   * errs to the side that `bias` names.
    */
   offsetOf(timeMs: number, bias: "early" | "late"): number {
     const { size } = this.#file;
@@ -126,10 +176,10 @@ export class LineSearch {
       const middle = Math.floor((low + high) / 2);
       const lines = [...this.#plausibleLines(middle).take(PROBE_LINES)].sort((a, b) => a.ms - b.ms);
       const median = lines[lines.length >> 1];
-      if (median === undefined ? bias === "late" : median.ms < timeMs) low = middle;
+      if (median === undefined ? bias === "late" : boundOf(median, bias) < timeMs) low = middle;
       else [high, latest] = [middle, median?.offset ?? latest];
     }
-    const found = this.#plausibleLines(low).find(({ ms }) => ms >= timeMs);
+    const found = this.#plausibleLines(low).find((line) => boundOf(line, bias) >= timeMs);
     return (
       found?.offset ?? (bias === "late" || low + SEARCH_BYTES_MAX >= size ? latest : this.lineStart(low))
     );
@@ -150,14 +200,19 @@ export class LineSearch {
   }
 
   /** The lines with a timestamp that start in the SEARCH_BYTES_MAX from `offset` on. */
-  *#timedLines(offset: number): Generator<{ readonly offset: number; readonly ms: number }, undefined> {
+  *#timedLines(offset: number): Generator<TimedLine, undefined> {
     const first = offset - (offset % this.#coding.unitBytes);
     const end = Math.min(this.#file.size, first + SEARCH_BYTES_MAX);
     for (let base = first; base < end; base += BLOCK_BYTES) {
       const bytes = this.#file.read(base, BLOCK_BYTES + LINE_BYTES_MAX);
       for (const start of [...(base === 0 ? [0] : []), ...this.#lineStarts(bytes.subarray(0, BLOCK_BYTES))]) {
         const ms = this.timeAt(bytes, start);
-        if (ms !== undefined) yield { offset: base + start, ms };
+        if (ms === undefined) continue;
+        yield {
+          offset: base + start,
+          ms,
+          firstPassMs: this.#parseTimeAt(bytes, start, this.#firstPass) ?? ms,
+        };
       }
     }
   }
@@ -172,4 +227,13 @@ export class LineSearch {
     )
       yield at + unitBytes;
   }
+}
+
+/**
+ * For `early`, a time that no line up to this one exceeds. For `late`, one that no line from this one on precedes. A line of a
+ * repeated hour may have any other minute of that hour on both sides.
+ */
+function boundOf({ ms, firstPassMs }: TimedLine, bias: "early" | "late"): number {
+  const repeatedMs = ms - firstPassMs;
+  return bias === "early" ? ms + repeatedMs : firstPassMs - repeatedMs;
 }

@@ -137,7 +137,7 @@ export async function* timeSources(selection: Selection, search: Search): AsyncG
     for (const [logPath, files] of await logsOf(selection, { ...search, handled, failed })) {
       oldestMs.set(
         logPath,
-        Math.min(oldestMs.get(logPath) ?? Number.POSITIVE_INFINITY, files[0]?.firstMs ?? 0),
+        Math.min(oldestMs.get(logPath) ?? Number.POSITIVE_INFINITY, files[0]?.earliestMs ?? 0),
       );
       for (const [index, dated] of files.entries()) {
         const key = fileKeyOf(dated.candidate.stats);
@@ -200,6 +200,8 @@ function goneText({ id, path }: { readonly id: string; readonly path: string }, 
 interface Dated {
   readonly candidate: Candidate;
   readonly firstMs: number;
+  /** Before `firstMs` if the file begins in the hour that repeats at the end of DST. */
+  readonly earliestMs: number;
   readonly hasLineTimes: boolean;
 }
 
@@ -222,9 +224,11 @@ async function logsOf(
         const knownMs = search.handled.get(fileKeyOf(candidate.stats));
         try {
           const isOld = mtimeMs < sinceMs - ZONE_SPAN_MS;
-          const lineMs = knownMs ?? (isOld ? undefined : await firstLineMs(candidate, search));
+          const head = knownMs !== undefined || isOld ? undefined : await searchOfHead(candidate, search);
+          const lineMs = knownMs ?? head?.firstMs();
           const firstMs = lineMs ?? Math.min(mtimeMs, startByFileTimes(candidate, previousMs));
-          dated.push({ candidate, firstMs, hasLineTimes: lineMs !== undefined });
+          const earliestMs = head?.earliestMs() ?? firstMs;
+          dated.push({ candidate, firstMs, earliestMs, hasLineTimes: lineMs !== undefined });
         } catch (error) {
           // Another program's file may be unreadable.
           if (candidate.role !== "candidate" || errorCode(error) !== "EUNREADABLE") search.failed(error);
@@ -240,12 +244,12 @@ async function logsOf(
   return logs;
 }
 
-async function firstLineMs(candidate: Candidate, options: Abortable): Promise<number | undefined> {
+async function searchOfHead(candidate: Candidate, options: Abortable): Promise<LineSearch> {
   const { context, logPath, stats } = candidate;
   const head = await readHead(candidate, options);
   const read = (position: number, length: number) => head.subarray(position, position + length);
   const file = { read, size: head.length, logPath, mtimeMs: msOf(stats.mtimeNs) };
-  return new LineSearch(file, context.entry, context.deps.clock.wallMs()).firstMs();
+  return new LineSearch(file, context.entry, context.deps.clock.wallMs());
 }
 
 /** A file begins when the previous one ends. The btime of a copy or an archive is later than its mtime, and is useless. */
@@ -257,7 +261,7 @@ function startByFileTimes(
 }
 
 function mayOverlap(
-  { candidate, firstMs, hasLineTimes }: Dated,
+  { candidate, earliestMs: firstMs, hasLineTimes }: Dated,
   next: Dated | undefined,
   range: Selection,
 ): boolean {
@@ -270,7 +274,7 @@ function mayOverlap(
 
 async function sourceOf(
   file: StoredFile,
-  { candidate, firstMs, hasLineTimes }: Dated,
+  { candidate, firstMs, earliestMs, hasLineTimes }: Dated,
   search: Selection & Search & { readonly history: WithheldHistory | undefined },
 ): Promise<ReplaySource> {
   const { sinceMs, untilMs, runtime, findings } = search;
@@ -287,7 +291,11 @@ async function sourceOf(
         : whole,
   );
   const searched = file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
-  const beginsInRange = firstMs >= sinceMs && firstMs < untilMs;
+  const beginsInRange = [earliestMs, firstMs].some((ms) => ms >= sinceMs && ms < untilMs);
+  if (hasLineTimes && [sinceMs, untilMs].some((ms) => reader.search.repeatsAround(ms)))
+    findings.notes.add(
+      `${file.logPath} has local times that occur twice, because daylight saving time ends. Such a line is sent if either time is in the range`,
+    );
   const found =
     history &&
     (await findWithheld(file, {

@@ -227,13 +227,8 @@ class RecordSelector {
       while (offset >= (ranges[this.#range]?.[1] ?? Number.POSITIVE_INFINITY)) this.#range += 1;
       if (offset < Math.max(this.offset, ranges[this.#range]?.[0] ?? Number.POSITIVE_INFINITY)) return false;
       if (this.#isRouteWanted?.[routes?.[record] ?? 0] === false) return false;
-      const ms =
-        times === undefined || continued.has(record)
-          ? undefined
-          : reader.search.timeAt(chunk, positions[record]!);
-      if (times === undefined || ms === undefined) return this.isInRange;
-      if (ms >= times.sinceMs && ms < times.untilMs) this.isInRange = true;
-      else if (reader.search.isPlausible(ms)) this.isInRange = false;
+      if (times !== undefined && !continued.has(record))
+        this.isInRange = reader.search.isInRange(chunk, positions[record]!, times) ?? this.isInRange;
       return this.isInRange;
     };
     const offsetOf = (record: number) => (record < count ? base + positions[record]! : spans.to);

@@ -56,11 +56,17 @@ export class LineTimes {
   readonly #field: string | undefined;
   readonly #pattern: GroupPattern | undefined;
   readonly #zone: Zone;
+  readonly #takesFirstPass: boolean;
   readonly #namedZones = new Map<string, Zone | undefined>();
   /** Cached, because consecutive lines of a busy log share the same second. */
   #last: { readonly parts: TimeParts; readonly lastMs: number; readonly seconds: number } | undefined;
 
-  constructor({ timeField, timePattern, timeZone }: Pick<Entry, "timeField" | "timePattern" | "timeZone">) {
+  /** With `takesFirstPass`, a local time that repeats at the end of DST is always the earlier instant. */
+  constructor(
+    { timeField, timePattern, timeZone }: Pick<Entry, "timeField" | "timePattern" | "timeZone">,
+    { takesFirstPass = false } = {},
+  ) {
+    this.#takesFirstPass = takesFirstPass;
     this.#field = timeField;
     this.#pattern = timePattern === undefined ? undefined : compileGroups(timePattern);
     this.#zone = new Zone(timeZone);
@@ -135,7 +141,8 @@ export class LineTimes {
     const localMs = localMsOf(parts, year);
     const offsetMs = parts.zone ? offsetMsOf(parts.zone) : undefined;
     if (offsetMs !== undefined || Number.isNaN(localMs)) return localMs - (offsetMs ?? 0);
-    return this.#zoneOf(parts.zone?.trim() ?? "")?.toUtcMs(localMs, bound) ?? Number.NaN;
+    const zone = this.#zoneOf(parts.zone?.trim() ?? "");
+    return zone?.toUtcMs(localMs, this.#takesFirstPass ? { writtenByMs: 0 } : bound) ?? Number.NaN;
   }
 
   /** Returns undefined if the line names an unknown zone. */

@@ -54,3 +54,47 @@ for (const [line, fields] of [
   test(`firstMs() follows ${JSON.stringify(fields)}`, () => {
     assert.equal(searchOf(Buffer.from(`${line}\n`), fields).search.firstMs(), START_MS);
   });
+
+/** Summer time ends in Berlin, and 03:00 becomes 02:00. */
+const CHANGE_MS = Date.UTC(2025, 9, 26, 1);
+const MINUTE_MS = 60_000;
+
+/** The minutes from the change at which the lines that a replay selects were written. The log has 20 kB for each minute. */
+function replayedMinutes(
+  log: readonly number[],
+  [since, until]: readonly [number, number],
+  hasOffsets = false,
+) {
+  const lines = log.map((minute) => {
+    const hours = minute < 0 ? 2 : 1;
+    const local = new Date(CHANGE_MS + (minute + 60 * hours) * MINUTE_MS).toISOString().slice(0, 19);
+    return `${`${local}${hasOffsets ? `+0${hours}:00` : ""} `.padEnd(999, "x")}\n`.repeat(20);
+  });
+  const bytes = Buffer.from(lines.join(""));
+  const { search } = searchOf(bytes, { timeZone: "Europe/Berlin" });
+  const range = { sinceMs: CHANGE_MS + since * MINUTE_MS, untilMs: CHANGE_MS + until * MINUTE_MS };
+  const [from, to] = [search.offsetOf(range.sinceMs, "early"), search.offsetOf(range.untilMs, "late")];
+  return log.filter((_, index) => {
+    const start = index * 20_000;
+    return start >= from && start + 20_000 <= to && search.isInRange(bytes, start, range);
+  });
+}
+
+const minutes = (from: number, to: number) => Array.from({ length: to - from }, (_, index) => from + index);
+
+for (const [name, range, expected] of [
+  ["the first of two repeated hours", [-60, 0], minutes(-60, 60)],
+  ["the second of two repeated hours", [0, 60], minutes(-60, 60)],
+  ["the start of the first repeated hour", [-70, -50], [...minutes(-70, -50), ...minutes(0, 10)]],
+  ["the end of the second repeated hour", [50, 70], [...minutes(-10, 0), ...minutes(50, 70)]],
+  ["the hour before a repeated one", [-120, -60], minutes(-120, -60)],
+  ["the hour after a repeated one", [60, 120], minutes(60, 120)],
+] as const)
+  test(`a replay of ${name} finds each line that may be from it`, () => {
+    for (const log of [minutes(-180, 180), minutes(-20, 180), minutes(-180, 30)])
+      assert.deepEqual(
+        replayedMinutes(log, range),
+        expected.filter((minute) => log.includes(minute)),
+      );
+    assert.deepEqual(replayedMinutes(minutes(-180, 180), range, true), minutes(range[0], range[1]));
+  });
