@@ -64,6 +64,10 @@ interface FileError extends AtPath, Reason {
   /** The symlink target, if any. */
   readonly target?: string | undefined;
 }
+interface Harmless {
+  /** This occurrence hides no lines, although its code can. */
+  readonly isHarmless: boolean;
+}
 /** `error` is a Kafka error name or an errno. `reason` is the sink's complete message, which names the topic and the broker. */
 interface SinkError extends Reason {
   readonly topic: string | undefined;
@@ -532,9 +536,10 @@ const FILES = {
   },
   "not-a-regular-file": {
     severity: "warning",
-    hidesLines: "no",
-    summary: "A path is a directory, FIFO, socket or device.",
-    message: fileError,
+    hidesLines: "until-fixed",
+    summary:
+      "A path is a directory, FIFO, socket or device. This hides lines only if the entry names a directory or a FIFO without a wildcard.",
+    message: (params: FileError & Harmless) => fileError(params),
     advice: FIX_PATH,
     isFixedInConfig: true,
   },
@@ -1405,12 +1410,14 @@ export function definitionOf(code: ProblemCode): ProblemDefinition {
   return PROBLEMS[code];
 }
 
-export function mayHideLines({ code }: Pick<Problem, "code">): boolean {
-  return definitionOf(code).hidesLines !== "no";
+type Occurrence = Pick<Problem, "code"> & { readonly params?: ProblemParams };
+
+export function mayHideLines({ code, params }: Occurrence): boolean {
+  return definitionOf(code).hidesLines !== "no" && params?.isHarmless !== true;
 }
 
-export function holdsWatermark({ code }: Pick<Problem, "code">): boolean {
-  return definitionOf(code).hidesLines === "until-fixed";
+export function holdsWatermark(one: Occurrence): boolean {
+  return mayHideLines(one) && definitionOf(one.code).hidesLines === "until-fixed";
 }
 
 /** False for a code that only a newer agent knows. */

@@ -121,7 +121,7 @@ export function fileAt(path: string, globs: readonly Glob[]): FileAt {
     // It is not a mistake if a glob also matches directories.
     const isNamed = globs.some((glob) => glob.isLiteral && glob.literalPrefix === path);
     if (stats === undefined || (stats.isDirectory() && !isNamed)) return { kind: "none" };
-    return { kind: "refused", problem: wrongTypeProblem(path, stats) };
+    return { kind: "refused", problem: wrongTypeProblem(path, stats, { isNamed }) };
   } catch (error) {
     if (errorCode(error) === "ENOTDIR") return { kind: "none" };
     return { kind: "refused", problem: fileErrorProblem("stat", path, error) };

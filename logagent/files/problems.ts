@@ -23,7 +23,10 @@ export function fileErrorProblem(action: "open" | "stat" | "read", path: string,
     case "ELOOP":
       return problem("symlink-loop", because("its symlinks form a loop"));
     case "ENXIO":
-      return problem("not-a-regular-file", because("it is a socket or a device, expected a regular file"));
+      return problem("not-a-regular-file", {
+        ...because("it is a socket or a device, expected a regular file"),
+        isHarmless: true,
+      });
     default:
       return problem("file-unreadable", because(errorMessage(error)));
   }
@@ -39,10 +42,13 @@ export function folderErrorProblem(path: string, error: unknown): Problem {
   );
 }
 
-export function wrongTypeProblem(path: string, stats: BigIntStats): Problem {
+/** `isNamed`: the entry has this very path, and no wildcard has matched it by chance. */
+export function wrongTypeProblem(path: string, stats: BigIntStats, { isNamed = false } = {}): Problem {
   const hint = stats.isDirectory() ? ` (to ship the files in it, use ${path.replace(/\/$/, "")}/*)` : "";
   const reason = `it is ${typeName(stats)}, expected a regular file${hint}`;
-  return problem("not-a-regular-file", { action: "read", path, reason });
+  // A log that is linked to /dev/null has no lines.
+  const mayHaveLines = isNamed && (stats.isDirectory() || stats.isFIFO());
+  return problem("not-a-regular-file", { action: "read", path, reason, isHarmless: !mayHaveLines });
 }
 
 /** `real` is the path with its links resolved. */

@@ -329,6 +329,8 @@ export class TailSource {
     this.#context.timing.nextSearchMs = 0;
     await this.#findEnds();
     await this.#pollChanged();
+    if (catchUp.goal.kind === "once")
+      for (const file of this.files) this.shipping.encodings.checkShipped(file);
     const needsScan =
       catchUp.goal.kind === "restart" ? this.#scanner.isStale : this.#scanner.mayHaveMissedFiles;
     if (!needsScan && !this.#stopping.signal.aborted) catchUp.fixTargets();

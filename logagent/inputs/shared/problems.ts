@@ -1,9 +1,9 @@
 import type { Logger } from "../../../base/log/logger.ts";
-import { type Problem, problem } from "../../../conf/diagnostics/problems.ts";
+import { holdsWatermark, type Problem, problem } from "../../../conf/diagnostics/problems.ts";
 
 /** Problems shown in a status; more are only counted. */
 const SHOWN_MAX = 10;
-/** Distinct problems kept at a time. */
+/** Distinct problems kept at a time. Those that hold the watermark get twice the room, so that no others crowd them out. */
 const KEPT_MAX = 1_000;
 
 /** The problems of one task, by subject (usually a path). A problem is logged when it appears, and removed when it is over. */
@@ -21,7 +21,8 @@ export class Problems {
   /** `bug` is the unexpected error behind the problem. It is logged with its stack. */
   set(about: string, found: Problem, bug?: unknown): void {
     if (this.#problems.get(about)?.message === found.message) return;
-    if (this.#problems.size >= KEPT_MAX && !this.#problems.has(about)) return;
+    const keptMax = holdsWatermark(found) ? 2 * KEPT_MAX : KEPT_MAX;
+    if (this.#problems.size >= keptMax && !this.#problems.has(about)) return;
     this.#problems.set(about, found);
     const fields = { about, code: found.code, problem: found.message };
     if (bug === undefined) this.#logger.warn(fields, `problem with ${this.#source}`);

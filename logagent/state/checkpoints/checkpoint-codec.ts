@@ -19,6 +19,8 @@ export interface CheckpointContent {
   readonly removed: RemovedTotals;
   /** Stored as `graves`, and omitted if empty. */
   readonly tombstones?: readonly Tombstone[];
+  /** The archives that have failed `run --once`, oldest first. Omitted if empty. */
+  readonly unshippedArchives?: readonly string[];
   /** Number of the last loss record that the accounts include; 0 if there is none. */
   readonly losses: number;
   /** Written at a clean shutdown, so nothing was sent afterwards. If false, all checkpoints load as `isUnsure`. */
@@ -86,11 +88,12 @@ export function* encodeInSteps(
   content: Snapshot,
   { buffers }: Pick<EncodingCache, "buffers"> = newEncodingCache(),
 ): Generator<undefined, readonly Buffer[]> {
-  const { losses, removed, files, entries, isClosed, tombstones = [] } = content;
+  const { losses, removed, files, entries, isClosed, tombstones = [], unshippedArchives = [] } = content;
   const totals = {
     losses,
     removed: shortAccount(removed),
     ...(tombstones.length > 0 && { graves: tombstones }),
+    ...(unshippedArchives.length > 0 && { unshippedArchives }),
   };
   const parts = [linesOf([JSON.stringify(Object.fromEntries(entries)), JSON.stringify(totals)])];
   for (let from = 0; from < files.length; from += LINES_PER_STEP) {
@@ -224,6 +227,7 @@ export function decodeCheckpoints(bytes: Buffer, name: string): CheckpointConten
     files: lines.map(parseCheckpoint),
     removed: { ...newRemovedTotals(), ...totals.removed },
     ...(totals.graves !== undefined && { tombstones: totals.graves }),
+    ...(totals.unshippedArchives !== undefined && { unshippedArchives: totals.unshippedArchives }),
     losses: totals.losses ?? 0,
     isClosed: header.isClosed ?? false,
   };
@@ -242,6 +246,7 @@ function parseHeader(line: Buffer, name: string): Header {
 function parseTotals(line = "{}"): {
   readonly losses?: number;
   readonly removed?: Partial<RemovedTotals>;
+  readonly unshippedArchives?: readonly string[];
   readonly graves?: readonly Tombstone[];
 } {
   return JSON.parse(line);

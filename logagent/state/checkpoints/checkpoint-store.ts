@@ -25,6 +25,8 @@ import { SkipJournal } from "./skip-journal.ts";
 import { idRangesOf, pastOf, streamIdOf } from "./stream-ids.ts";
 import { Tombstones } from "./tombstones.ts";
 
+const UNSHIPPED_ARCHIVES_MAX = 10_000;
+
 export interface CheckpointStoreOptions {
   readonly folder: string;
   readonly disk: Disk;
@@ -57,6 +59,7 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #options: CheckpointStoreOptions;
   readonly #index = new CheckpointIndex();
   readonly #applied: AppliedEntries;
+  readonly #unshippedArchives: Set<string>;
   readonly #removed: RemovedTotals;
   readonly #losses: LossJournal;
   readonly #pending = new PendingCheckpoints();
@@ -78,6 +81,7 @@ export class CheckpointStore implements AsyncDisposable {
     });
     this.lostEverything = isLost;
     this.hadUncleanShutdown = !content.isClosed;
+    this.#unshippedArchives = new Set(content.unshippedArchives);
     this.#applied = new AppliedEntries(content.entries);
     for (const checkpoint of content.files)
       this.#index.add(content.isClosed ? checkpoint : { ...checkpoint, isUnsure: true });
@@ -295,6 +299,16 @@ export class CheckpointStore implements AsyncDisposable {
     this.touch();
   }
 
+  isUnshippedArchive(key: string): boolean {
+    return this.#unshippedArchives.has(key);
+  }
+
+  /** An archive that is not shipped has no checkpoint, so this is all that the next run knows of it. */
+  addUnshippedArchive(key: string): void {
+    this.#unshippedArchives.add(key);
+    this.#writer.touch();
+  }
+
   wasApplied(entryPath: string): boolean {
     return this.lostEverything || this.#applied.has(entryPath);
   }
@@ -350,6 +364,7 @@ export class CheckpointStore implements AsyncDisposable {
         entries: this.#applied.all(),
         removed: this.#removed,
         tombstones: this.tombstones.all(),
+        unshippedArchives: [...this.#unshippedArchives].slice(-UNSHIPPED_ARCHIVES_MAX),
         losses: lastLoss,
         isClosed: how.isLast,
       },

@@ -1,7 +1,9 @@
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { UTF_16 } from "../../../../conf/collect/encodings.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { bytesAt } from "../../../files/probe.ts";
 import { isDockerLocalLog } from "../../../pipeline/container/docker-local.ts";
 import {
   encodingOfFile,
@@ -12,6 +14,7 @@ import {
 import { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import type { WorkBudget } from "../../../pipeline/rules/work-budget.ts";
 import type { Problems } from "../../shared/problems.ts";
+import type { OpenFile } from "../registry/open-file.ts";
 import type { SourceContext } from "../task/context.ts";
 import type { FileSettingsTable } from "../task/file-settings.ts";
 import { readOnce, type Shipment } from "./read-chunk.ts";
@@ -73,6 +76,13 @@ export class FileEncodings {
     shipment.cursor.encoding = { name: encoding, headBytes, isDockerLocal };
     if (!isDockerLocal) this.#compare(shipment.stream.logPath, encoding, head.subarray(0, headBytes));
     return this.pipelineOf(shipment);
+  }
+
+  /** Reports the wrong encoding of a file that an earlier run has read, and that has no new bytes to show it. */
+  checkShipped({ fd, cursor, stream, checkpoint }: OpenFile): void {
+    if (cursor.encoding !== undefined || checkpoint.account.acked === 0) return;
+    const head = unlessSystemError(() => bytesAt(fd, 0, HEAD_BYTES));
+    if (head !== undefined) this.#compare(stream.logPath, encodingOfFile(this.#entry.encoding, head), head);
   }
 
   /** Whether the file is known to have no lines of text. If so, this reports a problem. */

@@ -42,6 +42,7 @@ import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createCheckpoint, createSuccessor, createUnseen, firstSample } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
+import { reportSkippedArchive } from "./skipped-archives.ts";
 
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
 export const ABOUT_ROTATED = "moved to ";
@@ -292,7 +293,7 @@ function resumePlain(
     ).length > 0;
   if (checkpoint === undefined) {
     if (logPath === undefined) return { stream, state: "changed" };
-    if (isCompressed(fd)) reportSkippedArchive(file, context);
+    if (isCompressed(fd)) reportSkippedArchive(file, probe, context);
     stream.lastClose = { stamp: stats, grownAtMs: 0, flushAtMs: Number.POSITIVE_INFINITY };
     // The lines of a shredded file may be in an archive that the scan has skipped.
     return { stream, state: awaitsCopy || !isActive ? "changed" : "closed" };
@@ -510,15 +511,4 @@ function isOfOtherFile(other: Checkpoint, { path, stats }: ProbedFile, { deps }:
   if (stats.birthtimeNs !== 0n || other.path === path) return false;
   const mount = deps.scans.mounts.mountOf(path);
   return mount !== undefined && hasUnstableInodes(mount);
-}
-
-/** `--once` promises every matching file. An archive may hold lines of an earlier run, unless the entry has shipped none. */
-function reportSkippedArchive(
-  { path }: NamedFile,
-  { entry, deps, logger, problems, isFirstRun }: SourceContext,
-): void {
-  if (deps.stopGoal?.()?.kind !== "once" || entry.from === "end")
-    logger.info({ path }, "skipping compressed file");
-  else if (isFirstRun) problems.set("archives", problem("archive-not-shipped", { path }));
-  else logger.warn({ path }, "skipping compressed file");
 }

@@ -114,8 +114,8 @@ export class SourceContext {
   readonly timing = new ScanSchedule();
   readonly flush: FlushSchedule;
   readonly pacing: Pacing;
-  /** The entry had no checkpoint when the task started. */
-  readonly isFirstRun: boolean;
+  /** When an earlier task last saw a file of the entry, in milliseconds since the Unix epoch. Undefined: it has left no checkpoint. */
+  readonly lastRunMs: number | undefined;
   /** The matching paths that the agent writes itself, as of the last scan. */
   ownPaths: ReadonlySet<string> = new Set();
   /** The matching paths of binary system files, as of the last scan. */
@@ -126,8 +126,8 @@ export class SourceContext {
     this.patterns = withLinkedPaths(entry, deps.owners.links);
     this.confine = confinement(entry, deps.volumes);
     this.deps = deps;
-    const [known] = deps.checkpoints.ofEntry(entry.path);
-    this.isFirstRun = known === undefined;
+    for (const { seenAtMs } of deps.checkpoints.ofEntry(entry.path))
+      this.lastRunMs = Math.max(this.lastRunMs ?? 0, seenAtMs);
     this.flush = deps.flush ?? new FlushSchedule(deps.clock);
     this.pacing = new Pacing(this.flush, entry.container);
     this.logger = deps.logger.child({ entry: entry.path, topic: entry.topic });
