@@ -1,4 +1,4 @@
-import { earliestOf } from "../../../conf/fleet/watermark.ts";
+import { earliestOf, type HostWatermarks } from "../../../conf/fleet/watermark.ts";
 import type { ManualClock } from "../../support/fakes/manual-clock.ts";
 import { checkInvariant } from "../../support/simulation/violation.ts";
 import type { AgentLife } from "./agent-life.ts";
@@ -6,6 +6,7 @@ import type { Agents } from "./agents.ts";
 import type { Content } from "./content.ts";
 import type { History } from "./history.ts";
 import type { Oracle } from "./oracle.ts";
+import { checkAlarms, checkCompleteTimes, type Write } from "./verdicts.ts";
 
 interface Parts {
   readonly agents: Agents;
@@ -28,6 +29,8 @@ interface Period {
 export class Barriers {
   readonly #parts: Parts;
   readonly #periods: Period[] = [];
+  readonly #writes: Write[] = [];
+  readonly #writtenTo = new Map<Content, number>();
   /** The last watermark that the oracle has checked. */
   #checked:
     | {
@@ -36,6 +39,7 @@ export class Barriers {
         readonly period: Period | undefined;
       }
     | undefined;
+  #checkedClaim: string | undefined;
   /** The watermark in the key. */
   #storedMs: number | undefined;
 
@@ -50,6 +54,14 @@ export class Barriers {
     const logs = history.world.contents.filter((content) => history.isLog(content));
     const ends = new Map(logs.map((content) => [content, content.completeLinesTo]));
     this.#periods.push({ fromMs: clock.monotonicMs(), wallOffsetMs: clock.wallOffsetMs, ends });
+    for (const content of history.world.contents) {
+      const from = this.#writtenTo.get(content) ?? content.source?.length ?? 0;
+      const to = content.completeLinesTo;
+      this.#writtenTo.set(content, Math.max(from, to));
+      // A file that has left the agent's reach is no longer selected.
+      const isSelected = ends.has(content) && history.of(content).unreachableAt === undefined;
+      if (to > from && isSelected) this.#writes.push({ content, from, to, wallMs: clock.wallMs() });
+    }
   }
 
   /** Call before a poll. Begins a barrier. */
@@ -63,14 +75,17 @@ export class Barriers {
   /** Call when the agent is idle. Checks the values of its key, and its response to a query. */
   check(): void {
     const { store, current } = this.#parts.agents;
-    for (const { state, topics } of store.published.splice(0)) {
+    for (const stored of store.published.splice(0)) {
+      const { state, topics } = stored;
       // Nobody waits for a finished host, whatever its watermarks are.
       this.#storedMs = state === "finished" ? Number.POSITIVE_INFINITY : earliestOf(topics)?.throughMs;
       this.#check(this.#storedMs);
+      this.#checkVerdict(stored);
     }
     const writer = current?.collector.watermarkWriter;
     const before = this.#checked?.period;
     this.#check(earliestOf(writer?.watermarks.measure() ?? [])?.throughMs);
+    if (writer !== undefined) this.#checkVerdict(writer.watermarks.summary);
     // This makes the agent write its file and its key. It would be slow after every query.
     if (this.#checked?.period !== before) writer?.reported(0);
   }
@@ -94,6 +109,22 @@ export class Barriers {
       (this.#storedMs ?? 0) >= wallMs,
       () => `${this.#storedMs} < ${wallMs}`,
     );
+  }
+
+  /** Call when everything is repaired and shipped. */
+  checkAlarms(): void {
+    const { agents, oracle } = this.#parts;
+    checkAlarms((agents.current as AgentLife).collector.watermarkWriter.watermarks.summary, oracle);
+  }
+
+  /** After a jump of the clock, a time no longer names the lines of one moment. */
+  #checkVerdict(host: HostWatermarks): void {
+    const { history, oracle } = this.#parts;
+    const claim = JSON.stringify(host);
+    if (claim === this.#checkedClaim) return;
+    this.#checkedClaim = claim;
+    if (!history.hasClockJumped && oracle.violation === undefined)
+      checkCompleteTimes(host, this.#writes, oracle);
   }
 
   #check(throughMs: number | undefined): void {

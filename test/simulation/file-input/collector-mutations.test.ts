@@ -1,10 +1,13 @@
-// Deliberate bugs in the stop and in the watermark writer. Each needs a setting or a history that few seeds have.
+// Deliberate bugs in the stop, the ledger and the watermark writer. Each needs a setting or a history that few seeds have.
+
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { Shutdown } from "../../../logagent/control/shutdown.ts";
+import { FateRecorder } from "../../../logagent/control/watermark/fate-recorder.ts";
 import { WatermarkWriter } from "../../../logagent/control/watermark/watermark-writer.ts";
 import { Watermarks } from "../../../logagent/control/watermark/watermarks.ts";
 import { SinkRuntimes } from "../../../logagent/runtime/sink-runtimes.ts";
+import { Ledger } from "../../../logagent/state/losses/ledger.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import type { Fault } from "./faults.ts";
 import { skipSync } from "./records/faults.ts";
@@ -88,6 +91,52 @@ suite("the oracle finds", () => {
     "the stored watermark advances on an idle host",
     { barriers: "periodic", ops: shipped },
     (mock) => mock.method(WatermarkWriter.prototype, "run", async () => undefined),
+  );
+});
+
+suite("the verdict is found wrong with", () => {
+  const HAS_ARRIVED = "the lines of a complete time have arrived";
+  const HAS_CAUSE = "an alarm has a cause that still holds";
+  const scenario = (...ops: Scenario["ops"]): Scenario => ({ barriers: "urgent", ops });
+  const loss = [...backlog, stop, { op: "delete" }, start, poll, poll] as const;
+  const rejection = [append, poll, { op: "reject" }, poll] as const;
+  const withoutGaps: Fault = (mock) => mock.method(Ledger.prototype, "add", () => undefined);
+
+  finds("a loss that makes no gap", HAS_ARRIVED, scenario(...loss), withoutGaps);
+  finds("a rejection that makes no gap", HAS_ARRIVED, scenario(...rejection), withoutGaps);
+  finds(
+    "a deselected backlog that makes no gap",
+    HAS_ARRIVED,
+    scenario(append, poll, { op: "remove entry" }),
+    withoutGaps,
+  );
+  finds("a gap that a restart forgets", HAS_ARRIVED, scenario(...rejection, stop), (mock) =>
+    mock.method(Ledger.prototype, "restore", () => undefined),
+  );
+  finds("a gap that begins when its loss is noticed", HAS_ARRIVED, scenario(...loss), (mock) => {
+    const { add } = Ledger.prototype;
+    mock.method(Ledger.prototype, "add", function (this: Ledger, item: Parameters<typeof add>[0]) {
+      add.call(this, { ...item, fromMs: item.toMs });
+    });
+  });
+
+  const neverReturns: Fault = (mock) => mock.method(FateRecorder.prototype, "reconcile", () => undefined);
+  finds("a gap that outlasts its repair", HAS_CAUSE, scenario(...rejection), (mock) =>
+    mock.method(Ledger.prototype, "settle", () => undefined),
+  );
+  finds(
+    "a gap that outlasts the return of its entry",
+    HAS_CAUSE,
+    scenario(append, poll, { op: "remove entry" }),
+    neverReturns,
+  );
+  finds(
+    "a gap that outlasts the return of its file",
+    HAS_CAUSE,
+    scenario(...backlog, stop, { op: "rename", to: "far/away/moved" }, start, poll, poll, {
+      op: "move back",
+    }),
+    neverReturns,
   );
 });
 

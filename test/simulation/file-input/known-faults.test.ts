@@ -303,6 +303,16 @@ suite("not yet true: there is no false alarm", () => {
       ],
     },
   );
+  knownFault(
+    "if another log is created and moved away in the kernel tick of a log's deletion",
+    "a possible loss is reported only if one was possible",
+    "The moved file's times fit the deleted log's path. Only inotify's rename events show where it was.",
+    {
+      pauseMs: 0,
+      barriers: "periodic",
+      ops: [append, poll, { op: "append", log: "b.log" }, { op: "rename", log: "b.log" }, { op: "delete" }],
+    },
+  );
 });
 
 suite("not yet true: a file keeps its id", () => {
@@ -600,7 +610,7 @@ suite("not yet true: no line arrives behind the watermark", () => {
   );
   knownFault(
     "if its log is rotated between its entry's start and the first scan, and is written again",
-    "the watermark passes only lines that are accounted for",
+    "the lines of a complete time have arrived",
     "The first search takes the file for older than the entry. Only inotify's rename events show that it is not.",
     {
       barriers: "periodic",
@@ -662,6 +672,55 @@ suite("not yet true: no line arrives behind the watermark", () => {
         append,
         poll,
         { op: "append", log: "b.log" },
+      ],
+    },
+  );
+  knownFault(
+    "if a copy from before its entry's first scan is compressed during that scan",
+    "the watermark passes only lines that are accounted for",
+    "The archive has the mtime of a copy that seems older than the entry. Only inotify's events show that it is not.",
+    {
+      glob: "current",
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "current" },
+        { op: "copytruncate", log: "current" },
+        { op: "poll", afterCalls: 16, during: [{ op: "compress", file: 0, zstd: false }] },
+      ],
+    },
+  );
+  knownFault(
+    "if a container's log is copied between its entry's start and the first scan, and the copy is compressed",
+    "the watermark passes only lines that are accounted for",
+    "The agent reads the archive's end for an unfinished line, but takes the archive for older than the entry.",
+    {
+      glob: "current",
+      isContainer: true,
+      rules: { parse: true, filter: "exclude", oneIn: 2, limit: true },
+      naming: "cyclic",
+      tickMs: 10,
+      pauseMs: 0,
+      pollsDuringScan: 2,
+      barriers: "periodic",
+      randomSeed: 7202227,
+      ops: [
+        { op: "append", log: "current", lines: 3, width: 0.59 },
+        { op: "start" },
+        { op: "copytruncate", log: "current", gap: false },
+        poll,
+        poll,
+        { op: "brokers up" },
+        { op: "append", log: "current", width: 0.36 },
+        { op: "poll", ms: 1 },
+        { op: "compress", file: 0, zstd: true },
+        ackAll,
+        { op: "poll", ms: 1, during: [] },
+        { op: "wait", ms: 25 },
+        poll,
+        { op: "change rules", rules: { parse: true, oneIn: 5, redact: true } },
+        { op: "poll", ms: 1000 },
+        { op: "append", lines: 3 },
+        { op: "poll", ms: 1 },
       ],
     },
   );

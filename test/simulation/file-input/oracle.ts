@@ -16,6 +16,7 @@ export interface Batch {
   readonly id: string;
   readonly from: number;
   readonly bytes: Buffer;
+  readonly isRejected?: boolean | undefined;
 }
 
 /** File id → offset, from the checkpoint file or the positions topic. */
@@ -54,6 +55,11 @@ export class Oracle {
   #nextOffsets = new Map<string, number>();
   #newest = new Map<string, Content>();
   #checkedLosses = 0;
+  /** The rejected batches of which a repair has sent records. */
+  readonly #repaired = new Set<Batch>();
+  #hasLostJournal = false;
+  /** Lines that a rate limit skipped are gone. */
+  hasLostSkips = false;
 
   constructor(history: History) {
     this.#history = history;
@@ -101,6 +107,14 @@ export class Oracle {
       trace.ackedTo = Math.max(trace.ackedTo ?? 0, endOf(batch));
   }
 
+  /** A repair has sent the records with these `pos` headers. */
+  repaired(positions: readonly string[]): void {
+    for (const [id, offset] of positions.map((pos) => pos.split(":")))
+      for (const batch of this.#acked)
+        if (batch.id === id && batch.from <= Number(offset) && Number(offset) < endOf(batch))
+          this.#repaired.add(batch);
+  }
+
   /** A delivery that passes over a hole or over damage has no bytes, so each has its end. */
   committed(batches: readonly (Batch & { readonly to: number })[], positions: Offsets): void {
     for (const batch of batches) {
@@ -128,6 +142,7 @@ export class Oracle {
 
   /** The data directory is gone, so only the agent's log can tell of the losses so far. */
   lostJournal(): void {
+    this.#hasLostJournal = true;
     this.#inLostJournals = new Set(this.losses.map(keyOf));
   }
 
@@ -218,6 +233,35 @@ export class Oracle {
         () => `${debt?.message}`,
       );
     }
+  }
+
+  /** Describes claimed bytes that are not in Kafka. A removed entry owes at least what it had begun to send. */
+  findNotArrived(
+    content: Content,
+    claimed: ByteSet,
+    { hasEntry }: { readonly hasEntry: boolean },
+  ): string | undefined {
+    const arrived = this.#acked.filter((batch) => batch.isRejected !== true || this.#repaired.has(batch));
+    const settled = covered(content, [...arrived, ...this.#preexisting]);
+    const sent = hasEntry ? [] : this.#sent.filter(({ bytes, from }) => content.has(bytes, from));
+    for (const owed of hasEntry ? [claimed] : [claimed, covered(content, sent)])
+      for (const { from, to } of owed.gaps(content.size)) settled.add(from, to);
+    return this.#findDebt(content, settled, [])?.message;
+  }
+
+  /** {@link checkLosses} has shown that each loss record had a cause. That cause is gone if the file is back at its path. */
+  justifiedAlarms(): readonly ("lost" | "possibly-lost")[] {
+    const isBack = (loss: Loss) => {
+      const stream = [...(this.#scopes.get(keyOf(loss))?.stream ?? [])];
+      const isAtPath = (one: Content) =>
+        one.exists && one.inode.paths.has(loss.path) && one.inode.btimeNs !== 0n;
+      return loss.reason === "gone while nobody held it" && stream.length > 0 && stream.every(isAtPath);
+    };
+    const losses = this.losses.filter((loss) => this.#hasLostJournal || !isBack(loss));
+    const isRejected = this.#acked.some((batch) => batch.isRejected === true && !this.#repaired.has(batch));
+    const isCertain = isRejected || this.hasLostSkips || losses.some(({ to }) => to !== "unknown");
+    if (isCertain) return ["lost", "possibly-lost"];
+    return losses.length > 0 || this.#hasLostJournal ? ["possibly-lost"] : [];
   }
 
   /** Whether it repeats lines whose file it has replaced, so that it can't be told from a copy, and a possible loss was reported. */

@@ -267,7 +267,9 @@ class Simulation {
     records.rested();
     history.isQuerying = true;
     if (op.op === "replay withheld") {
-      records.lostSkips(await countLostSkips(life));
+      const lostSkips = await countLostSkips(life);
+      records.lostSkips(lostSkips);
+      this.#oracle.hasLostSkips ||= lostSkips > 0;
       const endInterruption = history.interrupt(op.afterCalls ?? 0, () =>
         this.#changeDuringQuery(op.during ?? []),
       );
@@ -285,13 +287,17 @@ class Simulation {
         life,
         records.records.filter((record) => posOf(record) !== lostPos),
       );
-      const losses = await this.#agents.writtenLosses();
+      // verdicts.ts checks whether a loss is rightly withdrawn.
+      const losses = (await this.#agents.writtenLosses()).filter(
+        (loss) => loss.reason !== "gone while nobody held it" || life.runtime.ledger.isOpen(loss),
+      );
       const lostBytes = losses.reduce((sum, { from, to }) => sum + (to === "unknown" ? 0 : to - from), 0);
       records.verified(host, { lostPos, lostBytes });
       if (lostPos === undefined && host.files.some(({ rejected }) => rejected > 0)) {
         const repair = await repairRejected(life, host);
         this.#transcript.push(`    repaired ${repair.records.map(posOf)} ${JSON.stringify(repair.problems)}`);
         const after = await verifyAgainst(life, [...records.records, ...repair.records]);
+        this.#oracle.repaired(repair.records.map(posOf));
         records.repaired(repair, { entry, after });
       }
     }
@@ -315,7 +321,9 @@ class Simulation {
     const repairedAtMs = this.#clock.monotonicMs();
     await this.#drain();
     await this.#barriers?.checkPassed(repairedAtMs);
-    for (const op of ["replay withheld", "verify", "stop"] as const) await this.#step({ op });
+    for (const op of ["replay withheld", "verify"] as const) await this.#step({ op });
+    this.#barriers?.checkAlarms();
+    await this.#step({ op: "stop" });
     if (agents instanceof ExactlyOnceAgents)
       this.#oracle.checkMirrored(await agents.writtenOffsets(), agents.positions);
     this.#throwViolation();
