@@ -18,8 +18,6 @@ export interface MissingLines extends Pick<LedgerItem, "closesBy"> {
   readonly cause: string;
   /** Default: now. */
   readonly noticedAtMs?: number;
-  /** Default: when they were noticed. */
-  readonly writtenByMs?: number;
 }
 
 /** The file may be intact elsewhere. */

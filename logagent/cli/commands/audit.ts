@@ -15,6 +15,7 @@ import { ambiguousProblem, howToShip } from "../../inputs/file/public.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
+import { type AuditedLedger, ledgerText, readLedger } from "../audit/audit-ledger.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
 import { locateFiles, withBuffered } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
@@ -75,8 +76,14 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   const locations = withBuffered(located, dataPath(dataDir, "diskBuffer"));
   const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...unshipped] };
-  if (output === "json") process.stdout.write(json(written, result));
-  else printLines(`${auditText(result)}${lossesText(written.losses.values())}${asOf(written)}`.split("\n"));
+  const ledger = await readLedger(config.dataDir, { sink, losses: written.losses.values() });
+  if (output === "json") process.stdout.write(json(written, result, ledger));
+  else
+    printLines(
+      `${auditText(result)}${lossesText(written.losses.values())}${ledgerText(ledger)}${asOf(written)}`.split(
+        "\n",
+      ),
+    );
   const { problems } = result;
   if (problems.length === 0) {
     if (output === "table") printLines([verdict(result)]);
@@ -154,7 +161,11 @@ function asOf({ checkpoints, writtenAtMs }: StoredAccounts): string {
   return `As of ${new Date(writtenAtMs).toISOString()}: ${end}`;
 }
 
-function json({ checkpoints, writtenAtMs, losses }: StoredAccounts, result: Audit): string {
+function json(
+  { checkpoints, writtenAtMs, losses }: StoredAccounts,
+  result: Audit,
+  ledger: AuditedLedger,
+): string {
   const records = [...losses.values()].map(({ noticedAtMs, ...loss }) => ({
     ...loss,
     at: new Date(noticedAtMs).toISOString(),
@@ -168,6 +179,7 @@ function json({ checkpoints, writtenAtMs, losses }: StoredAccounts, result: Audi
     removed,
     totals,
     losses: records,
+    ledger,
     unaccounted,
     ...Object.fromEntries(sections.map(({ field, accounts }) => [field, accounts])),
     addsUp: problems.length === 0,

@@ -27,6 +27,8 @@ interface RecorderDeps {
   readonly ledger: Ledger;
   /** When the ledger was saved. */
   readonly savedAtMs: number;
+  /** 0, unless this run is the first with a ledger. */
+  readonly ledgerSinceMs: number;
   /** An entry that runs, or has run lately. */
   readonly entryAt: (path: string) => Entry | undefined;
   /** As of the last measurement. Lines that go missing were written after it, or they would have been accounted for already. */
@@ -59,15 +61,15 @@ export class FateRecorder {
 
   record(lines: MissingLines, topics = this.topicsOf(lines)): void {
     const { ledger, watermarkOf, clock } = this.#deps;
-    const { fate, closesBy, path, cause, noticedAtMs = clock.wallMs(), writtenByMs = noticedAtMs } = lines;
+    const { fate, closesBy, path, cause, noticedAtMs = clock.wallMs() } = lines;
     const source = this.#sourceOf(lines);
     const mayReturn = ledger.ofStream(source).filter((item) => item.closesBy === "return");
-    // The deletion of a deselected file loses nothing more.
+    // The checkpoint of a deselected file expires with a loss record, but nothing more is lost.
     const isRecorded = mayReturn.some(isUnselected) && this.#sink.shipperOf(lines) === undefined;
-    if (isRecorded && (fate === "lost" || fate === "possibly-lost")) return;
+    if (isRecorded && closesBy === "return" && !isUnselected(lines)) return;
     const fromMs = Math.min(
       watermarkOf(lines),
-      writtenByMs,
+      noticedAtMs,
       ...mayReturn.filter(isUnacknowledged).map((item) => item.fromMs),
     );
     const fields = {
@@ -76,7 +78,7 @@ export class FateRecorder {
       source,
       reason: `${cause}: ${path}`,
       fromMs,
-      toMs: writtenByMs,
+      toMs: noticedAtMs,
       noticedAtMs,
     };
     for (const topic of topics) ledger.add({ ...fields, topic });
@@ -116,9 +118,11 @@ export class FateRecorder {
       if (end <= offset || shipperOf(checkpoint) !== undefined || buffered.has(id)) continue;
       const lines = { ...linesOf(checkpoint), fate: "deselected", closesBy: "return" } as const;
       const ranges = this.#unrecorded(lines, [[offset, end]], isUnselected);
-      const writtenByMs = Math.min(Math.max(seenAtMs, writtenAtMs), this.#deps.clock.wallMs());
+      // A version without a ledger may have left the backlog long ago.
+      const lastSeenMs = Math.max(seenAtMs, writtenAtMs);
+      const noticedAtMs = lastSeenMs < this.#deps.ledgerSinceMs ? lastSeenMs : this.#deps.clock.wallMs();
       if (ranges.length > 0)
-        backlogs.push({ ...lines, ranges, writtenByMs, cause: "not shipped (no entry selects it any more)" });
+        backlogs.push({ ...lines, ranges, noticedAtMs, cause: "not shipped (no entry selects it any more)" });
     }
     return backlogs;
   }
@@ -245,7 +249,7 @@ function isBack(item: LedgerItem, checkpoint: Checkpoint | undefined): boolean {
   return checkpoint !== undefined && checkpoint.presence !== "missing";
 }
 
-function isUnselected({ fate }: LedgerItem): boolean {
+function isUnselected({ fate }: Pick<LedgerItem, "fate">): boolean {
   return fate === "deselected" || fate === "dropped";
 }
 

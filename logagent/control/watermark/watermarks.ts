@@ -81,9 +81,7 @@ export class Watermarks {
     this.#entries = new Map(saved?.entries);
     this.#running = new Map(saved?.running?.map((key) => [key, undefined]));
     this.#barrier = this.#newBarrier(false);
-    this.#recorders = new Map(
-      deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved?.savedAtMs ?? 0)]),
-    );
+    this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
   }
 
   /** As of the last measurement. */
@@ -153,10 +151,11 @@ export class Watermarks {
     this.#frozen = this.measure();
   }
 
-  #newRecorder(sink: Sink, savedAtMs: number): FateRecorder {
+  #newRecorder(sink: Sink, saved: SavedWatermarks | undefined): FateRecorder {
     return new FateRecorder(sink, {
       ...this.#deps,
-      savedAtMs,
+      savedAtMs: saved?.savedAtMs ?? 0,
+      ledgerSinceMs: saved?.ledger === undefined ? this.#barrier.wallMs - BEHIND_MS : 0,
       entryAt: (path) => sink.supervisor.entryAt(path) ?? this.#configs.get(entryKey(sink.name, path)),
       watermarkOf: (lines) => this.#watermarkOf(sink.name, lines),
       onReturn: () => {

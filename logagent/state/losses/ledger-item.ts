@@ -105,7 +105,12 @@ export function totalBytes(parts: readonly Pick<LedgerItem, "bytes">[]): number 
   return parts.reduce((sum, { bytes = 0 }) => sum + bytes, 0);
 }
 
-export function describeItem({ topic, reason, bytes = 0, fileCount = 0 }: LedgerItem): string {
+export function describeItem({
+  topic,
+  reason,
+  bytes = 0,
+  fileCount = 0,
+}: Pick<LedgerItem, "topic" | "reason" | "bytes" | "fileCount">): string {
   const others = fileCount > 1 ? `, and ${counted(fileCount - 1, "more file")}` : "";
   return `topic ${topic}${bytes > 0 ? `, ${counted(bytes, "byte")}` : ""}: ${reason}${others}`;
 }
