@@ -102,3 +102,9 @@ test("the oracle finds a watermark that stands still", async ({ mock }) => {
   const { violation } = await simulate({ barriers: "periodic", ops: shipped });
   assert.equal(invariantOf(violation), "the watermark advances on an idle host");
 });
+
+test("a full data disk and a crash don't pass for a replaced data directory", () =>
+  assertHolds({
+    barriers: "urgent",
+    ops: [...shipped, poll, { op: "stop" }, { op: "fill data disk" }, { op: "start" }, poll, { op: "crash" }],
+  }));
