@@ -1,11 +1,11 @@
 /** The `host/ID` feed. One host's data is small, so every message is a full snapshot. */
 
+import type { HostDelivery } from "./delivery.ts";
 import type { Health } from "./fleet.ts";
 
-/** "gone": the agent has stopped since this console saw it, and its status was the host's only key. */
+/** "gone": the agent has stopped, and the host has no key left but its watermarks. */
 export type HostMessage =
-  | HostView
-  | { readonly kind: "gone" }
+  | ((HostView | { readonly kind: "gone" }) & { readonly delivery?: HostDelivery })
   | { readonly kind: "unknown"; readonly hint: string };
 
 export interface HostView {

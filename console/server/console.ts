@@ -1,6 +1,7 @@
 import { systemClock } from "../../base/async/clock.ts";
 import { systemRandom } from "../../base/random.ts";
 import { changeModule } from "./change/change-module.ts";
+import { deliveryModule } from "./delivery/delivery-module.ts";
 import { FleetCaches } from "./fleet/fleet-cache.ts";
 import { fleetModule } from "./fleet/fleet-module.ts";
 import { hostModule } from "./host/host-module.ts";
@@ -31,6 +32,7 @@ function consoleModules(): ConsoleModule[] {
   return [
     hostModule(caches),
     changeModule(),
+    deliveryModule(),
     fleetModule(caches),
     replayModule(),
     storeModule(),

@@ -1,4 +1,5 @@
 import { ChangeView } from "./change/change-view.tsx";
+import { DeliveryView } from "./delivery/delivery-view.tsx";
 import { FleetView } from "./fleet/fleet-view.tsx";
 import { Host } from "./host/host-view.tsx";
 import { Tail } from "./host/tail-view.tsx";
@@ -13,6 +14,7 @@ export const VIEWS = new Map<string, View>([
   ["tail", { component: Tail, tab: "fleet" }],
   ["change", { component: ChangeView, tab: "change" }],
   ["fleet", { component: FleetView, tab: "fleet" }],
+  ["delivery", { component: DeliveryView, tab: "delivery" }],
   ["top", { component: TopView, tab: "top" }],
   ["replay", { component: ReplayView, tab: "replay" }],
   ["store", { component: StoreView, tab: "store" }],

@@ -9,8 +9,10 @@ import { fleetHost, fleetHosts } from "../../../ctl/fleet/hosts.ts";
 import { hostHint, namesOf } from "../../../ctl/fleet/known-names.ts";
 import { type LiveKeys, mayTouch } from "../../../ctl/fleet/live-keys.ts";
 import { readRunningLists } from "../../../ctl/fleet/running-lists.ts";
+import type { HostDelivery } from "../../protocol/delivery.ts";
 import type { HostMessage } from "../../protocol/host.ts";
 import type { FleetCaches } from "../fleet/fleet-cache.ts";
+import { hostDelivery, ledgersIn } from "../fleet/ledgers.ts";
 import { ApiError } from "../http/api-error.ts";
 import type { RequestContext, ViewParams } from "../http/module.ts";
 import { pollTasks, type TaskPoll } from "./agent-query.ts";
@@ -92,11 +94,23 @@ async function readHost(
     : await readIdentity({ ...context, nowMs }, id);
   // If agents share the identity, the first is the one that holds the status key.
   const [report] = reports;
+  const delivery = await deliveryOf(fleet, { id, nowMs });
+  if (report === undefined && delivery !== undefined) return { kind: "gone", delivery };
   if (report === undefined)
     return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
   const { status } = report;
   const running = status && (await readRunningLists(context, { host: { ip: id, status }, fleet }));
-  return hostView(report, explain(report, { fleet, running }), poll);
+  return { ...hostView(report, explain(report, { fleet, running }), poll), ...(delivery && { delivery }) };
+}
+
+async function deliveryOf(
+  fleet: KnownKeys,
+  { id, nowMs }: { readonly id: string; readonly nowMs: number },
+): Promise<HostDelivery | undefined> {
+  const folders = [`${fleet.prefix}/${id}/`, groupsFolder(fleet.prefix)];
+  const keys = new Map([...fleet.keys].filter(([key]) => folders.some((folder) => key.startsWith(folder))));
+  const ledger = (await ledgersIn({ ...fleet, keys }, nowMs)).find(({ host }) => host.agent === id);
+  return ledger && hostDelivery(ledger, nowMs);
 }
 
 /** Like `readIdentity()`, but from cached keys. */

@@ -1,9 +1,11 @@
 import "./host.css";
 import { printable } from "../../../base/text/printable.ts";
+import type { HostDelivery } from "../../protocol/delivery.ts";
 import type { HostAgent, HostFinding, HostLoss, HostMessage, HostView } from "../../protocol/host.ts";
 import { Badge, Card, Empty, Notice, Stat, Stats, Title } from "../components/basic.tsx";
 import { bytesText, countText, dateText, durationText, rateText, sentence } from "../components/format.ts";
 import { Pending, ProblemNotice } from "../components/problem.tsx";
+import { HostWatermark } from "../delivery/host-watermark.tsx";
 import { HEALTH_STYLES } from "../fleet/health-styles.ts";
 import type { ViewProps } from "../shell/app.tsx";
 import { useFeed } from "../shell/hooks.ts";
@@ -13,11 +15,11 @@ import { Tasks, TONES } from "./tasks.tsx";
 
 const NO_VALUE = "–";
 
-/** Shows one host: problems with advice, stats, tasks and losses. */
+/** Shows one host: problems with advice, stats, tasks, watermark and losses. */
 export function Host({ route }: ViewProps) {
   const id = route.path[0] ?? "";
   const { state: host, problem } = useFeed<HostMessage>(addressOf(["host", ...route.path]));
-  if (host?.kind === "gone") return <Gone id={id} />;
+  if (host?.kind === "gone") return <Gone id={id} delivery={host.delivery} />;
   if (host?.kind !== "host")
     return (
       <>
@@ -43,23 +45,28 @@ export function Host({ route }: ViewProps) {
           ))}
         </section>
       )}
-      {host.agent && <AgentStats agent={host.agent} />}
+      {host.agent && <AgentStats agent={host.agent} hasOpenLoss={host.losses.length > 0} />}
       <Tasks host={host} />
+      {host.delivery && <HostWatermark id={id} {...host.delivery} />}
       {host.losses.length > 0 && <Losses losses={host.losses} />}
       {notes.length > 0 && <Notes notes={notes} />}
     </>
   );
 }
 
-function Gone({ id }: { readonly id: string }) {
+function Gone({ id, delivery }: { readonly id: string; readonly delivery: HostDelivery | undefined }) {
+  const isAwaited = delivery?.isAwaited ?? true;
   return (
     <>
       <Title text={printable(id)}>
-        <HealthBadge health="down" />
+        {isAwaited ? <HealthBadge health="down" /> : <Badge tone="plain">Offline</Badge>}
       </Title>
-      <Notice tone="bad" title="Agent is offline: it has stopped or cannot reach the store." isAlert>
-        <p>Start the agent and check its log. This page updates when the agent is back online.</p>
-      </Notice>
+      {isAwaited && (
+        <Notice tone="bad" title="Agent is offline: it has stopped or cannot reach the store." isAlert>
+          <p>Start the agent and check its log. This page updates when the agent is back online.</p>
+        </Notice>
+      )}
+      {delivery && <HostWatermark id={id} {...delivery} />}
     </>
   );
 }
@@ -138,7 +145,7 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
   );
 }
 
-function AgentStats({ agent }: { readonly agent: HostAgent }) {
+function AgentStats({ agent, hasOpenLoss }: { readonly agent: HostAgent; readonly hasOpenLoss: boolean }) {
   const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
   return (
     <section class="card host-stats" aria-label="Stats">
@@ -161,7 +168,11 @@ function AgentStats({ agent }: { readonly agent: HostAgent }) {
         <Stat label="Lines delivered" value={rateText(linesDelivered)}>
           since start, as of the last report
         </Stat>
-        <Stat label="Lost" value={bytesText(bytesLost)} tone={bytesLost > 0 ? "bad" : undefined}>
+        <Stat
+          label="Lost"
+          value={bytesText(bytesLost)}
+          tone={bytesLost > 0 && hasOpenLoss ? "bad" : undefined}
+        >
           since start
         </Stat>
       </Stats>

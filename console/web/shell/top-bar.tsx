@@ -8,7 +8,14 @@ import { logOut } from "./login.tsx";
 import { hrefOf } from "./route.ts";
 import { switchTheme, theme } from "./theme.ts";
 
-const TABS = { fleet: "Fleet", top: "Top", change: "Config", replay: "Replays", store: "Store" } as const;
+const TABS = {
+  fleet: "Fleet",
+  delivery: "Delivery",
+  top: "Top",
+  change: "Config",
+  replay: "Replays",
+  store: "Store",
+} as const;
 export type Tab = keyof typeof TABS;
 
 /** Shows no tabs without a header, which means that nobody is logged in. */
