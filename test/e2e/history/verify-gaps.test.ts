@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { truncateSync } from "node:fs";
+import { rmSync, truncateSync } from "node:fs";
 import { test } from "node:test";
 import { eventually } from "../../support/process.ts";
 import { numbered, PATIENT, startFleet, writeLines } from "./fixture.ts";
@@ -45,3 +45,22 @@ for (const fate of ["deselected", "lost", "rejected"] as const)
     });
     await host.drained();
   });
+
+test("logctl verify fails for skipped lines whose file is gone, which have no loss record", async () => {
+  await using fleet = await startFleet();
+  await using host = await fleet.host();
+  const rateLimit = { bytesPerSecond: 20_000, maxBacklogBytes: 65_536 };
+  const entry = { path: `${host.logs}/app.log`, topic: await fleet.topic(), rateLimit };
+  writeLines(entry.path, ["first"]);
+  await host.collect(entry);
+  await fleet.records(entry.topic, 1);
+  writeLines(
+    entry.path,
+    numbered(0, 20_000, (n) => `${n}`.padEnd(99, "x")),
+  );
+  await host.drained();
+  assert.equal((await host.verify()).result, "complete");
+  rmSync(entry.path);
+  const lost = { code: 1, result: "lost", hosts: [{ gaps: [{ fate: "lost" }] }] };
+  await eventually(async () => assert.partialDeepStrictEqual(await host.verify(), lost), PATIENT);
+});
