@@ -1,14 +1,15 @@
 /** Lets `logctl` tell which entries an offline host has never run. It lacks the host's variables, so both sides digest raw entries. */
-import { hash } from "node:crypto";
+
 import { z } from "zod";
 import { qualifiedTopic, sinksOfEntry } from "../collect/sink-names.ts";
 import { topicsOfEntry } from "../collect/topic.ts";
 import type { MergedList } from "./merge-lists.ts";
+import { digestOf } from "./staging.ts";
 import { topicPattern } from "./watermark.ts";
 
 /** After a config change, further entries count as never run. */
 const STORED_MAX = 500;
-const DIGEST_CHARACTERS = 8;
+const DIGEST_CHARACTERS = 10;
 /** Besides the path, a change of these fields can select files that the host has never read. */
 const SELECTORS = ["excludePaths", "followSymlinks", "ignoreOlderThanSeconds", "kubernetes", "docker"];
 
@@ -27,7 +28,7 @@ export function entryDigests({ entries }: MergedList): { readonly topic: string;
     return sinksOfEntry(entry).flatMap((sink) =>
       topicsOfEntry(entry).map((topic) => ({
         topic: qualifiedTopic({ sink, topic: topicPattern(topic) }),
-        digest: hash("sha256", `${sink} ${topic} ${selection}`, "base64url").slice(0, DIGEST_CHARACTERS),
+        digest: digestOf(`${sink} ${topic} ${selection}`).slice(0, DIGEST_CHARACTERS),
       })),
     );
   });

@@ -5,6 +5,7 @@ import { durationOption } from "../cli/flags.ts";
 import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 import { withRetries } from "../fleet/context.ts";
+import { gapJson, gapLines } from "../fleet/gap-format.ts";
 import { agentQueries } from "../fleet/queries/ask-agent.ts";
 import { addTargetOptions, readTargets, selectionOf, type TargetFlags } from "../fleet/queries/targets.ts";
 import { rangeText } from "../fleet/queries/time-range.ts";
@@ -17,7 +18,6 @@ import { repair } from "../fleet/verify/repair.ts";
 import { fileVerdict, hostVerdict, type Verdict, worstVerdict } from "../fleet/verify/report.ts";
 import { reportText } from "../fleet/verify/report-text.ts";
 import { type Verification, verify } from "../fleet/verify/verify.ts";
-import { gapJson, gapLines } from "../fleet/watermark/report.ts";
 
 const TIMEOUT_DEFAULT_MS = 60_000;
 /** An agent takes up to 6 s to respond. */

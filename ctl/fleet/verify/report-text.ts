@@ -3,7 +3,7 @@ import { printable } from "../../../base/text/printable.ts";
 import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { formatBytes } from "../../format/go-text.ts";
 import { drawTextTable } from "../../format/table.ts";
-import { gapLines } from "../watermark/report.ts";
+import { gapLines } from "../gap-format.ts";
 import {
   type AbsentRange,
   type Cause,

@@ -2,7 +2,8 @@ import { counted } from "../../../base/text/format.ts";
 import { printable } from "../../../base/text/printable.ts";
 import { type Verdict, verdictOfGap, worstVerdict } from "../../../conf/fleet/verdict.ts";
 import type { Gap } from "../../../conf/fleet/watermark.ts";
-import { formatBytes, formatSeconds } from "../../format/go-text.ts";
+import { formatSeconds } from "../../format/go-text.ts";
+import { dateOrNull, gapJson, gapLines } from "../gap-format.ts";
 import { rangeText, timeText } from "../queries/time-range.ts";
 import type { Acknowledged } from "./acknowledge.ts";
 import type { Dismissal } from "./dismiss.ts";
@@ -136,49 +137,6 @@ function dismissedAgents(hosts: readonly Dismissal[]): string[] {
   return hosts.flatMap(({ agent, result }) => (result === "dismissed" ? agent : []));
 }
 
-export function gapJson({
-  topic,
-  fromMs,
-  toMs,
-  reason,
-  fate,
-  bytes,
-  fileCount,
-  files = [],
-  acknowledged,
-}: Gap): object {
-  return {
-    topic,
-    from: dateOrNull(fromMs),
-    to: dateOrNull(toMs),
-    reason,
-    fate: fate ?? null,
-    bytes: bytes ?? null,
-    fileCount: fileCount ?? null,
-    files,
-    acknowledged: acknowledged && {
-      by: acknowledged.by,
-      at: new Date(acknowledged.atMs),
-      reason: acknowledged.reason,
-    },
-  };
-}
-
-export function gapLines(gap: Gap): readonly string[] {
-  const { topic, fromMs, toMs, reason, fate, bytes, files = [], fileCount = 0, acknowledged } = gap;
-  const times = `${fromMs === 0 ? "up" : `from ${timeText(fromMs)}`} to ${timeText(toMs)}`;
-  const lines = [`  gap in ${topic}, ${times}: ${reason}`];
-  if (fate !== undefined) lines.push(`    ${fate.replace("-", " ")}: ${sizeText(bytes)}`);
-  for (const file of files)
-    lines.push(`      ${file.path}${file.bytes > 0 ? `: ${formatBytes(file.bytes)}` : ""}`);
-  if (fileCount > files.length) lines.push(`      ${counted(fileCount, "file")} in all`);
-  if (acknowledged !== undefined)
-    lines.push(
-      `    acknowledged by ${acknowledged.by} at ${timeText(acknowledged.atMs)}: ${acknowledged.reason}`,
-    );
-  return lines;
-}
-
 function advice(hosts: readonly HostResult[], view: View): readonly string[] {
   const verdicts = hosts.flatMap(({ gaps }) => gaps.map(verdictOfGap));
   const lines: string[] = [];
@@ -230,16 +188,8 @@ function isOpen({ acknowledged }: Gap): boolean {
   return acknowledged === undefined;
 }
 
-function sizeText(bytes: number | undefined): string {
-  return bytes ? formatBytes(bytes) : "size unknown";
-}
-
 function linesText(lines: readonly string[]): string {
   return lines.map((line) => `${printable(line)}\n`).join("");
-}
-
-function dateOrNull(ms: number | undefined): Date | null {
-  return ms ? new Date(ms) : null;
 }
 
 function timeOrNone(ms: number | undefined): string {
