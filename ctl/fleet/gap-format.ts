@@ -11,7 +11,7 @@ export function gapJson({
   fate,
   bytes,
   fileCount,
-  files = [],
+  files,
   acknowledged,
 }: Gap): object {
   return {
@@ -19,9 +19,9 @@ export function gapJson({
     from: dateOrNull(fromMs),
     to: dateOrNull(toMs),
     reason,
-    fate: fate ?? null,
-    bytes: bytes ?? null,
-    fileCount: fileCount ?? null,
+    fate,
+    bytes,
+    fileCount,
     files,
     acknowledged: acknowledged && {
       by: acknowledged.by,
