@@ -126,6 +126,8 @@ export class AgentLife {
     if (task === undefined) await this.rest();
     // If the data disk is dead, the poll never finishes.
     else await this.finish(Promise.all([task.tick(), this.#pollDuringScan(task.source)]));
+    // A shipment may decompress an archive in the thread pool.
+    while (this.#parts.platform.scans.running > 0 && !this.disk.isDead) await nextTurn();
     if (!this.disk.isDead) await this.finish(this.runtime.registry.buffer.pass());
   }
 

@@ -4,10 +4,13 @@ import { ScanQueue } from "../../../logagent/inputs/file/discovery/scan-schedule
 export class CountedScans extends ScanQueue {
   running = 0;
 
-  override async run(scan: () => Promise<void>, options: { readonly signal: AbortSignal }): Promise<void> {
+  override async run<Result>(
+    scan: () => Promise<Result>,
+    options: { readonly signal: AbortSignal },
+  ): Promise<Result> {
     this.running += 1;
     try {
-      await super.run(scan, options);
+      return await super.run(scan, options);
     } finally {
       this.running -= 1;
     }

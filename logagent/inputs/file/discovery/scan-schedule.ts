@@ -130,7 +130,7 @@ export class ScanSchedule {
 
 /**
  * Lets only a few tasks of an agent scan at a time. A thousand scans at once would block the event loop, and so every delivery.
- * The queue holds at most one scan per task, because each task waits for its scan.
+ * The queue holds at most one scan per task or open file, because each waits for its scan.
  */
 export class ScanQueue {
   /** The directory listings that all scans share. */
@@ -166,7 +166,7 @@ export class ScanQueue {
    * Resolves when `scan` has ended. Rejects with the signal's reason if the signal aborts before the scan starts.
    * A running scan is awaited, and must check the signal itself.
    */
-  async run(scan: () => Promise<void>, options: Abortable): Promise<void> {
+  async run<Result>(scan: () => Promise<Result>, options: Abortable): Promise<Result> {
     const { signal } = options;
     signal.throwIfAborted();
     const waiting = new AbortController();
@@ -177,10 +177,10 @@ export class ScanQueue {
       await nextTurn();
       signal.removeEventListener("abort", leave);
       signal.throwIfAborted();
-      await scan();
+      return await scan();
     };
     try {
-      await this.#queue.add(begin, { signal: waiting.signal });
+      return await this.#queue.add(begin, { signal: waiting.signal });
     } finally {
       signal.removeEventListener("abort", leave);
     }

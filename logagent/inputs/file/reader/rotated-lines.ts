@@ -1,6 +1,7 @@
 import { closeSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { containerFormat } from "../../../../conf/collect/containers.ts";
 import { eachChunk, isCompressed } from "../../../files/decompress.ts";
 import { hashOf, holdsBefore, isSameBytes } from "../../../files/hash.ts";
@@ -79,7 +80,9 @@ export class RotatedLines {
       )
       .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs));
     if (newest === undefined) return;
-    const tail = await readTail(newest, context.openLimits, abort);
+    const read = () => readTail(newest, context.openLimits, abort);
+    // The queue limits how many archives are decompressed at once.
+    const tail = await (isCompressedName(newest.path) ? context.deps.scans.run(read, abort) : read());
     if (tail === undefined) return this.#beginAfterLoss(checkpoint);
     const startPosition = startAfterBytes(tail, "auto");
     if (startPosition !== undefined)
