@@ -227,7 +227,11 @@ export class WatermarkWriter {
   #inherit(stored: StoredWatermarks): void {
     const own = allGaps(this.watermarks.summary, []);
     const isOwn = (gap: Gap) => own.some((one) => covers(one, gap));
-    this.ledger.restore(allGaps(stored, []).filter((gap) => !isOwn(gap)));
+    const inherited = allGaps(stored, []).filter((gap) => !isOwn(gap));
+    // Without its checkpoint, nothing shows whether an entry ships a deselected backlog after all.
+    this.ledger.restore(
+      inherited.map((gap) => (gap.fate === "deselected" ? { ...gap, fate: "possibly-lost" } : gap)),
+    );
     const isSameFolder = stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
     if (stored.state !== "active" || isSameFolder) return;
     const toMs = this.#deps.clock.wallMs();

@@ -70,7 +70,8 @@ function mergeRuns(
   const runs: LedgerItem[][] = [];
   let toMs = 0;
   for (const item of items) {
-    if (runs.length > 0 && continues(item, toMs)) runs.at(-1)!.push(item);
+    const run = runs.at(-1);
+    if (run !== undefined && continues(item, toMs)) run.push(item);
     else runs.push([item]);
     toMs = Math.max(toMs, item.toMs);
   }

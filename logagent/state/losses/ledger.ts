@@ -135,7 +135,7 @@ export class Ledger {
   }
 }
 
-export function isGap(item: LedgerItem): item is GapItem {
+function isGap(item: LedgerItem): item is GapItem {
   return item.fate !== "withheld" && item.fate !== "dropped" && item.returnedAtMs === undefined;
 }
 

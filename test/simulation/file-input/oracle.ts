@@ -107,7 +107,7 @@ export class Oracle {
       trace.ackedTo = Math.max(trace.ackedTo ?? 0, endOf(batch));
   }
 
-  /** A repair has sent the records with these `pos` headers. */
+  /** A repair or a replay has sent the records with these `pos` headers. */
   repaired(positions: readonly string[]): void {
     for (const [id, offset] of positions.map((pos) => pos.split(":")))
       for (const batch of this.#acked)

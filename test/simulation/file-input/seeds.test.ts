@@ -15,13 +15,11 @@ const SEEDS_PER_TEST = 100;
 const SUPPORTED_SEEDS = 50;
 /** A run proves something only if this much happens per seed, on average. */
 const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2, replayed: 5 };
+const SILENT = "the watermark passes only lines that are accounted for";
 /** The seeds that meet a fault of known-faults.test.ts, with the invariant that they must break. */
 const KNOWN_FAULTS: Readonly<Record<string, Readonly<Record<number, string>>>> = {
-  "at-least-once": {
-    255: "seen bytes are shipped or in a loss record",
-    600: "unseen bytes are shipped or reported as a possible loss",
-  },
-  "exactly-once": { 178: "a possible loss is reported only if one was possible" },
+  "at-least-once": { 124: SILENT, 255: SILENT, 301: SILENT, 394: SILENT, 425: SILENT, 600: SILENT },
+  "exactly-once": { 128: SILENT, 178: "a possible loss is reported only if one was possible", 287: SILENT },
 };
 const firstSeed = Number(process.env.MODEL_SEED ?? 1);
 

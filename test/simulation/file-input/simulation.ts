@@ -280,6 +280,7 @@ class Simulation {
       this.#transcript.push(
         `    replayed ${replayed.records.map(posOf)} ${JSON.stringify({ problems, notes })}`,
       );
+      this.#oracle.repaired(replayed.records.map(posOf));
       records.replayed(replayed, { entry, range });
     } else {
       const lostPos = op.lost === undefined ? undefined : records.verifiablePos(op.lost);
