@@ -257,7 +257,7 @@ const AGENT = {
     message: ({ lines, path }: { lines: number; path: string }) =>
       `Skipped lines lost in the last 24 hours: ${lines}, most recently of ${path}. Their file was deleted or truncated before a replay`,
     advice:
-      "send the remaining ones with logctl replay --withheld, then raise the rateLimit or keep more rotated files",
+      "send the remaining ones with logctl replay --withheld, then raise the rateLimit or keep more rotated files; to accept the loss, run logctl watermark --host AGENT --acknowledge REASON",
   },
   "kafka-throttled": {
     severity: "warning",
@@ -1204,11 +1204,11 @@ const FLEET = {
     severity: "critical",
     hidesLines: "until-fixed",
     summary:
-      "A host has a collect config or groups, but no status. Its agent has stopped, has never run, or cannot reach the store.",
+      "A host has a collect config or groups, but no status. Its agent has stopped, has never run, or cannot reach the store. It is a warning if only the watermark waits for the host.",
     message: ({ hasGroups }: { hasGroups: boolean }) =>
       `agent is offline: the host has ${hasGroups ? "groups" : "a collect config"} but no status`,
     advice:
-      "start the agent and check its log; if the host is decommissioned, delete its collect_config and groups keys",
+      "start the agent and check its log; if the host is decommissioned, run logctl watermark --dismiss --host AGENT, and delete its collect_config and groups keys",
   },
   "status-stale": {
     severity: "critical",
@@ -1301,9 +1301,11 @@ const FLEET = {
   "data-lost": {
     severity: "error",
     hidesLines: "no",
-    summary: "The agent has recorded a [loss](../guides/delivery.md). After 24 hours this is a note.",
+    summary:
+      "The agent has recorded a [loss](../guides/delivery.md) that is neither withdrawn nor acknowledged. After 24 hours this is a note.",
     message: loss,
-    advice: "run logagent audit --config /etc/logagent/agent.yaml on the host to list the lost byte ranges",
+    advice:
+      "run logagent audit --config /etc/logagent/agent.yaml on the host to list the lost byte ranges; to accept the loss, run logctl watermark --host AGENT --acknowledge REASON",
   },
   "file-truncated": {
     severity: "note",
