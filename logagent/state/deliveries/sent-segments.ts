@@ -1,3 +1,5 @@
+import { dirname } from "node:path";
+import { ignoreMissing } from "../../../base/errors.ts";
 import { writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import { appendText } from "./log-files.ts";
@@ -24,6 +26,8 @@ export class SentSegments {
   /** The last write has not started, so it will include any change. */
   #isWriteQueued = false;
   #isRestored = false;
+  /** The file may end with a segment whose bytes have been sent again, possibly to another topic or under other rules. */
+  #isOutdated = false;
 
   constructor(disk: Disk, path: string) {
     this.#disk = disk;
@@ -39,6 +43,7 @@ export class SentSegments {
 
   /** Call this before the sink gets the delivery. */
   add(segment: FileSegment): void {
+    this.#isOutdated ||= (this.#unsettled.get(segment.file)?.at(-1)?.to ?? 0) > segment.from;
     this.#remember(segment);
     this.#queueWrite();
   }
@@ -104,6 +109,8 @@ export class SentSegments {
 
   async #write(): Promise<void> {
     this.#isWriteQueued = false;
+    const wasOutdated = this.#isOutdated;
+    this.#isOutdated = false;
     try {
       const from = this.#written;
       const text = this.#contents.slice(from).map(encodeSegment).join("");
@@ -113,6 +120,17 @@ export class SentSegments {
     } catch {
       // The delivery log is in the same folder, and reports the failure.
       this.#written = undefined;
+      if (wasOutdated) await this.#removeFile();
+    }
+  }
+
+  /** This works on a full disk. After a crash, a gap is counted from the log file, but an outdated segment would be believed. */
+  async #removeFile(): Promise<void> {
+    try {
+      await this.#disk.remove(this.#path).catch(ignoreMissing);
+      await this.#disk.syncFolder(dirname(this.#path));
+    } catch {
+      this.#isOutdated = true;
     }
   }
 }

@@ -30,45 +30,6 @@ suite("not yet true: verify and replay know what was delivered", () => {
       ops: [{ op: "append", lines: 110 }, poll, { op: "reject" }, { op: "change rules" }],
     },
   );
-  knownFault(
-    "if lines are committed to a new topic while the data disk is full, and the agent crashes",
-    "verify misses no record that Kafka has",
-    "The disk has only the segment of the first attempt, which went to the old topic.",
-    {
-      delivery: "exactly-once",
-      glob: "**/*.log",
-      barriers: "periodic",
-      ops: [append, poll, { op: "change topic" }, { op: "fill data disk" }, poll, ackAll, { op: "crash" }],
-    },
-  );
-  knownFault(
-    "if lines are committed under new rules while the data disk is full, and the agent crashes",
-    "verify misses no record that Kafka has",
-    "The disk has only the segment of the first attempt, which the old rules counted.",
-    {
-      delivery: "exactly-once",
-      barriers: "periodic",
-      ops: [
-        { op: "append", lines: 3, width: 0.35 },
-        poll,
-        { op: "fill data disk" },
-        { op: "change rules", rules: { parse: true, filter: "exclude", oneIn: 2, replayFiltered: true } },
-        {
-          op: "poll",
-          during: [
-            { op: "truncate", log: "app-2.log" },
-            { op: "create", log: "app-2.log" },
-            { op: "append", log: "app-2.log", lines: 1, width: 0.5 },
-            { op: "truncate", log: "app-3.log" },
-            { op: "create", log: "app-3.log" },
-          ],
-        },
-        { op: "ack" },
-        { op: "ack" },
-        { op: "crash" },
-      ],
-    },
-  );
 });
 
 suite("not yet true: no secret is in Kafka", () => {

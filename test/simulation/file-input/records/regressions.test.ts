@@ -305,3 +305,37 @@ test("a replay fails for a deleted file's withheld record that waited for its ne
       { op: "replay withheld", range: [0.55, 0.37] },
     ],
   }));
+
+test("verify finds the lines that were committed to a new topic while the data disk was full, before a crash", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "**/*.log",
+    barriers: "periodic",
+    ops: [append, poll, { op: "change topic" }, { op: "fill data disk" }, poll, ackAll, { op: "crash" }],
+  }));
+
+test("verify finds the lines that were committed under new rules while the data disk was full, before a crash", () =>
+  assertHolds({
+    format: "text",
+    delivery: "exactly-once",
+    barriers: "periodic",
+    ops: [
+      { op: "append", lines: 3, width: 0.35 },
+      poll,
+      { op: "fill data disk" },
+      { op: "change rules", rules: { parse: true, filter: "exclude", oneIn: 2, replayFiltered: true } },
+      {
+        op: "poll",
+        during: [
+          { op: "truncate", log: "app-2.log" },
+          { op: "create", log: "app-2.log" },
+          { op: "append", log: "app-2.log", lines: 1, width: 0.5 },
+          { op: "truncate", log: "app-3.log" },
+          { op: "create", log: "app-3.log" },
+        ],
+      },
+      { op: "ack" },
+      { op: "ack" },
+      { op: "crash" },
+    ],
+  }));
