@@ -11,6 +11,8 @@ const BLOCK_BYTES = 4096;
 /** The sample size for detecting UTF-16. */
 const UNITS_BYTES = 256;
 
+class ShortRead extends Error {}
+
 const scratch = Buffer.allocUnsafeSlow(64 * 1024);
 
 /**
@@ -27,6 +29,7 @@ export class WrittenEnd {
   #zerosLeft = 0;
   /** The result of the last poll. */
   #to: number | undefined;
+  #wasPadded = false;
   #gap: { readonly at: number; readonly sinceMs: number } | undefined;
 
   /** Whether the last result covers all text: no zeros are left to search, and no gap is waited for. */
@@ -45,9 +48,12 @@ export class WrittenEnd {
   ): number {
     try {
       this.#to = this.#find(file, size, options);
-    } catch {
-      this.#to = size;
+    } catch (error) {
+      // The file was truncated after its stat, and that size included the zeros.
+      const keepsEnd = error instanceof ShortRead && this.#wasPadded;
+      this.#to = keepsEnd ? Math.min(this.#to ?? size, size) : size;
     }
+    this.#wasPadded = this.#to < size;
     return this.#to;
   }
 
@@ -155,7 +161,7 @@ function textEndIn(file: FileBytes, from: number, to: number): number {
 /** The result is valid until the next call. Throws if the range cannot be read in full. */
 function bytesBetween(file: FileBytes, from: number, to: number): Buffer {
   const got = readBytes(file, scratch, { offset: 0, length: to - from, position: from });
-  if (got < to - from) throw new Error(`Cannot read ${to - from} bytes at offset ${from}: got ${got}`);
+  if (got < to - from) throw new ShortRead(`Cannot read ${to - from} bytes at offset ${from}: got ${got}`);
   return scratch.subarray(0, got);
 }
 

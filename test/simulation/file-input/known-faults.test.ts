@@ -288,22 +288,6 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
-    "if a preallocated log is copied and truncated in the middle of a poll",
-    "a range is reported only if it was lost",
-    "The poll takes the size before the truncation, and then can't tell that the last bytes were padding.",
-    {
-      glob: "current",
-      pollsDuringScan: 3,
-      barriers: "periodic",
-      ops: [
-        { op: "append", log: "current", width: 0.85 },
-        { op: "preallocate", log: "current" },
-        { op: "poll", ms: 2500 },
-        { op: "poll", afterCalls: 13, during: [{ op: "copytruncate", log: "current", gap: false }] },
-      ],
-    },
-  );
-  knownFault(
     "if another log is created and moved away in the kernel tick of a log's deletion",
     "a possible loss is reported only if one was possible",
     "The moved file's times fit the deleted log's path. Only inotify's rename events show where it was.",
@@ -774,6 +758,26 @@ suite("not yet true: no line arrives behind the watermark", () => {
         { op: "copytruncate", log: "sub/c.log" },
         poll,
         { op: "append to rotated" },
+      ],
+    },
+  );
+});
+
+suite("not yet true: only the idle rule excuses a write to an idle log", () => {
+  knownFault(
+    "if the log is numbered, its successor exists, and it is unobserved for over a minute",
+    "the watermark passes only lines that are accounted for",
+    "It takes the log for one of a cycle of names, whose reuse during a stop must raise no alarm. See the guide's rare cases.",
+    {
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "app-1.log" },
+        poll,
+        { op: "create", log: "app-2.log" },
+        { op: "poll", ms: 3_600_000 },
+        { op: "wait", ms: 61_000 },
+        { op: "append", log: "app-1.log" },
+        { op: "truncate", log: "app-1.log" },
       ],
     },
   );

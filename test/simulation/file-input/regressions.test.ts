@@ -1091,3 +1091,18 @@ test("a matched rotated file that is compressed beside a copytruncate is no poss
       { op: "compress", file: 2 },
     ],
   }));
+
+test("no padding is reported as lost if a preallocated log is copied and truncated in the middle of a poll [slow]", async () => {
+  for (let afterCalls = 0; afterCalls < 30; afterCalls += 1)
+    await assertHolds({
+      glob: "current",
+      pollsDuringScan: 3,
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "current", width: 0.85 },
+        { op: "preallocate", log: "current" },
+        { op: "poll", ms: 2500 },
+        { op: "poll", afterCalls, during: [{ op: "copytruncate", log: "current", gap: false }] },
+      ],
+    });
+});
