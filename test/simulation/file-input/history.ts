@@ -39,7 +39,7 @@ export interface Trace {
   leftAt?: number;
   /** The same by the wall clock. */
   leftMs?: number;
-  /** The end of its furthest acknowledged line. */
+  /** The end of its furthest line that was acknowledged, or that `from: end` may skip. */
   ackedTo?: number;
   /** The last `stat` that showed it at its log's path with an mtime of at least an hour ago. */
   idle?: { readonly size: number; readonly atMs: number };

@@ -84,6 +84,9 @@ suite("the idle rule", () => {
       assert.equal((await simulate({ ops: [...before, remove] })).losses, 1);
   });
 
+  test("takes what from: end has skipped as shipped", () =>
+    assertHolds({ from: "end", ops: [append, hour, append, truncate] }, { isLossless: true }));
+
   test("still ships the last lines from a copy or an archive", async () => {
     for (const pause of [poll, stop])
       for (const rotation of [

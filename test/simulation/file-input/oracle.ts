@@ -87,8 +87,10 @@ export class Oracle {
 
   /** A new entry with `from: end` has scanned. */
   skipExisting(): void {
-    for (const { number, bytes } of this.#contents)
-      this.#preexisting.push({ id: `c${number}`, from: 0, bytes });
+    for (const content of this.#contents) {
+      this.#preexisting.push({ id: `c${content.number}`, from: 0, bytes: content.bytes });
+      this.#history.of(content).ackedTo = content.completeLinesTo;
+    }
   }
 
   /** `path` is the header that its lines get. */
