@@ -9,6 +9,7 @@ import {
 import type { ListedFile } from "../../../files/directory-cache.ts";
 import { contentOf, isSameBytes } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
+import { isSystemBinary } from "../../../files/system-binaries.ts";
 import { createdNs, fileKeyOf, hasMtimeOf, keepsMtime, msOf, type NamedFile } from "../../../files/times.ts";
 import {
   type BytesHash,
@@ -145,6 +146,7 @@ export class CandidateSearch {
 
   add(candidate: Candidate): void {
     const { origin, classification, logPath, path, stats } = candidate;
+    if (origin.kind !== "copy" && isSystemBinary(path, this.context.openLimits)) return;
     if (origin.kind === "changing") this.findings.racedPaths.add(logPath);
     const isRotated = classification?.kind === "rotated";
     const isUntraceable = isRotated && mayReuseInode(path, stats);

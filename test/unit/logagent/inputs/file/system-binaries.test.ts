@@ -58,6 +58,19 @@ suite("binary system files", () => {
     assert.partialDeepStrictEqual(await collectFileFacts(context.entry, probe), { readable: 1, notes });
   });
 
+  test("are not taken for rotated logs if they appear later", async () => {
+    await using fixture = await openCase();
+    writeFileSync(fixture.path("syslog"), "text\n");
+    const running = fixture.start({ path: fixture.path("**") });
+    await fixture.run(running, 2_000);
+    await fixture.waitForKernelClock();
+    for (const [name, bytes] of Object.entries(BINARIES)) writeFileSync(fixture.path(name), bytes);
+    await fixture.run(running, 22_000);
+    assert.deepEqual([fixture.sink.lines(), running.context.problems.list()], [["text"], []]);
+    await fixture.stop(running);
+    assertNothingOwed(fixture);
+  });
+
   for (const glob of ["*", "btmp"])
     for (const pauseMs of [0, 250, 3_000])
       test(`that start empty are skipped by ${glob}, if rotated ${pauseMs} ms after a login`, async () => {
