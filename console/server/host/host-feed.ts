@@ -1,6 +1,7 @@
 import { sleepUnlessAborted } from "../../../base/async/clock.ts";
 import { Wakeable } from "../../../base/async/wakeable.ts";
 import { groupsFolder } from "../../../conf/fleet/keys.ts";
+import { withOpenLosses } from "../../../ctl/fleet/agents/open-losses.ts";
 import { readIdentity, unlessDenied } from "../../../ctl/fleet/agents/read-fleet.ts";
 import { type AgentReport, identityReports, joinedReports } from "../../../ctl/fleet/agents/report.ts";
 import { explain } from "../../../ctl/fleet/explain/explanation.ts";
@@ -98,9 +99,12 @@ async function readHost(
   if (report === undefined && delivery !== undefined) return { kind: "gone", delivery };
   if (report === undefined)
     return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
-  const { status } = report;
+  const status = report.status && withOpenLosses(report.status, fleet, id);
   const running = status && (await readRunningLists(context, { host: { ip: id, status }, fleet }));
-  return { ...hostView(report, explain(report, { fleet, running }), poll), ...(delivery && { delivery }) };
+  return {
+    ...hostView({ ...report, status }, explain(report, { fleet, running }), poll),
+    ...(delivery && { delivery }),
+  };
 }
 
 async function deliveryOf(

@@ -84,8 +84,9 @@ function Forget({ gone }: { readonly gone: readonly HostRow[] }) {
   return (
     <div class="forget row">
       <p class="muted">
-        {countedText(gone.length, "offline host has", "offline hosts have")} no keys left in the store. The
-        console lists such hosts until they reconnect or you remove them.
+        {countedText(gone.length, "offline host has", "offline hosts have")} no config or status in the store.
+        The console lists such hosts until they reconnect or you remove them. To keep later hours from waiting
+        for a host, also run <code>logctl watermark --dismiss --host ID</code>.
       </p>
       <button type="button" disabled={isBusy} onClick={() => run({ ids: gone.map(({ id }) => id) })}>
         Remove {countedText(gone.length, "host")}
