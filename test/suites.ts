@@ -71,6 +71,7 @@ export const SUITES = {
       ensureLogrotate,
       ensureJournalTools,
       ensureChromium,
+      promtoolProgram,
     ],
     hasSharedKafka: true,
   },

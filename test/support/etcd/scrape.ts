@@ -27,7 +27,7 @@ export class Scrape {
           [...labels.matchAll(/(\w+)="([^"]*)"/g)].map(([, label, of]) => [label, of]),
         ),
         series,
-        value: Number(value),
+        value: Number(value?.replace(/Inf$/, "Infinity")),
       }),
     );
   }
