@@ -5,7 +5,7 @@ import { addDetails } from "../cli/help.ts";
 import type { Session } from "../cli/session.ts";
 
 const DETAILS = [
-  "Fleet and Config need read permission on the whole prefix. Top and per-file progress need write permission on `<agent-id>/questions/`. With write permission on `groups/all/figures`, an open page makes agents report every 10 s, or less often in a large fleet.",
+  "Fleet, Delivery and Config need read permission on the whole prefix. Top and per-file progress need write permission on `<agent-id>/questions/`. With write permission on `groups/all/figures`, an open page makes agents report every 10 s, or less often in a large fleet.",
   "If the store requires client certificates, use `--cert`, `--key` and `--logins-only`. The console of `logstore` uses the member's certificate instead, which then needs the clientAuth usage. Users without a password must run their own console. Sessions and their passwords are kept in memory, so a restart ends them.",
   "The console also acts as a rollout controller if the store has no users, or if the console has its own login.",
 ];

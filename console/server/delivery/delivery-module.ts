@@ -93,7 +93,7 @@ async function readLedgers(context: RequestContext, { refreshers }: Shared): Pro
   refreshers.set(live, refresher);
   // A response that arrives later must not vouch for these keys.
   const refreshes = new Map(refresher.refreshes);
-  const ledgers = await ledgersIn(live.current, clock.wallMs());
+  const ledgers = ledgersIn(live.current, clock.wallMs());
   if (checkQuota(context, "stats") === undefined)
     refresher
       .maintain(context, ledgers)

@@ -1,6 +1,7 @@
 // What hosts have published about their deliveries. `logctl watermark` asks every host, which a page that stays open cannot afford.
 // So the console takes the topics and gaps from a host's watermark key. An idle host leaves that key alone, but its status has the
 // earliest watermark of all its topics.
+
 import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { verdictOfGap } from "../../../conf/fleet/verdict.ts";
 import {
@@ -9,15 +10,16 @@ import {
   type StoredWatermarks,
   type TopicWatermark,
 } from "../../../conf/fleet/watermark.ts";
-import type { FleetStore, KnownKeys } from "../../../ctl/fleet/fleet-keys.ts";
+import type { KnownKeys } from "../../../ctl/fleet/fleet-keys.ts";
 import { fleetHost } from "../../../ctl/fleet/hosts.ts";
 import { type HostResult, hostResult, type Range } from "../../../ctl/fleet/watermark/evaluate.ts";
 import {
+  hostsIn,
   type KnownHost,
   type OfflineHost,
-  readKnownHosts,
   storedTopics,
 } from "../../../ctl/fleet/watermark/known-hosts.ts";
+import { byName } from "../../../ctl/format/text.ts";
 import type { HostDelivery, ShownGap } from "../../protocol/delivery.ts";
 
 /** A healthy host's watermark is younger than this when it is published. */
@@ -35,9 +37,10 @@ export interface Ledger {
   readonly progress: "keeping-up" | "behind" | "silent";
 }
 
-export async function ledgersIn({ prefix, keys: watched }: KnownKeys, nowMs: number): Promise<Ledger[]> {
+export function ledgersIn({ prefix, keys: watched }: KnownKeys, nowMs: number): Ledger[] {
   const fleet = { prefix, keys: new Map(watched) };
-  return (await readKnownHosts(cachedStore(fleet), {})).map((host) => {
+  const hosts = hostsIn(fleet, []).sort((a, b) => byName(a.agent, b.agent));
+  return hosts.map((host) => {
     if (host.state === "unknown") return { host, stored: undefined, progress: "silent" };
     if (host.state === "offline")
       return {
@@ -81,16 +84,6 @@ export function hostDelivery(ledger: Ledger, nowMs: number): HostDelivery {
   const topics = (ledger.stored?.topics ?? []).toSorted((a, b) => a.throughMs - b.throughMs);
   const isAwaited = (ledger.stored?.state ?? "active") === "active";
   return { topics, isAwaited, note: noteOf(ledger, result), gaps: shownGaps(result) };
-}
-
-/** Serves the read of a folder from these keys, in one page. */
-function cachedStore({ prefix, keys }: KnownKeys): FleetStore {
-  const header = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
-  const range = async (folder: unknown) => {
-    const kvs = [...keys].flatMap(([key, kv]) => (key.startsWith(String(folder)) ? kv : []));
-    return { header, kvs, count: kvs.length, more: false };
-  };
-  return { client: { range }, prefix, signal: new AbortController().signal };
 }
 
 function noteOf({ stored, progress }: Ledger, { cause }: HostResult): string | undefined {

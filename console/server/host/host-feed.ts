@@ -95,7 +95,7 @@ async function readHost(
     : await readIdentity({ ...context, nowMs }, id);
   // If agents share the identity, the first is the one that holds the status key.
   const [report] = reports;
-  const delivery = await deliveryOf(fleet, { id, nowMs });
+  const delivery = deliveryOf(fleet, { id, nowMs });
   if (report === undefined && delivery !== undefined) return { kind: "gone", delivery };
   if (report === undefined)
     return { kind: "unknown", hint: (live && hostHint(id, namesOf(live.current))) ?? "" };
@@ -107,13 +107,13 @@ async function readHost(
   };
 }
 
-async function deliveryOf(
+function deliveryOf(
   fleet: KnownKeys,
   { id, nowMs }: { readonly id: string; readonly nowMs: number },
-): Promise<HostDelivery | undefined> {
+): HostDelivery | undefined {
   const folders = [`${fleet.prefix}/${id}/`, groupsFolder(fleet.prefix)];
   const keys = new Map([...fleet.keys].filter(([key]) => folders.some((folder) => key.startsWith(folder))));
-  const ledger = (await ledgersIn({ ...fleet, keys }, nowMs)).find(({ host }) => host.agent === id);
+  const ledger = ledgersIn({ ...fleet, keys }, nowMs).find(({ host }) => host.agent === id);
   return ledger && hostDelivery(ledger, nowMs);
 }
 

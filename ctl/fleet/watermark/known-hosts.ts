@@ -92,7 +92,7 @@ function mayBeInAnyGroup(host: KnownHost): boolean {
   return host.state === "offline" && host.stored === undefined && host.revision > 0;
 }
 
-function hostsIn(fleet: KnownKeys, named: readonly string[]): KnownHost[] {
+export function hostsIn(fleet: KnownKeys, named: readonly string[]): KnownHost[] {
   const { prefix, keys } = fleet;
   const reports = identityReports(fleet, { nowMs: Date.now() });
   const agents = new Set([...named, ...reports.keys()]);

@@ -85,8 +85,8 @@ const CASES: Readonly<Record<string, readonly [readonly Published[], string]>> =
 };
 
 for (const [name, [hosts, expected]] of Object.entries(CASES))
-  test(`gridRow() and cellMessage() show ${name}`, async () => {
-    const fleet = await fleetOf(hosts);
+  test(`gridRow() and cellMessage() show ${name}`, () => {
+    const fleet = fleetOf(hosts);
     assert.equal(rowText(fleet, "app"), expected);
     const states = HOURS.map(
       (sinceMs) => cellMessage(fleet, { topic: "app", sinceMs, untilMs: sinceMs + 3_600_000 }).state,
@@ -94,22 +94,22 @@ for (const [name, [hosts, expected]] of Object.entries(CASES))
     assert.equal(states.join(" "), expected.replace("+lost", ""));
   });
 
-test("gridRow() calls a host that is behind late in all topics together, and in one topic once it was asked", async () => {
-  const fleet = await fleetOf([STUCK]);
+test("gridRow() calls a host that is behind late in all topics together, and in one topic once it was asked", () => {
+  const fleet = fleetOf([STUCK]);
   assert.equal(rowText(fleet, undefined), LATE);
   assert.equal(rowText({ ...fleet, refreshes: new Map([["web0", { askedAtMs: NOW_MS }]]) }, "app"), LATE);
 });
 
-test("cellMessage() lists a loss before late hosts, and counts the hosts that don't fit", async () => {
-  const fleet = await fleetOf([...Array(60).fill({ topics: { app: 1 } }), withGaps(LOST), IDLE]);
+test("cellMessage() lists a loss before late hosts, and counts the hosts that don't fit", () => {
+  const fleet = fleetOf([...Array(60).fill({ topics: { app: 1 } }), withGaps(LOST), IDLE]);
   const cell = cellMessage(fleet, { topic: "app", sinceMs: at("10:00"), untilMs: at("11:00") });
   assert.deepEqual(cell.counts, { late: 60, lost: 1, complete: 1 });
   assert.deepEqual([cell.hosts[0]?.agent, cell.moreHosts, cell.agentsWithLoss], ["web60", 11, ["web60"]]);
 });
 
-test("listedTopics() keeps a removed topic with a loss above its limit, and finds the others", async () => {
+test("listedTopics() keeps a removed topic with a loss above its limit, and finds the others", () => {
   const topics = Object.fromEntries(Array.from({ length: 120 }, (_, index) => [`t${100 + index}`, 1]));
-  const fleet = await fleetOf([{ ...withGaps({ ...LOST, topic: "zoo" }), topics }]);
+  const fleet = fleetOf([{ ...withGaps({ ...LOST, topic: "zoo" }), topics }]);
   const all = listedTopics(fleet, { search: "", sinceMs: 0 });
   assert.deepEqual([all.topics.at(-1), all.moreTopics], ["zoo", 21]);
   assert.deepEqual(listedTopics(fleet, { search: "T219", sinceMs: 0 }).topics, ["t219"]);
@@ -119,12 +119,12 @@ test("hourStarts() follows a time zone with a half-hour offset", () => {
   assert.deepEqual(hourStarts(NOW_MS, 30).slice(23), [at("10:30"), at("11:30")]);
 });
 
-async function fleetOf(hosts: readonly Published[]): Promise<FleetLedgers> {
+function fleetOf(hosts: readonly Published[]): FleetLedgers {
   const revisions = { createRevision: 1, modRevision: 1, version: 1, lease: 0n };
   const kvs = hosts
     .flatMap((host, index) => publishedKeys(`web${index}`, host))
     .map(([key, value]) => ({ key: Buffer.from(key), value: Buffer.from(value), ...revisions }));
-  const ledgers = await ledgersIn({ prefix: "/logagent", keys: byKey(kvs) }, NOW_MS);
+  const ledgers = ledgersIn({ prefix: "/logagent", keys: byKey(kvs) }, NOW_MS);
   return { ledgers, refreshes: new Map(), nowMs: NOW_MS };
 }
 
