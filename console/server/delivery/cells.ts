@@ -11,7 +11,7 @@ import {
   HOUR_MS,
   type OpenLoss,
 } from "../../protocol/delivery.ts";
-import { type Ledger, resultOfLedger, shownGaps, USUAL_LAG_MS } from "../fleet/ledgers.ts";
+import { type HostLedger, resultOfLedger, shownGaps, USUAL_LAG_MS } from "../fleet/ledgers.ts";
 
 /** Besides the running hour. */
 const FULL_HOURS = 24;
@@ -24,7 +24,7 @@ export interface Refresh extends Pick<HostResult, "topic" | "cause"> {
 }
 
 export interface FleetLedgers {
-  readonly ledgers: readonly Ledger[];
+  readonly ledgers: readonly HostLedger[];
   /** By agent ID. */
   readonly refreshes: ReadonlyMap<string, Refresh>;
   readonly nowMs: number;
@@ -99,7 +99,7 @@ export function cellMessage(fleet: FleetLedgers, range: Range): CellMessage {
   };
 }
 
-function hostHour({ refreshes, nowMs }: FleetLedgers, ledger: Ledger, range: Range): HostHour {
+function hostHour({ refreshes, nowMs }: FleetLedgers, ledger: HostLedger, range: Range): HostHour {
   const result = resultOfLedger(ledger, range, nowMs);
   if (range.untilMs > nowMs && result.verdict !== "unknown") return pending(result, undefined);
   if (result.verdict !== "late" || ledger.progress === "silent") return result;
@@ -117,7 +117,7 @@ function pending(result: HostResult, cause: string | undefined): HostHour {
 
 /** A status doesn't say which topic is behind. That takes a key that was written after the hour. */
 function isKnownToBeLate(
-  { stored }: Ledger,
+  { stored }: HostLedger,
   { topic, untilMs }: Range,
   refresh: Refresh | undefined,
 ): boolean {

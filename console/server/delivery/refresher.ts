@@ -1,7 +1,7 @@
 import type { AskContext } from "../../../ctl/fleet/queries/ask-hosts.ts";
 import { awaitWatermark } from "../../../ctl/fleet/watermark/await-watermark.ts";
 import { ClientError } from "../../../store/client/client-error.ts";
-import type { Ledger } from "../fleet/ledgers.ts";
+import type { HostLedger } from "../fleet/ledgers.ts";
 import type { Refresh } from "./cells.ts";
 
 const ROUND = { hostsMax: 100, everyMs: 10_000 } as const;
@@ -18,11 +18,11 @@ export class Refresher {
   #roundDueAtMs = 0;
 
   /** Rate-limited, so it can be called often. Store errors are swallowed, and a later call retries. */
-  async maintain(context: AskContext, ledgers: readonly Ledger[]): Promise<void> {
+  async maintain(context: AskContext, ledgers: readonly HostLedger[]): Promise<void> {
     const { clock, signal } = context;
     const behind = ledgers.filter(({ progress }) => progress === "behind").map(({ host }) => host);
     this.#keepOnly(new Set(behind.map(({ agent }) => agent)));
-    const dueAtMs = ({ agent }: Ledger["host"]) => this.#dueAtMs.get(agent) ?? 0;
+    const dueAtMs = ({ agent }: HostLedger["host"]) => this.#dueAtMs.get(agent) ?? 0;
     const due = behind.filter((host) => dueAtMs(host) <= clock.monotonicMs());
     if (due.length === 0 || clock.monotonicMs() < this.#roundDueAtMs) return;
     this.#roundDueAtMs = clock.monotonicMs() + ROUND.everyMs;

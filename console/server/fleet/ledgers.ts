@@ -29,7 +29,7 @@ const STATUS_AGE_MS_MAX = 15 * 60_000;
 /** A gap can reach the key a minute after the status has passed it. */
 const GAP_DELAY_MS = 60_000;
 
-export interface Ledger {
+export interface HostLedger {
   readonly host: KnownHost;
   /** The key's value, with the newest known topics and watermarks. */
   readonly stored: StoredWatermarks | undefined;
@@ -37,7 +37,7 @@ export interface Ledger {
   readonly progress: "keeping-up" | "behind" | "silent";
 }
 
-export function ledgersIn({ prefix, keys: watched }: KnownKeys, nowMs: number): Ledger[] {
+export function ledgersIn({ prefix, keys: watched }: KnownKeys, nowMs: number): HostLedger[] {
   const fleet = { prefix, keys: new Map(watched) };
   const hosts = hostsIn(fleet, []).sort((a, b) => byName(a.agent, b.agent));
   return hosts.map((host) => {
@@ -67,7 +67,7 @@ export function ledgersIn({ prefix, keys: watched }: KnownKeys, nowMs: number): 
 
 /** What `logctl watermark` makes of the ledger. */
 export function resultOfLedger(
-  { host }: Ledger,
+  { host }: HostLedger,
   { topic, sinceMs, untilMs }: Range,
   nowMs: number,
 ): HostResult {
@@ -79,14 +79,14 @@ export function shownGaps({ gaps }: Pick<HostResult, "gaps">): ShownGap[] {
   return gaps.map((gap) => ({ ...gap, verdict: verdictOfGap(gap) })).sort((a, b) => b.toMs - a.toMs);
 }
 
-export function hostDelivery(ledger: Ledger, nowMs: number): HostDelivery {
+export function hostDelivery(ledger: HostLedger, nowMs: number): HostDelivery {
   const result = resultOfLedger(ledger, { sinceMs: 0, untilMs: Number.MAX_SAFE_INTEGER }, nowMs);
   const topics = (ledger.stored?.topics ?? []).toSorted((a, b) => a.throughMs - b.throughMs);
   const isAwaited = (ledger.stored?.state ?? "active") === "active";
   return { topics, isAwaited, note: noteOf(ledger, result), gaps: shownGaps(result) };
 }
 
-function noteOf({ stored, progress }: Ledger, { cause }: HostResult): string | undefined {
+function noteOf({ stored, progress }: HostLedger, { cause }: HostResult): string | undefined {
   if (stored?.state === "finished") return "it has made a final stop, so no hour waits for it";
   if (stored?.state === "dismissed") return "it was dismissed, so no hour waits for it";
   if (progress === "behind") return "it is behind in at least one topic";
@@ -106,7 +106,14 @@ function newestWatermarks(stored: StoredWatermarks, status: AgentStatus, nowMs: 
   const topics = needsWildcard ? [...stored.topics, { topic: ANY_TOPIC, throughMs: 0 }] : stored.topics;
   // A clock that is ahead would end an hour early.
   const clockAheadMs = Math.max(0, asOfMs - nowMs);
-  const floorMs = Math.max(0, Math.min(ofStatusMs - clockAheadMs, nowMs - GAP_DELAY_MS));
+  // The status must not pass a loss whose gap has yet to reach the key.
+  const lacksGap = status.losses?.some(
+    ({ at }) => parsedMs(at) > ofKeyMs && !stored.gaps.some(({ toMs }) => toMs >= parsedMs(at)),
+  );
+  const floorMs = Math.max(
+    0,
+    Math.min(ofStatusMs - clockAheadMs, nowMs - GAP_DELAY_MS, lacksGap ? ofKeyMs : nowMs),
+  );
   return topics.map(({ topic, throughMs }) => ({
     topic,
     throughMs: isKeyObsolete ? floorMs : Math.max(floorMs, Math.min(throughMs - clockAheadMs, nowMs)),

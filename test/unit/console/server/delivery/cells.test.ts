@@ -65,6 +65,18 @@ const CASES: Readonly<Record<string, readonly [readonly Published[], string]>> =
     [{ ...IDLE, stored: { instance: "other" } }],
     "unknown unknown unknown unknown",
   ],
+  "a loss that has reached the status, but not the key": [
+    [
+      {
+        topics: { app: at("10:05") },
+        status: {
+          ...CURRENT,
+          losses: [{ path: "/a", from: 0, to: 1, reason: "", at: "2026-10-25T10:11:00Z" }],
+        },
+      },
+    ],
+    "complete late late pending",
+  ],
   "a certain loss": [[withGaps(LOST)], "complete lost complete pending"],
   "a possible loss": [
     [withGaps({ ...LOST, fate: "possibly-lost" })],
