@@ -12,6 +12,8 @@ export const ANY_TOPIC = "*";
 export const WATERMARK_WAIT_MS = 2_000;
 /** A larger difference between two clocks is reported. */
 export const CLOCK_TOLERANCE_MS = 5_000;
+/** The limit on the reason of an acknowledgment. */
+export const REASON_CHARACTERS_MAX = 200;
 
 const time = z.number().min(0).max(8.64e15);
 

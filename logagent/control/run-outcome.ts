@@ -50,14 +50,14 @@ export function outcomeOf(end: EndOfRun): RunOutcome {
   const { items, startedAtMs, failedSinceMs } = end.ledger;
   const sinceMs = Math.min(startedAtMs - LOSS_RECENT_MS, failedSinceMs ?? startedAtMs);
   const isJob = end.goal !== undefined && end.goal.kind !== "restart";
-  // Withheld lines are still on the disk, whatever their age.
-  const missing = items.filter(({ fate, lastNoticedMs }) => fate === "withheld" || lastNoticedMs >= sinceMs);
+  // Skipped lines are still on the disk, whatever their age.
+  const missing = items.filter(({ fate, lastNoticedMs }) => fate === "skipped" || lastNoticedMs >= sinceMs);
   const open = mergeItems(missing.filter(isOpen), 0);
   return {
     counts: end.counts,
     backlogs: end.backlogs,
     isFinished: isJob && isDrained(end),
-    isDrained: isDrained(end),
+    isDrained: isDrained(end) && !open.some(({ fate }) => fate === "skipped"),
     failures: [...whyIncomplete(end), ...open.map(describeItem)],
     leftOut: leftOut(end, missing),
     failedSinceMs: open.length > 0 && (isJob || failedSinceMs !== undefined) ? sinceMs : undefined,
@@ -79,7 +79,7 @@ function leftOut({ tasks, backlogs }: EndOfRun, missing: readonly LedgerItem[]):
     filteredLines: tasks.reduce((sum, task) => sum + task.linesDropped, 0),
     sampledLines: tasks.reduce((sum, task) => sum + task.linesSampled, 0),
     owedBytes: bytesOf(backlogs),
-    skippedBytes: totalBytes(ofFate("withheld")),
+    skippedBytes: totalBytes(ofFate("skipped")),
     rejectedBytes: totalBytes(ofFate("rejected")),
     deselectedBytes: totalBytes(ofFate("deselected")),
     lostBytes: totalBytes(ofFate("lost")),

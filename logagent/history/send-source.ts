@@ -79,7 +79,8 @@ export async function sendSource(source: ReplaySource, sending: Sending): Promis
   const { bytesPerSecond = Number.POSITIVE_INFINITY } = request;
   const linesMax = Math.ceil((bytesPerSecond * RUN.ms) / 1000 / RUN.lineBytes);
   const { skips } = runtime.checkpoints;
-  const unsent = skips.unsent().get(file.stream);
+  const isToOwnTopic = (request.topic ?? texts.topic) === texts.topic;
+  const unsent = isToOwnTopic ? skips.unsent().get(file.stream) : undefined;
   let dueMs = clock.monotonicMs();
   sending.onTopics(topics);
   try {

@@ -1,3 +1,5 @@
+import type { Problem } from "../../conf/diagnostics/problems.ts";
+
 /**
  * A point in time that the agent hands to its tasks. A task then notes where its inputs end. It has passed the barrier once
  * everything before those ends is acknowledged, dropped by a rule, rejected or reported as lost.
@@ -25,6 +27,8 @@ export interface TaskWatermark {
   /** The last barrier for which the task has noted the ends. Each input without a lag has passed it. */
   readonly scanned: Barrier | undefined;
   readonly lags: readonly Lag[];
+  /** The problem that keeps the task from noting its ends. */
+  readonly obstacle?: Problem | undefined;
   /** The values that a topic with variables has had lately. */
   readonly topics?: readonly string[];
 }

@@ -2,7 +2,12 @@
 import { acknowledgedKey, hostKeys } from "../../../conf/fleet/keys.ts";
 import { UNTRUSTED_BYTES_MAX } from "../../../conf/fleet/untrusted-json.ts";
 import { acknowledgmentOf, type TopicRange } from "../../../conf/fleet/verdict.ts";
-import { ANY_TOPIC, type Gap, readAcknowledged } from "../../../conf/fleet/watermark.ts";
+import {
+  ANY_TOPIC,
+  type Gap,
+  REASON_CHARACTERS_MAX,
+  readAcknowledged,
+} from "../../../conf/fleet/watermark.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import { UsageError } from "../../errors.ts";
 import { setKey, unchanged } from "../batches.ts";
@@ -13,7 +18,6 @@ import type { TargetFlags } from "../queries/targets.ts";
 import { awaitWatermark } from "./await-watermark.ts";
 import { readKnownHosts } from "./known-hosts.ts";
 
-export const REASON_CHARACTERS_MAX = 200;
 /** Each failed compare means that another operator's write has succeeded. */
 const WRITES_MAX = 10;
 

@@ -18,6 +18,8 @@ import { type KnownHost, type OfflineHost, storedTopics } from "./known-hosts.ts
 
 /** A dismissed host may still be restored from a snapshot. */
 const KEYS_TTL_SECONDS = 30 * 86_400;
+/** If a drained agent stopped longer ago, the programs of its host may have written more. */
+const UNWATCHED_MAX_MS = 120_000;
 
 export interface Dismissal {
   readonly agent: string;
@@ -60,7 +62,13 @@ export async function dismissHosts(
       continue;
     }
     lease ??= (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
-    const marker = markerOf(stored, debt.owed, { by: user, atMs: clock.wallMs(), reason: "dismissed" });
+    const isLongAgo = ({ throughMs }: TopicWatermark) => throughMs < clock.wallMs() - UNWATCHED_MAX_MS;
+    const wasUnwatched = stored?.state === "active" && stored.topics.some(isLongAgo);
+    const marker = markerOf(stored, wasUnwatched ? storedTopics(host) : debt.owed, {
+      by: user,
+      atMs: clock.wallMs(),
+      reason: "dismissed",
+    });
     const isWritten = await writeMarker(context, host, { marker, lease });
     if (isWritten) await expireEpochs(context, agent, lease);
     dismissals.push({ agent, result: isWritten ? "dismissed" : "changed", ...debt });

@@ -6,7 +6,7 @@ import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts"
 import { openNotifier } from "../../../base/systemd/open-notifier.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import type { LoadedAgentConfig } from "../../../conf/agent/load.ts";
-import type { Acknowledgment } from "../../../conf/fleet/watermark.ts";
+import { type Acknowledgment, REASON_CHARACTERS_MAX } from "../../../conf/fleet/watermark.ts";
 import type { RunOutcome } from "../../control/run-outcome.ts";
 import { configOption, loadConfig, MISSING_CONFIG } from "./config-option.ts";
 import { ProgressLine } from "./progress-line.ts";
@@ -14,7 +14,6 @@ import { configOfFlags, type RunFlags, runFlagsError, withRunFlags } from "./run
 
 /** After a second signal, the process exits within this time even if something hangs. */
 const FORCE_EXIT_MS = 2_000;
-const REASON_CHARACTERS_MAX = 200;
 const GAP_ADVICE =
   'gaps fail every retry until their lines arrive, or you run once with --acknowledge "REASON"';
 
@@ -39,7 +38,7 @@ function reasonOption(text: string): string {
 }
 
 /** A container's user may have no name. */
-function acknowledgmentOf(reason: string | undefined): Acknowledgment | undefined {
+function newAcknowledgment(reason: string | undefined): Acknowledgment | undefined {
   if (reason === undefined) return undefined;
   const by =
     process.env.SUDO_USER || unlessSystemError(() => userInfo().username) || `uid ${process.getuid?.()}`;
@@ -77,7 +76,7 @@ async function run(command: Command): Promise<void> {
       {
         systemd,
         once,
-        acknowledgment: acknowledgmentOf(command.opts().acknowledge),
+        acknowledgment: newAcknowledgment(command.opts().acknowledge),
         onReload: (listener) => reloadOnHangup(command, listener, log),
       },
     );

@@ -6,15 +6,22 @@ import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
 import { qualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
 import { ANY_TOPIC, topicPattern } from "../../../conf/fleet/watermark.ts";
+import { peekKnown } from "../../files/open.ts";
+import { bytesAt } from "../../files/probe.ts";
 import { statOf } from "../../files/stat.ts";
 import { linesOf, type MissingLines, missingLinesOf } from "../../inputs/missing-lines.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Checkpoint, StreamId } from "../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../state/checkpoints/stream-ids.ts";
+import type { UnsentSkips } from "../../state/checkpoints/unsent-skips.ts";
 import type { Ledger } from "../../state/losses/ledger.ts";
 import type { ItemSource, LedgerItem } from "../../state/losses/ledger-item.ts";
 import type { LossRecord } from "../../state/losses/loss.ts";
+import { nextStep } from "./returns.ts";
+
+/** A longer backlog is not read to see whether it has a newline. */
+const UNFINISHED_BYTES_MAX = 64 * 1024;
 
 export interface RecordedSink
   extends Pick<SinkRuntime, "name" | "onMissing" | "scanned" | "shipperOf" | "bufferedWithoutTask"> {
@@ -56,7 +63,11 @@ export class FateRecorder {
       .reverse();
     for (const loss of this.#unsaved) this.#recordAgain(loss);
     sink.onMissing((lines) => this.record(lines));
-    sink.checkpoints.skips.aroundLoss = () => this.reconcile();
+    sink.checkpoints.skips.aroundLoss = (stream, unsent) => {
+      this.#recordSkips(stream, unsent);
+      for (const item of deps.ledger.ofStream({ sink: sink.name, path: unsent.path, stream }))
+        this.#followSkips(item);
+    };
   }
 
   record(lines: MissingLines, topics = this.topicsOf(lines)): void {
@@ -121,21 +132,23 @@ export class FateRecorder {
       // A version without a ledger may have left the backlog long ago.
       const lastSeenMs = Math.max(seenAtMs, writtenAtMs);
       const noticedAtMs = lastSeenMs < this.#deps.ledgerSinceMs ? lastSeenMs : this.#deps.clock.wallMs();
-      if (ranges.length > 0)
-        backlogs.push({ ...lines, ranges, noticedAtMs, cause: "not shipped (no entry selects it any more)" });
+      if (ranges.length === 0) continue;
+      const fate = isUnfinishedLine(checkpoint, [offset, end]) ? "unfinished" : "deselected";
+      backlogs.push({
+        ...lines,
+        fate,
+        ranges,
+        noticedAtMs,
+        cause: "not shipped (no entry selects it any more)",
+      });
     }
     return backlogs;
   }
 
-  /** The filters may have dropped all of them. */
-  recordUnreadMessages({ path, topic }: Entry): void {
-    this.record({
-      fate: "possibly-lost",
-      entry: path,
-      path,
-      topic,
-      cause: "possible loss (the entry was removed with a backlog)",
-    });
+  /** An entry was removed with lines of which there is no checkpoint, and which its filters might have dropped. */
+  recordUnread({ path, topic }: Entry, why: string): void {
+    const cause = `possible loss (the entry was removed ${why})`;
+    this.record({ fate: "possibly-lost", closesBy: "return", entry: path, path, topic, cause });
   }
 
   /** An entry was removed while it could not read its files. Nothing shows whether they have grown before that or since. */
@@ -143,8 +156,8 @@ export class FateRecorder {
     for (const checkpoint of this.#sink.checkpoints.all()) {
       const { path, seen, offset, writes, statSize } = checkpoint;
       if (checkpoint.entry !== entry || writes !== "expected" || seen > offset) continue;
-      if (this.#sink.shipperOf(checkpoint) !== undefined || Number(statOf(path)?.size) === (statSize ?? seen))
-        continue;
+      const stats = this.#sink.shipperOf(checkpoint) === undefined ? statOf(path) : undefined;
+      if (stats === undefined || Number(stats.size) === (statSize ?? seen)) continue;
       const cause = "possible loss (it changed unread, and no entry selects it any more)";
       this.record({ ...linesOf(checkpoint), fate: "possibly-lost", closesBy: "return", cause });
     }
@@ -152,40 +165,59 @@ export class FateRecorder {
 
   /** Call this before the watermarks advance. */
   reconcile(): void {
-    const { name, checkpoints, shipperOf } = this.#sink;
+    const { name, checkpoints } = this.#sink;
     for (const loss of this.#unsaved.splice(0)) this.#recordAgain(loss);
-    for (const [file, { path, ranges: unsent }] of checkpoints.skips.unsent()) {
-      const entry = shipperOf({ path, entry: "" }) ?? "";
-      const owner = checkpoints.everNamed(file) ?? {
-        entry,
-        topic: this.#deps.entryAt(entry)?.topic ?? ANY_TOPIC,
-      };
-      const lines = { entry: owner.entry, topic: owner.topic, path, file, fate: "withheld" } as const;
-      const ranges = this.#unrecorded(lines, unsent, ({ fate }) => fate === "withheld");
-      if (ranges.length > 0) this.record({ ...lines, ranges, cause: "skipped by a rate limit" });
-    }
-    for (const item of this.#deps.ledger.items) {
-      if (item.source?.sink !== name) continue;
-      if (item.fate === "withheld") this.#followSkips(item, item.source);
-      else if (item.closesBy !== undefined) this.#followFile(item, item.source);
+    const skipped = this.#deps.ledger.items.filter(
+      ({ fate, source }) => fate === "skipped" && source?.sink === name,
+    );
+    for (const item of skipped) this.#followSkips(item);
+    for (const [stream, unsent] of checkpoints.skips.unsent()) this.#recordSkips(stream, unsent);
+  }
+
+  /** Call this when the watermarks have advanced. */
+  followReturns(): void {
+    const { name, checkpoints, shipperOf } = this.#sink;
+    const { ledger, watermarkOf, onReturn, clock } = this.#deps;
+    for (const item of ledger.items) {
+      const { source, closesBy, topic } = item;
+      if (source?.sink !== name || closesBy === undefined) continue;
+      const checkpoint = checkpoints.everNamed(source.stream ?? "");
+      const entry = shipperOf(checkpoint ?? source);
+      const throughMs = entry === undefined ? undefined : watermarkOf({ entry, topic });
+      const nowMs = clock.wallMs();
+      switch (nextStep(item, { checkpoint, throughMs, nowMs })) {
+        case "owe-again":
+          ledger.replace(item, { ...item, returnedAtMs: nowMs });
+          onReturn();
+          break;
+        case "reopen":
+          ledger.replace(item, { ...item, returnedAtMs: undefined });
+          break;
+        case "make-final":
+          ledger.replace(item, { ...item, returnedAtMs: undefined, closesBy: undefined });
+          break;
+        case "remove":
+          ledger.replace(item, undefined);
+          break;
+        case "keep":
+      }
     }
   }
 
-  /** Call this when the watermarks have advanced. A file that has returned is owed until its entry has passed the return. */
-  closeDelivered(): void {
-    const { name, checkpoints, shipperOf } = this.#sink;
-    const { ledger, watermarkOf } = this.#deps;
-    for (const item of ledger.items) {
-      const { source, returnedAtMs, topic } = item;
-      if (source?.sink !== name || returnedAtMs === undefined) continue;
-      const entry = shipperOf(checkpoints.everNamed(source.stream ?? "") ?? source);
-      if (entry !== undefined && watermarkOf({ entry, topic }) >= returnedAtMs)
-        ledger.replace(item, undefined);
-    }
+  #recordSkips(file: StreamId, { path, ranges: unsent }: UnsentSkips): void {
+    const { checkpoints, shipperOf } = this.#sink;
+    const checkpoint = checkpoints.everNamed(file);
+    const entry = checkpoint?.entry ?? shipperOf({ path, entry: "" }) ?? "";
+    const topic = checkpoint?.topic ?? this.#deps.entryAt(entry)?.topic ?? ANY_TOPIC;
+    const lines = { entry, topic, path, file, fate: "skipped" } as const;
+    const ranges = this.#unrecorded(lines, unsent, ({ fate }) => fate === "skipped");
+    if (ranges.length > 0) this.record({ ...lines, ranges, cause: "skipped by a rate limit" });
   }
 
   /** Ranges leave the skip journal when a replay has sent them, or when their file is gone. */
-  #followSkips(item: LedgerItem, source: ItemSource): void {
+  #followSkips(item: LedgerItem): void {
+    const { source, fate } = item;
+    if (source === undefined || fate !== "skipped") return;
     const { ledger } = this.#deps;
     const summary = this.#sink.checkpoints.skips.summaryOf(source.stream as StreamId);
     const ranges = subtract(source.ranges, summary?.ranges ?? []);
@@ -204,24 +236,6 @@ export class FateRecorder {
     });
   }
 
-  #followFile(item: LedgerItem, source: ItemSource): void {
-    const { ledger, onReturn, clock } = this.#deps;
-    const { returnedAtMs } = item;
-    const checkpoint = this.#sink.checkpoints.everNamed(source.stream ?? "");
-    const entry = isBack(item, checkpoint) ? this.#sink.shipperOf(checkpoint ?? source) : undefined;
-    if (item.fate === "dropped") {
-      if (entry !== undefined || checkpoint === undefined) ledger.replace(item, undefined);
-    } else if (entry === undefined) {
-      // Only its checkpoint identifies a file.
-      const closesBy = checkpoint && item.closesBy;
-      if (returnedAtMs !== undefined || closesBy === undefined)
-        ledger.replace(item, { ...item, closesBy, returnedAtMs: undefined });
-    } else if (returnedAtMs === undefined || returnedAtMs > clock.wallMs()) {
-      ledger.replace(item, { ...item, returnedAtMs: clock.wallMs() });
-      onReturn();
-    }
-  }
-
   #unrecorded(
     lines: Omit<MissingLines, "cause">,
     ranges: readonly ByteRange[],
@@ -233,7 +247,7 @@ export class FateRecorder {
 
   #sourceOf({ entry, path, file, fate, ranges = [] }: Omit<MissingLines, "cause">): ItemSource {
     // The skip journal has stream IDs already.
-    const checkpoint = fate === "withheld" ? undefined : this.#sink.checkpoints.everNamed(file ?? "");
+    const checkpoint = fate === "skipped" ? undefined : this.#sink.checkpoints.everNamed(file ?? "");
     return { sink: this.#sink.name, entry, path, stream: checkpoint ? streamIdOf(checkpoint) : file, ranges };
   }
 }
@@ -242,15 +256,15 @@ export function qualifiedPattern(sink: string, topic: string): string {
   return qualifiedTopic({ sink, topic: topicPattern(topic) });
 }
 
-/** Whether an entry that selects the file will ship the item's lines, or report them anew. */
-function isBack(item: LedgerItem, checkpoint: Checkpoint | undefined): boolean {
-  if (item.closesBy !== "return") return false;
-  if (isUnselected(item)) return checkpoint !== undefined || item.returnedAtMs !== undefined;
-  return checkpoint !== undefined && checkpoint.presence !== "missing";
+/** Whether the backlog is less than a line. */
+function isUnfinishedLine(checkpoint: Checkpoint, [from, to]: ByteRange): boolean {
+  if (to - from > UNFINISHED_BYTES_MAX) return false;
+  const rest = peekKnown(checkpoint, (fd) => bytesAt(fd, from, to - from));
+  return rest?.length === to - from && !rest.includes("\n");
 }
 
 function isUnselected({ fate }: Pick<LedgerItem, "fate">): boolean {
-  return fate === "deselected" || fate === "dropped";
+  return fate === "deselected" || fate === "unfinished";
 }
 
 function isUnacknowledged({ acknowledged }: LedgerItem): boolean {

@@ -46,6 +46,7 @@ export function respondToWatermarkQuery(
     if (!isRepeated || !isBehind()) writer.reported(query.spreadMs);
     const earliest = earliestOf(sources, query.topic);
     const gaps = gapsIn(writer.ledger.gaps, widenedBySkew(query, aheadMs));
+    writer.ledger.seal(gaps);
     const isOfSelection = ({ source, topic }: GapItem) =>
       source === undefined
         ? query.files === undefined || earliestOf(sources, topic) !== undefined

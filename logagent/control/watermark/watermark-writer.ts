@@ -7,6 +7,7 @@ import type { VersionedFile } from "../../../base/fs/versioned-file.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
+import { splitQualifiedTopic } from "../../../conf/collect/sink-names.ts";
 import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { acknowledgedKey, type HostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
 import { allGaps, covers } from "../../../conf/fleet/verdict.ts";
@@ -69,7 +70,7 @@ export class WatermarkWriter {
   /** The number of changes to the ledger, and how many of them the file has. */
   #changes = 0;
   #savedChanges = 0;
-  #fileWritten: Promise<void> = Promise.resolve();
+  #fileWritten: Promise<unknown> = Promise.resolve();
   #settling: { readonly digest: string | undefined; readonly untilMs: number } | undefined;
   /** Undefined until the agent has read its keys. */
   #host: { readonly key: string; readonly hasSettings: boolean; readonly revision: number } | undefined;
@@ -107,9 +108,11 @@ export class WatermarkWriter {
     this.watermarks = new Watermarks(deps, saved);
     // A fate is durable before any checkpoint that passes its lines.
     for (const { checkpoints } of deps.sinks)
-      checkpoints.onSnapshot.push(() =>
-        this.#savedChanges === this.#changes ? undefined : this.#writeFile(),
-      );
+      checkpoints.onSnapshot.push(async () => {
+        const failure = this.#savedChanges === this.#changes ? undefined : await this.#writeFile();
+        if (failure !== undefined) throw failure;
+      });
+    if (saved !== undefined) deps.ledger.restore(gapsOfRemovedSinks(saved, deps));
   }
 
   /** Without its file the agent claims nothing about the past, and takes the gaps from the key. */
@@ -125,11 +128,12 @@ export class WatermarkWriter {
   /** Takes the host's current keys. A key that was deleted, dismissed or written by another process is written again. */
   observe(host: HostKeys, keys: ReadonlyMap<string, KeyValue>): void {
     this.#noteConfig();
-    this.#observeKey(host, keys);
-    this.ledger.applyAcknowledged(readAcknowledged(keys.get(acknowledgedKey(host))?.value));
+    const acknowledged = readAcknowledged(keys.get(acknowledgedKey(host))?.value);
+    this.#observeKey(host, keys, acknowledged);
+    this.ledger.applyAcknowledged(acknowledged);
   }
 
-  #observeKey(host: HostKeys, keys: ReadonlyMap<string, KeyValue>): void {
+  #observeKey(host: HostKeys, keys: ReadonlyMap<string, KeyValue>, acknowledged: readonly Gap[]): void {
     const key = watermarkKey(host);
     const kv = keys.get(key);
     const revision = kv?.modRevision ?? 0;
@@ -138,7 +142,8 @@ export class WatermarkWriter {
     if (isKnown) return;
     const stored = kv && readStoredWatermarks(kv.value);
     if (stored?.instance === this.#deps.instance && stored.state === "active") return;
-    if (stored !== undefined && !this.#instances.includes(stored.instance)) this.#inherit(stored);
+    if (stored !== undefined && !this.#instances.includes(stored.instance))
+      this.#inherit(stored, acknowledged);
     this.#written = undefined;
     this.#writeKeyBy(0);
   }
@@ -184,6 +189,7 @@ export class WatermarkWriter {
     readonly isDrained?: boolean;
     readonly signal: AbortSignal;
   }): Promise<void> {
+    if (isFinished) this.watermarks.finish();
     await this.#writeFile();
     if (this.#host === undefined) return;
     this.#stop = isDrained ? "drained" : "pending";
@@ -224,13 +230,15 @@ export class WatermarkWriter {
   }
 
   /** If another data directory had this agent ID, nothing shows what became of the lines after its watermarks. */
-  #inherit(stored: StoredWatermarks): void {
+  #inherit(stored: StoredWatermarks, acknowledged: readonly Gap[]): void {
     const own = allGaps(this.watermarks.summary, []);
     const isOwn = (gap: Gap) => own.some((one) => covers(one, gap));
-    const inherited = allGaps(stored, []).filter((gap) => !isOwn(gap));
+    const inherited = allGaps(stored, acknowledged).filter((gap) => !isOwn(gap));
     // Without its checkpoint, nothing shows whether an entry ships a deselected backlog after all.
     this.ledger.restore(
-      inherited.map((gap) => (gap.fate === "deselected" ? { ...gap, fate: "possibly-lost" } : gap)),
+      inherited.map((gap) =>
+        gap.fate === "deselected" && gap.acknowledged === undefined ? { ...gap, fate: "possibly-lost" } : gap,
+      ),
     );
     const isSameFolder = stored.savedInstance !== undefined && stored.savedInstance === this.#savedInstance;
     if (stored.state !== "active" || isSameFolder) return;
@@ -254,13 +262,13 @@ export class WatermarkWriter {
     this.#loop.wake();
   }
 
-  /** Writes run one at a time. */
-  #writeFile(): Promise<void> {
+  /** Writes run one at a time. Resolves to the error, if there is one. */
+  #writeFile(): Promise<unknown> {
     this.#fileWritten = this.#fileWritten.then(() => this.#writeFileNow());
     return this.#fileWritten;
   }
 
-  async #writeFileNow(): Promise<void> {
+  async #writeFileNow(): Promise<unknown> {
     const { clock, log } = this.#deps;
     const changes = this.#changes;
     const instances = this.#instances;
@@ -275,10 +283,12 @@ export class WatermarkWriter {
       });
       this.#savedChanges = changes;
       this.#savedInstance = instances[0];
+      return undefined;
     } catch (error) {
       // The checkpoints report a failing data disk.
       log.debug({ reason: errorMessage(error) }, "watermarks not saved, trying again");
       this.#fileDueMs = clock.monotonicMs() + MEASURE_MS;
+      return error;
     }
   }
 
@@ -338,4 +348,22 @@ export class WatermarkWriter {
       timeout.abort("ended");
     }
   }
+}
+
+/** The agent doesn't open the checkpoints of a sink that its config has lost. It knows only which of its topics were behind. */
+function gapsOfRemovedSinks({ topics, savedAtMs }: SavedWatermarks, { sinks }: WatermarkWriterDeps): Gap[] {
+  const latestMs = Math.max(savedAtMs - BEHIND_MS, ...topics.map(({ throughMs }) => throughMs));
+  const reason = "possible loss: its sink was removed with a backlog";
+  return topics
+    .filter(
+      ({ topic, throughMs }) =>
+        throughMs < latestMs && !sinks.some(({ name }) => name === splitQualifiedTopic(topic).sink),
+    )
+    .map(({ topic, throughMs }) => ({
+      topic,
+      fromMs: throughMs,
+      toMs: savedAtMs,
+      fate: "possibly-lost",
+      reason,
+    }));
 }

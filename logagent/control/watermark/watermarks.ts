@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { counted } from "../../../base/text/format.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
-import { mayHideLines } from "../../../conf/diagnostics/problems.ts";
+import { definitionOf, mayHideLines, type Problem } from "../../../conf/diagnostics/problems.ts";
 import {
   ANY_TOPIC,
   earliestOf,
@@ -71,6 +71,8 @@ export class Watermarks {
   readonly #running: Map<string, Shipper | undefined>;
   /** By {@link entryKey}. The backlog of a removed entry was meant for its routes. */
   readonly #configs = new Map<string, Entry>();
+  /** From before a task began to stop. */
+  readonly #obstacles = new WeakMap<Shipper, Problem | undefined>();
   readonly #recorders: ReadonlyMap<Sink, FateRecorder>;
   /** The last measurement, once the tasks are stopping. */
   #frozen: readonly SourceWatermark[] | undefined;
@@ -135,7 +137,7 @@ export class Watermarks {
     const recorders = this.#deps.config().applied === undefined ? [] : [...this.#recorders];
     const undecided = recorders.flatMap(([sink, recorder]) => this.#recordFates(sink, recorder));
     const ofSinks = sinks.flatMap((sink) => this.#ofSink(sink));
-    for (const [, recorder] of recorders) recorder.closeDelivered();
+    for (const [, recorder] of recorders) recorder.followReturns();
     const all = [...ofHost, ...undecided, ...ofSinks, ...this.#ofReturnedFiles()];
     this.#topics = byTopic(all);
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
@@ -144,6 +146,11 @@ export class Watermarks {
       this.#configs.delete(key);
     }
     return all;
+  }
+
+  /** After a final stop or `--once`, the entries owe nothing that is written later. */
+  finish(): void {
+    this.#running.clear();
   }
 
   /** Call this before the tasks stop. A host without tasks would look complete. */
@@ -197,9 +204,15 @@ export class Watermarks {
       if (current.has(key) || !key.startsWith(prefix)) continue;
       this.#running.delete(key);
       const entry = key.slice(prefix.length);
-      if (task?.watermark?.(this.#barrier).lags.length) recorder.recordUnreadMessages(task.entry);
-      if (this.#previousMs(name, entry) < this.#deps.clock.wallMs() - BEHIND_MS)
-        recorder.recordUnreadGrowth(entry);
+      const isBehind = this.#previousMs(name, entry) < this.#deps.clock.wallMs() - BEHIND_MS;
+      if (task === undefined || isBehind) recorder.recordUnreadGrowth(entry);
+      if (task === undefined) continue;
+      const obstacle = this.#obstacles.get(task);
+      if (!isFileEntry(task.entry) && task.watermark?.(this.#barrier).lags.length)
+        recorder.recordUnread(task.entry, "with a backlog");
+      // A mistake in the entry itself hides nothing that the operator meant to select.
+      else if (obstacle !== undefined && definitionOf(obstacle.code).isFixedInConfig !== true)
+        recorder.recordUnread(task.entry, `during ${obstacle.code}`);
     }
     return [];
   }
@@ -258,7 +271,9 @@ export class Watermarks {
 
   #measureTask(sink: string, task: Shipper): SourceWatermark[] {
     const { entry } = task;
-    const { scanned, lags, topics = [] } = task.watermark?.(this.#barrier) ?? NO_WATERMARK;
+    const watermark = task.watermark?.(this.#barrier) ?? NO_WATERMARK;
+    const { scanned, lags, topics = [] } = watermark;
+    if (watermark !== NO_WATERMARK) this.#obstacles.set(task, watermark.obstacle);
     const previousMs = this.#previousMs(sink, entry.path);
     const ofEntry = { sink, path: entry.path, kind: isFileEntry(entry) ? "glob" : "messages" } as const;
     const all: SourceWatermark[] = [];

@@ -219,7 +219,8 @@ export class TailSource {
     this.#newestBarrier = newest;
     const lags = this.#watermark.lags();
     if (newest.isUrgent && lags.length > 0) flush.hurry();
-    return { scanned: this.#watermark.scanned, lags, topics: this.shipping.topicTurns.names };
+    const { scanned, obstacle } = this.#watermark;
+    return { scanned, obstacle, lags, topics: this.shipping.topicTurns.names };
   }
 
   /**
@@ -241,7 +242,7 @@ export class TailSource {
   /** Aborts waiting deliveries, and stops reading. Files stay open. */
   async stop(): Promise<void> {
     this.#fullyRead ??= [...this.files]
-      .filter((file) => !file.hasUnread && file.stream.shipment === undefined)
+      .filter((file) => this.#watermark.hasSentAllRecords(file))
       .map(({ checkpoint, cursor }) => ({ checkpoint, cursor }));
     const reason = new Error("the task is stopping");
     this.#stopping.abort(reason);
@@ -279,7 +280,7 @@ export class TailSource {
     this.streams.clear();
   }
 
-  /** A removed entry owes neither an unfinished record, nor what was written after its last read. */
+  /** A removed entry owes neither an unfinished line, nor what was written after its last read. */
   #reportUnselectedEnds(): void {
     const { owners, onMissing } = this.#context.deps;
     for (const { checkpoint, cursor } of this.#fullyRead ?? []) {
@@ -288,7 +289,7 @@ export class TailSource {
       const cause = "no record yet when its entry was removed";
       onMissing?.({
         ...linesOf(checkpoint),
-        fate: "dropped",
+        fate: "unfinished",
         closesBy: "return",
         ranges: [[offset, seen]],
         cause,

@@ -52,8 +52,8 @@ export class CheckpointStore implements AsyncDisposable {
   onChange: ((changed: Checkpoint | string) => void) | undefined;
   /** These hooks run before each write, which includes their changes. */
   readonly beforeWrite: (() => Promise<void>)[] = [];
-  /** Called at the instant that a write captures the checkpoints. The write waits for these hooks, which must not reject. */
-  readonly onSnapshot: (() => Promise<void> | undefined)[] = [];
+  /** Called at the instant that a write captures the checkpoints. The write waits for these hooks, and fails if one does. */
+  readonly onSnapshot: (() => Promise<void>)[] = [];
   readonly tombstones: Tombstones;
   readonly skips: SkipJournal;
   readonly #options: CheckpointStoreOptions;
@@ -370,7 +370,9 @@ export class CheckpointStore implements AsyncDisposable {
       },
       this.#cache,
     );
-    if (this.onSnapshot.length > 0) await Promise.all(this.onSnapshot.map((hook) => hook()));
+    if (this.onSnapshot.length > 0)
+      for (const hook of await Promise.allSettled(this.onSnapshot.map((run) => run())))
+        if (hook.status === "rejected") throw hook.reason;
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content, this.#cache));
     // The folder may have been deleted while the agent was running.
     if (how.isRetry) await disk.makeFolder(folder);

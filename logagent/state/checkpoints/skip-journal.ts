@@ -50,7 +50,7 @@ export class SkipJournal {
   /** Skipped lines that can no longer be sent, since the agent started. */
   linesLost = 0;
   /** Called before and after skipped lines are given up. */
-  aroundLoss: (() => void) | undefined;
+  aroundLoss: ((stream: StreamId, unsent: UnsentSkips) => void) | undefined;
   readonly #options: SkipJournalOptions;
   readonly #folder: string;
   /** By stream ID: the ranges that the checkpoint has not passed yet. */
@@ -148,13 +148,13 @@ export class SkipJournal {
   lose(stream: StreamId, from: number): number {
     const unsent = this.#unsent.get(stream);
     if (unsent === undefined || from >= (unsent.ranges.at(-1)?.[1] ?? 0)) return 0;
-    this.aroundLoss?.();
+    this.aroundLoss?.(stream, unsent);
     const lines = settle(unsent, [[from, Number.POSITIVE_INFINITY]]);
     unsent.lostLines = lines + (this.#hasRecentLoss(unsent) ? unsent.lostLines : 0);
     unsent.lostAtMs = this.#options.clock.wallMs();
     this.linesLost += lines;
     this.#dirty.add(stream);
-    this.aroundLoss?.();
+    this.aroundLoss?.(stream, unsent);
     return lines;
   }
 

@@ -8,10 +8,10 @@ const FILES_LISTED_MAX = 3;
 
 export const itemSchema = gapSchema.extend({
   /**
-   * Two fates are no gaps. `withheld`: a rate limit has skipped the lines, and a replay can still send them. `dropped`: the bytes
+   * Two fates are no gaps. `skipped`: a rate limit has skipped the lines, and a replay can still send them. `unfinished`: the bytes
    * were no record yet when their entry was removed.
    */
-  fate: z.enum([...GAP_FATES, "withheld", "dropped"]).optional(),
+  fate: z.enum([...GAP_FATES, "skipped", "unfinished"]).optional(),
   /** When the agent noticed the first and the last of these lines. */
   firstNoticedMs: z.number(),
   lastNoticedMs: z.number(),

@@ -9,6 +9,8 @@ import { type ItemSource, type LedgerItem, merged, mergeItems } from "./ledger-i
 export const ITEMS_MAX = { closable: 20_000, final: 256 } as const;
 /** Further ranges of a stream begin a new item. */
 const RANGES_MAX = 256;
+/** A flood skips lines again and again, and those items last as long as their file. */
+const SKIPS_JOINED_WITHIN_MS = 1_800_000;
 const TEXT_CHARACTERS_MAX = 200;
 
 export type GapItem = LedgerItem & Gap;
@@ -28,6 +30,7 @@ export class Ledger {
   onChange: (() => void) | undefined;
   /** By path. Items without a source are under undefined. */
   readonly #items = new Map<string | undefined, Set<LedgerItem>>();
+  readonly #sealed = new WeakSet<LedgerItem>();
   #acknowledged: readonly Gap[] = [];
   #addedSinceCompaction = 0;
 
@@ -60,6 +63,7 @@ export class Ledger {
 
   /** Adds saved items, or gaps that have only their published form. */
   restore(items: readonly (LedgerItem | Gap)[]): void {
+    this.#addedSinceCompaction += items.length;
     for (const item of items)
       this.replace(undefined, { firstNoticedMs: item.fromMs, lastNoticedMs: item.toMs, ...item });
   }
@@ -72,10 +76,17 @@ export class Ledger {
       ...times,
       reason: clipped(reason, TEXT_CHARACTERS_MAX),
     });
-    const earlier = this.ofStream(fields.source).findLast((one) => continues(item, one));
+    const earlier = this.ofStream(fields.source).findLast(
+      (one) => !this.#sealed.has(one) && continues(item, one),
+    );
     const ranges = union([...(earlier?.source?.ranges ?? []), ...fields.source.ranges]);
     this.replace(earlier, withRanges({ ...item, ...(earlier && merged([earlier, item])) }, ranges));
     if (earlier === undefined && ++this.#addedSinceCompaction >= ITEMS_MAX.final) this.#compact();
+  }
+
+  /** An operator has seen these items, and may acknowledge them. So later losses don't extend them. */
+  seal(items: readonly LedgerItem[]): void {
+    for (const item of items) this.#sealed.add(item);
   }
 
   /** Undefined adds or removes an item. */
@@ -118,8 +129,10 @@ export class Ledger {
 
   /** The newest items stay as they are. The others are merged, and the oldest acknowledgments are left to the store. */
   #compact(): void {
-    this.#addedSinceCompaction = 0;
-    const all = this.gaps.sort((a, b) => b.lastNoticedMs - a.lastNoticedMs);
+    // A merged backlog would be recorded again. The checkpoints bound the number of those items.
+    const all = this.gaps
+      .filter(({ fate, closesBy }) => fate !== "deselected" || closesBy === undefined)
+      .sort((a, b) => b.lastNoticedMs - a.lastNoticedMs);
     const old = [
       ...all.filter(({ closesBy }) => closesBy !== undefined).slice(ITEMS_MAX.closable),
       ...all.filter(({ closesBy }) => closesBy === undefined).slice(ITEMS_MAX.final),
@@ -132,23 +145,25 @@ export class Ledger {
         0,
       ).slice(-ITEMS_MAX.final),
     );
+    this.#addedSinceCompaction = 0;
   }
 }
 
 function isGap(item: LedgerItem): item is GapItem {
-  return item.fate !== "withheld" && item.fate !== "dropped" && item.returnedAtMs === undefined;
+  return item.fate !== "skipped" && item.fate !== "unfinished" && item.returnedAtMs === undefined;
 }
 
 /** Whether its lines are missing, and no operator has accepted that. */
 export function isOpen({ fate, acknowledged, returnedAtMs }: LedgerItem): boolean {
-  return fate !== "dropped" && acknowledged === undefined && returnedAtMs === undefined;
+  return fate !== "unfinished" && acknowledged === undefined && returnedAtMs === undefined;
 }
 
 function continues(item: LedgerItem, earlier: LedgerItem): boolean {
   if (!isOpen(item) || !isOpen(earlier) || (earlier.source?.ranges.length ?? 0) >= RANGES_MAX) return false;
   const isSameKind =
     earlier.topic === item.topic && earlier.fate === item.fate && earlier.closesBy === item.closesBy;
-  return isSameKind && item.fromMs <= earlier.toMs && earlier.fromMs <= item.toMs;
+  const pauseMaxMs = item.fate === "skipped" ? SKIPS_JOINED_WITHIN_MS : 0;
+  return isSameKind && item.fromMs <= earlier.toMs + pauseMaxMs && earlier.fromMs <= item.toMs;
 }
 
 function withRanges(item: LedgerItem, ranges: readonly ByteRange[]): LedgerItem {

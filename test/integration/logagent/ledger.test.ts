@@ -22,13 +22,13 @@ async function openHost() {
     logctl,
     logagent,
     log: `${agent.logs}/app/a.log`,
-    async collect(fields = {}, glob = "app/*.log") {
+    async collect(fields = {}, glob = "app/*.log", { isRunning = true } = {}) {
       const path = `${agent.logs}/${glob}`;
       const value = JSON.stringify([{ path, topic: "app", ...fields }]);
       await client.put(`/logagent/${AGENT_IP}/collect_config`, value, {
         signal: AbortSignal.timeout(20_000),
       });
-      await eventually(async () => assert.ok((await agent.tasks()).includes(path)));
+      if (isRunning) await eventually(async () => assert.ok((await agent.tasks()).includes(path)));
     },
     ships: (text: string) =>
       eventually(() => assert.ok(readFileSync(`${out}/app.log`, "utf8").includes(text))),
@@ -104,7 +104,18 @@ test("skipped lines fail --once, and are lost in the hour of their writing when 
   const until = new Date().toISOString();
   await host.ships("last");
   assert.deepEqual(await host.fates(), []);
+  const replay = await host.logctl(
+    "replay",
+    "--withheld",
+    "--host",
+    AGENT_IP,
+    "--since=1h",
+    "--topic=scratch",
+    "--wait",
+  );
+  assert.equal(replay.code, 0, replay.stdout + replay.stderr);
   await host.agent.running().stop();
+  assert.equal((await host.logctl("watermark", "--dismiss", "--group=all")).code, 4);
   const { code, leftOut } = await host.once();
   assert.deepEqual([code, Object.keys(leftOut)], [1, ["skippedBytes"]]);
   await host.agent.restart();
@@ -133,3 +144,29 @@ test("a loss fails every retry of --once until it is acknowledged, and the next 
   rmSync(host.log);
   assert.equal((await host.once("--acknowledge", "in advance")).code, 1);
 });
+
+test("a stack trace that waits for its timeout is a gap when its entry is removed", async () => {
+  await using host = await openHost();
+  writeFileSync(host.log, "A first\nA second\n at x\n");
+  await host.collect({ multiline: { start: "^A", timeoutMs: 60_000 } });
+  await host.ships("first");
+  await host.collect({}, "new/*.log");
+  assert.deepEqual(await host.fates(), ["deselected"]);
+});
+
+for (const [name, text, change, fates] of [
+  ["has grown", "one\n", (log: string) => appendFileSync(log, "two\n"), ["possibly-lost"]],
+  ["is deleted", "one\n", rmSync, []],
+  ["ends in an unfinished line", "one\ntw", () => undefined, []],
+] as const)
+  test(`a path edit during a stop leaves ${fates[0] ?? "no"} lines if the log ${name}`, async () => {
+    await using host = await openHost();
+    writeFileSync(host.log, text);
+    await host.collect();
+    await host.ships("one");
+    await host.agent.running().stop();
+    change(host.log);
+    await host.collect({}, "new/*.log", { isRunning: false });
+    await host.agent.restart();
+    assert.deepEqual(await host.fates(), fates);
+  });

@@ -120,7 +120,7 @@ suite("the verdict is found wrong with", () => {
     });
   });
 
-  const neverReturns: Fault = (mock) => mock.method(FateRecorder.prototype, "reconcile", () => undefined);
+  const neverReturns: Fault = (mock) => mock.method(FateRecorder.prototype, "followReturns", () => undefined);
   finds("a gap that outlasts its repair", HAS_CAUSE, scenario(...rejection), (mock) =>
     mock.method(Ledger.prototype, "settle", () => undefined),
   );

@@ -1,10 +1,11 @@
 import { getOrCompute } from "../../../../base/memoize.ts";
-import { holdsWatermark } from "../../../../conf/diagnostics/problems.ts";
+import { holdsWatermark, type Problem } from "../../../../conf/diagnostics/problems.ts";
 import { msOf } from "../../../files/times.ts";
 import { NO_TOPIC } from "../../../outputs/output.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { type Barrier, type Lag, PendingEnds } from "../../barrier.ts";
+import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
 import type { Streams } from "../task/streams.ts";
@@ -28,7 +29,7 @@ export class FileWatermark {
   /** Call this after a poll of all files and then a search, both later than the barrier. Does nothing if they may have missed lines. */
   noteEnds(barrier: Barrier): void {
     this.#reportUnrecordedLosses();
-    if (this.#hasErrors || this.#streams.all.some(awaitsScan)) return;
+    if (this.obstacle !== undefined || this.#streams.all.some(awaitsScan)) return;
     for (const stream of this.#streams.all) {
       const end = this.#hasUnknownSize(stream)
         ? WHOLE
@@ -61,9 +62,9 @@ export class FileWatermark {
     return lags;
   }
 
-  get #hasErrors(): boolean {
+  get obstacle(): Problem | undefined {
     const { problems, metadata, deps } = this.#streams.context;
-    return [...problems.all, ...(metadata?.problems ?? [])].some((one) => {
+    return [...problems.all, ...(metadata?.problems ?? [])].find((one) => {
       // Only the API server knows the volumes of new pods.
       if (one.code === "kubernetes-unavailable") return deps.volumes !== undefined;
       return holdsWatermark(one);
@@ -98,13 +99,19 @@ export class FileWatermark {
 
   /** Such a line is no record yet. Text that a timeout will ship is waited for. */
   #hasOnlyUnfinishedLine(stream: Stream): boolean {
-    const { files, context } = this.#streams;
+    const { files } = this.#streams;
     if (!stream.isActive || stream.shipment !== undefined || stream.cursor?.acks.isSettled === false)
       return false;
     const file = files.get(stream);
     if (file === undefined)
       return stream.state === "closed" && stream.lastClose?.flushAtMs === Number.POSITIVE_INFINITY;
-    const timeouts = timeoutsOfFile(context.settings.rulesOf(file.checkpoint), file.checkpoint.path);
-    return !file.hasUnread && nextFlushMs(timeouts, file.flushed) === Number.POSITIVE_INFINITY;
+    return this.hasSentAllRecords(file);
+  }
+
+  /** Whether nothing is left of what the last poll saw, except text that no timeout will ship. */
+  hasSentAllRecords({ checkpoint, stream, cursor, size, hasUnread, flushed }: OpenFile): boolean {
+    if (hasUnread || stream.shipment !== undefined) return false;
+    const timeouts = timeoutsOfFile(this.#streams.context.settings.rulesOf(checkpoint), checkpoint.path);
+    return size <= cursor.offset || nextFlushMs(timeouts, flushed) === Number.POSITIVE_INFINITY;
   }
 }

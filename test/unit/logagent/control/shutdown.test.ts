@@ -104,11 +104,11 @@ const ITEM = {
 test("lost, rejected and skipped lines make a run incomplete, and filtered or sampled ones don't", () => {
   const outcome = (fields: object) =>
     outcomeOf({ ...ONCE, ledger: { ...NO_GAPS, items: [{ ...ITEM, ...fields }] } });
-  for (const fate of ["lost", "possibly-lost", "rejected", "deselected", "withheld", undefined]) {
+  for (const fate of ["lost", "possibly-lost", "rejected", "deselected", "skipped", undefined]) {
     assert.equal(outcome({ fate }).failures.length, 1, fate);
     assert.deepEqual(outcome({ fate, acknowledged: { by: "ann", atMs: 2, reason: "known" } }).failures, []);
   }
-  assert.deepEqual(outcome({ fate: "dropped" }).failures, []);
+  assert.deepEqual(outcome({ fate: "unfinished" }).failures, []);
   assert.deepEqual(outcome({}).leftOut, { filteredLines: 2, sampledLines: 3, lostBytes: 7 });
 });
 

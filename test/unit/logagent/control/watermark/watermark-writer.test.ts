@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { Entry } from "../../../../../conf/collect/entry.ts";
-import { hostKeys, watermarkKey } from "../../../../../conf/fleet/keys.ts";
+import { problem } from "../../../../../conf/diagnostics/problems.ts";
+import { acknowledgedKey, hostKeys, watermarkKey } from "../../../../../conf/fleet/keys.ts";
 import { gapsIn } from "../../../../../conf/fleet/verdict.ts";
 import { earliestOf } from "../../../../../conf/fleet/watermark.ts";
 import { type ConfigState, NO_CONFIG } from "../../../../../logagent/control/status/config-state.ts";
 import { respondToWatermarkQuery } from "../../../../../logagent/control/watermark/respond.ts";
 import { limitedTopics, publishedGaps } from "../../../../../logagent/control/watermark/summary.ts";
+import { watermarkFile } from "../../../../../logagent/control/watermark/watermark-file.ts";
 import { WatermarkWriter } from "../../../../../logagent/control/watermark/watermark-writer.ts";
 import type { Barrier, Lag } from "../../../../../logagent/inputs/barrier.ts";
 import { initialStatus } from "../../../../../logagent/inputs/lazy-task.ts";
@@ -61,6 +63,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
       sinks: [
         {
           ...watermarkSink(supervisor, host.losses as never),
+          shipperOf: () => undefined,
           onMissing: (listener) => {
             host.report = listener;
           },
@@ -293,4 +296,61 @@ test("a healthy host passes although its first measurement stalls", async (t) =>
     { times: 1 },
   );
   assert.equal((await ask()).cause, undefined);
+});
+
+for (const [code, fates] of [
+  ["folder-permission-denied", ["possibly-lost"]],
+  ["not-a-regular-file", []],
+] as const)
+  test(`an entry that is removed during ${code} leaves ${fates[0] ?? "no"} lines`, async (t) => {
+    const host = hostFixture(t);
+    const { writer, task, supervisor } = await host.start();
+    const obstacle = problem(code, { path: "/log", action: "read", reason: "no" } as never);
+    task.watermark = (scanned) => ({ scanned, lags: [], obstacle });
+    writer.watermarks.measure();
+    supervisor.shippers = [];
+    writer.watermarks.measure();
+    assert.deepEqual(
+      writer.ledger.gaps.map(({ fate }) => fate),
+      fates,
+    );
+  });
+
+test("a new data directory inherits a deselected backlog with its acknowledgment", async (t) => {
+  const { writer } = await hostFixture(t).start();
+  const gap = { topic: "web", fate: "deselected", fromMs: 1, toMs: 2, reason: "" };
+  const acknowledged = [{ ...gap, acknowledged: { by: "ann", atMs: 3, reason: "known" } }];
+  const kv = (value: object) => ({ value: Buffer.from(JSON.stringify(value)), modRevision: 9 }) as never;
+  const stored = { state: "finished", instance: "other", groups: [], topics: [], gaps: [gap] };
+  writer.observe(
+    HOST,
+    new Map([
+      [watermarkKey(HOST), kv(stored)],
+      [acknowledgedKey(HOST), kv({ acknowledged })],
+    ]),
+  );
+  assert.deepEqual(
+    [writer.watermarks.summary.gaps, writer.watermarks.summary.acknowledged],
+    [[], acknowledged],
+  );
+});
+
+test("a removed sink leaves a gap in each of its topics that was behind", async (t) => {
+  const host = hostFixture(t);
+  const topics = Object.entries({ web: 9, "old/late": 5, "old/idle": 9 }).map(([topic, throughMs]) => ({
+    topic,
+    throughMs,
+  }));
+  await host.disk.makeFolder("/data");
+  await watermarkFile(host.disk, "/data").write({
+    topics,
+    gaps: [],
+    entries: [],
+    instances: [],
+    savedAtMs: 10,
+  });
+  assert.deepEqual(
+    (await host.start()).writer.ledger.gaps.map(({ topic }) => topic),
+    ["old/late"],
+  );
 });

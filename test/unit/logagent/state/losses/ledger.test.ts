@@ -96,3 +96,25 @@ test("the gaps of a thousand long topics fit in a key, and none of those topics 
   for (const topic of names)
     assert.equal(verdictOf({ throughMs: 200, gaps }, { topic, sinceMs: 0, untilMs: 200 }), "lost");
 });
+
+test("a loss between a query and its acknowledgment leaves only itself open", () => {
+  const ledger = new Ledger();
+  ledger.add(lossAt(100));
+  const key = publishedGaps(ledger.gaps).gaps.map((gap) => ({ ...gap, acknowledged: ANN }));
+  ledger.seal(ledger.gaps);
+  ledger.add(lossAt(108));
+  ledger.applyAcknowledged(key);
+  assert.deepEqual([verdict(ledger, { untilMs: 95 }), verdict(ledger)], ["acknowledged", "lost"]);
+});
+
+test("deselected backlogs keep their files beyond the limit, and a day of skips takes a few items", () => {
+  const ledger = new Ledger();
+  const backlog = { ...lossAt(100), fate: "deselected", closesBy: "return" } as const;
+  ledger.restore(Array(ITEMS_MAX.closable + 2).fill(backlog));
+  ledger.add(lossAt(200));
+  assert.ok(ledger.items.every(({ source }) => source !== undefined));
+  const flood = new Ledger();
+  for (let n = 1; n <= 1_440; n += 1)
+    flood.add(lossAt(n * 60_000, { fate: "skipped", source: { ...SOURCE, ranges: [[2 * n, 2 * n + 1]] } }));
+  assert.equal(flood.items.length, 6);
+});
