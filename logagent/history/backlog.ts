@@ -11,6 +11,8 @@ import { eachSegment } from "./delivered.ts";
 /** How long the tasks get to note where their inputs end. A task with very many files pauses for long between two scans. */
 const SCAN = { waitMs: 6_000, perFileMs: 1, pollMs: 100 } as const;
 const CAUSES_MAX = 20;
+const ONLY_NEW_OR_UNFINISHED =
+  "if nothing writes to the logs any more, a last line may lack its newline: stop the agent, and run logagent run --once";
 
 export interface DrainDeps {
   readonly sinks: readonly SinkRuntime[];
@@ -41,11 +43,12 @@ export async function whyNotDrained({
       return error === undefined ? [] : `${path}: ${error.message}`;
     },
   );
-  if (unacknowledged.length > 0) return unacknowledged;
   const owed = watermarks
     .measure()
     .filter(({ throughMs }) => throughMs < barrier.wallMs)
     .slice(0, CAUSES_MAX);
+  if (unacknowledged.length > 0)
+    return owed.length > 0 ? unacknowledged : [...unacknowledged, ONLY_NEW_OR_UNFINISHED];
   const onDisk = (sinks[0]?.ledger.gaps ?? []).filter(
     (gap) => isOpen(gap) && gap.fate === "deselected" && gap.closesBy !== undefined,
   );

@@ -10,7 +10,7 @@ import { timeText } from "../queries/time-range.ts";
 import { awaitWatermark } from "../watermark/await-watermark.ts";
 import type { HostResult } from "../watermark/evaluate.ts";
 import type { KnownHost } from "../watermark/known-hosts.ts";
-import type { HostReport } from "./report.ts";
+import type { FileReport, HostReport } from "./report.ts";
 
 const TOO_OLD = "its agent is too old to say whether lines of the range still wait on its disk";
 
@@ -70,22 +70,33 @@ export async function hostsWithWatermarks(
 }
 
 function withLedger(host: HostReport, result: HostResult, untilMs: number): HostReport {
-  const isAcknowledged = (gap: Gap) => verdictOfGap(gap) === "acknowledged";
   // Kafka shows whether rejected records have arrived by now, and each gap of 0.5.0 has a loss record or a rejection.
   const isLost = ({ fate, toMs }: Gap) => (fate === "lost" || fate === "deselected") && toMs < untilMs;
-  const acknowledged = (["lost", "rejected"] as const).filter((kind) => {
-    // An agent that knows fates lists only its open loss records.
-    const gaps = result.gaps.filter(
-      ({ fate }) => fate === undefined || (kind === "rejected" && fate === kind),
-    );
-    return gaps.length > 0 && gaps.every(isAcknowledged);
-  });
   return {
     ...host,
     unknown: [...host.unknown, ...whyIncomplete(result, untilMs)],
-    files: acknowledged.length === 0 ? host.files : host.files.map((file) => ({ ...file, acknowledged })),
+    files: host.files.map((file) => withoutClosed(file, result)),
     gaps: result.gaps.filter((gap) => isAcknowledged(gap) || isLost(gap)),
   };
+}
+
+export function withoutClosed(file: FileReport, { gaps, verdict }: HostResult): FileReport {
+  // An agent that knows fates lists only its open loss records.
+  const ofLosses = gaps.filter(({ fate }) => fate === undefined);
+  const ofRejections = gaps.filter(({ fate }) => fate === undefined || fate === "rejected");
+  const areAccepted = (some: readonly Gap[]) => some.length > 0 && some.every(isAcknowledged);
+  const acknowledged = (["lost", "rejected"] as const).filter((kind) =>
+    areAccepted(kind === "lost" ? ofLosses : ofRejections),
+  );
+  if (acknowledged.length > 0) return { ...file, acknowledged };
+  // After a repair under other rules, Kafka's counts can't show what has arrived. The agent has closed the gap if all of it has.
+  const isInexact = file.rejectedRanges.length > 0 && file.rejectedRanges.every(({ isExact }) => !isExact);
+  const isRepaired = isInexact && verdict !== "unknown" && ofRejections.length === 0;
+  return isRepaired ? { ...file, rejected: 0, rejectedRanges: [] } : file;
+}
+
+function isAcknowledged(gap: Gap): boolean {
+  return verdictOfGap(gap) === "acknowledged";
 }
 
 /** The verification itself finds the losses that were noticed within the range. */

@@ -78,7 +78,7 @@ export function reportText(
     ? ". A repair of rejected records needs their files, unchanged rules, and a topic that accepts them"
     : ". Once the topic accepts the rejected records, add --repair to send them";
   const hints: Partial<Record<Verdict, string>> = {
-    complete: mayHaveLost ? ". They have reported possible losses before delivery" : "",
+    complete: mayHaveLost ? ". The agents have reported possible losses before delivery" : "",
     lost: hasRejected ? rejectedHint : ". To accept that, use logctl watermark --acknowledge",
     missing: isRepairing
       ? ". A repair needs their files, and rules that still ship them"

@@ -116,7 +116,8 @@ export function dismissedJson(hosts: readonly Dismissal[]): object {
 }
 
 export function dismissedText(hosts: readonly Dismissal[]): string {
-  if (hosts.length === 0) return "No offline host to dismiss\n";
+  if (hosts.length === 0)
+    return "No offline host to dismiss. A crashed agent counts as online until its lease expires.\n";
   const kept = hosts.flatMap(({ agent, result }) => (result === "kept" ? agent : []));
   return linesText([
     `Dismissed ${dismissedAgents(hosts).join(", ") || "no host"}`,

@@ -9,6 +9,8 @@ import { ANY_TOPIC, topicPattern } from "../../../conf/fleet/watermark.ts";
 import { peekKnown } from "../../files/open.ts";
 import { bytesAt } from "../../files/probe.ts";
 import { statOf } from "../../files/stat.ts";
+import { msOf } from "../../files/times.ts";
+import { wasAtPath } from "../../inputs/file/public.ts";
 import { linesOf, type MissingLines, missingLinesOf } from "../../inputs/missing-lines.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
@@ -54,15 +56,20 @@ export class FateRecorder {
   readonly #deps: RecorderDeps;
   /** The loss records that are newer than the saved ledger. They are recorded again once the routes of their entries are known. */
   readonly #unsaved: LossRecord[];
+  /** By file ID. A config that excludes a file takes the entry out of its checkpoint. */
+  readonly #entriesAtStart: Map<string, string>;
 
   constructor(sink: RecordedSink, deps: RecorderDeps) {
     this.#sink = sink;
     this.#deps = deps;
+    this.#entriesAtStart = new Map(Array.from(sink.checkpoints.all(), ({ id, entry }) => [id, entry]));
     this.#unsaved = sink.checkpoints.newestLosses
       .filter(({ noticedAtMs }) => noticedAtMs > deps.savedAtMs)
       .reverse();
     for (const loss of this.#unsaved) this.#recordAgain(loss);
-    sink.onMissing((lines) => this.record(lines));
+    sink.onMissing((lines) => {
+      if (!this.#isExpiry(lines)) this.record(lines);
+    });
     sink.checkpoints.skips.aroundLoss = (stream, unsent) => {
       this.#recordSkips(stream, unsent);
       for (const item of deps.ledger.ofStream({ sink: sink.name, path: unsent.path, stream }))
@@ -75,11 +82,8 @@ export class FateRecorder {
     const { fate, closesBy, path, cause, noticedAtMs = clock.wallMs() } = lines;
     const source = this.#sourceOf(lines);
     const mayReturn = ledger.ofStream(source).filter((item) => item.closesBy === "return");
-    // The checkpoint of a deselected file expires with a loss record, but nothing more is lost.
-    const isRecorded = mayReturn.some(isUnselected) && this.#sink.shipperOf(lines) === undefined;
-    if (isRecorded && closesBy === "return" && !isUnselected(lines)) return;
     const fromMs = Math.min(
-      watermarkOf(lines),
+      watermarkOf(lines) || this.#createdAtMs(lines),
       noticedAtMs,
       ...mayReturn.filter(isUnacknowledged).map((item) => item.fromMs),
     );
@@ -95,6 +99,16 @@ export class FateRecorder {
     for (const topic of topics) ledger.add({ ...fields, topic });
   }
 
+  /** For an entry that has no watermark yet. 0 if the file may be a copy, which is newer than its lines. */
+  #createdAtMs({ file = "" }: MissingLines): number {
+    const checkpoint = this.#sink.checkpoints.everNamed(file);
+    if (checkpoint === undefined || !wasAtPath(checkpoint)) return 0;
+    const [context] = this.#sink.scanned.values();
+    if (context === undefined || context.deps.scans.mounts.mountOf(checkpoint.path)?.type === "overlay")
+      return 0;
+    return Math.floor(msOf(checkpoint.birthtimeNs));
+  }
+
   /** For a loss record of an earlier run, which the ledger may have or lack. */
   #recordAgain(loss: LossRecord): void {
     const lines = missingLinesOf(loss);
@@ -103,6 +117,13 @@ export class FateRecorder {
       lines,
       this.topicsOf(lines).filter((topic) => !known.some((gap) => gap.topic === topic)),
     );
+  }
+
+  /** The checkpoint of a deselected file expires with a loss record, but nothing more is lost. */
+  #isExpiry(lines: MissingLines): boolean {
+    if (lines.closesBy !== "return" || isUnselected(lines) || this.#sink.shipperOf(lines) !== undefined)
+      return false;
+    return this.#deps.ledger.ofStream(this.#sourceOf(lines)).some(isUnselected);
   }
 
   /** The topics that the lines were meant for, or may have been. */
@@ -151,16 +172,19 @@ export class FateRecorder {
     this.record({ fate: "possibly-lost", closesBy: "return", entry: path, path, topic, cause });
   }
 
-  /** An entry was removed while it could not read its files. Nothing shows whether they have grown before that or since. */
-  recordUnreadGrowth(entry: string): void {
+  /** These entries could not read their files for a while. Nothing shows whether a file has grown before it was deselected, or since. */
+  recordUnreadGrowth(entries: ReadonlySet<string>): void {
     for (const checkpoint of this.#sink.checkpoints.all()) {
-      const { path, seen, offset, writes, statSize } = checkpoint;
-      if (checkpoint.entry !== entry || writes !== "expected" || seen > offset) continue;
-      const stats = this.#sink.shipperOf(checkpoint) === undefined ? statOf(path) : undefined;
-      if (stats === undefined || Number(stats.size) === (statSize ?? seen)) continue;
+      const { id, path, seen, offset, writes, statSize } = checkpoint;
+      const entry = this.#entriesAtStart.get(id) ?? checkpoint.entry;
+      if (!entries.has(entry) || writes !== "expected" || this.#sink.shipperOf(checkpoint) !== undefined)
+        continue;
+      const stats = statOf(path);
+      if (stats === undefined || Number(stats.size) === Math.max(statSize ?? offset, seen)) continue;
       const cause = "possible loss (it changed unread, and no entry selects it any more)";
-      this.record({ ...linesOf(checkpoint), fate: "possibly-lost", closesBy: "return", cause });
+      this.record({ ...linesOf(checkpoint), entry, fate: "possibly-lost", closesBy: "return", cause });
     }
+    this.#entriesAtStart.clear();
   }
 
   /** Call this before the watermarks advance. */

@@ -67,8 +67,10 @@ export class Watermarks {
    */
   readonly #entries: Map<string, number>;
   #lastUrgent: Barrier | undefined;
-  /** By {@link entryKey}: the entries of the last measurement. One from the last run has no task. */
-  readonly #running: Map<string, Shipper | undefined>;
+  /** By {@link entryKey}: the entries of the last measurement. */
+  readonly #running = new Map<string, Shipper>();
+  /** The keys that the last run ended with, until this run has compared them with its config. */
+  readonly #ofLastRun: Set<string>;
   /** By {@link entryKey}. The backlog of a removed entry was meant for its routes. */
   readonly #configs = new Map<string, Entry>();
   /** From before a task began to stop. */
@@ -81,7 +83,7 @@ export class Watermarks {
     this.#deps = deps;
     this.#topics = saved?.topics ?? [];
     this.#entries = new Map(saved?.entries);
-    this.#running = new Map(saved?.running?.map((key) => [key, undefined]));
+    this.#ofLastRun = new Set(saved?.running);
     this.#barrier = this.#newBarrier(false);
     this.#recorders = new Map(deps.sinks.map((sink) => [sink, this.#newRecorder(sink, saved)]));
   }
@@ -101,7 +103,7 @@ export class Watermarks {
     return {
       ...this.summary,
       entries: [...this.#entries],
-      running: [...this.#running.keys()],
+      running: [...this.#ofLastRun.union(this.#running)],
       ledger: this.#deps.ledger.items,
     };
   }
@@ -198,23 +200,29 @@ export class Watermarks {
           ),
       );
     for (const lines of backlogs) recorder.record(lines);
-    const current = new Set(supervisor.shippers.map(({ entry }) => entryKey(name, entry.path)));
+    this.#recordRemovedEntries(sink, recorder);
+    return [];
+  }
+
+  #recordRemovedEntries({ name, supervisor }: Sink, recorder: FateRecorder): void {
     const prefix = entryKey(name, "");
+    const current = new Set(supervisor.shippers.map(({ entry }) => entryKey(name, entry.path)));
+    const unwatched = [...this.#ofLastRun].filter((key) => key.startsWith(prefix));
+    for (const key of unwatched) this.#ofLastRun.delete(key);
     for (const [key, task] of this.#running) {
       if (current.has(key) || !key.startsWith(prefix)) continue;
       this.#running.delete(key);
-      const entry = key.slice(prefix.length);
-      const isBehind = this.#previousMs(name, entry) < this.#deps.clock.wallMs() - BEHIND_MS;
-      if (task === undefined || isBehind) recorder.recordUnreadGrowth(entry);
-      if (task === undefined) continue;
-      const obstacle = this.#obstacles.get(task);
-      if (!isFileEntry(task.entry) && task.watermark?.(this.#barrier).lags.length)
-        recorder.recordUnread(task.entry, "with a backlog");
+      const { entry } = task;
+      if (this.#previousMs(name, entry.path) < this.#deps.clock.wallMs() - BEHIND_MS) unwatched.push(key);
+      if (!isFileEntry(entry) && task.watermark?.(this.#barrier).lags.length)
+        recorder.recordUnread(entry, "with a backlog");
       // A mistake in the entry itself hides nothing that the operator meant to select.
-      else if (obstacle !== undefined && definitionOf(obstacle.code).isFixedInConfig !== true)
-        recorder.recordUnread(task.entry, `during ${obstacle.code}`);
+      const code = this.#obstacles.get(task)?.code;
+      if (code !== undefined && definitionOf(code).isFixedInConfig !== true)
+        recorder.recordUnread(entry, `during ${code}`);
     }
-    return [];
+    if (unwatched.length > 0)
+      recorder.recordUnreadGrowth(new Set(unwatched.map((key) => key.slice(prefix.length))));
   }
 
   #ofReturnedFiles(): SourceWatermark[] {

@@ -170,3 +170,15 @@ for (const [name, text, change, fates] of [
     await host.agent.restart();
     assert.deepEqual(await host.fates(), fates);
   });
+
+test("a log that grows during a stop, and is then excluded, is a possible loss", async () => {
+  await using host = await openHost();
+  writeFileSync(host.log, "one\n");
+  await host.collect();
+  await host.ships("one");
+  await host.agent.running().stop();
+  appendFileSync(host.log, "two\n");
+  await host.collect({ excludePaths: [host.log] }, undefined, { isRunning: false });
+  await host.agent.restart();
+  assert.deepEqual(await host.fates(), ["possibly-lost"]);
+});

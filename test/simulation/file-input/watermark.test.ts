@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FileWatermark } from "../../../logagent/inputs/file/reader/file-watermark.ts";
+import { Ledger } from "../../../logagent/state/losses/ledger.ts";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
 import { scenarioOf } from "./plan.ts";
@@ -108,3 +109,10 @@ test("a full data disk and a crash don't pass for a replaced data directory", ()
     barriers: "urgent",
     ops: [...shipped, poll, { op: "stop" }, { op: "fill data disk" }, { op: "start" }, poll, { op: "crash" }],
   }));
+
+test("a gap of an entry without a watermark begins when its file was created", async ({ mock }) => {
+  const add = mock.method(Ledger.prototype, "add");
+  await assertHolds({ ops: [append, { op: "poll", ms: 1 }, { op: "reject" }] });
+  const [{ fromMs, toMs }] = add.mock.calls[0]?.arguments ?? assert.fail("no gap");
+  assert.equal(toMs - fromMs, 1);
+});
