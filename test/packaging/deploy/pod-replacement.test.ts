@@ -22,6 +22,8 @@ class KubeletNode implements AsyncDisposable {
 
   constructor(fixture: SourceFixture) {
     this.fixture = fixture;
+    // The logs have real mtimes, and must not look idle.
+    fixture.clock.wallOffsetMs = Date.now();
   }
 
   get losses(): string[] {

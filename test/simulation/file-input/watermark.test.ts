@@ -112,7 +112,7 @@ test("a full data disk and a crash don't pass for a replaced data directory", ()
 
 test("a gap of an entry without a watermark begins when its file was created", async ({ mock }) => {
   const add = mock.method(Ledger.prototype, "add");
-  await assertHolds({ ops: [append, { op: "poll", ms: 1 }, { op: "reject" }] });
+  await assertHolds({ isWide: true, ops: [append, { op: "poll", ms: 1 }, { op: "reject" }] });
   const [{ fromMs, toMs }] = add.mock.calls[0]?.arguments ?? assert.fail("no gap");
   assert.equal(toMs - fromMs, 1);
 });
