@@ -1,7 +1,7 @@
 import type { Abortable } from "../../base/async/abort.ts";
 import type { Clock } from "../../base/async/clock.ts";
 import { counted } from "../../base/text/format.ts";
-import { mayHideLines } from "../../conf/diagnostics/problems.ts";
+import { definitionOf, mayHideLines } from "../../conf/diagnostics/problems.ts";
 import type { Watermarks } from "../control/watermark/watermarks.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import { isOpen } from "../state/losses/ledger.ts";
@@ -38,8 +38,8 @@ export async function whyNotDrained({
       if (bytesBehind > 0) return `${path}: ${counted(bytesBehind, "byte")} not acknowledged${why}`;
       if ((inputStats?.entriesBehind ?? 0) > 0 || oldestUnackedAgeMs > 0)
         return `${path}: messages are not acknowledged${why}`;
-      // What the task cannot read is in no count.
-      const error = problems.find(mayHideLines);
+      // What the task cannot read is in no count. A mere warning, which any pod can cause, must not block a scale-in.
+      const error = problems.find((one) => mayHideLines(one) && definitionOf(one.code).severity === "error");
       return error === undefined ? [] : `${path}: ${error.message}`;
     },
   );

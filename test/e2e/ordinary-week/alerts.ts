@@ -57,7 +57,9 @@ export class AlertHistory {
     const file = path.join(temporaryFolder("promtool"), "test.json");
     const tests = [{ interval: "1m", input_series: input, promql_expr_test: [query] }];
     writeFileSync(file, JSON.stringify({ rule_files: [RULES_FILE], evaluation_interval: "1m", tests }));
-    const { code, stdout, stderr } = await run(await promtoolProgram(), ["test", "rules", file]);
+    const { code, stdout, stderr } = await run(await promtoolProgram(), ["test", "rules", file], {
+      timeoutMs: 300_000,
+    });
     assert.equal(code, 0, stdout + stderr);
   }
 

@@ -158,9 +158,16 @@ export class PathOwners {
     return this.#order.get(entry)?.isElsewhere === false ? entry : undefined;
   }
 
-  /** The entry that ships the rest of a stream. A file that was first seen after its rotation stays with its entry. */
+  /** The entry that ships or drops the rest of a stream. A file that was first seen after its rotation stays with its entry. */
   shipperOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
-    return this.known(this.newOwnerOf({ path, entry }) ?? entry);
+    return this.known(this.newOwnerOf({ path, entry }) ?? entry) ?? this.#dropperOf(path);
+  }
+
+  /** The entry that leaves a file out only for its pod. That drops its lines, even if they were seen while the pod was unknown. */
+  #dropperOf(path: string): string | undefined {
+    const drops = (one: Owner) =>
+      !one.isElsewhere && matchesAny(one.globs, path) && this.#selects(one, path) === false;
+    return this.#byFolder.leadingTo(path).values().find(drops)?.path;
   }
 
   #find(path: string): string | undefined {
