@@ -5,6 +5,7 @@ import { NO_TOPIC } from "../../../outputs/output.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { type Barrier, type Lag, PendingEnds } from "../../barrier.ts";
+import { EXCLUDED } from "../discovery/owners.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { awaitsScan, bytesLeft, isUnlocated, knownSize } from "../task/stream-backlog.ts";
@@ -57,7 +58,9 @@ export class FileWatermark {
       // A copy is newer than its lines. A rotated file may be one, and overlayfs makes one at the first write.
       const mayBeCopy = !stream?.isActive || deps.scans.mounts.mountOf(checkpoint.path)?.type === "overlay";
       const createdAtMs = mayBeCopy ? 0 : Math.floor(msOf(checkpoint.birthtimeNs));
-      if (topic !== NO_TOPIC) lags.push({ ...lag, createdAtMs, path: checkpoint.path, topic });
+      // A pod that was unknown when its file was found may have turned out not to be selected.
+      const isDropped = topic === NO_TOPIC || deps.owners.newOwnerOf(checkpoint) === EXCLUDED;
+      if (!isDropped) lags.push({ ...lag, createdAtMs, path: checkpoint.path, topic });
     }
     return lags;
   }
