@@ -19,7 +19,7 @@ export interface JournalProgress {
   /** With `"from": "end"` on a journal that was unreadable at first, entries older than this are skipped. Otherwise 0. */
   readonly notBeforeUs: number;
   readonly losses: JournalLosses;
-  /** The container streams whose last line was shipped without its end. */
+  /** The streams whose last line was shipped without its end. */
   readonly unfinished?: readonly string[] | undefined;
 }
 

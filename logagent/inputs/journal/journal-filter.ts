@@ -41,9 +41,12 @@ export class JournalFilter {
       digits === undefined || priority === "debug" ? undefined : (digit) => digits.includes(digit);
   }
 
-  matches(record: JournalRecord): boolean {
+  matchesPriority(record: JournalRecord): boolean {
+    return this.#isPriority === undefined || has(record, "PRIORITY", this.#isPriority);
+  }
+
+  matchesSender(record: JournalRecord): boolean {
     return (
-      (this.#isPriority === undefined || has(record, "PRIORITY", this.#isPriority)) &&
       (this.#isIdentifier === undefined || has(record, "SYSLOG_IDENTIFIER", this.#isIdentifier)) &&
       (this.#isUnit === undefined || isOfUnit(record, this.#isUnit))
     );

@@ -37,7 +37,7 @@ export type PositionedProgress = JournalProgress & { readonly position: JournalP
 export class JournalProcessor {
   readonly #deps: ProcessorDeps;
   readonly #filter: JournalFilter;
-  readonly #lines: PartialLines<JournalProgress>;
+  readonly #lines: PartialLines<Message<JournalProgress>>;
   #progress: PositionedProgress;
   /** While messages are held: the progress before the first, its timestamp, and when it was read. */
   #held:
@@ -103,8 +103,9 @@ export class JournalProcessor {
     const before = this.#progress;
     const message = this.#advancePast(entry);
     if (message === undefined) return;
-    if (!this.#lines.hold(entry.record, message)) {
-      out.push(message);
+    const line = this.#lines.add(entry.record, message, this.#filter.matchesPriority(entry.record));
+    if (line !== undefined) {
+      out.push(line);
       return;
     }
     this.#held ??= { before, timeUs, readAtMs: this.#deps.wallMs() };
@@ -127,7 +128,9 @@ export class JournalProcessor {
     if (suppressed !== undefined) this.#recordLoss(suppressed, LOSS_REASONS.suppressed);
     const { position, notBeforeUs, losses, unfinished } = this.#progress;
     this.#progress = { position: advancedTo(position, cursor), notBeforeUs, losses, unfinished };
-    if (!isWanted || !this.#filter.matches(record) || this.#isOwn(record, cursor)) return undefined;
+    if (!isWanted || !this.#filter.matchesSender(record) || this.#isOwn(record, cursor)) return undefined;
+    // The pieces of a line can differ in priority, and the first piece decides.
+    if (!this.#filter.matchesPriority(record) && !this.#lines.isPiece(record)) return undefined;
     const { usesAttributes, entry } = this.#deps;
     return {
       source: this.#sourceOf(cursor),

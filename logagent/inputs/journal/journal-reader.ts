@@ -136,7 +136,9 @@ export class JournalReader {
   /** Call this between runs, because the shipper is not reentrant. */
   async shipOverdue(): Promise<void> {
     const { processor, shipper } = this.#deps;
-    if (processor.hasHeldFor(this.#holdMs)) await shipper.ship(processor.release());
+    if (!processor.hasHeldFor(this.#holdMs)) return;
+    await shipper.ship(processor.release());
+    shipper.advanceTo(processor.releasedProgress);
   }
 
   /** Kills the running journalctl, making `follow()` reject with this error. */

@@ -1,16 +1,38 @@
 import { BEFORE_BYTES_MAX, type Message } from "../../pipeline/messages/message.ts";
 import { fieldOf, JOURNAL_MESSAGE_BYTES_MAX, type JournalRecord } from "./export-parser.ts";
 
-/** These identify one stream of a container. The drivers give stdout and stderr different priorities. */
-const STREAM_FIELDS = ["CONTAINER_ID", "PRIORITY", "_UID"];
-export const PARTIAL_FIELDS = ["CONTAINER_ID", "CONTAINER_PARTIAL_MESSAGE", "CONTAINER_PARTIAL_ORDINAL"];
+export const PARTIAL_FIELDS = [
+  "CONTAINER_ID",
+  "CONTAINER_PARTIAL_MESSAGE",
+  "CONTAINER_PARTIAL_ORDINAL",
+  "_STREAM_ID",
+  "_LINE_BREAK",
+];
+
+/** journald and conmon 2.2 remove a prefix such as `<4>`, and give its priority only to the line's first piece. */
+const PREFIX_BYTES = 3;
+/** conmon's pieces have at least STDIO_BUF_SIZE bytes, or exactly this many without a prefix (`write_journald()`). */
+const CONMON_PREFIXED_BYTES = 8192 - PREFIX_BYTES;
+/** The priorities of a container's stdout and stderr. */
+const PIPE_PRIORITIES = ["6", "3"];
+/** Stand-ins for those priorities, until the second piece of a prefixed line shows its pipe. */
+const UNKNOWN_PIPES = ["first", "second"];
+/** The default of `LineMax=` in journald.conf. */
+const LINE_MAX_BYTES = 48 * 1024;
+/** A piece that lacks more than this was split at another `LineMax=`. */
+const STRIPPED_BYTES_MAX = 128;
+const NEWLINE = 10;
+const CARRIAGE_RETURN = 13;
 
 const HELD_ENTRIES_MAX = 10_000;
 /** A container that exits within a line never finishes it, so the oldest are forgotten. */
 const UNFINISHED_MAX = 256;
 
-interface Line<Mark> {
-  readonly first: Message<Mark>;
+interface Line<Piece> {
+  readonly first: Piece;
+  /** Whether the first piece has a priority that the entry ships. */
+  readonly isSelected: boolean;
+  readonly isContainer: boolean;
   readonly pieces: Uint8Array[];
   readonly before: Message["before"];
   /** Docker numbers the pieces from 1. Podman doesn't, and they all have 0. */
@@ -20,15 +42,15 @@ interface Line<Mark> {
 }
 
 /**
- * Joins the entries into which the journald drivers of Docker and Podman split a line. All but the last have
- * `CONTAINER_PARTIAL_MESSAGE=true`. Later messages are held too, so that one cursor says what was shipped.
+ * Joins the entries into which journald, or the journald driver of Docker or Podman, splits a line. Later messages are
+ * held too, so that one cursor says what was shipped.
  */
-export class PartialLines<Mark> {
+export class PartialLines<Piece extends Message> {
   heldBytes = 0;
   #heldEntries = 0;
-  #held: Line<Mark>[] = [];
+  #held: Line<Piece>[] = [];
   /** By stream: the held line that lacks its last piece. */
-  readonly #open = new Map<string, Line<Mark>>();
+  readonly #open = new Map<string, Line<Piece>>();
   /** By stream: the end of a line that was released without its last piece. The rules need it for the rest. */
   readonly #unfinished: Map<string, Buffer | "lost">;
 
@@ -42,44 +64,53 @@ export class PartialLines<Mark> {
     return isFull || this.#open.size === 0;
   }
 
-  /** Returns false if the message can be shipped at once, as it is. */
-  hold(record: JournalRecord, message: Message<Mark>): boolean {
+  /** Whether the entry is only a piece of a line. */
+  isPiece(record: JournalRecord): boolean {
+    return isContinued(record) || this.#continuedStream(record) !== undefined;
+  }
+
+  /** Returns the message if it can be shipped at once. Otherwise holds it. */
+  add(record: JournalRecord, message: Piece, isSelected: boolean): Piece | undefined {
     const isContainer = record.fields.has("CONTAINER_ID");
-    if (!isContainer && this.#held.length === 0) return false;
-    const stream = STREAM_FIELDS.map((name) => fieldOf(record, name)).join("/");
-    const isOpen = isContainer && fieldOf(record, "CONTAINER_PARTIAL_MESSAGE") === "true";
+    const isOpen = isContinued(record);
+    const continued = this.#continuedStream(record);
     const ordinal = Number(fieldOf(record, "CONTAINER_PARTIAL_ORDINAL")) || 0;
     const { bytes, skippedBytes } = message;
-    let line = this.#open.get(stream);
+    let line = continued === undefined ? undefined : this.#open.get(continued);
+    if (continued !== undefined) this.#open.delete(continued);
     if (line === undefined || !isNextPiece(line, ordinal)) {
-      const before = this.#takeTextBefore(stream, ordinal);
-      if (!isOpen && before === undefined && this.#held.length === 0) return false;
-      line = { first: message, pieces: [], before, ordinal, isOpen, skippedBytes };
+      const before = this.#takeTextBefore(continued, ordinal);
+      if (isSelected && !isOpen && before === undefined && this.#held.length === 0)
+        return isContainer ? { ...message, bytes: withoutNewline(bytes) } : message;
+      line = { first: message, isSelected, isContainer, pieces: [], before, ordinal, isOpen, skippedBytes };
       this.#held.push(line);
     }
     // A view would keep journalctl's whole chunk in memory.
     line.pieces.push(Buffer.from(bytes));
+    if (isOpen && !isContainer) line.pieces.push(strippedSpaces(bytes, { isFirst: continued === undefined }));
     Object.assign(line, { ordinal, isOpen, skippedBytes });
-    if (isOpen) this.#open.set(stream, line);
-    else this.#open.delete(stream);
+    if (isOpen) this.#open.set(this.#streamToOpen(record), line);
     this.heldBytes += bytes.length;
     this.#heldEntries += 1;
-    return true;
+    return undefined;
   }
 
   /** The held lines in the order of their first pieces, complete or not, and the streams that are then within a line. */
-  release(): { readonly messages: readonly Message<Mark>[]; readonly unfinished: readonly string[] } {
+  release(): { readonly messages: readonly Piece[]; readonly unfinished: readonly string[] } {
     for (const [stream, line] of this.#open) this.#unfinished.set(stream, endOf(line));
     for (const stream of [...this.#unfinished.keys()].slice(0, -UNFINISHED_MAX))
       this.#unfinished.delete(stream);
-    const messages = this.#held.map(({ first, pieces, before, isOpen, skippedBytes }) => ({
-      ...first,
-      attributes: isOpen || before !== undefined ? first.attributes : withoutPartialFields(first.attributes),
-      bytes: Buffer.concat(pieces),
-      before,
-      isOpen,
-      skippedBytes,
-    }));
+    const messages = this.#held
+      .filter(({ isSelected }) => isSelected)
+      .map(({ first, isContainer, pieces, before, isOpen, skippedBytes }) => ({
+        ...first,
+        attributes:
+          isOpen || before !== undefined ? first.attributes : withoutPartialFields(first.attributes),
+        bytes: isContainer ? withoutNewline(Buffer.concat(pieces)) : Buffer.concat(pieces),
+        before,
+        isOpen,
+        skippedBytes,
+      }));
     this.#open.clear();
     this.#held = [];
     this.heldBytes = 0;
@@ -87,12 +118,69 @@ export class PartialLines<Mark> {
     return { messages, unfinished: [...this.#unfinished.keys()] };
   }
 
-  #takeTextBefore(stream: string, ordinal: number): Message["before"] {
-    const text = this.#unfinished.get(stream);
-    this.#unfinished.delete(stream);
+  /** The stream whose incomplete line this entry continues. */
+  #continuedStream(record: JournalRecord): string | undefined {
+    if (this.#open.size + this.#unfinished.size === 0 || hadPrefix(record)) return undefined;
+    const own = streamOf(record);
+    if (own === undefined || this.#isWithinLine(own)) return own;
+    if (!PIPE_PRIORITIES.includes(fieldOf(record, "PRIORITY") ?? "")) return undefined;
+    return unknownStreams(record).find((stream) => this.#isWithinLine(stream));
+  }
+
+  #streamToOpen(record: JournalRecord): string {
+    const unknown = hadPrefix(record) ? unknownStreams(record) : [];
+    return unknown.find((stream) => !this.#isWithinLine(stream)) ?? streamOf(record) ?? "";
+  }
+
+  #isWithinLine(stream: string): boolean {
+    return this.#open.has(stream) || this.#unfinished.has(stream);
+  }
+
+  #takeTextBefore(stream: string | undefined, ordinal: number): Message["before"] {
+    const text = stream === undefined ? undefined : this.#unfinished.get(stream);
+    if (stream !== undefined) this.#unfinished.delete(stream);
     if (ordinal === 1) return undefined;
     return text ?? (ordinal > 1 ? "lost" : undefined);
   }
+}
+
+/** Identifies a container's stdout or stderr, or a service's connection to journald. Cursor files store the result. */
+function streamOf(record: JournalRecord, pipe = fieldOf(record, "PRIORITY")): string | undefined {
+  const container = fieldOf(record, "CONTAINER_ID");
+  if (container === undefined) return fieldOf(record, "_STREAM_ID");
+  return [container, pipe, fieldOf(record, "_UID")].join("/");
+}
+
+function unknownStreams(record: JournalRecord): readonly string[] {
+  return UNKNOWN_PIPES.flatMap((pipe) => streamOf(record, pipe) ?? []);
+}
+
+/** Whether the line goes on in a later entry. */
+function isContinued(record: JournalRecord): boolean {
+  if (record.fields.has("CONTAINER_ID")) return fieldOf(record, "CONTAINER_PARTIAL_MESSAGE") === "true";
+  return fieldOf(record, "_LINE_BREAK") === "line-max" && record.fields.has("_STREAM_ID");
+}
+
+/** Whether conmon took this first piece's priority from the text, and not from the pipe. */
+function hadPrefix(record: JournalRecord): boolean {
+  return (
+    record.message.length === CONMON_PREFIXED_BYTES &&
+    record.fields.has("CONTAINER_PARTIAL_MESSAGE") &&
+    !record.fields.has("CONTAINER_PARTIAL_ORDINAL")
+  );
+}
+
+/** journald strips the whitespace at the end of each piece, which would turn `Bearer abc` into `Bearerabc`. */
+function strippedSpaces(piece: Uint8Array, { isFirst }: { readonly isFirst: boolean }): Buffer {
+  const missing = LINE_MAX_BYTES - piece.length;
+  const spaces = isFirst && missing >= PREFIX_BYTES ? missing - PREFIX_BYTES : missing;
+  return Buffer.alloc(spaces > 0 && spaces <= STRIPPED_BYTES_MAX ? spaces : 0, " ");
+}
+
+/** Podman keeps the line terminator, which is CRLF if the container has a terminal. */
+function withoutNewline(line: Uint8Array): Uint8Array {
+  if (line.at(-1) !== NEWLINE) return line;
+  return line.subarray(0, line.at(-2) === CARRIAGE_RETURN ? -2 : -1);
 }
 
 /** journald's rate limit can drop any piece. */
@@ -104,7 +192,8 @@ function isNextPiece(line: Line<unknown>, ordinal: number): boolean {
 function withoutPartialFields(attributes: Message["attributes"]): Message["attributes"] {
   if (attributes.journal === undefined) return attributes;
   const fields = Object.entries(attributes.journal).filter(
-    ([name]) => !name.startsWith("CONTAINER_PARTIAL_"),
+    ([name, value]) =>
+      !name.startsWith("CONTAINER_PARTIAL_") && !(name === "_LINE_BREAK" && value === "line-max"),
   );
   return { ...attributes, journal: Object.fromEntries(fields) };
 }

@@ -13,7 +13,7 @@ const recipe = path.join(root, "test/support/deps/recipes/journal");
 
 /**
  * Unpacks the tools from Debian's packages.
- * @returns {Promise<{ journalctl: string, journald: string, remote: string, libraries: string[] }>} `libraries`:
+ * @returns {Promise<{ journalctl: string, journald: string, remote: string, conmon: string, libraries: string[] }>} `libraries`:
  * folders for LD_LIBRARY_PATH
  * @throws {DependencyError}
  */
@@ -31,6 +31,7 @@ export async function ensureJournalTools() {
     journalctl: path.join(folder, "bin", "journalctl"),
     journald: path.join(folder, "lib", "systemd", "systemd-journald"),
     remote: path.join(folder, "lib", "systemd", "systemd-journal-remote"),
+    conmon: path.join(folder, "usr", "bin", "conmon"),
     libraries: libraries.flatMap((one) => [one, path.join(one, "systemd")]),
   };
 }

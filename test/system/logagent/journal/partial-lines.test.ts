@@ -26,6 +26,35 @@ test("joins the pieces of each container and stream", async (t) => {
   await start().ships(["a11", "b2", "c3", "other", "whole"]);
 });
 
+test("removes Podman's line terminator, also if it is split, and no other message's", async (t) => {
+  const { journal, start } = journalFixture(t);
+  journal.write([last("a\n"), last("b\r\n"), piece("c\r"), last("\n"), "native\n"]);
+  await start().ships(["a", "b", "c", "native\n"]);
+});
+
+test("joins a line whose first piece has the priority of its prefix, as conmon 2.2 writes it", async (t) => {
+  const { journal, start } = journalFixture(t);
+  const text = (letter: string) => letter.repeat(8189);
+  journal.write([
+    piece(text("a"), { PRIORITY: "3" }),
+    piece("1"),
+    last("stderr\n", { PRIORITY: "3" }),
+    last("2\n"),
+    piece(text("b"), { PRIORITY: "7" }),
+    last("rest of a debug line\n", { PRIORITY: "3" }),
+    piece(text("c"), { PRIORITY: "4" }),
+    piece(text("d"), { PRIORITY: "4" }),
+    last("3\n"),
+    last("4\n", { PRIORITY: "3" }),
+  ]);
+  await start({ journal: { priority: "warning" } }).ships([
+    `${text("a")}12`,
+    "stderr",
+    `${text("c")}3`,
+    `${text("d")}4`,
+  ]);
+});
+
 test("masks a piece that is late, or that follows a missing one", async (t) => {
   const { journal, start } = journalFixture(t);
   journal.write([piece("a ", docker(1)), last("ening", docker(3)), piece("b key=op")]);

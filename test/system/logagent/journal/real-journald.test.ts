@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
 import { JOURNAL_ENV, JOURNAL_TOOLS, numbered, TestJournal } from "../../../support/journal.ts";
@@ -12,15 +13,56 @@ const MACHINE = "0123456789abcdef0123456789abcdef";
 
 /** Gives journald a private /run, /var/log and /etc, and keeps it away from the kernel log. */
 function makeMachine(): void {
-  for (const folder of ["/run", "/var/log"]) mustRun("mount", "-t", "tmpfs", "tmpfs", folder);
-  const etc = temporaryFolder("etc");
-  mkdirSync(path.join(etc, "systemd"));
-  writeFileSync(path.join(etc, "machine-id"), `${MACHINE}\n`);
-  writeFileSync(
-    path.join(etc, "systemd", "journald.conf"),
-    "[Journal]\nReadKMsg=no\nAudit=\nForwardToWall=no\n",
-  );
-  mustRun("mount", "--bind", etc, "/etc");
+  for (const folder of ["/run", "/var/log", "/etc"]) mustRun("mount", "-t", "tmpfs", "tmpfs", folder);
+  mkdirSync("/etc/systemd");
+  writeFileSync("/etc/machine-id", `${MACHINE}\n`);
+  writeFileSync("/etc/systemd/journald.conf", "[Journal]\nReadKMsg=no\nAudit=\nForwardToWall=no\n");
+}
+
+async function startJournald() {
+  makeMachine();
+  const journald = await startProcess(JOURNAL_TOOLS.journald, [], {
+    env: { ...JOURNAL_ENV, SYSTEMD_LOG_TARGET: "console" },
+  });
+  await soon(() => assert.ok(existsSync(`/run/log/journal/${MACHINE}/system.journal`)));
+  return journald;
+}
+
+/** Writes to journald as a service's stdout does, with `SyslogLevelPrefix=yes`. */
+function print(lines: readonly string[]): void {
+  connect("/run/systemd/journal/stdout").end(`test\n\n6\n1\n0\n0\n0\n${lines.join("\n")}\n`);
+}
+
+/** Runs conmon with an OCI runtime whose container prints the text. */
+function printInContainer(text: string): void {
+  const cwd = temporaryFolder("conmon");
+  const id = "c".repeat(64);
+  writeFileSync(path.join(cwd, "text"), text);
+  // The container must outlive the runtime, so that conmon reaps it.
+  const runtime = `#!/bin/sh\n(while kill -0 $$ 2>/dev/null; do :; done; cat ${cwd}/text) &\nprintf $! >${cwd}/pid\n`;
+  writeFileSync(path.join(cwd, "runtime"), runtime, { mode: 0o755 });
+  const args = [
+    ...[
+      "--sync",
+      "--cid",
+      id,
+      "--cuuid",
+      id,
+      "--name",
+      "test",
+      "--log-tag",
+      "test",
+      "--log-path",
+      "journald:",
+    ],
+    ...["--runtime", `${cwd}/runtime`, "--container-pidfile", `${cwd}/pid`, "--socket-dir-path", "/run"],
+  ];
+  const { status, stderr } = spawnSync(JOURNAL_TOOLS.conmon, args, {
+    cwd,
+    env: JOURNAL_ENV,
+    timeout: 30_000,
+  });
+  assert.equal(status, 0, String(stderr));
 }
 
 function log(messages: readonly string[]): void {
@@ -31,11 +73,7 @@ function log(messages: readonly string[]): void {
 
 inNamespace(import.meta.filename, () => {
   test("the local journal is followed from /run to /var and through a rotation, excluding other machines' journals", async (t) => {
-    makeMachine();
-    await using journald = await startProcess(JOURNAL_TOOLS.journald, [], {
-      env: { ...JOURNAL_ENV, SYSTEMD_LOG_TARGET: "console" },
-    });
-    await soon(() => assert.ok(existsSync(`/run/log/journal/${MACHINE}/system.journal`)));
+    await using journald = await startJournald();
     const { start, later } = journalFixture(t, new TestJournal(), null);
     const { sink, ships, losses, problems } = start({ journal: { identifiers: ["test"] } });
     log(numbered("m", 0, 5));
@@ -52,5 +90,34 @@ inNamespace(import.meta.filename, () => {
     log(numbered("m", 10, 15));
     await ships(numbered("m", 0, 15));
     assert.deepEqual([losses(), problems()], [[], ""]);
+  });
+
+  test("rules that end in $ match the lines that conmon writes", async (t) => {
+    await using _ = await startJournald();
+    const long = "x".repeat(8182);
+    printInContainer(`${long} token=madeup\nGET /healthz\nlogin token=madeup\r\nlast\n`);
+    const { ships } = journalFixture(t, new TestJournal(), null).start({
+      journal: { identifiers: ["test"] },
+      exclude: ["healthz$"],
+      redact: [{ pattern: "token=\\w+$" }],
+    });
+    await ships([`${long} ***`, "login ***", "last"]);
+  });
+
+  test("a line that journald splits is filtered and masked as a whole", async (t) => {
+    await using _ = await startJournald();
+    const upToSplit = (bytes: number) => "x".repeat(48 * 1024 - bytes);
+    print([
+      `${upToSplit(10)}Bearer madeup end`,
+      `${upToSplit(7)}Bearer madeup end`,
+      `<4>${upToSplit(13)}Bearer madeup end`,
+      `<7>${upToSplit(13)}Bearer madeup end`,
+      "last",
+    ]);
+    const { ships } = journalFixture(t, new TestJournal(), null).start({
+      journal: { identifiers: ["test"], priority: "info" },
+      redact: [{ pattern: "Bearer \\w+" }],
+    });
+    await ships([...[10, 7, 13].map((bytes) => `${upToSplit(bytes)}*** end`), "last"]);
   });
 });
