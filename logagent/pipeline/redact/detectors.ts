@@ -22,6 +22,7 @@ import {
   withoutTarget,
 } from "./field-names.ts";
 import type { Mask } from "./masks.ts";
+import { PAIR_NAME_BYTES_MAX, pairedValue, pairPattern } from "./pairs.ts";
 import { KEY_LINE_HINT, NEIGHBOUR_BYTES, PRESETS, type PresetPattern, SECRET_GROUP } from "./presets.ts";
 
 /**
@@ -68,8 +69,9 @@ export interface Detector {
    * - `pattern`: another pattern that may match across the tokens of a JSON line.
    * - `value`: a secret that stands by itself, and so lies within one token.
    * - `label`: the name of a field, in text that has no known structure.
+   * - `pair`: the same, where the name and the value are two items of a list.
    */
-  readonly kind: "literal" | "pattern" | "value" | "label";
+  readonly kind: "literal" | "pattern" | "value" | "label" | "pair";
   readonly pattern: LinearPattern;
   /** Replaces `pattern` in {@link detect}. */
   readonly searchPattern?: LinearPattern;
@@ -107,7 +109,7 @@ export function compileDetectors(
       fieldNames,
     };
     if (preset !== undefined) return PRESETS[preset].map((one) => presetDetector(rule, one));
-    if (pattern === undefined) return [labelDetector(rule, fields ?? [])];
+    if (pattern === undefined) return nameDetectors(rule, fields ?? []);
     const compiled = compilePattern(pattern);
     const anchoring = anchoringOf(pattern, compiled);
     const isLiteral = !hash && (group ?? keepFirst ?? keepLast) === undefined;
@@ -168,6 +170,8 @@ export function detect(detector: Detector, span: Span, meter: Meter, matchesMax 
     if (start === stop && mayOverlap) at = from + 1;
     // The label's last byte may be the boundary that the next label starts with.
     else if (start === stop && kind === "label") at = to - 1;
+    // What seems to be a value may be the name of the next pair.
+    else if (kind === "pair" && stop - start <= PAIR_NAME_BYTES_MAX) at = to;
     else if (from < to) at = Math.max(to, stop);
     else at = to + (widthAfter(span, to) || 1);
   }
@@ -208,8 +212,8 @@ function presetDetector(
   };
 }
 
-function labelDetector(rule: Rule, names: readonly string[]): Detector {
-  return {
+function nameDetectors(rule: Rule, names: readonly string[]): readonly Detector[] {
+  const label: Detector = {
     rule,
     kind: "label",
     pattern: compilePattern(labelPattern(names), GENERATED),
@@ -218,6 +222,13 @@ function labelDetector(rule: Rule, names: readonly string[]): Detector {
     isUserPattern: false,
     locate: (span, bounds) => valueAfter(span, bounds[0]!, bounds[1]!),
   };
+  const pair: Detector = {
+    ...label,
+    kind: "pair",
+    pattern: compilePattern(pairPattern(names), GENERATED),
+    locate: (span, bounds) => pairedValue(span, bounds[0]!, bounds[1]!),
+  };
+  return [label, pair];
 }
 
 function groupLocator({ names }: LinearPattern, group: string | undefined): Detector["locate"] {

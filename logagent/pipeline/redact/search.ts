@@ -9,6 +9,7 @@ import { chained } from "./chain.ts";
 import { compileHints, type Detector, detect, ESCAPE_BIT, MATCHES_MAX, type Rule } from "./detectors.ts";
 import { type Forms, LEVELS_MAX } from "./forms.ts";
 import { type Mask, maskOf, PLAIN_MASK } from "./masks.ts";
+import { jsonPairs } from "./pairs.ts";
 
 /** The text around a cut has the matches of many short parts. */
 const MATCHES_AROUND_CUT_MAX = 16 * MATCHES_MAX;
@@ -124,7 +125,8 @@ export class Search {
         : [form, form.slice(form.start, form.end - escapeBytes)]) {
         for (const { rule, kind, pattern } of detectors) {
           // A label is no secret, and a value that is not closed is masked anyway.
-          const start = kind === "label" ? undefined : pattern.unfinishedStart(text, meter);
+          const start =
+            kind === "label" || kind === "pair" ? undefined : pattern.unfinishedStart(text, meter);
           if (start === undefined) continue;
           first = Math.min(first, text.offsetAt(start));
           this.#hitsOf(rule).push({ start: text.offsetAt(start), end, replacement: PLAIN_MASK });
@@ -206,9 +208,16 @@ export class Search {
       const key = isNamed ? this.#rules.forms.of(valueSpan(json, children[i - 1]!)).at(-1) : undefined;
       const name = isNamed ? `${path.slice(-PATH_CHARACTERS_MAX)}.${key}` : path;
       this.#inNode(json, child, name, level);
-      const isNull = child.kind === "literal" && nodeText(json.bytes, child) === "null";
-      if (isNamed && !isNull) this.#ifNamed(name, valueSpan(json, child));
+      if (isNamed) this.#ifNodeNamed(name, json, child);
     }
+    if (children.length === 0 || this.#rules.fieldRules.length === 0) return;
+    for (const { name, value } of jsonPairs(json, node))
+      this.#ifNodeNamed(`${path.slice(-PATH_CHARACTERS_MAX)}.${name}`, json, value);
+  }
+
+  #ifNodeNamed(name: string, json: Span, node: JsonNode): void {
+    const isNull = node.kind === "literal" && nodeText(json.bytes, node) === "null";
+    if (!isNull) this.#ifNamed(name, valueSpan(json, node));
   }
 
   #ifNamed(name: string, value: Span): void {
