@@ -323,8 +323,10 @@ function selectFiles(scanner: Scope, draft: Draft): void {
   scanner.at("exclude_files").attempt((option) => {
     for (const pattern of option.list()) {
       const globs = globsWithin(pattern, settings.path ?? "");
-      if (globs === undefined) skip(matches(pattern), option);
-      else if (globs.length > 0) settings.excludePaths = [...(settings.excludePaths ?? []), ...globs];
+      if (globs === undefined) {
+        skip(matches(pattern), option);
+        draft.droppedPaths.push(pattern);
+      } else if (globs.length > 0) settings.excludePaths = [...(settings.excludePaths ?? []), ...globs];
     }
   });
   // Only a filestream input has include_files.

@@ -67,6 +67,8 @@ export const FILE_PATH = formatVariables(["file"]);
 export class Draft {
   /** Gets the verdict if the finished entry is invalid. */
   readonly input: Scope;
+  /** Regular expressions for excluded paths that no glob can express. The entry still owns those files, and drops their lines. */
+  readonly droppedPaths: string[] = [];
   readonly sink: Sink;
   readonly schema: Schema;
   readonly settings: Settings;

@@ -3,9 +3,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { compileGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
+import { EXCLUDED_PATTERNS_MAX } from "../../../../conf/collect/inputs/file.ts";
 import { Unsupported } from "../source/options.ts";
 import type { Draft } from "./draft.ts";
 import type { Sink } from "./kafka.ts";
+import { matchesEveryFile } from "./path-patterns.ts";
 import { linkedPodGlob, separatedPodGlob } from "./pod-globs.ts";
 import { mergeByRoutes } from "./routes.ts";
 import { globsOverlap, matchesAllOf } from "./wildcards.ts";
@@ -59,11 +61,31 @@ export function place(layout: Layout, draft: Draft, entry: Record<string, unknow
 export function resolveOverlaps({ sinks, entries }: Layout): Layout {
   const kept: Placed[] = [];
   for (const later of entries) {
-    const rivals = kept.filter((first) => sharesFiles(first.draft, later.draft));
+    const rivals: Placed[] = [];
+    for (const [index, first] of kept.entries()) {
+      if (!sharesFiles(first.draft, later.draft) || dropsAllFiles(later, first)) continue;
+      const narrowed = dropsAllFiles(first, later) ? excluding(first, pathOf(later.draft)) : undefined;
+      if (narrowed === undefined) rivals.push(first);
+      else kept[index] = narrowed;
+    }
     for (const first of rivals) reportOverlap(first, later);
     if (!rivals.some((first) => takesAllFiles(first.draft, later.draft))) kept.push(later);
   }
   return { sinks, entries: kept };
+}
+
+/** Whether an entry would read the other's files only to drop their lines. */
+function dropsAllFiles({ draft, merged }: Placed, other: Placed): boolean {
+  return [draft, ...merged].every(({ droppedPaths }) =>
+    droppedPaths.some((pattern) => matchesEveryFile(pattern, pathOf(other.draft))),
+  );
+}
+
+/** Undefined if `excludePaths` is full. */
+function excluding(placed: Placed, glob: string): Placed | undefined {
+  const excludePaths = [placed.entry.excludePaths ?? [], glob].flat();
+  if (excludePaths.length > EXCLUDED_PATTERNS_MAX) return undefined;
+  return { ...placed, entry: { ...placed.entry, excludePaths } };
 }
 
 function merge(first: Placed, draft: Draft, entry: Record<string, unknown>, sink: number): Placed {
@@ -102,14 +124,14 @@ function reportOverlap(first: Placed, later: Placed): void {
   const loss = takesAllFiles(first.draft, later.draft)
     ? "that is every file of this path, so it gets no entry"
     : "the other entry's records of that file are missing";
+  const advice =
+    first.draft.droppedPaths.length > 0
+      ? `exclude the file from ${owner} with a simpler pattern, because an entry still owns the files of a pattern that no glob can express`
+      : "exclude the file from one of the inputs, or use one entry with `routes`";
   // An input reads a file once, even if several of its own paths match it.
   for (const draft of [later.draft, ...later.merged].filter((one) => !hasFlow(first, one)))
     if (isAlike) draft.pathOption.mark("differs", note);
-    else
-      draft.pathOption.mark(
-        "unsupported",
-        `${note}, and ${loss}: exclude the file from one of the inputs, or use one entry with \`routes\``,
-      );
+    else draft.pathOption.mark("unsupported", `${note}, and ${loss}: ${advice}`);
 }
 
 /** Whether the entry ships this draft's input to this draft's output. */

@@ -1,5 +1,6 @@
 // Regular expressions for paths, as globs.
-import { compileGlob, escapeGlob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { compileGlob, escapeGlob, expandBraces, matchesAny } from "../../../../base/patterns/glob.ts";
+import { compilePattern, rangeOf } from "../../../../base/patterns/linear-pattern.ts";
 import { EXCLUDED_PATTERNS_MAX } from "../../../../conf/collect/inputs/file.ts";
 import { globsOverlap, matchesAllOf } from "./wildcards.ts";
 
@@ -58,6 +59,19 @@ export function matchedFiles(pattern: string, glob: string): "all" | "none" | "s
   if (matchesAllOf(glob, (path) => matchesAny(compiled, path))) return "all";
   // Unlike `?`, a dot also matches a slash.
   return globs.some((one) => globsOverlap(one.replace(/(?<!\\)\?(?!\*)/g, "{?,/}"), glob)) ? "some" : "none";
+}
+
+/** Whether a valid pattern, which need not have globs, is certain to match every file of `glob`. */
+export function matchesEveryFile(pattern: string, glob: string): boolean {
+  // A newline stands for the text of each wildcard, and only `.*` may match it. These constructs would see it too.
+  if (/\\[^\Wdw]|\[\^|\[:|\(\?(?!:|i[:)])|\n/.test(pattern)) return false;
+  const widened = pattern.replace(ATOM, (token) => (token.startsWith(".*") ? "(?s:.*)" : token));
+  const compiled = compilePattern(widened);
+  return expandBraces(glob.replace(/\$\{\w+\}/g, "*")).every((one) =>
+    compiled.test(
+      rangeOf(one.replace(/\\(.)|\*\*\/|\[[^\]]*\]|[*?]/g, (_, escaped?: string) => escaped ?? "\n")),
+    ),
+  );
 }
 
 function globsOfSequence(pattern: string): string[] | undefined {
