@@ -45,3 +45,13 @@ test("a host that has never published an epoch can be dismissed", async () => {
   const { code, stdout, stderr } = await logctl("watermark", "--dismiss", "--host", "web1");
   assert.equal(code, 0, stdout + stderr);
 });
+
+test("dismissing a host long after its drained stop records that it may have written more", async () => {
+  await using store = await startLogstore();
+  const logctl = (...args: readonly string[]) => runBin("logctl", ["--endpoints", store.endpoint, ...args]);
+  const topics = [{ topic: "app", throughMs: Date.now() - 3_600_000 }];
+  const stored = { state: "active", stop: "drained", instance: "i", groups: [], topics, gaps: [] };
+  await logctl("put", "/logagent/web1/questions/watermark", JSON.stringify(stored));
+  assert.equal((await logctl("watermark", "--dismiss", "--group=all")).code, 0);
+  assert.equal(JSON.parse((await logctl("watermark", "-w", "json")).stdout).verdict, "acknowledged");
+});

@@ -59,10 +59,11 @@ function hostFixture(t: TestContext, fields: object = {}) {
     const supervisor = { shippers: [task], entryAt: () => entry, hasUnlistedWork: false };
     const txn = async ({ success }: { success: { value: string }[] }) => host.puts.push(success[0]!.value);
     await host.disk.makeFolder("/data");
+    const sink = watermarkSink(supervisor, host.losses as never);
     const writer = await WatermarkWriter.open({
       sinks: [
         {
-          ...watermarkSink(supervisor, host.losses as never),
+          ...sink,
           shipperOf: () => undefined,
           onMissing: (listener) => {
             host.report = listener;
@@ -95,7 +96,7 @@ function hostFixture(t: TestContext, fields: object = {}) {
       await clock.advance(3_000);
       return JSON.parse((await response) ?? "");
     }
-    return { writer, ask, task, supervisor, kill: () => killed.abort() };
+    return { writer, ask, task, supervisor, sink, kill: () => killed.abort() };
   }
   return host;
 }
@@ -353,4 +354,17 @@ test("a removed sink leaves a gap in each of its topics that was behind", async 
     (await host.start()).writer.ledger.gaps.map(({ topic }) => topic),
     ["old/late"],
   );
+});
+
+test("a checkpoint write fails while a new gap can't be saved", async (t) => {
+  const host = hostFixture(t);
+  const { sink } = await host.start();
+  const snapshot = () => Promise.all(sink.checkpoints.onSnapshot.map((hook) => hook()));
+  const open = t.mock.method(host.disk, "open", () => Promise.reject(new Error("disk full")));
+  await snapshot();
+  host.report({ entry: "/log/*", topic: "web", path: "/log/a", fate: "rejected", cause: "too large" });
+  await assert.rejects(snapshot(), /disk full/);
+  open.mock.restore();
+  await snapshot();
+  assert.equal((await watermarkFile(host.disk, "/data").read())?.ledger?.length, 1);
 });
