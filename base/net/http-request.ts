@@ -1,10 +1,12 @@
 // HTTP/1.1 requests over connections from `dial`. Node's agents and `fetch` would open their own.
 
+import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, type OutgoingHttpHeaders, request } from "node:http";
 import type { Socket } from "node:net";
 import { urlToHttpOptions } from "node:url";
+import type { Abortable } from "../async/abort.ts";
 import { tryParseJson } from "../text/json.ts";
-import { type HostPort, withoutBrackets } from "./address.ts";
+import { type HostPort, hostPortText, withoutBrackets } from "./address.ts";
 
 export interface HttpRequestOptions {
   readonly method?: string;
@@ -31,6 +33,25 @@ export function httpRequest(socket: Socket, url: URL, options: HttpRequestOption
     socket.destroy();
     throw error;
   }
+}
+
+/** Opens a CONNECT tunnel through the proxy to the URL's server (RFC 9110 §9.3.6). */
+export async function openTunnel(
+  socket: Socket,
+  { proxy, url, signal }: Abortable & { readonly proxy: URL; readonly url: URL },
+): Promise<void> {
+  const path = hostPortText(serverOf(url));
+  const headers = { host: path, connection: "keep-alive", ...proxyHeaders(proxy) };
+  const request = httpRequest(socket, new URL(url.origin), { method: "CONNECT", path, headers, signal });
+  request.on("error", () => request.destroy()).end();
+  const [{ statusCode }] = (await once(request, "connect", { signal })) as [IncomingMessage];
+  if (statusCode !== 200) throw new Error(`the proxy responded to CONNECT with status ${statusCode}`);
+}
+
+export function proxyHeaders({ username, password }: URL): Readonly<Record<string, string>> {
+  if (username === "" && password === "") return {};
+  const login = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`);
+  return { "proxy-authorization": `Basic ${login.toString("base64")}` };
 }
 
 /** Undefined if the body is not JSON, or is longer than `bytesMax`. A longer body also closes the connection. */

@@ -32,6 +32,13 @@ export const saslSchema = z
       .describe(
         "OAuth 2.0 token endpoint for `oauthbearer`. The agent uses the client credentials grant, with `username` and `password`. It sends them with HTTP Basic authentication, and verifies the endpoint with the system's CAs, not `sink.tls.ca`.",
       ),
+    tokenProxy: z
+      .string()
+      .refine(isProxyUrl, "a URL such as http://proxy:3128, with any user name and password percent-encoded")
+      .optional()
+      .describe(
+        "HTTP proxy for an `https://` `tokenUrl`, as `http://host:port` or `https://host:port`. Put `user:password@` before the host for Basic authentication. `HTTPS_PROXY` is ignored.",
+      ),
     scope: z.string().optional().describe("OAuth scope to request from `tokenUrl`."),
     audience: z.string().min(1).optional().describe("OAuth audience to request from `tokenUrl`."),
     extensions: z
@@ -119,6 +126,9 @@ export const saslSchema = z
       refuse("mechanism", "keytab and principal to be set with it");
     if (sasl.audience !== undefined && sasl.tokenUrl === undefined)
       refuse("audience", "tokenUrl to be set with it");
+    // Without TLS, the proxy would see the client secret.
+    if (sasl.tokenProxy !== undefined && !/^https:/i.test(sasl.tokenUrl ?? ""))
+      refuse("tokenProxy", "a tokenUrl that starts with https:// to be set with it");
     if (sasl.passwordFile === undefined) return;
     if (sasl.password !== "") refuse("passwordFile", "either password or passwordFile, not both");
     else if (!usesPassword(sasl))
@@ -138,4 +148,9 @@ export function usesPassword({
     mechanism.startsWith("scram-") ||
     (mechanism === "oauthbearer" && tokenUrl !== undefined)
   );
+}
+
+function isProxyUrl(text: string): boolean {
+  const hasStrayPercent = /%(?![\da-f]{2})/i.test(text);
+  return /^https?:\/\/[^/?#]+\/?$/i.test(text) && !hasStrayPercent && URL.canParse(text);
 }

@@ -172,6 +172,10 @@ sink:
     # `sink.tls.ca`.
     # string [LOGAGENT_SINK_SASL_TOKEN_URL]
     # tokenUrl:
+    # HTTP proxy for an `https://` `tokenUrl`, as `http://host:port` or `https://host:port`. Put `user:password@` before
+    # the host for Basic authentication. `HTTPS_PROXY` is ignored.
+    # string [LOGAGENT_SINK_SASL_TOKEN_PROXY]
+    # tokenProxy:
     # OAuth scope to request from `tokenUrl`.
     # string [LOGAGENT_SINK_SASL_SCOPE]
     # scope:

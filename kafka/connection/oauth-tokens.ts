@@ -5,8 +5,8 @@ import { z } from "zod";
 import type { Clock } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import { dial } from "../../base/net/dial.ts";
-import { httpRequest, serverOf } from "../../base/net/http-request.ts";
-import { clientContext } from "../../base/net/tls-client.ts";
+import { httpRequest, openTunnel, serverOf } from "../../base/net/http-request.ts";
+import { clientContext, startTls, type TlsClientOptions } from "../../base/net/tls-client.ts";
 import { readTlsFiles } from "../../base/net/tls-files.ts";
 import { tryParseJson } from "../../base/text/json.ts";
 import { DeliveryError } from "../delivery-error.ts";
@@ -46,20 +46,23 @@ export class OauthTokens {
 
   /** Refreshes at half the lifetime, but uses a token until it expires if the endpoint fails. Rejects with DeliveryError. */
   async get(options: Options): Promise<string> {
-    const { mechanism, tokenFile, tokenUrl = "" } = this.#options.sasl;
+    const { mechanism, tokenFile, tokenProxy, tokenUrl = "" } = this.#options.sasl;
     if (mechanism === "aws-msk-iam") return await this.#sign(options);
     if (tokenFile !== undefined) return await readTokenFile(tokenFile);
     const fresh = this.#lastWithin(0.5);
     if (fresh !== undefined) return fresh;
-    this.#fetching ??= this.#fetch(new URL(tokenUrl), options).finally(() => {
+    const url = new URL(tokenUrl);
+    const proxy = tokenProxy === undefined ? undefined : new URL(tokenProxy);
+    this.#fetching ??= this.#fetch(url, proxy, options).finally(() => {
       this.#fetching = undefined;
     });
     try {
       return await this.#fetching;
     } catch (error) {
       const valid = this.#lastWithin(1);
-      if (valid === undefined) throw tokenError(`sink.sasl.tokenUrl at ${new URL(tokenUrl).host}`, error);
-      return valid;
+      if (valid !== undefined) return valid;
+      const route = proxy === undefined ? "" : ` through the proxy ${proxy.host}`;
+      throw tokenError(`sink.sasl.tokenUrl at ${url.host}${route}`, error);
     }
   }
 
@@ -82,23 +85,23 @@ export class OauthTokens {
     return this.#clock.monotonicMs() - atMs < lifetimeMs * shareOfLifetime ? token : undefined;
   }
 
-  async #fetch(url: URL, { signal }: Options): Promise<string> {
+  async #fetch(url: URL, proxy: URL | undefined, { signal }: Options): Promise<string> {
     const atMs = this.#clock.monotonicMs();
     const secret = saslPassword(this.#options.sasl);
-    const tls =
-      url.protocol === "https:"
-        ? { secureContext: clientContext(await readTlsFiles({}, tlsFileError)) }
-        : undefined;
-    const socket = await dial(serverOf(url), { tls, timeoutMs: FETCH_TIMEOUT_MS, signal });
+    const server = proxy ?? url;
+    const tls = server.protocol === "https:" ? await systemTls() : undefined;
+    let socket = await dial(serverOf(server), { tls, timeoutMs: FETCH_TIMEOUT_MS, signal });
     const timeout = AbortSignal.timeout(FETCH_TIMEOUT_MS);
+    const limited = { signal: AbortSignal.any([signal, timeout]) };
     try {
+      if (proxy !== undefined) {
+        await openTunnel(socket, { proxy, url, ...limited });
+        socket = await startTls(socket, { ...(await systemTls()), host: serverOf(url).host }, limited);
+      }
       const response = await requestToken(
         url,
         { ...this.#options.sasl, password: secret },
-        {
-          socket,
-          signal: AbortSignal.any([signal, timeout]),
-        },
+        { socket, ...limited },
       );
       const body = tryParseJson(await textOf(response));
       const grant = grantSchema.safeParse(body).data;
@@ -110,6 +113,8 @@ export class OauthTokens {
       return grant.access_token;
     } catch (error) {
       throw timeout.aborted ? new Error(`no response within ${FETCH_TIMEOUT_MS} ms`) : error;
+    } finally {
+      socket.destroy();
     }
   }
 }
@@ -126,6 +131,10 @@ export async function readTokenFile(path: string): Promise<string> {
   } catch (error) {
     throw tokenError(`sink.sasl.tokenFile ${path}`, error);
   }
+}
+
+async function systemTls(): Promise<TlsClientOptions> {
+  return { secureContext: clientContext(await readTlsFiles({}, tlsFileError)) };
 }
 
 /** The client credentials grant (RFC 6749 §4.4). Redirects are not followed, because they could leak the secret. */

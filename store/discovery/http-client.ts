@@ -3,9 +3,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { Abortable } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
-import { hostPortText } from "../../base/net/address.ts";
 import { dial } from "../../base/net/dial.ts";
-import { httpRequest, serverOf } from "../../base/net/http-request.ts";
+import { httpRequest, openTunnel, proxyHeaders, serverOf } from "../../base/net/http-request.ts";
 import { clientContext, startTls, type TlsClientOptions } from "../../base/net/tls-client.ts";
 import type { V2Discovery } from "../../conf/store/discovery.ts";
 import { discoveryError, unreachable } from "./errors.ts";
@@ -106,25 +105,6 @@ export class HttpClient {
       socket?.destroy();
     }
   }
-}
-
-/** Opens a CONNECT tunnel through the proxy to the URL's server (RFC 9110 §9.3.6). */
-async function openTunnel(
-  socket: Socket,
-  { proxy, url, signal }: Abortable & { readonly proxy: URL; readonly url: URL },
-): Promise<void> {
-  const path = hostPortText(serverOf(url));
-  const headers = { host: path, connection: "keep-alive", ...proxyHeaders(proxy) };
-  const request = httpRequest(socket, new URL(url.origin), { method: "CONNECT", path, headers, signal });
-  request.on("error", () => request.destroy()).end();
-  const [{ statusCode }] = (await once(request, "connect", { signal })) as [IncomingMessage];
-  if (statusCode !== 200) throw new Error(`the proxy responded to CONNECT with status ${statusCode}`);
-}
-
-function proxyHeaders({ username, password }: URL): Readonly<Record<string, string>> {
-  if (username === "" && password === "") return {};
-  const login = Buffer.from(`${decodeURIComponent(username)}:${decodeURIComponent(password)}`);
-  return { "proxy-authorization": `Basic ${login.toString("base64")}` };
 }
 
 async function bodyOf(response: IncomingMessage): Promise<string> {

@@ -77,7 +77,7 @@ function fixFor({ address, isConfigured }: BrokerFacts, failure: ErrorInfo, { si
     return editOption(target, {
       variable: "LOGAGENT_SINK_SASL_PASSWORD",
       advice:
-        "Check the token options and credentials under sink.sasl. A token endpoint's CA must be one of the system's CAs.",
+        "Check the token options and credentials under sink.sasl. A token endpoint's CA must be one of the system's CAs. If the endpoint is behind a proxy, set sink.sasl.tokenProxy.",
     });
   if (code === "SASL_AUTHENTICATION_FAILED")
     return editOption(target, {
