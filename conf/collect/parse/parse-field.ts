@@ -14,7 +14,9 @@ export const FIELDS_MAX = 1000;
 const EXPRESSIONS_MAX = 16;
 const EXPRESSION_CHARACTERS_MAX = 4096;
 const PARSERS = ["preset", "pattern", "grok", "columns"] as const;
-const PRESETS = ["json", "logfmt", ...(Object.keys(PATTERN_PRESETS) as PatternPresetName[])] as const;
+/** The formats whose lines name their own fields. */
+const KEYED_PRESETS = ["json", "logfmt", "auditd"] as const;
+const PRESETS = [...KEYED_PRESETS, ...(Object.keys(PATTERN_PRESETS) as PatternPresetName[])] as const;
 
 export const FIELD_NAME_EXPECTED = 'a field name of up to 256 characters, such as "status" or "http.status"';
 
@@ -210,8 +212,7 @@ function checkFormat(parse: z.output<typeof formatFields>, context: z.Refinement
 /** The expressions of a validated `parse`. Empty unless it uses a pattern, grok or a preset that is made of patterns. */
 export function expressionsOf(parse: Parse): readonly Expression[] {
   const { preset } = parse;
-  if (preset === undefined || preset === "json" || preset === "logfmt")
-    return userExpressions(parse).map(valid);
+  if (preset === undefined || isKeyed(preset)) return userExpressions(parse).map(valid);
   const integers = new Set<string>(PATTERN_PRESETS[preset].integers);
   return PATTERN_PRESETS[preset].patterns.map((pattern) => ({
     pattern,
@@ -224,9 +225,13 @@ export function expressionsOf(parse: Parse): readonly Expression[] {
 
 /** The fields that a validated `parse` can produce, or undefined if they depend on the line. */
 export function parsedNames(parse: Parse): readonly string[] | undefined {
-  if (parse.preset === "json" || parse.preset === "logfmt" || parse.decode !== undefined) return undefined;
+  if (isKeyed(parse.preset) || parse.decode !== undefined) return undefined;
   const names = parse.columns ?? expressionsOf(parse).flatMap(({ fields }) => fields.map(({ name }) => name));
   return [...new Set(names)];
+}
+
+function isKeyed(preset: Parse["preset"]): preset is (typeof KEYED_PRESETS)[number] {
+  return KEYED_PRESETS.some((keyed) => keyed === preset);
 }
 
 function userExpressions({ pattern = [], grok = [], definitions }: Parse): readonly Compiled[] {

@@ -11,6 +11,7 @@ import { variablesIn } from "../../../conf/collect/variables.ts";
 import type { StatusAccepts } from "../../../conf/diagnostics/agent-status.ts";
 import { nearestHint } from "../../../conf/schema/suggestions.ts";
 import { CommandFailed } from "../../errors.ts";
+import { unsupportedPreset } from "./preset-support.ts";
 
 /**
  * Validates a collect config, also against an agent's rules if `accepts` is given. Returns warnings about likely
@@ -43,7 +44,8 @@ export function checkKnownFields(
   for (const [index, entry] of readEntries(value).entries()) {
     if (typeof entry !== "object" || entry === null) continue;
     const unknown = Object.keys(entry).find((field) => !agent.knownFields.includes(field));
-    const unsupported = unknown === undefined ? unsupportedValue(entry, agent) : undefined;
+    const unsupported =
+      unknown === undefined ? (unsupportedValue(entry, agent) ?? unsupportedPreset(entry, agent)) : undefined;
     if (unsupported !== undefined)
       throw new CommandFailed(
         `entry ${index + 1} has ${unsupported}, which agent ${agent.ip} (version ${agent.version}) does not support: upgrade the agent first`,

@@ -34,6 +34,7 @@ import { shownValue } from "../../../conf/schema/field-issues.ts";
 import type { FleetHost } from "../hosts.ts";
 import { checkConfig } from "./check-config.ts";
 import { orProblem } from "./entries.ts";
+import { unsupportedPreset } from "./preset-support.ts";
 
 const FILLER = "Q";
 /** A single path segment without glob characters. Except for the colon, it's also valid in a topic name. */
@@ -248,7 +249,10 @@ function conflictRefusal(
 function unknownField(written: unknown, status: FleetHost["status"]): string | undefined {
   if (status === undefined || !isSection(written)) return undefined;
   const field = Object.keys(written).find((name) => !status.knownFields.includes(name));
-  const unsupported = field === undefined ? unsupportedValue(written, status) : `the field "${field}"`;
+  const unsupported =
+    field === undefined
+      ? (unsupportedValue(written, status) ?? unsupportedPreset(written, status))
+      : `the field "${field}"`;
   return unsupported && `agent version ${status.version} does not support ${unsupported}`;
 }
 

@@ -1,5 +1,6 @@
 import { overlaps } from "../../../conf/collect/common-fields.ts";
 import { expressionsOf, type Parse } from "../../../conf/collect/parse/parse-field.ts";
+import { auditdParser } from "./auditd.ts";
 import { convertTypes } from "./convert.ts";
 import { withDecoding } from "./decode.ts";
 import { delimitedParser } from "./delimited.ts";
@@ -53,6 +54,7 @@ function parserOf(
   }
   if (parse.preset === "json") return jsonParser(naming);
   if (parse.preset === "logfmt") return logfmtParser(naming);
+  if (parse.preset === "auditd") return auditdParser(naming);
   if (parse.columns !== undefined) return delimitedParser(parse, naming);
   return patternParser(expressionsOf(parse), naming);
 }

@@ -14,6 +14,7 @@ import type { Redaction } from "../../../conf/collect/redaction.ts";
 import { keyedHash } from "../encode/keyed-hash.ts";
 import type { Span } from "../parse/span.ts";
 import {
+  auditValueAfter,
   fieldNamePattern,
   labelPattern,
   lastParts,
@@ -109,7 +110,8 @@ export function compileDetectors(
       fieldNames,
     };
     if (preset !== undefined) return PRESETS[preset].map((one) => presetDetector(rule, one));
-    if (pattern === undefined) return nameDetectors(rule, fields ?? []);
+    if (pattern === undefined)
+      return nameDetectors(rule, fields ?? [], parse?.preset === "auditd" ? auditValueAfter : valueAfter);
     const compiled = compilePattern(pattern);
     const anchoring = anchoringOf(pattern, compiled);
     const isLiteral = !hash && (group ?? keepFirst ?? keepLast) === undefined;
@@ -212,7 +214,11 @@ function presetDetector(
   };
 }
 
-function nameDetectors(rule: Rule, names: readonly string[]): readonly Detector[] {
+function nameDetectors(
+  rule: Rule,
+  names: readonly string[],
+  findValue: typeof valueAfter,
+): readonly Detector[] {
   const label: Detector = {
     rule,
     kind: "label",
@@ -220,7 +226,7 @@ function nameDetectors(rule: Rule, names: readonly string[]): readonly Detector[
     hint: namesPattern(lastParts(names)),
     hintBit: USER_HINT_BIT,
     isUserPattern: false,
-    locate: (span, bounds) => valueAfter(span, bounds[0]!, bounds[1]!),
+    locate: (span, bounds) => findValue(span, bounds[0]!, bounds[1]!),
   };
   const pair: Detector = {
     ...label,

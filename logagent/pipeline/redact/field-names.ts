@@ -3,6 +3,7 @@ import { closingQuote } from "../parse/escapes.ts";
 import { bracketsEnd } from "../parse/json-scanner.ts";
 import type { Span } from "../parse/span.ts";
 
+const GROUP_SEPARATOR = 0x1d;
 const QUOTE = 0x22;
 const APOSTROPHE = 0x27;
 const BACKSLASH = 0x5c;
@@ -122,6 +123,14 @@ export function valueAfter(span: Span, labelStart: number, start: number): reado
   // An unquoted value may start with a bracket by chance, so it goes on after the closing one.
   const from = hasBracket ? bracketsEnd(bytes, start, Math.min(end, start + NEARBY_BYTES)) : -1;
   return upTo(WHITESPACE, Math.max(from, start + (SCHEME.exec(head)?.[0].length ?? 0)));
+}
+
+/** Like {@link valueAfter}, but a value also ends at the separator before the fields that auditd adds. */
+export function auditValueAfter(span: Span, labelStart: number, start: number): readonly [number, number] {
+  const length = span.bytes
+    .subarray(start, Math.min(span.end, start + NEARBY_BYTES))
+    .indexOf(GROUP_SEPARATOR);
+  return valueAfter(length === -1 ? span : span.slice(span.start, start + length), labelStart, start);
 }
 
 /** The index of the first of the `stops`, or if the label is in a string, of the quote that closes it. */

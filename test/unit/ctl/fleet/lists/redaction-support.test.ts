@@ -66,3 +66,16 @@ test("makePlan() tells apart hosts that differ only in having a key", () => {
   assert.match(tooOld, /^1 host \(c\) would reject .* does not support "preset"/);
   assert.deepEqual(more, []);
 });
+
+test("checkKnownFields() keeps the auditd preset from an agent that would reject it", () => {
+  const older = { ip: "web1", version: "0.5.0", knownFields: LIST_FIELDS, features: [REDACTION_FEATURE] };
+  const parser = { preset: "auditd" };
+  for (const fields of [
+    { parse: parser },
+    { parse: { preset: "syslog", decode: [{ field: "message", parser }] } },
+    { kubernetes: { parsers: { byName: { audit: parser } } } },
+  ]) {
+    assert.throws(() => checkKnownFields(listOf(fields), older), /"auditd".*upgrade the agent first/);
+    checkKnownFields(listOf(fields), buildStatus(agentView()));
+  }
+});
