@@ -93,6 +93,9 @@ export const REDACTION_FEATURE = "redaction";
 /** The agent knows `kubernetes.volumes`. */
 export const POD_VOLUMES_FEATURE = "pod-volumes";
 
+/** The agent accepts `multiline` in a journal entry. */
+export const JOURNAL_MULTILINE_FEATURE = "journal-multiline";
+
 /** The options of a `redact` rule that agents before 0.4.0 reject. */
 const REDACTION_OPTIONS = ["preset", "fields", "group", "keepFirst", "keepLast", "hash", "name"];
 
@@ -120,6 +123,8 @@ export function unsupportedValue(
   if (limitOption !== undefined && !features?.includes(VOLUME_FEATURE)) return `"rateLimit.${limitOption}"`;
   if (isSection(kubernetes) && "volumes" in kubernetes && !features?.includes(POD_VOLUMES_FEATURE))
     return '"kubernetes.volumes"';
+  if ("journal" in written && "multiline" in written && !features?.includes(JOURNAL_MULTILINE_FEATURE))
+    return '"multiline" for the journal';
   if (written.partitioner === "rack-aware" && !features?.includes(VOLUME_FEATURE))
     return 'the partitioner "rack-aware"';
   if ((compression === "lz4" || compression === "snappy") && !knownFields.includes("partitioner"))

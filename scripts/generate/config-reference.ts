@@ -171,7 +171,7 @@ export function collectConfigReference(): string {
     `An entry has a \`topic\` and exactly one of these inputs: ${KINDS.map((kind) => code(sourceField(kind))).join(", ")}.`,
     fieldTable(rows(basic)),
     "## File fields",
-    `These fields require \`path\`, and cannot be used with ${MESSAGE_SOURCES.map(code).join(" or ")}.`,
+    `These fields require \`path\`, and cannot be used with ${MESSAGE_SOURCES.map(code).join(" or ")}. The exception is \`multiline\`, which also applies to \`journal\`.`,
     fieldTable(rows(others.filter((name) => !isShared(name)))),
     "## Record fields",
     "These fields work with every input.",

@@ -3,7 +3,7 @@ import { escapeGlob, GlobError } from "../../../base/patterns/glob.ts";
 import { shownValue } from "../../schema/field-issues.ts";
 import type { Allowed } from "../allow.ts";
 import { checkMessageFields, commonFields, recordFields, withFormat } from "../common-fields.ts";
-import type { EntryFields } from "./file.ts";
+import { type EntryFields, entrySchema } from "./file.ts";
 import type { EntryFinding, MessageSchema } from "./input-schema.ts";
 
 /** Most severe first. The index is the numeric severity in the journal and in syslog (RFC 5424 §6.2.1). */
@@ -60,7 +60,7 @@ const journalField = z.strictObject({
 });
 
 const journalEntrySchema = z
-  .strictObject({ ...commonFields, ...recordFields })
+  .strictObject({ ...commonFields, ...recordFields, multiline: entrySchema.shape.multiline })
   .extend({
     journal: journalField.describe(
       "Reads the systemd journal instead of files. A message must pass all the filters that are set; `{}` selects the whole journal. The agent skips its own log unless a filter selects it.",

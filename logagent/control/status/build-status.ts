@@ -1,5 +1,10 @@
 import { clipped } from "../../../base/text/format.ts";
-import { POD_VOLUMES_FEATURE, REDACTION_FEATURE, REPLAY_TIMES_FEATURE } from "../../../conf/collect/entry.ts";
+import {
+  JOURNAL_MULTILINE_FEATURE,
+  POD_VOLUMES_FEATURE,
+  REDACTION_FEATURE,
+  REPLAY_TIMES_FEATURE,
+} from "../../../conf/collect/entry.ts";
 import type { ListRules } from "../../../conf/collect/list-checks.ts";
 import { LIST_FIELDS } from "../../../conf/collect/parse-config.ts";
 import {
@@ -77,6 +82,7 @@ export function buildStatus(view: AgentView): AgentStatus {
       REPLAY_TIMES_FEATURE,
       REDACTION_FEATURE,
       POD_VOLUMES_FEATURE,
+      JOURNAL_MULTILINE_FEATURE,
       VOLUME_FEATURE,
       WATERMARK_FEATURE,
       LEDGER_FEATURE,

@@ -21,7 +21,11 @@ export interface JournalProgress {
   readonly losses: JournalLosses;
   /** The streams whose last line was shipped without its end. */
   readonly unfinished?: readonly string[] | undefined;
+  /** With `multiline`, by writer: the cursor of its last shipped line, if that is after the position. */
+  readonly shipped?: Readonly<Record<string, string>> | undefined;
 }
+
+export type PositionedProgress = JournalProgress & { readonly position: JournalPosition };
 
 /** Identifies the task that a checkpoint belongs to. */
 export type Owner = Pick<StoredCursor, "entry" | "directory">;

@@ -23,6 +23,7 @@ const storedSchema = z.object({
     .optional(),
   notBeforeUs: count,
   unfinished: z.array(z.string()).readonly().optional(),
+  shipped: z.record(z.string(), cursor).optional(),
   losses: z.object({
     entries: count,
     unknown: count,

@@ -4,15 +4,16 @@ import type { Message } from "../../pipeline/messages/message.ts";
 import { CONTAINER_LINE_TIMEOUT_MS } from "../../pipeline/rules/flush-timeouts.ts";
 import { type Attributes, type AttributeValue, integerOf } from "../../pipeline/rules/schemas/attributes.ts";
 import { type Instant, instantOf } from "../../pipeline/rules/time/instant.ts";
-import type { JournalProgress } from "./checkpointer.ts";
+import type { JournalProgress, PositionedProgress } from "./checkpointer.ts";
 import type { Cursor } from "./cursor.ts";
 import { fieldOf, type JournalRecord } from "./export-parser.ts";
 import type { JournalFile } from "./file-header.ts";
 import { type GapKind, vanishedWithBoot } from "./gaps.ts";
 import { JournalFilter } from "./journal-filter.ts";
+import { type Expiry, type JournalLine, LineGroups, writerOf } from "./line-groups.ts";
 import { type JournalLoss, LOSS_REASONS, withLoss } from "./losses.ts";
 import { PartialLines } from "./partial-lines.ts";
-import { advancedTo, backlogOf, type JournalPosition, pruned, tailKeyOf } from "./position.ts";
+import { advancedTo, backlogOf, pruned, tailKeyOf } from "./position.ts";
 import type { ParsedEntry } from "./seek.ts";
 
 const PRIORITY_MAX = 7;
@@ -31,13 +32,14 @@ export interface ProcessorDeps {
   readonly onLoss: (loss: JournalLoss, isNew: boolean) => void;
 }
 
-export type PositionedProgress = JournalProgress & { readonly position: JournalPosition };
-
 /** Processes journal entries in order: advances the position, records losses and builds messages. Does no I/O. */
 export class JournalProcessor {
   readonly #deps: ProcessorDeps;
   readonly #filter: JournalFilter;
-  readonly #lines: PartialLines<Message<JournalProgress>>;
+  readonly #lines: PartialLines<JournalLine>;
+  readonly #groups: LineGroups | undefined;
+  /** The mark of the last record that `#groups` has released. */
+  #groupsMark: PositionedProgress;
   #progress: PositionedProgress;
   /** While messages are held: the progress before the first, its timestamp, and when it was read. */
   #held:
@@ -50,6 +52,15 @@ export class JournalProcessor {
     this.#filter = new JournalFilter(deps.entry.journal);
     this.#lines = new PartialLines(progress.unfinished);
     this.#progress = progress;
+    const { multiline, maxLineBytes } = deps.entry;
+    // The rules would split a larger message in the middle of a line.
+    this.#groups =
+      multiline &&
+      new LineGroups(
+        { ...multiline, maxBytes: Math.min(multiline.maxBytes, maxLineBytes) },
+        progress.shipped,
+      );
+    this.#groupsMark = progress;
   }
 
   /** The read progress, which is ahead of the acknowledged progress. */
@@ -59,16 +70,21 @@ export class JournalProcessor {
 
   /** The progress that may be stored once all returned messages are acknowledged. */
   get releasedProgress(): PositionedProgress {
-    return this.#held?.before ?? this.#progress;
+    const progress = this.#held?.before ?? this.#progress;
+    return this.#groups?.checkpoint(progress) ?? progress;
   }
 
-  /** The size of the messages that wait for the rest of a container's line. */
+  /** The size of the messages that wait for the rest of a line or of a multiline record. */
   get heldBytes(): number {
-    return this.#lines.heldBytes;
+    return this.#lines.heldBytes + (this.#groups?.heldBytes ?? 0);
   }
 
-  hasHeldFor(ms: number): boolean {
-    return this.#held !== undefined && Math.abs(this.#deps.wallMs() - this.#held.readAtMs) >= ms;
+  /** Whether held messages have waited for their timeout, or for `holdMsMax`. */
+  isOverdue(holdMsMax = Number.POSITIVE_INFINITY): boolean {
+    const nowMs = this.#deps.wallMs();
+    if (this.#held === undefined) return this.#groups?.isOverdue({ nowMs, holdMsMax }) ?? false;
+    // Multiline records wait too, because their next lines may be among the held lines.
+    return Math.abs(nowMs - this.#held.readAtMs) >= Math.min(CONTAINER_LINE_TIMEOUT_MS, holdMsMax);
   }
 
   /** Call with the first new entry of each journalctl run. */
@@ -99,30 +115,49 @@ export class JournalProcessor {
   process(entry: ParsedEntry, out: Message<JournalProgress>[]): void {
     const { timeUs } = entry.cursor;
     const waitedUs = Math.abs(timeUs - (this.#held?.timeUs ?? timeUs));
-    if (waitedUs > CONTAINER_LINE_TIMEOUT_MS * 1000) out.push(...this.release());
+    if (waitedUs > CONTAINER_LINE_TIMEOUT_MS * 1000) out.push(...this.#releaseLines());
     const before = this.#progress;
     const message = this.#advancePast(entry);
     if (message === undefined) return;
     const line = this.#lines.add(entry.record, message, this.#filter.matchesPriority(entry.record));
     if (line !== undefined) {
-      out.push(line);
+      if (this.#groups === undefined) out.push(line);
+      else this.#groups.add(line, before, this.#deps.wallMs());
       return;
     }
     this.#held ??= { before, timeUs, readAtMs: this.#deps.wallMs() };
-    if (this.#lines.isDue) out.push(...this.release());
+    if (this.#lines.isDue) out.push(...this.#releaseLines());
   }
 
-  /** Returns the held messages. Only the last one moves the cursor, so a restart never begins between two joined pieces. */
-  release(): readonly Message<JournalProgress>[] {
-    const before = this.releasedProgress;
+  /** Returns the multiline records that are complete. Call it after a series of `process()`. */
+  releaseGroups(expiry?: Expiry): readonly Message<JournalProgress>[] {
+    if (this.#groups === undefined) return [];
+    const timeUs = this.#held?.timeUs ?? this.#progress.position.last?.timeUs ?? 0;
+    const records = this.#groups.release(timeUs, expiry);
+    const before = this.#groupsMark;
+    this.#groupsMark = this.releasedProgress;
+    return withMarks(records, { before, after: this.#groupsMark });
+  }
+
+  /** Call it if `isOverdue()`, and the journal has no more entries. */
+  releaseOverdue(holdMsMax: number): readonly Message<JournalProgress>[] {
+    return [...this.#releaseLines(), ...this.releaseGroups({ nowMs: this.#deps.wallMs(), holdMsMax })];
+  }
+
+  /** Returns the held lines, or passes them on to `multiline`. */
+  #releaseLines(): readonly Message<JournalProgress>[] {
+    if (this.#held === undefined) return [];
+    const { before } = this.#held;
     const { messages, unfinished } = this.#lines.release();
     this.#held = undefined;
     this.#progress = { ...this.#progress, unfinished: unfinished.length > 0 ? unfinished : undefined };
-    return messages.map((one) => ({ ...one, mark: one === messages.at(-1) ? this.#progress : before }));
+    if (this.#groups === undefined) return withMarks(messages, { before, after: this.#progress });
+    for (const line of messages) this.#groups.add(line, before, this.#deps.wallMs());
+    return [];
   }
 
   /** Returns undefined if the entry is not shipped. */
-  #advancePast({ record, cursor, isCopy }: ParsedEntry): Message<JournalProgress> | undefined {
+  #advancePast({ record, cursor, isCopy }: ParsedEntry): JournalLine | undefined {
     const isWanted = !this.#isBeforeStart(cursor) && !isCopy;
     const suppressed = isWanted ? this.#filter.suppressedBy(record) : undefined;
     if (suppressed !== undefined) this.#recordLoss(suppressed, LOSS_REASONS.suppressed);
@@ -135,6 +170,8 @@ export class JournalProcessor {
     return {
       source: this.#sourceOf(cursor),
       offset: cursor.seqnum,
+      cursor,
+      writer: this.#groups === undefined ? "" : writerOf(record, cursor),
       bytes: record.message,
       skippedBytes: record.skippedBytes,
       sender:
@@ -177,6 +214,14 @@ export class JournalProcessor {
     this.#progress = { ...this.#progress, losses };
     this.#deps.onLoss(loss, isNew);
   }
+}
+
+/** Only the last message moves the cursor, so a restart never begins between two joined entries. */
+function withMarks(
+  messages: readonly JournalLine[],
+  { before, after }: Record<"before" | "after", JournalProgress>,
+): readonly JournalLine[] {
+  return messages.map((one) => ({ ...one, mark: one === messages.at(-1) ? after : before }));
 }
 
 /** The source timestamp if there is one, otherwise the time at which journald received the entry. */

@@ -2,7 +2,6 @@ import { doubledMs } from "../../../base/async/backoff.ts";
 import type { Clock } from "../../../base/async/clock.ts";
 import { invariant } from "../../../base/invariant.ts";
 import type { Message } from "../../pipeline/messages/message.ts";
-import { CONTAINER_LINE_TIMEOUT_MS } from "../../pipeline/rules/flush-timeouts.ts";
 import type { MessageShipper } from "../shared/message-shipper.ts";
 import type { JournalProgress } from "./checkpointer.ts";
 import type { Cursor } from "./cursor.ts";
@@ -92,8 +91,8 @@ export class JournalReader {
   #mustReread = false;
   /** The tail keys of the files that the previous journalctl didn't read to the end. */
   #unreached: readonly string[] = [];
-  /** How long the held messages wait for the rest of a container's line. */
-  #holdMs = CONTAINER_LINE_TIMEOUT_MS;
+  /** Set while overdue messages are shipped. Reading waits for it, because the shipper is not reentrant. */
+  #expiring: Promise<void> | undefined;
 
   constructor(deps: ReaderDeps) {
     this.#deps = deps;
@@ -113,9 +112,12 @@ export class JournalReader {
       for await (const chunk of followJournal({ directory, cursor: seek.text, fields, isOnce }, { signal })) {
         run.chunks += 1;
         run.isBusy = true;
+        await this.#expiring;
         if (!(await this.#ship(parser.push(chunk), run))) return;
         run.isBusy = false;
       }
+      run.isBusy = true;
+      await this.#expiring;
       this.#onExit(run);
     } catch (error) {
       if (error !== RESTART) throw error;
@@ -124,21 +126,22 @@ export class JournalReader {
     }
   }
 
-  /** Ends the run if it has read all of `files`, and messages have been held for `holdMs`. `shipOverdue()` then ships them. */
-  expireHeld(files: readonly JournalFile[], holdMs = CONTAINER_LINE_TIMEOUT_MS): void {
-    const { processor } = this.#deps;
-    if (this.#run?.isBusy || !processor.hasHeldFor(holdMs)) return;
-    if (unreadFiles(processor.progress.position, files).length > 0) return;
-    this.#holdMs = holdMs;
-    this.fail(RESTART);
+  /** Ships the held messages that have waited for their timeout or for `holdMsMax`, if all of `files` is read. */
+  expireHeld(files: readonly JournalFile[], holdMsMax = Number.POSITIVE_INFINITY): void {
+    if (unreadFiles(this.#deps.processor.progress.position, files).length === 0) this.shipOverdue(holdMsMax);
   }
 
-  /** Call this between runs, because the shipper is not reentrant. */
-  async shipOverdue(): Promise<void> {
+  /** Like `expireHeld()`, for a journal that can't be read any further. */
+  shipOverdue(holdMsMax = Number.POSITIVE_INFINITY): void {
     const { processor, shipper } = this.#deps;
-    if (!processor.hasHeldFor(this.#holdMs)) return;
-    await shipper.ship(processor.release());
-    shipper.advanceTo(processor.releasedProgress);
+    if (this.#run?.isBusy || this.#expiring !== undefined || !processor.isOverdue(holdMsMax)) return;
+    this.#expiring = shipper.ship(processor.releaseOverdue(holdMsMax)).then(
+      () => {
+        shipper.advanceTo(processor.releasedProgress);
+        this.#expiring = undefined;
+      },
+      (error: unknown) => this.fail(error),
+    );
   }
 
   /** Kills the running journalctl, making `follow()` reject with this error. */
@@ -150,7 +153,7 @@ export class JournalReader {
   check(files: readonly JournalFile[]): boolean {
     const { processor, clock } = this.#deps;
     const run = this.#run;
-    if (run === undefined || run.isBusy) return false;
+    if (run === undefined || run.isBusy || this.#expiring !== undefined) return false;
     this.expireHeld(files);
     const unread = unreadFiles(processor.progress.position, files);
     if (!unread.some(({ directory }) => directory === run.directory)) {
@@ -244,7 +247,7 @@ export class JournalReader {
       return await this.#processRecords(records, run, messages);
     } finally {
       // Ship even after an error: the position is already past these messages, and the next run starts there.
-      await shipper.ship(messages);
+      await shipper.ship(messages.concat(processor.releaseGroups()));
       if (processor.releasedProgress !== before) shipper.advanceTo(processor.releasedProgress);
     }
   }

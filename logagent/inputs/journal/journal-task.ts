@@ -11,9 +11,9 @@ import { type Barrier, PendingEnds, type TaskWatermark } from "../barrier.ts";
 import { MessageShipper } from "../shared/message-shipper.ts";
 import type { Backlog, StopGoal } from "../stop-goal.ts";
 import type { InputStats, InputTask, MessageDeps, TaskDeps, TaskStatus } from "../task.ts";
-import { JournalCheckpointer, type JournalProgress } from "./checkpointer.ts";
+import { JournalCheckpointer, type JournalProgress, type PositionedProgress } from "./checkpointer.ts";
 import type { JournalFile } from "./file-header.ts";
-import { JournalProcessor, type PositionedProgress, type ProcessorDeps } from "./journal-processor.ts";
+import { JournalProcessor, type ProcessorDeps } from "./journal-processor.ts";
 import { JournalReader } from "./journal-reader.ts";
 import { type JournalScan, JournalScanner } from "./journal-scanner.ts";
 import { type JournalLoss, lossText, NO_LOSSES } from "./losses.ts";
@@ -34,8 +34,12 @@ export type JournalTask = InputTask & { readonly status: JournalStatus };
 
 /** How often the file headers are read. */
 export const SCAN_EVERY_MS = 5_000;
-/** At a final stop or with `--once`, the rest of a container's line is waited for this long. */
+/** At a final stop or with `--once`, the rest of a line or multiline record is waited for this long. */
 const FINAL_HOLD_MS = 500;
+/** A restart doesn't wait for a long `multiline.timeoutMs`. */
+const RESTART_HOLD_MS = 5_000;
+/** How often `multiline.timeoutMs` is checked while the journal is quiet. */
+const EXPIRE_EVERY_MS = 500;
 const RETRY = { baseMs: 500, maxMs: 10_000 };
 
 export type JournalDeps = MessageDeps &
@@ -90,7 +94,12 @@ class RunningJournalTask implements JournalTask {
       problems,
     });
     this.#scanner = new JournalScanner(directory, deps.allow);
-    this.#loops = Promise.all([this.#read(signal), this.#watch(signal), this.#checkpointer.run(signal)]);
+    this.#loops = Promise.all([
+      this.#read(signal),
+      this.#watch(signal),
+      this.#expireGroups(signal),
+      this.#checkpointer.run(signal),
+    ]);
   }
 
   get status(): JournalStatus {
@@ -113,7 +122,8 @@ class RunningJournalTask implements JournalTask {
     const position = this.#ackedPosition;
     const files = position && this.#targetFiles();
     const isRestart = this.#target?.goal?.kind === "restart";
-    if (files !== undefined) this.#reading?.reader.expireHeld(files, isRestart ? undefined : FINAL_HOLD_MS);
+    if (files !== undefined)
+      this.#reading?.reader.expireHeld(files, isRestart ? RESTART_HOLD_MS : FINAL_HOLD_MS);
     return this.#shipper.catchUp(position && files && backlogOf(position, files).bytes);
   }
 
@@ -169,12 +179,12 @@ class RunningJournalTask implements JournalTask {
         // Persist the first cursor before reading, so that `"from": "end"` doesn't skip entries after a crash.
         if (this.#isStarting && !(await this.#checkpointer.write()))
           throw new Error("the initial cursor cannot be saved to disk");
-        await reader.shipOverdue();
         const scan = await this.#scan();
         this.#isStarting = false;
         await reader.follow(scan);
       } catch (error) {
         if (signal.aborted) return;
+        this.#reading?.reader.shipOverdue();
         this.#shipper.problems.set("reading", problem("journal-unreadable", { reason: errorMessage(error) }));
         await sleepUnlessAborted(this.#deps.clock, backoffMs(this.#failures++, RETRY, systemRandom), {
           signal,
@@ -268,6 +278,19 @@ class RunningJournalTask implements JournalTask {
       } catch (error) {
         reader?.fail(error);
       }
+    }
+  }
+
+  async #expireGroups(signal: AbortSignal): Promise<void> {
+    if (this.entry.multiline === undefined) return;
+    const { clock } = this.#deps;
+    for (;;) {
+      await sleepUnlessAborted(clock, untilGridMs(clock, EXPIRE_EVERY_MS), { signal });
+      if (signal.aborted) return;
+      if (!this.#reading?.processor.isOverdue()) continue;
+      // The watchdog reports a scan that fails.
+      const scan = await this.#scan().catch(() => undefined);
+      if (scan !== undefined) this.#reading.reader.expireHeld(scan.files);
     }
   }
 

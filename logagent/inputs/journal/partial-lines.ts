@@ -24,7 +24,7 @@ const STRIPPED_BYTES_MAX = 128;
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
 
-const HELD_ENTRIES_MAX = 10_000;
+export const HELD_ENTRIES_MAX = 10_000;
 /** A container that exits within a line never finishes it, so the oldest are forgotten. */
 const UNFINISHED_MAX = 256;
 
@@ -145,7 +145,7 @@ export class PartialLines<Piece extends Message> {
 }
 
 /** Identifies a container's stdout or stderr, or a service's connection to journald. Cursor files store the result. */
-function streamOf(record: JournalRecord, pipe = fieldOf(record, "PRIORITY")): string | undefined {
+export function streamOf(record: JournalRecord, pipe = fieldOf(record, "PRIORITY")): string | undefined {
   const container = fieldOf(record, "CONTAINER_ID");
   if (container === undefined) return fieldOf(record, "_STREAM_ID");
   return [container, pipe, fieldOf(record, "_UID")].join("/");

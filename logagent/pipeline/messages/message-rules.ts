@@ -11,7 +11,13 @@ import { keyOfAll } from "../rules/record-key.ts";
 import { RecordPipeline } from "../rules/record-pipeline.ts";
 import { redactAttributes, survivingAttributes } from "../rules/redact-attributes.ts";
 import { recordCost, UNLIMITED, type WorkBudget } from "../rules/work-budget.ts";
-import { BEFORE_BYTES_MAX, type Message, type MessageContent, type MessageParser } from "./message.ts";
+import {
+  BEFORE_BYTES_MAX,
+  type GroupContext,
+  type Message,
+  type MessageContent,
+  type MessageParser,
+} from "./message.ts";
 
 /** Identifies the agent and entry that ship a message. */
 export type MessageOrigin = Omit<RecordOrigin, "fileId" | "readAt">;
@@ -63,6 +69,7 @@ const DROPPED: ProcessedMessage = {
   hasParseError: false,
 };
 const SAMPLED_OUT: ProcessedMessage = { ...DROPPED, isSampledOut: true };
+const NEWLINE = Buffer.from("\n");
 /** Shared, because each value is copied out of it at once. */
 const encoded = new ByteWriter();
 
@@ -115,6 +122,7 @@ export class MessageRules<Input extends Message> {
     record.moveTo(text, pipeline.isJson || this.#entry.parse !== undefined ? headerBytes : 0);
     record.offset = message.offset;
     record.message = { time, attributes };
+    record.part = message.group?.part;
     const isFragment =
       skippedBytes > 0 || this.#valueOf(message, record, text).length > this.#entry.maxLineBytes;
     const removedBytes = isFragment ? this.#bytesToTruncate(text, record) : 0;
@@ -143,7 +151,7 @@ export class MessageRules<Input extends Message> {
       : piecesOf(value, skippedBytes + removedBytes, this.#entry);
     const partAt = (index: number) =>
       pieces.length === 1
-        ? undefined
+        ? message.group?.part
         : ({ part: index + 1, isLast: index === pieces.length - 1, of: "line" } as const);
     record.isTruncated = truncatedBytes > 0;
     record.fields?.detach();
@@ -186,12 +194,21 @@ export class MessageRules<Input extends Message> {
   }
 
   /** Decodes and filters. Returns undefined if the message is dropped. */
-  #prepared({ bytes, before }: Input): Buffer | undefined {
+  #prepared({ bytes, before, group }: Input): Buffer | undefined {
     if (!this.isCostly) return asBuffer(bytes);
     const text = new Text();
     text.moveTo(asBuffer(this.#parser?.decoded(bytes) ?? bytes));
     if (before !== undefined) return this.#preparedRest(text, before);
+    if (group?.before !== undefined) return this.#preparedInGroup(text, group.before);
     return this.#pipeline.prepare(text) === undefined ? text.toBuffer() : undefined;
+  }
+
+  /** A match of `include` or `exclude` in the earlier lines of a group also decides about these lines. */
+  #preparedInGroup(text: Text, before: Uint8Array): Buffer | undefined {
+    const earlier = new Text();
+    earlier.moveTo(asBuffer(before));
+    const options = [this.#pipeline.prepare(earlier), this.#pipeline.prepare(text)];
+    return options.includes(undefined) && !options.includes("exclude") ? text.toBuffer() : undefined;
   }
 
   /** Filters the rest of a line together with its start. Returns a mask if the result depends on text that is gone. */
@@ -229,12 +246,7 @@ export class MessageRules<Input extends Message> {
   /** Masks the record and its attributes. Returns the whole message if it changes. */
   #redact(redactor: Redactor, message: Input, record: LogRecord, headerBytes: number): Buffer | undefined {
     const { bytes: text, message: original } = record;
-    const { before, skippedBytes = 0 } = message;
-    const isOpen = skippedBytes > 0 || message.isOpen === true;
-    const masked =
-      before === undefined
-        ? redactor.redactMessage(record, new Span(text), { headerBytes, isOpen })
-        : this.#redactLaterPiece(redactor, record, before, isOpen);
+    const masked = this.#redactText(redactor, message, record, headerBytes);
     if (original === undefined || !this.usesAttributes) return masked?.message;
     let { time, attributes } = original;
     if (masked?.header !== undefined) {
@@ -246,6 +258,14 @@ export class MessageRules<Input extends Message> {
     }
     record.message = { time, attributes: redactAttributes(redactor, attributes, original.attributes) };
     return masked?.message;
+  }
+
+  #redactText(redactor: Redactor, message: Input, record: LogRecord, headerBytes: number) {
+    const { before, group, skippedBytes = 0 } = message;
+    const isOpen = skippedBytes > 0 || message.isOpen === true;
+    if (before !== undefined) return this.#redactLaterPiece(redactor, record, before, isOpen);
+    if (group !== undefined) return { message: redactInGroup(redactor, record, group), header: undefined };
+    return redactor.redactMessage(record, new Span(record.bytes), { headerBytes, isOpen });
   }
 
   /** Only the first piece of a message has a header. */
@@ -277,6 +297,20 @@ export class MessageRules<Input extends Message> {
       this.#lastOrigin = { ...this.#origin, fileId, readAt };
     return this.#lastOrigin;
   }
+}
+
+function redactInGroup(
+  redactor: Redactor,
+  record: LogRecord,
+  { before, part, mayContinue }: GroupContext,
+): Buffer {
+  const rest = part?.isLast === false ? "unknown" : "unlikely";
+  redactor.redact(record, {
+    before: Buffer.concat(before === undefined ? [] : [before, NEWLINE]),
+    after: Buffer.concat([record.bytes.subarray(record.end), ...(mayContinue ? [NEWLINE] : [])]),
+    rest: mayContinue ? rest : "none",
+  });
+  return record.toBuffer();
 }
 
 /** Splits or truncates the text to `maxLineBytes`, at character boundaries. */

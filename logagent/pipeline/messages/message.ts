@@ -1,3 +1,4 @@
+import type { PartMark } from "../framing/types.ts";
 import type { Attributes } from "../rules/schemas/attributes.ts";
 import type { Instant } from "../rules/time/instant.ts";
 
@@ -20,6 +21,7 @@ export interface Message<Mark = unknown> {
   /** For filters and redaction, if the input had to cut a message: the end of the earlier pieces, and whether another may follow. */
   readonly before?: Buffer | "lost" | undefined;
   readonly isOpen?: boolean | undefined;
+  readonly group?: GroupContext | undefined;
   /** The unit, program or address that the status names if its messages use up the rate limit. */
   readonly sender?: string | undefined;
   /** The message's own timestamp, if it has one. */
@@ -28,6 +30,15 @@ export interface Message<Mark = unknown> {
   readonly attributes: Attributes;
   /** The input's resume position after this message, passed to `onAcked`. It is retained until then, so keep it small. */
   readonly mark: Mark;
+}
+
+/** For filters and redaction, if a limit or a timeout may have split a multiline group into several messages. */
+export interface GroupContext {
+  /** Earlier lines of the group, without the last newline. */
+  readonly before: Uint8Array | undefined;
+  /** Set if a limit has split the group. */
+  readonly part: Omit<PartMark, "record"> | undefined;
+  readonly mayContinue: boolean;
 }
 
 export interface MessageContent extends Pick<Message, "time" | "attributes"> {

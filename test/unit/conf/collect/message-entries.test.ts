@@ -263,7 +263,6 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
       "pathPattern",
       "container",
       "encoding",
-      "multiline",
       "partialLineTimeoutMs",
       "ignoreOlderThanSeconds",
     ];
@@ -274,6 +273,13 @@ suite("an error in a journal or syslog entry suggests the fix", () => {
       );
       assert.match(errorOf(syslog("udp://0.0.0.0:514", { [name]: 1 })), /only to files.*"syslog"/);
     }
+  });
+
+  test("multiline is rejected for syslog", () => {
+    assert.match(
+      errorOf(syslog("udp://0.0.0.0:514", { multiline: 1 })),
+      /only to files and the journal.*"syslog"/,
+    );
   });
 
   test("a valid entry that would not ship what was intended is a warning", () => {

@@ -58,7 +58,7 @@ const INVALID_ENTRIES: readonly object[] = [
   file({ rateLimit: {} }),
   file({ journal: {} }),
   { journal: {}, syslog: { listen: "udp://0.0.0.0:514" }, topic: "t" },
-  { journal: {}, topic: "t", multiline: { preset: "java" } },
+  { syslog: { listen: "udp://0.0.0.0:514" }, topic: "t", multiline: { preset: "java" } },
   { journal: { units: [] }, topic: "t" },
   { journal: { name: "a\tb" }, topic: "t" },
   { journal: { priority: "warn" }, topic: "t" },

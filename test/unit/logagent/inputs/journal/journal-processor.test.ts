@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import type { JournalEntry } from "../../../../../conf/collect/inputs/journal.ts";
+import { parseEntry } from "../../../../../conf/collect/parse-entry.ts";
+import type { JournalProgress } from "../../../../../logagent/inputs/journal/checkpointer.ts";
+import { parseCursor } from "../../../../../logagent/inputs/journal/cursor.ts";
+import { JournalProcessor } from "../../../../../logagent/inputs/journal/journal-processor.ts";
+import { NO_LOSSES } from "../../../../../logagent/inputs/journal/losses.ts";
+import { initialPosition } from "../../../../../logagent/inputs/journal/position.ts";
+import type { Message } from "../../../../../logagent/pipeline/messages/message.ts";
+
+const ID = "a".repeat(32);
+const START = { position: initialPosition([], "beginning"), notBeforeUs: 0, losses: NO_LOSSES };
+const parsed = parseEntry({ journal: {}, topic: "t", multiline: { continuation: "^ ", maxLines: 3 } });
+assert.ok(parsed.kind === "valid");
+const DEPS = {
+  entry: parsed.value as JournalEntry,
+  usesAttributes: false,
+  idSalt: undefined,
+  own: undefined,
+  wallMs: () => 0,
+  onLoss: () => undefined,
+};
+
+type Written = Record<"stream" | "indent" | "lineBreak", string> & { readonly endsChunk: boolean };
+
+function read(journal: readonly Written[], { position = START.position, ...rest }: JournalProgress) {
+  const processor = new JournalProcessor(DEPS, { ...rest, position });
+  const messages: Message<JournalProgress>[] = [];
+  for (const [index, { stream, indent, lineBreak, endsChunk }] of journal.entries()) {
+    if (index < (position.last?.seqnum ?? 0)) continue;
+    const cursor = parseCursor(`s=${ID};i=${(index + 1).toString(16)};b=${ID};m=1;t=1;x=1`);
+    const fields = new Map(Object.entries({ _STREAM_ID: [stream], _LINE_BREAK: [lineBreak] }));
+    const record = { message: Buffer.from(`${indent}${stream}${index}`), skippedBytes: 0, fields };
+    processor.process({ record, cursor, isCopy: false }, messages);
+    if (endsChunk) messages.push(...processor.releaseGroups());
+  }
+  return [...messages, ...processor.releaseOverdue(0)].map(({ bytes, mark }) => ({
+    text: String(bytes),
+    mark,
+  }));
+}
+
+test("JournalProcessor resumes from any mark with the same multiline records, and never mixes streams", () => {
+  const written = fc.record({
+    stream: fc.constantFrom("a", "b", "c"),
+    indent: fc.constantFrom("", " ", " "),
+    lineBreak: fc.constantFrom("", "", "", "", "line-max"),
+    endsChunk: fc.boolean(),
+  });
+  fc.assert(
+    fc.property(fc.array(written, { minLength: 15, maxLength: 30 }), (journal) => {
+      const records = read(journal, START);
+      const texts = records.map(({ text }) => text);
+      assert.deepEqual(
+        texts
+          .join()
+          .match(/\d+/g)
+          ?.map(Number)
+          .sort((x, y) => x - y),
+        [...journal.keys()],
+      );
+      for (const [index, { text, mark }] of records.entries()) {
+        assert.equal(new Set(text.match(/[abc]/g)).size, 1);
+        const resent = read(journal, mark).map((record) => record.text);
+        assert.deepEqual([...new Set([...texts.slice(0, index + 1), ...resent])], texts);
+      }
+    }),
+    { numRuns: 40 },
+  );
+});
