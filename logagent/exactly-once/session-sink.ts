@@ -97,6 +97,10 @@ class PositionedLedger implements PositionedFile {
     this.#noteCommit();
   }
 
+  willReject(from: number, to: number, error: Rejection): void {
+    this.#acks.willReject(from, to, error);
+  }
+
   #noteCommit(): void {
     if (this.#attempt === undefined || this.#acks.ackedTo < this.#attempt.to) return;
     this.#attempt.of.committed();

@@ -70,6 +70,8 @@ export interface ShippedFile {
   acked(from: number, to: number, lines: number): void;
   /** The destination rejected these bytes permanently. They count as settled; the error goes to the status and the log. */
   rejected(from: number, to: number, lines: number, error: Rejection): void;
+  /** A transaction will pass these bytes without sending them. `rejected()` follows only if this process sees the commit. */
+  willReject?(from: number, to: number, error: Rejection): void;
 }
 
 export interface Rejection {

@@ -24,6 +24,7 @@ import { FlushSchedule } from "../outputs/flush-schedule.ts";
 import type { SinkDeps, SinkOptions } from "../outputs/options.ts";
 import type { TopicStatus } from "../outputs/output.ts";
 import { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
+import { streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import { dataPath } from "../state/data-files.ts";
 import { DeliveryLog } from "../state/deliveries/delivery-log.ts";
 import type { Ledger } from "../state/losses/ledger.ts";
@@ -129,6 +130,11 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
     meter,
     scanned,
     onMissing,
+    watchResent: (checkpoint) =>
+      deps.ledger.watchResent(
+        { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
+        checkpoint.offset,
+      ),
     stopGoal: () => stopGoal,
   });
   const opened = resources.move();
@@ -196,7 +202,10 @@ export function openSupervisor(
     readonly own: WrittenFiles;
     readonly platform: Platform;
     readonly log: Logger;
-  } & Pick<TailDeps, "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal" | "onMissing">,
+  } & Pick<
+    TailDeps,
+    "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal" | "onMissing" | "watchResent"
+  >,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, ...rest } = parts;
   const { clock, wideFilesMin } = platform;

@@ -52,10 +52,11 @@ export class RefusedLines {
     if (clock.monotonicMs() - this.#toldAtMs >= REFUSED_SHOWN_MS) problems.clear("rejected");
   }
 
-  /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */
-  add({ id, path }: Pick<Checkpoint, "id" | "path">, { from, to, lines, error }: RefusedRange): void {
-    const { clock, entry, logger, problems, onMissing } = this.#parts;
-    const nowMs = clock.monotonicMs();
+  recordGap(
+    { id, path }: Pick<Checkpoint, "id" | "path">,
+    { from, to, error }: Omit<RefusedRange, "lines">,
+  ): void {
+    const { entry, onMissing } = this.#parts;
     const topic = error.topic ?? topicOfFile(entry, path);
     const cause = `lines were rejected (${error.code})`;
     onMissing?.({
@@ -68,6 +69,14 @@ export class RefusedLines {
       ranges: [[from, to]],
       cause,
     });
+  }
+
+  /** Logs the first refusal at once. Further ones within REFUSED_TELL_MS are counted, and logged with the first one after that time. */
+  add({ id, path }: Pick<Checkpoint, "id" | "path">, { from, to, lines, error }: RefusedRange): void {
+    const { clock, entry, logger, problems } = this.#parts;
+    const nowMs = clock.monotonicMs();
+    const topic = error.topic ?? topicOfFile(entry, path);
+    this.recordGap({ id, path }, { from, to, error });
     this.#lines += lines;
     if (nowMs - this.#toldAtMs < REFUSED_TELL_MS) return;
     const reason = error.message;

@@ -123,7 +123,10 @@ export class TxnBatch<H extends TxnBatchHost = TxnBatchHost> {
   /** Dead-lettered lines are reported as rejected only on commit, because only then does the position move past them. */
   replace(partitionBatch: PartitionBatch, { parts, deadLettered }: FixedBatch): void {
     this.#replace(partitionBatch, parts);
-    if (deadLettered !== undefined) this.#deadLettered.push(deadLettered);
+    if (deadLettered === undefined) return;
+    this.#deadLettered.push(deadLettered);
+    for (const { file, from, to } of deadLettered.lines.ranges())
+      file.willReject?.(from, to, deadLettered.error);
   }
 
   /** Removes the lines of the matching files. */

@@ -63,6 +63,7 @@ export class CheckpointStore implements AsyncDisposable {
   readonly #removed: RemovedTotals;
   readonly #losses: LossJournal;
   readonly #pending = new PendingCheckpoints();
+  readonly #versions = { needed: 0, finished: 0 };
   readonly #cache = newEncodingCache();
   readonly #writer: CheckpointWriter;
 
@@ -93,7 +94,10 @@ export class CheckpointStore implements AsyncDisposable {
         for (const hook of this.beforeWrite) await hook();
       },
       write: (how) => this.#write(how),
-      onFinished: (version) => this.#pending.written(version),
+      onFinished: (version) => {
+        this.#versions.finished = version;
+        this.#pending.written(version);
+      },
     });
   }
 
@@ -343,7 +347,14 @@ export class CheckpointStore implements AsyncDisposable {
 
   /** Starts a write if a loss record is not saved, and returns it. Undefined if none is, or if writes are failing. */
   writeLosses(): Promise<void> | undefined {
-    return this.unsavedLosses.length > 0 && this.failure === undefined ? this.persisted() : undefined;
+    const isUnsaved = this.unsavedLosses.length > 0 || this.#versions.needed > this.#versions.finished;
+    return isUnsaved && this.failure === undefined ? this.persisted() : undefined;
+  }
+
+  /** Makes `writeLosses()` wait for the next write, and so for its `onSnapshot` hooks. */
+  writeBeforeCommit(): void {
+    this.#writer.touch();
+    this.#versions.needed = this.#writer.version;
   }
 
   /** Writes the pending changes. Idempotent. */

@@ -108,6 +108,19 @@ export class Ledger {
       this.replace(item, rest.length === 0 ? undefined : withRanges(item, rest));
   }
 
+  /** Rejected lines after a checkpoint's offset are sent again. If there are any, this returns a listener for accepted bytes. */
+  watchResent(
+    stream: Pick<ItemSource, "sink" | "path" | "stream">,
+    offset: number,
+  ): ((from: number, to: number) => void) | undefined {
+    const rejected = () => this.ofStream(stream).filter(({ fate }) => fate === "rejected");
+    const end = Math.max(0, ...rejected().map(({ source }) => source?.ranges.at(-1)?.[1] ?? 0));
+    if (end <= offset) return undefined;
+    return (from, to) => {
+      if (from < end) for (const item of rejected()) this.settle(item, [[from, to]]);
+    };
+  }
+
   /** Applies the acknowledgments in the store. An item keeps its acknowledgment even if the store loses it. */
   applyAcknowledged(gaps: readonly Gap[]): void {
     this.#acknowledged = gaps;

@@ -34,6 +34,11 @@ export interface AckTrackerOptions {
   readonly onDelivered?: ((segment: FileSegment) => void) | undefined;
   /** Called for lines that the destination refused permanently. */
   readonly onRejected: (checkpoint: Checkpoint, rejected: RefusedRange) => void;
+  readonly beforeRejected?: (checkpoint: Checkpoint, rejected: Omit<RefusedRange, "lines">) => void;
+  /** Returns a listener for acknowledged bytes if the ledger has rejected lines of the stream, which may now be sent again. */
+  readonly watchResent?:
+    | ((checkpoint: Checkpoint) => ((from: number, to: number) => void) | undefined)
+    | undefined;
 }
 
 /**
@@ -46,6 +51,7 @@ export class AckTracker implements ShippedFile {
   readonly ip: string;
   readonly path: string;
   readonly checkpoint: Checkpoint;
+  readonly #onAccepted: ((from: number, to: number) => void) | undefined;
   readonly #options: AckTrackerOptions;
   readonly #acked: AckedRanges;
   readonly #pending: Pending[] = [];
@@ -54,6 +60,7 @@ export class AckTracker implements ShippedFile {
 
   constructor(checkpoint: Checkpoint, options: AckTrackerOptions) {
     this.#options = options;
+    this.#onAccepted = options.watchResent?.(checkpoint);
     this.checkpoint = checkpoint;
     this.id = checkpoint.id;
     this.ip = options.ip;
@@ -124,6 +131,7 @@ export class AckTracker implements ShippedFile {
   }
 
   acked(from: number, to: number, lines: number): void {
+    this.#onAccepted?.(from, to);
     this.#options.totals.bytesAcked += to - from;
     this.#options.totals.linesAcked += lines;
     this.#settle(from, to);
@@ -135,6 +143,10 @@ export class AckTracker implements ShippedFile {
     this.#countRejected(from, to, lines);
     this.#options.onRejected(this.checkpoint, { from, to, lines, error });
     this.#settle(from, to);
+  }
+
+  willReject(from: number, to: number, error: Rejection): void {
+    this.#options.beforeRejected?.(this.checkpoint, { from, to, error });
   }
 
   /** Stops updating the checkpoint, which now has another owner. */

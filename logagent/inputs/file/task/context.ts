@@ -71,6 +71,10 @@ export interface TailDeps {
   readonly stopGoal?: (() => StopGoal | undefined) | undefined;
   /** Gets the rejections and losses that are not in the loss journal. */
   readonly onMissing?: ((lines: MissingLines) => void) | undefined;
+  /** See `AckTracker`. */
+  readonly watchResent?:
+    | ((checkpoint: Checkpoint) => ((from: number, to: number) => void) | undefined)
+    | undefined;
   /** Limits the number of concurrent scans. */
   readonly scans: ScanQueue;
   /** The compiled `allow` option. */

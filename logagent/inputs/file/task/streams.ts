@@ -58,6 +58,11 @@ export class Streams {
       dispatch: (checkpoint, event) => this.dispatch(checkpoint, event),
       onDelivered: (segment) => deps.deliveries?.add(segment, context.entry),
       onRejected: (checkpoint, refused) => refusedLines.add(checkpoint, refused),
+      beforeRejected: (checkpoint, refused) => {
+        refusedLines.recordGap(checkpoint, refused);
+        deps.checkpoints.writeBeforeCommit();
+      },
+      watchResent: deps.watchResent,
     };
   }
 

@@ -98,7 +98,12 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
   reject(index: number): void {
     this.abort();
     const delivery = this.deliveries[index];
-    if (delivery !== undefined && this.producer?.transaction === undefined) delivery.isRefused = true;
+    if (delivery === undefined || this.producer?.transaction !== undefined) return;
+    delivery.isRefused = true;
+    delivery.file.willReject?.(delivery.from, delivery.to, {
+      code: "MESSAGE_TOO_LARGE",
+      message: "the line is too large",
+    });
   }
 
   /** The agent is dead. */

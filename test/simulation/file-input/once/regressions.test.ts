@@ -204,3 +204,27 @@ test("the archive of an empty file that the glob matched under its rotated name 
     barriers: "urgent",
     ops: [{ op: "rotate" }, { op: "rotate" }, poll, { op: "lose session" }, { op: "compress" }],
   }));
+
+test("a rejection keeps its gap if the agent crashes between its commit and the response", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    barriers: "periodic",
+    ops: [
+      append,
+      { op: "lose session" },
+      poll,
+      append,
+      poll,
+      { op: "reject", at: 0.98 },
+      { op: "ack", at: 0.99 },
+      { op: "ack" },
+      { op: "crash" },
+    ],
+  }));
+
+test("the gap of a rejection that was never committed closes when its lines are accepted", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    barriers: "periodic",
+    ops: [append, poll, { op: "reject" }, { op: "crash" }],
+  }));
