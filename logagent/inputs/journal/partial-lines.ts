@@ -1,4 +1,5 @@
 import { BEFORE_BYTES_MAX, type Message } from "../../pipeline/messages/message.ts";
+import type { Cursor } from "./cursor.ts";
 import { fieldOf, JOURNAL_MESSAGE_BYTES_MAX, type JournalRecord } from "./export-parser.ts";
 
 export const PARTIAL_FIELDS = [
@@ -21,6 +22,9 @@ const UNKNOWN_PIPES = ["first", "second"];
 const LINE_MAX_BYTES = 48 * 1024;
 /** A piece that lacks more than this was split at another `LineMax=`. */
 const STRIPPED_BYTES_MAX = 128;
+/** The default of `SyslogLevel=`, which journald gives to the rest of a line. */
+const DEFAULT_PRIORITY = "6";
+const REST_WITHIN_US = 60_000_000;
 const NEWLINE = 10;
 const CARRIAGE_RETURN = 13;
 
@@ -45,7 +49,7 @@ interface Line<Piece> {
  * Joins the entries into which journald, or the journald driver of Docker or Podman, splits a line. Later messages are
  * held too, so that one cursor says what was shipped.
  */
-export class PartialLines<Piece extends Message> {
+export class PartialLines<Piece extends Message & { readonly cursor?: Pick<Cursor, "timeUs"> }> {
   heldBytes = 0;
   #heldEntries = 0;
   #held: Line<Piece>[] = [];
@@ -53,6 +57,8 @@ export class PartialLines<Piece extends Message> {
   readonly #open = new Map<string, Line<Piece>>();
   /** By stream: the end of a line that was released without its last piece. The rules need it for the rest. */
   readonly #unfinished: Map<string, Buffer | "lost">;
+  /** By stream: the last piece that journald has split off. */
+  readonly #splits = new Map<string, { readonly priority: string | undefined; readonly timeUs: number }>();
 
   constructor(unfinished: readonly string[] = []) {
     this.#unfinished = new Map(unfinished.map((stream) => [stream, "lost"]));
@@ -73,6 +79,7 @@ export class PartialLines<Piece extends Message> {
   add(record: JournalRecord, message: Piece, isSelected: boolean): Piece | undefined {
     const isContainer = record.fields.has("CONTAINER_ID");
     const isOpen = isContinued(record);
+    if (!isContainer) this.#endLineWithoutRest(record, message.cursor?.timeUs ?? 0);
     const continued = this.#continuedStream(record);
     const ordinal = Number(fieldOf(record, "CONTAINER_PARTIAL_ORDINAL")) || 0;
     const { bytes, skippedBytes } = message;
@@ -98,8 +105,10 @@ export class PartialLines<Piece extends Message> {
   /** The held lines in the order of their first pieces, complete or not, and the streams that are then within a line. */
   release(): { readonly messages: readonly Piece[]; readonly unfinished: readonly string[] } {
     for (const [stream, line] of this.#open) this.#unfinished.set(stream, endOf(line));
-    for (const stream of [...this.#unfinished.keys()].slice(0, -UNFINISHED_MAX))
+    for (const stream of [...this.#unfinished.keys()].slice(0, -UNFINISHED_MAX)) {
       this.#unfinished.delete(stream);
+      this.#splits.delete(stream);
+    }
     const messages = this.#held
       .filter(({ isSelected }) => isSelected)
       .map(({ first, isContainer, pieces, before, isOpen, skippedBytes }) => ({
@@ -116,6 +125,21 @@ export class PartialLines<Piece extends Message> {
     this.heldBytes = 0;
     this.#heldEntries = 0;
     return { messages, unfinished: [...this.#unfinished.keys()] };
+  }
+
+  /** A line has no rest if it ends exactly at `LineMax=`, or if journald has dropped the rest. It must not swallow the next line. */
+  #endLineWithoutRest(record: JournalRecord, timeUs: number): void {
+    const stream = streamOf(record);
+    if (stream === undefined) return;
+    const priority = fieldOf(record, "PRIORITY");
+    const split = this.#splits.get(stream);
+    if (isContinued(record)) this.#splits.set(stream, { priority, timeUs });
+    else this.#splits.delete(stream);
+    if (split === undefined) return;
+    const hasOwnPrefix = priority !== split.priority && priority !== DEFAULT_PRIORITY;
+    if (!hasOwnPrefix && timeUs - split.timeUs < REST_WITHIN_US) return;
+    this.#open.delete(stream);
+    this.#unfinished.delete(stream);
   }
 
   /** The stream whose incomplete line this entry continues. */

@@ -70,3 +70,32 @@ test("JournalProcessor resumes from any mark with the same multiline records, an
     { numRuns: 40 },
   );
 });
+
+test("a piece without a rest swallows neither a line with another priority, nor a much later one", () => {
+  function texts(priority: string, timeUs: number) {
+    const processor = new JournalProcessor(
+      { ...DEPS, entry: { ...DEPS.entry, multiline: undefined } },
+      START,
+    );
+    const messages: Message<JournalProgress>[] = [];
+    for (const [index, [text, lineBreak, level, us]] of (
+      [
+        ["piece", "line-max", "7", 1],
+        ["next", "", priority, timeUs],
+      ] as const
+    ).entries()) {
+      const cursor = parseCursor(`s=${ID};i=${index + 1};b=${ID};m=1;t=${us.toString(16)};x=1`);
+      const fields = new Map(
+        Object.entries({ _STREAM_ID: ["a"], _LINE_BREAK: [lineBreak], PRIORITY: [level] }),
+      );
+      processor.process(
+        { record: { message: Buffer.from(text), skippedBytes: 0, fields }, cursor, isCopy: false },
+        messages,
+      );
+    }
+    return messages.map(({ bytes }) => String(bytes));
+  }
+  assert.deepEqual(texts("6", 2), ["piecenext"]);
+  assert.deepEqual(texts("3", 2), ["piece", "next"]);
+  assert.deepEqual(texts("6", 3_600_000_000), ["piece", "next"]);
+});
