@@ -101,7 +101,12 @@ export function compileDetectors(
 ): readonly Detector[] {
   return redact.flatMap((redaction, index): readonly Detector[] => {
     const { pattern, group, preset, keepFirst, keepLast, hash = false } = redaction;
-    const fields = redaction.fields && withoutTarget(redaction.fields, parse?.target);
+    const names = redaction.fields && withoutTarget(redaction.fields, parse?.target);
+    // The kernel splits a long argument `a1` into `a1[0]`, `a1[1]` and so on.
+    const fields =
+      parse?.preset === "auditd"
+        ? names?.flatMap((name) => (/^[a*][\d*]*$/i.test(name) ? [name, `${name}[*]`] : name))
+        : names;
     const fieldNames = fields && compilePattern(fieldNamePattern(fields), GENERATED);
     const rule = {
       index,

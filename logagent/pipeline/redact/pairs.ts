@@ -16,6 +16,8 @@ const ITEM = String.raw`\s*[bu]?(?:'[^'\\]*'|"[^"\\]*")`;
 const endsWithNameKey = endsWith(String.raw`\b(?:name|key)["']?\s*(?:=>|[:=])\s*`);
 /** Node indents the rows of a long list, and each row may be a record. */
 const endsAtItemStart = endsWith(String.raw`[\[({,]\s*|\s\s`);
+/** The start of a row, whose quoted cells may have brackets. */
+const CSV_CELLS = /^(?:(?:"[^"]*"|[\w.:-]*),)+$/;
 const LIST_START = /[[({]|\s\s/;
 const endsWithOddItems = endsWith(String.raw`[\[({]${ITEM},(?:${ITEM},${ITEM},)*\s*`);
 
@@ -80,6 +82,7 @@ function startsPair(before: string, quotedName: string, after: string): boolean 
   if (!endsAtItemStart(before)) return false;
   // A row of CSV, or a sentence
   if (before.length < CONTEXT_BYTES && !LIST_START.test(before)) return false;
+  if (before.length < CONTEXT_BYTES && CSV_CELLS.test(before)) return false;
   if (/["']--/.test(quotedName)) return true;
   // In a list of pairs, a name has an even number of items before it, and an odd number after it.
   return !endsWithOddItems(before) && !EVEN_ITEMS_AFTER.test(after);

@@ -51,3 +51,10 @@ test("redaction masks one field of an audit record, and leaves the others", () =
       [name]: "***",
     });
 });
+
+test("redaction of an argument covers the pieces of a long one", () => {
+  const line =
+    'type=EXECVE msg=audit(1700000000.123:45): argc=2 a0="curl" a1_len=12 a1[0]=5EC2E7 a1[1]=5EC2E7';
+  for (const name of ["a1", "a*"])
+    assert.doesNotMatch(JSON.stringify(parsed(parse, line, { redact: [{ fields: [name] }] })), /5EC2E7/);
+});

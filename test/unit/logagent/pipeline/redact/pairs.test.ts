@@ -79,6 +79,7 @@ test("a fields rule leaves a name that starts no pair", () => {
     '["wrong password","ann"]',
     '["password",null]',
     '"1","ann","password","ok"',
+    '"1","Mozilla (X11)","password",200',
     "form.get('password', None)",
   ])
     assert.equal(masked(text), text);
