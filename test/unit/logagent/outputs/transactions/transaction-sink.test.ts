@@ -142,9 +142,11 @@ describe("TransactionSink", () => {
     };
     const { sink } = await fixture.opened({ deps: { ...fixture.deps, deadLetters } });
     const file = new FakePositionedFile("a");
+    const announced: number[] = [];
+    Object.assign(file, { willReject: (from: number) => announced.push(from) });
     fixture.broker.hooks = {
       send: (_, lines) => lines.includes("huge") && failing(refusal("MESSAGE_TOO_LARGE", "too-large"))(),
-      beforeCommit: () => assert.equal(file.settledBytes, 0),
+      beforeCommit: () => assert.deepEqual([file.settledBytes, announced], [0, [4]]),
     };
     await sink.deliver(file.next("t", ["1", "2", "huge", "3", "4"]), NEVER);
     await sink.flush(NEVER);
