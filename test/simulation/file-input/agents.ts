@@ -289,7 +289,7 @@ export class AtLeastOnceAgents extends Agents {
     delivered: (delivery) => this.sent(delivery),
     settles: (delivery, outcome) => {
       this.options.transcript.push(`    acked ${delivery.file.id}:${delivery.from}-${delivery.to}`);
-      this.options.oracle.acked({ ...batchOf(delivery), ...outcome });
+      this.options.oracle.acked({ ...batchOf(delivery), ...outcome, records: delivery.records });
       this.records.acked(delivery, outcome);
     },
   });

@@ -107,10 +107,7 @@ export class ModelSink implements Sink {
     const [delivery] = this.#deliveries.splice(index, 1);
     if (delivery === undefined) return;
     this.#watcher.settles(delivery, { isRejected: true });
-    delivery.file.rejected(delivery.from, delivery.to, delivery.records.length, {
-      code: "MESSAGE_TOO_LARGE",
-      message: "the line is too large",
-    });
+    reportRejected(delivery);
   }
 
   /** The agent is dead: nobody hears of them any more. */
@@ -147,4 +144,30 @@ export class ModelSink implements Sink {
     this.#watcher.settles(delivery, { isRejected: false });
     delivery.file.acked(delivery.from, delivery.to, delivery.records.length);
   }
+}
+
+/** As in the real sinks, each run of records for one topic is rejected by itself. */
+export function rejectionsOf({ from, to, records }: ModelDelivery) {
+  const starts = records.flatMap(({ topic }, index) => (topic === records[index - 1]?.topic ? [] : index));
+  return starts.map((first, run) => {
+    const end = starts[run + 1] ?? records.length;
+    const error = {
+      code: "MESSAGE_TOO_LARGE",
+      message: "the line is too large",
+      topic: records[first]!.topic,
+    };
+    return {
+      from: first === 0 ? from : records[first]!.offset,
+      to: records[end]?.offset ?? to,
+      lines: end - first,
+      error,
+    };
+  });
+}
+
+/** A delivery without records has nothing to reject. */
+export function reportRejected(delivery: ModelDelivery): void {
+  if (delivery.records.length === 0) delivery.file.acked(delivery.from, delivery.to, 0);
+  for (const { from, to, lines, error } of rejectionsOf(delivery))
+    delivery.file.rejected(from, to, lines, error);
 }

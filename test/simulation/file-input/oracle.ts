@@ -17,6 +17,7 @@ export interface Batch {
   readonly from: number;
   readonly bytes: Buffer;
   readonly isRejected?: boolean | undefined;
+  readonly records?: readonly { readonly offset: number }[];
 }
 
 /** File id → offset, from the checkpoint file or the positions topic. */
@@ -55,8 +56,8 @@ export class Oracle {
   #nextOffsets = new Map<string, number>();
   #newest = new Map<string, Content>();
   #checkedLosses = 0;
-  /** The rejected batches of which a repair has sent records. */
-  readonly #repaired = new Set<Batch>();
+  /** The `pos` of each record that a repair or a replay has sent. */
+  readonly #resent = new Set<string>();
   #hasLostJournal = false;
   /** Lines that a rate limit skipped are gone. */
   hasLostSkips = false;
@@ -111,10 +112,11 @@ export class Oracle {
 
   /** A repair or a replay has sent the records with these `pos` headers. */
   repaired(positions: readonly string[]): void {
-    for (const [id, offset] of positions.map((pos) => pos.split(":")))
-      for (const batch of this.#acked)
-        if (batch.id === id && batch.from <= Number(offset) && Number(offset) < endOf(batch))
-          this.#repaired.add(batch);
+    for (const pos of positions) this.#resent.add(pos);
+  }
+
+  #hasArrived({ id, isRejected, records = [] }: Batch): boolean {
+    return isRejected !== true || records.every(({ offset }) => this.#resent.has(`${id}:${offset}`));
   }
 
   /** A delivery that passes over a hole or over damage has no bytes, so each has its end. */
@@ -243,7 +245,7 @@ export class Oracle {
     claimed: ByteSet,
     { hasEntry }: { readonly hasEntry: boolean },
   ): string | undefined {
-    const arrived = this.#acked.filter((batch) => batch.isRejected !== true || this.#repaired.has(batch));
+    const arrived = this.#acked.filter((batch) => this.#hasArrived(batch));
     const settled = covered(content, [...arrived, ...this.#preexisting]);
     const sent = hasEntry ? [] : this.#sent.filter(({ bytes, from }) => content.has(bytes, from));
     for (const owed of hasEntry ? [claimed] : [claimed, covered(content, sent)])
@@ -260,7 +262,7 @@ export class Oracle {
       return loss.reason === "gone while nobody held it" && stream.length > 0 && stream.every(isAtPath);
     };
     const losses = this.losses.filter((loss) => this.#hasLostJournal || !isBack(loss));
-    const isRejected = this.#acked.some((batch) => batch.isRejected === true && !this.#repaired.has(batch));
+    const isRejected = this.#acked.some((batch) => !this.#hasArrived(batch));
     const isCertain = isRejected || this.hasLostSkips || losses.some(({ to }) => to !== "unknown");
     if (isCertain) return ["lost", "possibly-lost"];
     return losses.length > 0 || this.#hasLostJournal ? ["possibly-lost"] : [];

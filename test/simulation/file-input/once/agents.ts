@@ -170,7 +170,12 @@ export class ExactlyOnceAgents extends Agents {
     const { oracle, transcript } = this.options;
     for (const { key, value } of writes) transcript.push(`    committed ${key} ${value ?? "deleted"}`);
     oracle.committed(
-      deliveries.map((one) => ({ ...batchOf(one), to: one.to, isRejected: one.isRefused })),
+      deliveries.map((one) => ({
+        ...batchOf(one),
+        to: one.to,
+        isRejected: one.isRefused,
+        records: one.records,
+      })),
       this.positions,
     );
   }

@@ -2,7 +2,7 @@ import { untilAborted } from "../../../../base/async/abort.ts";
 import type { Random } from "../../../../base/random.ts";
 import type { Position, TopicStatus } from "../../../../logagent/outputs/output.ts";
 import { waitingTopic } from "../../../support/fakes/waiting-topic.ts";
-import type { SteeredSink } from "../model-sink.ts";
+import { rejectionsOf, type SteeredSink } from "../model-sink.ts";
 import { type Lines, ModelProducer, type Transaction } from "./model-producer.ts";
 
 /** Judges what reaches the brokers. */
@@ -100,10 +100,7 @@ export class ModelLog<Judge extends LogJudge = LogJudge> implements SteeredSink 
     const delivery = this.deliveries[index];
     if (delivery === undefined || this.producer?.transaction !== undefined) return;
     delivery.isRefused = true;
-    delivery.file.willReject?.(delivery.from, delivery.to, {
-      code: "MESSAGE_TOO_LARGE",
-      message: "the line is too large",
-    });
+    for (const { from, to, error } of rejectionsOf(delivery)) delivery.file.willReject?.(from, to, error);
   }
 
   /** The agent is dead. */

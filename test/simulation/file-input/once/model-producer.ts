@@ -12,7 +12,7 @@ import type {
   TopicStatus,
   TransactionalSink,
 } from "../../../../logagent/outputs/output.ts";
-import { type ModelDelivery, toModelDelivery } from "../model-sink.ts";
+import { type ModelDelivery, reportRejected, toModelDelivery } from "../model-sink.ts";
 import type { ModelLog } from "./model-log.ts";
 
 export interface Lines extends ModelDelivery {
@@ -121,12 +121,9 @@ export class ModelProducer implements TransactionalSink {
     this.transaction = undefined;
     this.deliveries = this.deliveries.filter((delivery) => !deliveries.includes(delivery));
     for (const changes of staged) changes.committed();
-    for (const { file, from, to, records, isRefused } of deliveries) {
-      const lines = records.length;
-      if (isRefused)
-        file.rejected(from, to, lines, { code: "MESSAGE_TOO_LARGE", message: "the line is too large" });
-      else file.acked(from, to, lines);
-    }
+    for (const delivery of deliveries)
+      if (delivery.isRefused) reportRejected(delivery);
+      else delivery.file.acked(delivery.from, delivery.to, delivery.records.length);
   }
 
   lose(loss: SessionLoss): void {

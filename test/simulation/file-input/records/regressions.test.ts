@@ -339,3 +339,11 @@ test("verify finds the lines that were committed under new rules while the data 
       { op: "crash" },
     ],
   }));
+
+test("a repair closes the gaps of rejected records in two routes", () =>
+  assertHolds({
+    format: "multiline",
+    rules: { routes: true },
+    barriers: "urgent",
+    ops: [{ op: "append", lines: 4 }, ackAll, { op: "append", lines: 3 }, poll, { op: "reject" }],
+  }));
