@@ -172,7 +172,7 @@ export class FateRecorder {
     this.record({ fate: "possibly-lost", closesBy: "return", entry: path, path, topic, cause });
   }
 
-  /** These entries could not read their files for a while. Nothing shows whether a file has grown before it was deselected, or since. */
+  /** For the entries of the last run. Nothing shows whether a file has grown before it was deselected, or since. */
   recordUnreadGrowth(entries: ReadonlySet<string>): void {
     for (const checkpoint of this.#sink.checkpoints.all()) {
       const { id, path, seen, offset, writes, statSize } = checkpoint;

@@ -213,7 +213,6 @@ export class Watermarks {
       if (current.has(key) || !key.startsWith(prefix)) continue;
       this.#running.delete(key);
       const { entry } = task;
-      if (this.#previousMs(name, entry.path) < this.#deps.clock.wallMs() - BEHIND_MS) unwatched.push(key);
       if (!isFileEntry(entry) && task.watermark?.(this.#barrier).lags.length)
         recorder.recordUnread(entry, "with a backlog");
       // A mistake in the entry itself hides nothing that the operator meant to select.
