@@ -351,7 +351,7 @@ export class PodVolumes implements LinkedVolumes {
     if (isReported) reportUnwatched(link, this.#deps);
     const release = async () => {
       if (!isRelinked) {
-        await scanOnceMore(() => this.#deps.owners.volumeEntries.map(({ path }) => path), this.#deps);
+        await scanOnceMore(link, () => this.#deps.owners.volumeEntries.map(({ path }) => path), this.#deps);
         removeLink(link.folder);
       }
       link.isPinned = false;

@@ -1,7 +1,9 @@
 // Closes the files of a volume whose pod has exited. The kubelet retries a busy unmount after 0.5, 1.5, 3.5 and 7.5 s, and
 // the pod is deleted only then.
+
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { FileRegistry } from "../registry/registry.ts";
+import type { Stream } from "../stream/stream.ts";
 import type { Unmount } from "../stream/transitions.ts";
 import type { Streams } from "../task/streams.ts";
 import type { VolumeLink } from "./link.ts";
@@ -37,16 +39,21 @@ export function scanSoon(readers: Iterable<Reader>): void {
 
 /**
  * Resolves when each entry has a task that has opened the files that exist now. A task that stops closes its files, so this waits
- * for the task that replaces it.
+ * for the task that replaces it. A file may also be closed just after a scan, with lines that only the link leads to.
  */
 export async function scanOnceMore(
+  link: Pick<VolumeLink, "has">,
   entries: () => readonly string[],
   { readers, clock }: ReleaseDeps,
 ): Promise<void> {
   const untilMs = clock.monotonicMs() + SCAN_MS_MAX;
   const begun = new Map(readers.values().map((one) => [one, one.streams.context.timing.scans]));
+  const isClosedEarly = ({ logPath, isActive, isOpen, checkpoint, sentTo }: Stream) =>
+    link.has(logPath) && isActive && !isOpen && (checkpoint?.seen ?? 0) > sentTo;
   const hasScanned = (reader: Reader) =>
-    !reader.isStopping() && reader.streams.context.timing.ended > (begun.get(reader) ?? 0);
+    !reader.isStopping() &&
+    reader.streams.context.timing.ended > (begun.get(reader) ?? 0) &&
+    !reader.streams.all.some(isClosedEarly);
   for (; clock.monotonicMs() < untilMs; await clock.sleep(STEP_MS)) {
     const done = new Set(
       readers
