@@ -133,7 +133,7 @@ export class FateRecorder {
     if (entry === undefined || fate === "rejected") return [qualifiedPattern(name, topic)];
     const checkpoint = checkpoints.everNamed(file);
     const byMetadata = () =>
-      (checkpoint && scanned.get(entryPath)?.settings.topicOf(checkpoint)) ?? entry.topic;
+      (checkpoint && scanned.get(entryPath)?.settings.owedTopicOf(checkpoint)) ?? entry.topic;
     const own = isFileEntry(entry) && hasMetadata(entry) ? byMetadata() : topic;
     const topics = own === NO_TOPIC ? [] : topicsOfEntry({ ...entry, topic: own });
     return [...new Set(topics.map((one) => qualifiedPattern(name, one)))];

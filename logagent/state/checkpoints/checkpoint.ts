@@ -127,6 +127,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly followsTruncation?: boolean;
   /** The stream before this one has a loss record. This field outlasts that stream's checkpoint. */
   readonly followsLoss?: boolean;
+  /** The bytes before `to` were waiting for `topic` while the entry selected their container. Absent once they are acknowledged. */
+  readonly selected?: { readonly to: number; readonly topic: string };
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */
   readonly reusedAtMs?: number;
   /** Orders the streams of a path: the mtime when its first bytes were seen, adjusted to lie between its neighbors. */

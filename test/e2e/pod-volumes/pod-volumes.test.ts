@@ -460,6 +460,33 @@ inNamespace(import.meta.filename, () => {
     assertOwnMetadata(await host.hasLinesOf(pods));
   });
 
+  test("while Kafka is down, the backlog of a pod that loses its label makes a gap", async () => {
+    await using host = await start();
+    await kafka.kill();
+    try {
+      const pod = host.node.run("web", { kind: "disk", app: "shop" });
+      pod.write(5);
+      const checkpoints = join(host.data, "checkpoints/checkpoints");
+      await eventually(() => assert.match(readFileSync(checkpoints, "utf8"), /"selected"/), WAIT);
+      pod.relabel("none");
+      await eventually(() => assert.deepEqual(readdirSync(join(host.data, "pod-volumes")), []), WAIT);
+    } finally {
+      await kafka.restart();
+    }
+    await eventually(async () => {
+      const { stdout } = await host.logctl(
+        "watermark",
+        "--topic",
+        host.entry.topic,
+        "--wait",
+        "5s",
+        "-w",
+        "json",
+      );
+      assert.match(stdout, /"deselected"/);
+    }, WAIT);
+  });
+
   test("while Kafka is down, a pod is deleted although another pod keeps writing to its file", async () => {
     await using host = await start();
     const web = host.node.run("web", { kind: "csi", claim: "shared", app: "shop" });

@@ -159,8 +159,9 @@ export class PathOwners {
   }
 
   /** The entry that ships or drops the rest of a stream. A file that was first seen after its rotation stays with its entry. */
-  shipperOf({ path, entry }: Pick<Checkpoint, "path" | "entry">): string | undefined {
-    return this.known(this.newOwnerOf({ path, entry }) ?? entry) ?? this.#dropperOf(path);
+  shipperOf({ path, entry, selected }: Pick<Checkpoint, "path" | "entry" | "selected">): string | undefined {
+    const shipper = this.known(this.newOwnerOf({ path, entry }) ?? entry);
+    return shipper ?? (selected === undefined ? this.#dropperOf(path) : undefined);
   }
 
   /** The entry that leaves a file out only for its pod. That drops its lines, even if they were seen while the pod was unknown. */

@@ -54,7 +54,7 @@ export class FileWatermark {
         this.#pending.delete(checkpoint);
         continue;
       }
-      const topic = entry.routes === undefined ? settings.topicOf(checkpoint) : undefined;
+      const topic = entry.routes === undefined ? settings.owedTopicOf(checkpoint) : undefined;
       // A copy is newer than its lines. A rotated file may be one, and overlayfs makes one at the first write.
       const mayBeCopy = !stream?.isActive || deps.scans.mounts.mountOf(checkpoint.path)?.type === "overlay";
       const createdAtMs = mayBeCopy ? 0 : Math.floor(msOf(checkpoint.birthtimeNs));

@@ -13,6 +13,7 @@ import { nextPollMs, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
+import { noteBacklog, reportDeselected } from "../task/deselected-backlog.ts";
 import { giveUpOnMetadata, hasMetadataWaitExpired } from "../task/missing-metadata.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
@@ -146,6 +147,7 @@ export class Tailer {
       hasLinesInFlight: !cursor.acks.isSettled,
       mayWait,
     });
+    reportDeselected(file, this.#context);
     this.#shipping.topicTurns.began(shipment);
     const running = this.#shipToEnd(shipment).finally(() => this.#running.delete(running));
     this.#running.add(running);
@@ -209,7 +211,9 @@ export class Tailer {
       // A write can show that the previous file of the series has ended.
       if (file.size !== poll.sizeBefore) streams.quiet.wake(streams.series.before(file));
       this.#context.deps.registry.polled(file);
+      const hasWaited = poll.sizeBefore > file.cursor.readTo || !file.cursor.acks.isSettled;
       checkContent(file, poll, streams);
+      if (hasWaited) noteBacklog(file, streams);
     } catch (error) {
       // A bug says nothing about the file, so it changes no checkpoint.
       if (errorCode(error) === undefined) file.pollFailed();

@@ -186,6 +186,8 @@ export type StreamEvent =
     }
   /** Records at or after `from` are about to be withheld, and for this cause none were before. */
   | { readonly kind: "withheld"; readonly cause: keyof WithheldFrom; readonly from: number }
+  /** The bytes before `to` are waiting, and the entry selects their container. */
+  | ({ readonly kind: "selected" } & NonNullable<Checkpoint["selected"]>)
   /** More writes are possible, so its end without a trace is a loss of unknown size. */
   | { readonly kind: "inUse" }
   /** No more writes are expected. `isCyclic`: the writer will reuse the name and truncate the file. */
@@ -490,10 +492,15 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       changes.offset = event.to;
       changes.tail = event.tail;
       changes.position = isLineStart(event.position) ? undefined : event.position;
+      if (before.selected !== undefined && before.selected.to <= event.to) changes.selected = undefined;
       return;
 
     case "withheld":
       changes.withheldFrom = earliestWithheld(withheldFromOf(before), { [event.cause]: event.from });
+      return;
+
+    case "selected":
+      changes.selected = { to: event.to, topic: event.topic };
       return;
 
     case "inUse":

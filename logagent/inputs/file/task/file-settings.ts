@@ -100,6 +100,11 @@ export class FileSettingsTable {
     return this.#common ?? this.#find(path, false);
   }
 
+  /** The settings that a file's first unacknowledged line would get now. The caller must check `isUnfiltered`. */
+  currentOf(checkpoint: Checkpoint): FileSettings {
+    return this.#common ?? this.#find(checkpoint.path, true, checkpoint);
+  }
+
   /** The entry, with the rules that apply to this file. */
   rulesOf(checkpoint: Checkpoint): FileEntry {
     const settings = this.of(checkpoint);
@@ -109,6 +114,12 @@ export class FileSettingsTable {
   topicOf(checkpoint: Checkpoint): string | undefined {
     const settings = this.of(checkpoint);
     return settings.kind === "ready" ? settings.texts.topic : undefined;
+  }
+
+  /** Like `topicOf`, but a backlog keeps its topic when its container is no longer selected. */
+  owedTopicOf(checkpoint: Checkpoint): string | undefined {
+    const topic = this.topicOf(checkpoint);
+    return topic === undefined || topic === NO_TOPIC ? (checkpoint.selected?.topic ?? topic) : topic;
   }
 
   /** Call before a shipment. A file changes its topic only with no lines in flight, because transactions commit them in order. */

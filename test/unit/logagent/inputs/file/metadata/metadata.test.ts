@@ -15,6 +15,7 @@ import { DELETED_KEPT_MS, PodCache } from "../../../../../../logagent/inputs/fil
 import { openMetadataSource } from "../../../../../../logagent/inputs/file/metadata/sources.ts";
 import { TailSource } from "../../../../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext } from "../../../../../../logagent/inputs/file/task/context.ts";
+import type { MissingLines } from "../../../../../../logagent/inputs/missing-lines.ts";
 import { apiPod, criLines, podLog } from "../../../../../support/fakes/api-pod.ts";
 import { SourceFixture } from "../../../../../support/source-fixture.ts";
 
@@ -31,6 +32,7 @@ const entriesOf = (entry: object) =>
 async function startNode(fields: object, options: { autoAck?: boolean; openFilesMax?: number } = {}) {
   const fixture = await SourceFixture.open(options);
   const requests: string[] = [];
+  const missing: MissingLines[] = [];
   const openCache = () =>
     PodCache.open({
       ...fixture.deps,
@@ -52,6 +54,7 @@ async function startNode(fields: object, options: { autoAck?: boolean; openFiles
     const cache = await openCache();
     const context = new SourceContext(entry, {
       ...fixture.deps,
+      onMissing: (lines) => missing.push(lines),
       openMetadata: (one) => openMetadataSource(one, cache),
     });
     return { cache, context, source: new TailSource(context) };
@@ -65,6 +68,7 @@ async function startNode(fields: object, options: { autoAck?: boolean; openFiles
   return {
     fixture,
     requests,
+    missing,
     cache: () => running.cache,
     add: (name: string, metadata?: object) =>
       running.cache.podWatch.changed(podOf(apiPod(name, metadata)), false),
@@ -288,6 +292,31 @@ suite("pod metadata", () => {
       ],
     );
   });
+
+  for (const [name, autoAck, app, gaps] of [
+    [
+      "the backlog of a pod that loses its label is reported",
+      false,
+      "web",
+      [["deselected", [[0, criLines("one").length]]]],
+    ],
+    ["a shipped pod that loses its label is not reported", true, "web", []],
+    ["a pod that was never selected is not reported", false, "db", []],
+  ] as const)
+    test(name, async () => {
+      await using node = await startNode({ kubernetes: { selector: "app=web" } }, { autoAck });
+      node.add("a", { labels: { app } });
+      node.write(podLog("a"), criLines("one"));
+      await node.run();
+      await node.restart();
+      node.cache().podWatch.listed([podOf(apiPod("a", { labels: { app: "none" } }))]);
+      node.write(podLog("a"), criLines("two"));
+      await node.run();
+      assert.deepEqual(
+        node.missing.map(({ fate, ranges }) => [fate, ranges]),
+        gaps,
+      );
+    });
 
   test("a file changes its topic only when none of its lines is in flight", async () => {
     await using node = await startNode(
