@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
-import { SWEEP_SILENT_MS } from "../../logagent/inputs/file/task/quiet-files.ts";
+import { SWEEP_WATCHED_MS } from "../../logagent/inputs/file/task/quiet-files.ts";
 import { startProcess, temporaryFolder } from "../../test/support/process.ts";
 import { type Cost, costOver } from "./cost.ts";
 import type { Harness } from "./harness.ts";
@@ -39,7 +39,7 @@ export async function measureUnderLoad(
 
 /** Measures bare-idler.js on the files in a folder. */
 export async function measureBareIdler(logs: string, { warmSeconds, seconds }: Times): Promise<Cost> {
-  const args = [logs, `${SWEEP_SILENT_MS}`, `${warmSeconds + seconds + GRACE_SECONDS}`];
+  const args = [logs, `${SWEEP_WATCHED_MS}`, `${warmSeconds + seconds + GRACE_SECONDS}`];
   await using idler = await startProcess(
     process.execPath,
     [join(import.meta.dirname, "bare-idler.js"), ...args],

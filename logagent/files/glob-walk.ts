@@ -33,7 +33,7 @@ export interface FoundFiles {
   readonly problems: readonly Problem[];
   /** Paths that the patterns reach, but that are skipped on purpose. */
   readonly refusals: readonly Problem[];
-  /** The directories that were read, in which a new file would appear. */
+  /** The directories that the walk has looked into, in which a new file would appear. */
   readonly folders: readonly string[];
   /** All paths are in these directories, and none is a symlink. */
   readonly isListed: boolean;
@@ -55,6 +55,8 @@ export interface WalkOptions {
   readonly volumes?: VolumeBounds | undefined;
   /** Only matches in these subtrees are returned, and only the directories in and above them are read. */
   readonly within?: Subtrees | undefined;
+  /** Called before the walk looks into a directory. */
+  readonly onFolder?: ((folder: string) => void) | undefined;
   /** Default: FILES_PER_ENTRY_MAX. */
   readonly filesMax?: number;
   /** Default: FOLDERS_PER_SCAN_MAX. */
@@ -155,6 +157,7 @@ class Walk {
   readonly #excluded: ExcludedPaths | undefined;
   readonly #volumes: VolumeBounds | undefined;
   readonly #within: Subtrees | undefined;
+  readonly #onFolder: WalkOptions["onFolder"];
   readonly #filesMax: number;
   readonly #foldersMax: number;
   /** A directory counts once against the limit, although `**` and the segment after it both list it. */
@@ -163,7 +166,8 @@ class Walk {
   readonly #entered = new Set<string>();
   #isFull = false;
 
-  constructor({ signal, mounts, excluded, volumes, within, filesMax, foldersMax }: WalkOptions) {
+  constructor({ signal, mounts, excluded, volumes, within, onFolder, filesMax, foldersMax }: WalkOptions) {
+    this.#onFolder = onFolder;
     this.#within = within;
     this.#volumes = volumes;
     this.#excluded = excluded;
@@ -176,13 +180,17 @@ class Walk {
   addLiteral(path: string): void {
     if (this.#excluded?.has(path) === true) return;
     const refusal = this.#mounts.refusalBehind(path);
-    const isLink = () => lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true;
-    this.isListed &&= refusal === undefined && unlessSystemError(isLink) === false;
     if (refusal !== undefined) this.#refuse(path, refusal);
     else {
       this.paths.add(path);
-      this.folders.add(path.slice(0, path.lastIndexOf("/")) || "/");
+      this.#enter(dirname(path));
     }
+    this.isListed &&= refusal === undefined && isNoLink(path);
+  }
+
+  #enter(folder: string): void {
+    if (!this.folders.has(folder)) this.#onFolder?.(folder);
+    this.folders.add(folder);
   }
 
   async addMatches(glob: Glob): Promise<void> {
@@ -194,6 +202,7 @@ class Walk {
   #descend(folder: string, glob: Glob, at: number): Promise<void> | undefined {
     const segment = glob.segments[at];
     if (segment === undefined || !this.#mayEnter(folder, glob)) return undefined;
+    this.#enter(folder);
     if (segment.kind === "literal") return this.#step(child(folder, segment.name), glob, at);
     return this.#expand(folder, glob, { at, segment });
   }
@@ -243,8 +252,8 @@ class Walk {
     if (entry === undefined && this.#excluded?.has(path) === true) return;
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
-    this.isListed &&= isPlain;
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
+    this.isListed &&= isPlain || (entry === undefined && refusal === undefined && isNoLink(path));
     if (refusal !== undefined) this.#refuse(path, refusal);
     else if (this.paths.size < this.#filesMax) this.paths.add(path);
     else this.#full();
@@ -297,7 +306,6 @@ class Walk {
     { segment, isLast }: { readonly segment: Segment; readonly isLast: boolean },
   ): Promise<readonly Dirent[]> {
     this.#foldersRead.add(folder);
-    this.folders.add(folder);
     const limit = isLast ? this.#filesMax : this.#foldersMax;
     const found: Dirent[] = [];
     try {
@@ -346,6 +354,12 @@ class Walk {
     // A symlink loop or an inaccessible directory matches nothing.
     return unlessSystemError(() => statSync(path, { throwIfNoEntry: false }))?.isDirectory() ?? false;
   }
+}
+
+function isNoLink(path: string): boolean {
+  return (
+    unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) === true
+  );
 }
 
 function literalDepth(glob: Glob): number {

@@ -14,7 +14,7 @@ import { fileAt, findFiles, literalNameProblem } from "../../files/glob-walk.ts"
 import { openLogFile } from "../../files/open.ts";
 import { binaryFileNotes, isSystemBinary } from "../../files/system-binaries.ts";
 import { fileKeyOf } from "../../files/times.ts";
-import { ALL_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../../inputs/file/public.ts";
+import { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../../inputs/file/public.ts";
 import { textsOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { Denial, FileFacts } from "../checks/files.ts";
@@ -98,7 +98,7 @@ export async function collectFileFacts(
     ],
     problems,
     notes: binaryFileNotes(binaries),
-    folders: [...watchedFolders].slice(0, ALL_FOLDERS_MAX),
+    folders: [...watchedFolders].slice(0, WATCHED_FOLDERS_MAX + COPY_FOLDERS_MAX),
     topics: [...topics],
   };
 }

@@ -8,12 +8,13 @@ import type { Input, InputDeps } from "../input.ts";
 import { startLazyTask } from "../lazy-task.ts";
 import type { Backlog } from "../stop-goal.ts";
 import type { InputTask, Sender, TaskStatus } from "../task.ts";
-import type { Hint, HintTarget } from "./discovery/watcher.ts";
+import type { Hint, HintTarget, Watcher } from "./discovery/watcher.ts";
 import type { PodCache } from "./metadata/pod-cache.ts";
 import { type ScheduledTask, Scheduler, type TaskScheduler, TICK_MIN_MS } from "./scheduler.ts";
 import { progressOf, rotatedOf, tailStatus } from "./status.ts";
 import { TailSource } from "./tail-source.ts";
 import { SourceContext, type TailDeps } from "./task/context.ts";
+import type { TaskWatches } from "./task/watch-list.ts";
 import type { PodVolumes, VolumeDeps } from "./volumes/pod-volumes.ts";
 
 /** The code for exactly-once delivery and for container metadata is loaded on demand. */
@@ -84,9 +85,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     this.entry = entry;
     deps.owners.add(entry);
     this.#context = new SourceContext(entry, deps);
-    const { hints } = scheduler;
-    const onWrite = (path: string) => this.hint({ kind: "content", path });
-    this.source = new TailSource(this.#context, hints, hints && { watches: hints.files, onWrite });
+    this.source = new TailSource(this.#context, scheduler.watcher && this.#join(scheduler.watcher));
     this.#scheduler = scheduler;
     this.#leave = deps.join?.({
       streams: this.source.streams,
@@ -136,18 +135,29 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
   }
 
   isIdle(): boolean {
-    const { hints } = this.#scheduler;
-    return hints !== undefined && this.source.isIdle(hints);
+    return this.source.isIdle;
   }
 
-  hint(hint: Hint): boolean {
-    const isDue = this.source.hint(hint);
-    if (isDue) this.#scheduler.requestTick(this, this.source.expectsMoreAfter(hint) ? TICK_MIN_MS : 0);
-    return isDue;
+  hint(hint: Hint): void {
+    if (this.source.hint(hint))
+      this.#scheduler.requestTick(this, this.source.expectsMoreAfter(hint) ? TICK_MIN_MS : 0);
   }
 
-  get followsWrites(): boolean {
-    return this.#context.pacing.readsAllAtOnce;
+  #join(watcher: Watcher): TaskWatches {
+    const { clock, scans } = this.#context.deps;
+    watcher.watch(this, []);
+    return {
+      files: watcher.files,
+      onEnd: (file, cause) => {
+        const { quiet } = this.source.streams;
+        quiet.unwatch(file);
+        if (cause === "changed") this.hint({ kind: "content", path: file.stream.logPath });
+        this.#scheduler.requestTick(this, Math.max(0, quiet.dueMs - clock.monotonicMs()));
+      },
+      enter: (folder) => watcher.enter(this, folder),
+      covers: (folders) => watcher.covers(this, folders, scans.mounts),
+      drain: () => watcher.drain(),
+    };
   }
 
   async #poll(): Promise<number> {
@@ -166,9 +176,9 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
   }
 
   #watchFolders(): void {
-    const { hints } = this.#scheduler;
-    if (hints === undefined) return;
-    hints.watch(this, this.source.folders);
+    const { watcher } = this.#scheduler;
+    if (watcher === undefined) return;
+    watcher.watch(this, this.source.folders);
     if (this.source.streams.watched.isRefreshDue(this.#context.deps.clock.monotonicMs()))
       this.#refresh ??= this.#watchCopyFolders();
   }
@@ -176,12 +186,12 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
   async #watchCopyFolders(): Promise<void> {
     await this.source.refreshCopyFolders();
     this.#refresh = undefined;
-    if (this.#stopped === undefined) this.#scheduler.hints?.watch(this, this.source.folders);
+    if (this.#stopped === undefined) this.#scheduler.watcher?.watch(this, this.source.folders);
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
     this.#scheduler.remove(this);
-    this.#scheduler.hints?.forget(this);
+    this.#scheduler.watcher?.forget(this);
     const { logger, deps } = this.#context;
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
     if (options.drain) await this.source.readWaitingLines(options);

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Clock, nextMultiple } from "../../../base/async/clock.ts";
 import { TimeSlice } from "../../../base/async/slice.ts";
-import { DirectoryWatcher, type WatcherOptions } from "./discovery/watcher.ts";
+import { Watcher, type WatcherOptions } from "./discovery/watcher.ts";
 
 /** The minimum interval between rounds of ticks. It coalesces wakeups and still reacts quickly to inotify hints. */
 export const TICK_MIN_MS = 20;
@@ -26,7 +26,7 @@ export interface ScheduledTask {
 /** Decides when file tasks poll. */
 export interface TaskScheduler extends Pick<Scheduler, "add" | "remove" | "requestTick"> {
   /** Without inotify watches, only polls notice a change. */
-  readonly hints?: DirectoryWatcher;
+  readonly watcher?: Watcher;
 }
 
 interface TickState {
@@ -42,7 +42,7 @@ interface TickState {
  */
 export class Scheduler {
   /** The inotify watches on the folders and files of all tasks. */
-  readonly hints: DirectoryWatcher;
+  readonly watcher: Watcher;
   readonly #clock: Clock;
   readonly #tasks = new Map<ScheduledTask, TickState>();
   #isRunning = false;
@@ -56,9 +56,7 @@ export class Scheduler {
   #isIdle = false;
 
   constructor(options: WatcherOptions) {
-    this.hints = new DirectoryWatcher(options, () => {
-      if (this.#isIdle) this.#wakeFor(0);
-    });
+    this.watcher = new Watcher(options);
     this.#clock = options.clock;
   }
 
@@ -85,17 +83,17 @@ export class Scheduler {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    // Let the caller of `add()` finish first.
-    await Promise.resolve();
+    await this.watcher.open();
     while (this.#tasks.size > 0) {
-      // Watch before scanning, so that no change is missed in between.
-      this.hints.watchAgain();
+      // Watch before reading, so that no write is missed in between.
+      this.watcher.files.watchAgain();
       await this.#tickDueTasks();
       this.#pauseEndsMs = this.#clock.monotonicMs() + TICK_MIN_MS;
       // Most ticks finish within one event loop turn. Waiting for them avoids a sleep that is aborted right away.
       if (this.#runningTicks > 0) await nextTurn();
       await this.#sleepUntilDue();
     }
+    this.watcher.close();
     this.#isRunning = false;
   }
 
@@ -125,19 +123,16 @@ export class Scheduler {
     }
   }
 
-  /** Ends at an event, a request, a replaced directory or the next idle tick. */
+  /** Ends at a request, or at the next idle tick. */
   async #sleepWhileIdle(): Promise<void> {
-    const tickMs = nextMultiple(this.#clock.monotonicMs(), IDLE_TICK_MS);
     this.#isIdle = true;
-    while (this.#isIdle) {
-      await this.#sleepUntil(nextMultiple(this.#clock.monotonicMs(), SLEEP_MAX_MS));
-      this.#isIdle &&= this.#clock.monotonicMs() < tickMs && this.hints.areFoldersInPlace();
-    }
+    await this.#sleepUntil(nextMultiple(this.#clock.monotonicMs(), IDLE_TICK_MS));
+    this.#isIdle = false;
   }
 
   /** One task's work may need another task, for example to free a descriptor. So either all sleep or none. */
   #areAllIdle(): boolean {
-    if (this.#runningTicks > 0 || !this.hints.isSilentFor(SLEEP_MAX_MS)) return false;
+    if (this.#runningTicks > 0) return false;
     return this.#tasks.keys().every((task) => task.isIdle?.() === true);
   }
 
@@ -171,8 +166,7 @@ export class Scheduler {
   }
 
   #wakeFor(dueMs: number): void {
-    this.#isIdle = false;
-    if (Math.max(dueMs, this.#pauseEndsMs) < this.#sleepEndsMs) this.#sleep.abort(WOKEN);
+    if (this.#isIdle || Math.max(dueMs, this.#pauseEndsMs) < this.#sleepEndsMs) this.#sleep.abort(WOKEN);
   }
 
   #firstDueMs(): number {

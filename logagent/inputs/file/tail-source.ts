@@ -12,7 +12,7 @@ import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
 import { linesOf } from "../missing-lines.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
 import { EXCLUDED } from "./discovery/owners.ts";
-import type { DirectoryWatcher, Hint } from "./discovery/watcher.ts";
+import type { Hint } from "./discovery/watcher.ts";
 import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
 import { FileWatermark } from "./reader/file-watermark.ts";
@@ -24,7 +24,7 @@ import { Scanner } from "./scan/scanner.ts";
 import { isWatchedByName } from "./stream/stream.ts";
 import type { SourceContext } from "./task/context.ts";
 import { Streams } from "./task/streams.ts";
-import type { WriteEvents } from "./task/watch-list.ts";
+import type { TaskWatches } from "./task/watch-list.ts";
 
 /** The task of a changed or removed entry waits this long for its last reads. */
 const LAST_READ_MS = 500;
@@ -52,17 +52,9 @@ export class TailSource {
   #fullyRead: readonly Pick<OpenFile, "checkpoint" | "cursor">[] | undefined;
   readonly #stopping = new AbortController();
 
-  constructor(
-    context: SourceContext,
-    watches?: Pick<DirectoryWatcher, "silentSinceMs">,
-    writes?: WriteEvents,
-  ) {
+  constructor(context: SourceContext, watches?: TaskWatches) {
     this.#context = context;
-    const silence = () => {
-      const { trustsFolders, folders } = this.#scanner.planner;
-      return trustsFolders ? watches?.silentSinceMs(folders) : undefined;
-    };
-    this.streams = new Streams(context, silence, writes);
+    this.streams = new Streams(context, watches);
     this.shipping = new Shipping(this.streams);
     this.#watermark = new FileWatermark(this.streams);
     this.#scanner = new Scanner(this.streams);
@@ -101,17 +93,17 @@ export class TailSource {
     );
   }
 
-  /** Whether all lines are acknowledged, and these watches would report the next write, new file or rotation. */
-  isIdle(watches: Pick<DirectoryWatcher, "silentSinceMs">): boolean {
-    const { planner } = this.#scanner;
-    const { streams } = this;
-    if (this.#tailer.catchUp !== undefined || streams.draining.size > 0) return false;
-    const isQuiet = (file: OpenFile) => file.isQuiet && file.stream.pendingSearch?.waitsUntilMs === undefined;
-    return (
-      streams.files.values().every(isQuiet) &&
-      planner.waitsForEvents &&
-      watches.silentSinceMs(planner.folders) !== undefined
-    );
+  /** Whether inotify reports the changes of all its directories, as of the last scan. Otherwise the task is polled. */
+  get isWatched(): boolean {
+    return this.#scanner.planner.isWatched;
+  }
+
+  /** Whether all lines are acknowledged, and an event would report the next write, new file or rotation. */
+  get isIdle(): boolean {
+    const { quiet, files, draining, polls } = this.streams;
+    if (this.#tailer.catchUp !== undefined || draining.size > 0 || quiet.watched.size < files.size)
+      return false;
+    return polls.firstMs > 0 && !this.#context.timing.isHurried && this.#scanner.planner.waitsForEvents;
   }
 
   /** Takes a hint about a folder or a file. Returns true if a poll is now due. */
@@ -126,14 +118,21 @@ export class TailSource {
       }
       case "name": {
         const files = this.streams.filesAt(hint.path);
-        const isPolled = pollNow([...files, ...this.#warnOfCopy(dirname(hint.path), nowMs)]);
-        // A program that starts may create a lock file or a link's target first, and a name that starts no scan ends the watch.
+        const isLogDeleted = hint.change === "deleted" && (hint.isFolder === true || files.length > 0);
+        const isPolled = pollNow([
+          ...files,
+          ...(isLogDeleted ? [] : this.#warnOfCopy(dirname(hint.path), nowMs)),
+        ]);
+        // A program that starts may create the target of a link that exists already.
         const mayBeLog =
           files.length > 0 ||
           this.#withoutFilesSinceMs !== undefined ||
           this.#scanner.planner.pattern.mayMatch(hint.path);
         return (mayBeLog && this.#hurryScanOf(hint.path, dirname(hint.path))) || isPolled;
       }
+      case "overflow":
+        this.#context.timing.searchSoon();
+        return true;
       case "names": {
         const isPolled = pollNow(this.#warnOfCopy(hint.path, nowMs));
         return this.#hurryScanOf(hint.path, hint.path) || isPolled;
@@ -142,9 +141,9 @@ export class TailSource {
   }
 
   /** Whether a hint is only about a name that is no log, such as a pod's directory. Its files follow in a moment, and can share its scan. */
-  expectsMoreAfter({ kind, path }: Hint): boolean {
+  expectsMoreAfter(hint: Hint): boolean {
     const isPollDue = this.streams.polls.firstMs <= this.#context.deps.clock.monotonicMs();
-    return kind === "name" && !isPollDue && !this.#scanner.planner.pattern.matches(path);
+    return hint.kind === "name" && !isPollDue && !this.#scanner.planner.pattern.matches(hint.path);
   }
 
   /** Updates the folders that logs may be copied to, when the task has its turn. Polls go on meanwhile. Never rejects. */
@@ -162,6 +161,7 @@ export class TailSource {
     using _reading = this.#context.flush.reading();
     const { timing, deps } = this.#context;
     const { catchUp } = this.#tailer;
+    timing.skipPeriodic(deps.clock.monotonicMs(), () => this.#scanner.planner.waitsForEvents);
     const isScanDue = deps.clock.monotonicMs() >= timing.nextMs;
     if (isScanDue && catchUp?.hasTargets === false) return await this.#findTargets(catchUp);
     const isSearchDue = isScanDue && deps.clock.monotonicMs() >= timing.nextSearchMs;

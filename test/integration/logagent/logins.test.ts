@@ -106,7 +106,7 @@ test("an agent with a password and gzip loads no other login or codec", async ()
   const modules = agent.output().match(/^module .*$/gm) ?? [];
   assert.ok(modules.some((line) => line.endsWith("/connection/sasl.ts")));
   assert.deepEqual(
-    modules.filter((line) => /aws|smithy|msk-iam|koffi|kerberos|gssapi|lz4|snappy/.test(line)),
+    modules.filter((line) => /aws|smithy|msk-iam|kerberos|gssapi|lz4|snappy/.test(line)),
     [],
   );
 });

@@ -1,11 +1,11 @@
-import { dirname } from "node:path";
+import { readFileSync } from "node:fs";
 import type { Clock } from "../../../../base/async/clock.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 
-/**
- * An agent watches at most this many files. A watch takes about 1 KB of kernel memory, and all programs of a user share
- * `fs.inotify.max_user_watches`, which is 8,192 by default before Linux 5.11.
- */
-export const WATCHED_FILES_MAX = 2_048;
+/** All programs of a user share `fs.inotify.max_user_watches`. File watches take at most this share of it. */
+const LIMIT_SHARE = 1 / 4;
+/** Its default before Linux 5.11. */
+const USER_WATCHES_DEFAULT = 8_192;
 /** A ranking leaves this share of the watches free, so that a file that was just written gets one at once. */
 const SPARE_SHARE = 1 / 8;
 /** Files are ranked at most this often, because that sorts all of them. */
@@ -20,16 +20,21 @@ export type Started = { close(): void } | "failed" | "exhausted";
 
 export interface FileWatchesOptions {
   readonly clock: Clock;
-  readonly watchOnce: (path: string, ended: () => void) => Started;
+  readonly watchOnce: (fd: number, ended: () => void) => Started;
   readonly filesMax?: number | undefined;
 }
 
 /** A request for events about the writes to one file. Only `FileWatches` changes it. */
 export interface FileWatch {
-  readonly path: string;
-  readonly onWrite: () => void;
+  readonly fd: number;
+  readonly onEnd: (cause: "changed" | "revoked") => void;
   priority: number;
   watcher?: { close(): void } | undefined;
+}
+
+export function watchedFilesMax(): number {
+  const limit = unlessSystemError(() => readFileSync("/proc/sys/fs/inotify/max_user_watches", "utf8"));
+  return Math.floor(Number(limit ?? USER_WATCHES_DEFAULT) * LIMIT_SHARE);
 }
 
 /** Shares an agent's file watches among its tasks. The files with the highest priority get them. Times are monotonic. */
@@ -38,8 +43,8 @@ export class FileWatches {
   readonly #granted = new Set<FileWatch>();
   /** The granted requests whose watch has ended, each with the time from which `watchAgain` restarts it. */
   readonly #ended = new Map<FileWatch, number>();
-  /** The other requests, by directory. No set is empty. */
-  readonly #waiting = new Map<string, Set<FileWatch>>();
+  readonly #waiting = new Set<FileWatch>();
+  #filesMax: number | undefined;
   /** The highest priority that got no watch in the last ranking. */
   #cutoff = Number.NEGATIVE_INFINITY;
   #rankedAtMs = Number.NEGATIVE_INFINITY;
@@ -50,9 +55,9 @@ export class FileWatches {
     this.#options = options;
   }
 
-  /** Calls `onWrite` at the first write after each `watchAgain`, if the file gets a watch. */
-  add(path: string, priority: number, onWrite: () => void): FileWatch {
-    const request = { path, priority, onWrite };
+  /** Calls `onEnd` at the first change after each `watchAgain`, if the file gets a watch. Delete the request before closing `fd`. */
+  add(fd: number, priority: number, onEnd: FileWatch["onEnd"]): FileWatch {
+    const request = { fd, priority, onEnd };
     this.#admit(request);
     return request;
   }
@@ -69,14 +74,9 @@ export class FileWatches {
     this.#release(request);
   }
 
-  /** False while the file waits for a watch. */
+  /** False while the file waits for a watch, or can't be watched. */
   isGranted(request: FileWatch): boolean {
-    return this.#granted.has(request);
-  }
-
-  /** Whether a file in this directory waits for a watch. */
-  hasWaitingIn(folder: string): boolean {
-    return this.#waiting.has(folder);
+    return this.#granted.has(request) && (this.#ended.get(request) ?? 0) === 0;
   }
 
   /** Call it if the system has no watch left for a directory. */
@@ -107,7 +107,8 @@ export class FileWatches {
   }
 
   get #limit(): number {
-    return this.#shortage?.limit ?? this.#options.filesMax ?? WATCHED_FILES_MAX;
+    this.#filesMax ??= this.#options.filesMax ?? watchedFilesMax();
+    return this.#shortage?.limit ?? this.#filesMax;
   }
 
   #admit(request: FileWatch): void {
@@ -120,7 +121,7 @@ export class FileWatches {
   #rank(nowMs: number): void {
     this.#rankedAtMs = nowMs;
     this.#isRankingStale = false;
-    const all = [...this.#granted, ...this.#waiting.values().flatMap((requests) => requests.values())];
+    const all = [...this.#granted, ...this.#waiting];
     all.sort((a, b) => b.priority - a.priority);
     const count = all.length <= this.#limit ? all.length : Math.ceil(this.#limit * (1 - SPARE_SHARE));
     this.#cutoff = all[count]?.priority ?? Number.NEGATIVE_INFINITY;
@@ -136,28 +137,27 @@ export class FileWatches {
   }
 
   #wait(request: FileWatch): void {
+    const wasWatched = request.watcher !== undefined;
     this.#release(request);
-    const folder = dirname(request.path);
-    this.#waiting.set(folder, (this.#waiting.get(folder) ?? new Set<FileWatch>()).add(request));
+    this.#waiting.add(request);
+    if (wasWatched) request.onEnd("revoked");
   }
 
   #release(request: FileWatch): void {
     request.watcher?.close();
     request.watcher = undefined;
     this.#ended.delete(request);
-    if (this.#granted.delete(request)) return;
-    const folder = dirname(request.path);
-    const waiting = this.#waiting.get(folder);
-    if (waiting?.delete(request) === true && waiting.size === 0) this.#waiting.delete(folder);
+    this.#granted.delete(request);
+    this.#waiting.delete(request);
   }
 
   #start(request: FileWatch): void {
     const { clock, watchOnce } = this.#options;
     this.#ended.delete(request);
-    const started = watchOnce(request.path, () => {
+    const started = watchOnce(request.fd, () => {
       request.watcher = undefined;
       this.#ended.set(request, 0);
-      request.onWrite();
+      request.onEnd("changed");
     });
     if (started === "failed") this.#ended.set(request, clock.monotonicMs() + RETRY_MS);
     else if (started === "exhausted") {

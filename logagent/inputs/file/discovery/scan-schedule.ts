@@ -6,7 +6,7 @@ import { DirectoryCache } from "../../../files/directory-cache.ts";
 import { MountTable } from "../../../files/mounts.ts";
 import { Subtrees } from "../../../files/subtrees.ts";
 
-/** The interval between two full scans for new names. */
+/** The interval between two full scans of a polled task. A watched one has them only with its searches. */
 export const SCAN_MS = 1_000;
 /** A hint starts a scan early, but at least this long after the last one. */
 export const SCAN_MIN_MS = 100;
@@ -51,6 +51,8 @@ export class ScanSchedule {
   #excludedMs = 0;
   /** When a scan must cover the whole glob again. */
   #nextFullMs = 0;
+  /** Something other than the interval has asked for a full scan, since the last one began. */
+  #isFullOwed = true;
   /** The names that watches have reported since the last scan began. */
   readonly #names = new Set<string>();
 
@@ -62,6 +64,7 @@ export class ScanSchedule {
     const isFull = size === 0 || size > CHANGED_NAMES_MAX || nowMs >= this.#nextFullMs;
     const names = isFull ? undefined : new Subtrees(this.#names);
     this.#names.clear();
+    if (isFull) this.#isFullOwed = false;
     return names;
   }
 
@@ -114,13 +117,21 @@ export class ScanSchedule {
 
   /** Starts a full scan as early as the pause allows. */
   hurry(): void {
+    this.#isFullOwed = true;
     this.#nextFullMs = 0;
     this.nextMs = Math.min(this.nextMs, this.#earliestMs);
   }
 
+  /** Skips a full scan that only the interval has made due, if events would have reported all that it could find. */
+  skipPeriodic(nowMs: number, waitsForEvents: () => boolean): void {
+    if (nowMs < this.#nextFullMs || this.#isFullOwed || this.#nextFullMs === 0 || !waitsForEvents()) return;
+    this.#nextFullMs = nextMultiple(nowMs, SCAN_MS);
+    if (this.#names.size === 0) this.nextMs = this.#nextFullMs;
+  }
+
   /** Whether the next scan is more than a periodic check. */
   get isHurried(): boolean {
-    return this.#nextFullMs === 0 || this.#names.size > 0;
+    return this.#isFullOwed || this.#nextFullMs === 0 || this.#names.size > 0;
   }
 
   get #earliestMs(): number {

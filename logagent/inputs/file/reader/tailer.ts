@@ -9,7 +9,7 @@ import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts
 import { RULE_WORKER_FAILED } from "../../../pipeline/scheduling/rule-workers.ts";
 import { wasCreatedOffline } from "../../../state/checkpoints/checkpoint.ts";
 import { OpenFile } from "../registry/open-file.ts";
-import { nextPollMs, POLL_MS } from "../registry/poll-schedule.ts";
+import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
 import type { ShipmentState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -202,10 +202,12 @@ export class Tailer {
       const poll = file.poll(nowMs);
       if (wasDeleted && file.size > poll.sizeBefore)
         streams.dispatch(file.checkpoint, { kind: "writerPresent" });
-      if (wasSilent && file.size !== poll.sizeBefore && this.#pollsReplaceWatch(file))
+      if (wasSilent && file.size !== poll.sizeBefore && this.#pollsReplaceWatch(file, nowMs))
         pacing.resumed(file, nowMs);
       streams.watched.polled(file, { atMs: nowMs, isWide: streams.isWide });
-      file.pollAt(this.#pollsReplaceWatch(file) ? nextPollMs(file, nowMs) : pacing.polled(file, nowMs));
+      file.pollAt(
+        this.#pollsReplaceWatch(file, nowMs) ? nextPollMs(file, nowMs) : pacing.polled(file, nowMs),
+      );
       if (file.size > poll.sizeBefore) streams.watched.grown(file, nowMs);
       this.#polledDuringScan?.add(file);
       // A write can show that the previous file of the series has ended.
@@ -227,9 +229,11 @@ export class Tailer {
     return true;
   }
 
-  /** Whether the file got no watch, and is polled as with an interval of 0. A wide task may have thousands of those. */
-  #pollsReplaceWatch(file: OpenFile): boolean {
-    return !this.#streams.isWide && this.#streams.watched.lacksWatch(file);
+  /** Whether the file got no watch, and is polled as with an interval of 0. A wide task may have thousands of idle ones. */
+  #pollsReplaceWatch(file: OpenFile, nowMs: number): boolean {
+    const { isWide, watched } = this.#streams;
+    const isRecent = file.grownAtMs > file.openedAtMs && nowMs - file.grownAtMs <= POLL_IDLE_AFTER_MS;
+    return (!isWide || isRecent) && watched.lacksWatch(file);
   }
 
   /** Aborts a shipment that blocks others. If its topic accepts lines, it stops by itself after its chunk. */
@@ -309,12 +313,15 @@ export class Tailer {
       if (other !== file || !file.isDeleted) other.pollAt(0);
   }
 
-  /** A wide task polls a quiet file only rarely, and otherwise leaves it to the cheaper sweeps. */
+  /** A quiet file is polled only rarely if it has a watch, or if its task is wide and so has the cheaper sweeps. */
   #leaveToSweeps(file: OpenFile, nowMs: number): void {
     const { isWide, polls, series, quiet, watched } = this.#streams;
-    if (!isWide || !file.isQuiet || polls.isDue(file, nowMs) || series.isWaiting(file)) return;
-    if (this.#context.pacing.outpacesSweeps(file, nowMs)) return;
-    quiet.add(file, nowMs);
+    if (!file.isQuiet || polls.isDue(file, nowMs) || series.isWaiting(file)) return;
+    if (!quiet.addWatched(file, nowMs)) {
+      if (!isWide || this.#context.pacing.outpacesSweeps(file, nowMs) || this.#pollsReplaceWatch(file, nowMs))
+        return;
+      quiet.addPolled(file, nowMs);
+    }
     const fullMs = Math.min(nextPollMs(file, nowMs) + IN_FULL_MS, watched.watchDueMs(file, nowMs));
     file.pollAt(fullMs);
   }

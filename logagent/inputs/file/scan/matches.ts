@@ -7,7 +7,7 @@ import { memoize } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
-import { type FoundFiles, fileAt, findFiles, literalNameProblem } from "../../../files/glob-walk.ts";
+import { fileAt, findFiles, literalNameProblem, type WalkOptions } from "../../../files/glob-walk.ts";
 import { ownFileProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
@@ -70,7 +70,9 @@ export class GlobMatcher {
   }
 
   /** Pass `within` only if the task has no problems, because those of other paths would be cleared. Rejects with the signal's reason. */
-  async match(options: Abortable & { readonly within?: Subtrees }): Promise<GlobMatches> {
+  async match(
+    options: Abortable & Pick<WalkOptions, "onFolder"> & { readonly within?: Subtrees },
+  ): Promise<GlobMatches> {
     const { patterns, deps } = this.#context;
     const { mounts } = deps.scans;
     const { volumes } = deps;
@@ -87,7 +89,7 @@ export class GlobMatcher {
     return {
       present,
       hasNoLinks,
-      patternFolders: () => this.#patternFolders(found),
+      patternFolders: () => (this.#isLiteral ? [] : found.folders),
       literalPaths: this.#isLiteral ? found.paths : [],
       folders: found.folders,
       isComplete: found.problems.length === 0,
@@ -96,12 +98,6 @@ export class GlobMatcher {
 
   get #isLiteral(): boolean {
     return this.#globs.every(({ isLiteral }) => isLiteral);
-  }
-
-  #patternFolders({ folders, paths }: FoundFiles): Iterable<string> {
-    if (this.#isLiteral) return [];
-    // The walk does not list a directory if the file name is literal.
-    return new Set([...folders, ...(this.#hasWildFolders ? paths.map(dirname) : [])]);
   }
 
   /** Returns the files at these paths, except those that other entries ship and binary system files. */

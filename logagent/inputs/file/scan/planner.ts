@@ -4,7 +4,6 @@ import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
 import type {
   BlindWindowRule,
   Findings,
@@ -15,6 +14,7 @@ import type {
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
 import { blindSinceMs, isCreatedSince, mayBeArchiveOf, mayHideTruncation } from "../stream/blind-window.ts";
+import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
 import type { Streams } from "../task/streams.ts";
@@ -59,8 +59,8 @@ export class ScanPlanner {
   /** Those of the last search. The scanner adds the paths that change while it opens their files. */
   #racedPaths: ReadonlySet<string> = new Set();
   #matchedPaths: readonly string[] = [];
-  /** The last scan found only the open files, and each has its only name in `folders`. */
-  #foundOnlyOpenFiles = false;
+  /** Watches report every change of the names in `folders`, and the files have no other names. See ADR 16. */
+  isWatched = false;
 
   constructor(streams: Streams) {
     this.#context = streams.context;
@@ -70,20 +70,12 @@ export class ScanPlanner {
     this.#coveredSince = new CoveredSince(streams.context);
   }
 
-  /** Whether another scan can find something new only after an inotify event in `folders`. */
+  /** Whether only a scan after an inotify event can find something new. Closed files have no watch, so scans poll them. */
   get waitsForEvents(): boolean {
-    const { timing, deps, problems } = this.#context;
-    if (!this.#foundOnlyOpenFiles || timing.isHurried || timing.nextSearchMs === 0) return false;
-    if (
-      deps.owners.version !== this.#ownersVersion ||
-      deps.volumes !== undefined ||
-      problems.list().length > 0
-    )
+    const { deps, problems } = this.#context;
+    if (!this.isWatched || this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0)
       return false;
-    return (
-      this.folders.length <= WATCHED_FOLDERS_MAX &&
-      this.folders.every((folder) => deps.scans.mounts.showsChangesIn(folder))
-    );
+    return this.#streams.all.every(needsNoScan);
   }
 
   /** `blindWindowOf` replaces the agent's rule for blind windows. Rejects with the signal's reason. */
@@ -100,11 +92,9 @@ export class ScanPlanner {
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
     if (this.#sameNames.holds(stamp) && (await this.#skipSearch(atMs))) return nothingNew;
     this.#sameNames.remember(undefined);
-    const { present, isComplete, patternFolders, literalPaths, hasNoLinks } =
-      await this.#matchPattern(options);
+    const { present, isComplete, patternFolders, literalPaths } = await this.#matchPattern(options);
     forgetBinaries(streams);
     const isSteady = this.#isSteady(present);
-    this.#foundOnlyOpenFiles = isSteady && hasNoLinks;
     if (isSteady && !this.#isSearchDue) {
       this.#sameNames.remember(stamp);
       return nothingNew;
@@ -135,9 +125,7 @@ export class ScanPlanner {
     if (isPeriodic) timing.searchedPeriodically({ beganAtMs, endedAtMs: clock.monotonicMs() });
     streams.quiet.review();
     if (isSteady && closed.size === 0) this.#sameNames.remember(stamp);
-    const steps = this.#stepsFor(closed);
-    this.#foundOnlyOpenFiles &&= steps.every(({ action }) => action === "rest");
-    return { findings, steps, hasSearched, atMs };
+    return { findings, steps: this.#stepsFor(closed), hasSearched, atMs };
   }
 
   /**
@@ -155,7 +143,11 @@ export class ScanPlanner {
     // A full scan may still have to follow, so this one must be much smaller.
     if (inside.length > Math.min(outside.length, PARTIAL_FILES_MAX)) return undefined;
     const atMs = deps.clock.wallMs();
-    const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({ ...options, within });
+    const { present, folders, isComplete, hasNoLinks } = await this.pattern.match({
+      ...options,
+      within,
+      onFolder: streams.watches?.enter,
+    });
     if (!isComplete || present.size > PARTIAL_FILES_MAX) return undefined;
     const findings = noFindings();
     for (const [key, file] of present) {
@@ -167,13 +159,13 @@ export class ScanPlanner {
     const covered = inside.flatMap((path) => streams.path(path)?.streams ?? []);
     if (await needsSearch(findings, covered, streams)) return undefined;
     this.#sameNames.remember(undefined);
-    this.#foundOnlyOpenFiles = false;
     this.#matchedPaths = [...outside, ...pathsOf(present)];
     const listed = new Set(folders);
     this.trustsFolders &&= hasNoLinks && listed.isSubsetOf(new Set(this.folders));
     this.folders = [
       ...new Set([...this.folders.filter((one) => !within.has(one) || listed.has(one)), ...folders]),
     ];
+    this.#setWatched(this.isWatched && hasNoLinks, folders);
     const closed = await applyLocations(findings, streams, {
       ...options,
       hasSearched: false,
@@ -191,7 +183,7 @@ export class ScanPlanner {
 
   async #matchPattern(options: { readonly signal: AbortSignal }): Promise<GlobMatches> {
     const { mounts } = this.#context.deps.scans;
-    const found = await this.pattern.match(options);
+    const found = await this.pattern.match({ ...options, onFolder: this.#streams.watches?.enter });
     const { present, folders, hasNoLinks } = found;
     this.folders = folders;
     this.#matchedPaths = pathsOf(present);
@@ -200,7 +192,15 @@ export class ScanPlanner {
       this.#streams.isWideWith(present.size) &&
       folders.length <= STAMPED_FOLDERS_MAX &&
       folders.every((folder) => mounts.showsChangesIn(folder));
+    this.#setWatched(hasNoLinks, folders);
     return found;
+  }
+
+  #setWatched(mayBeWatched: boolean, folders: readonly string[]): void {
+    const { watches, watched, quiet } = this.#streams;
+    this.isWatched = mayBeWatched && watches?.covers(folders) === true;
+    watched.isTrusted = this.isWatched || this.trustsFolders;
+    if (!watched.isTrusted) quiet.unwatchAll();
   }
 
   /** Call this while the names are unchanged. Returns false if a search is needed. Only a periodic search can be skipped. */
@@ -235,7 +235,7 @@ export class ScanPlanner {
       if (stream.isActive) live += 1;
     }
     if (live !== present.size) return false;
-    return all.every(({ isOpen, isMatched, state }) => isOpen || (!isMatched && state !== "queued"));
+    return all.every(needsNoScan);
   }
 
   async #search(
@@ -305,6 +305,10 @@ export class ScanPlanner {
       mayBeArchiveOf(file, active.checkpoint, active.place);
     return (file) => isCreatedSince(file, sinceMs, nowMs) || mayBeOfActive(file);
   }
+}
+
+function needsNoScan({ isOpen, isMatched, state }: Stream): boolean {
+  return isOpen || (!isMatched && state !== "queued");
 }
 
 function pathsOf(present: GlobMatches["present"]): readonly string[] {

@@ -15,7 +15,7 @@ export const COPY_WARNING_MS = 30_000;
 const WARN_AGAIN_MS = 1_000;
 /** A name change this soon after a file was opened may be the file's own creation. */
 const JUST_OPENED_MS = 1_000;
-/** A write after a silence may be the start of `job > app.log`. A single line also costs less this way than a busy directory. */
+/** A write after a silence may be the start of `job > app.log`. */
 const JOB = { afterSilenceMs: 5_000, eagerMs: 1_000 } as const;
 /** A file that was truncated is read eagerly until it has not grown for this long. */
 const TRUNCATED_EAGER_MS = 3_600_000;

@@ -1,4 +1,3 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -6,116 +5,129 @@ import { nextPollMs } from "../registry/poll-schedule.ts";
 
 /** A task with at least this many open files is wide: it takes the short cuts of ADR 11. With fewer they would save nothing. */
 export const WIDE_FILES_MIN = 256;
-/** Quiet files are swept at least this often, whatever the kernel reports. So a lost event only delays a line. */
-export const SWEEP_SILENT_MS = 10_000;
-/** A wide task polls each file in full, and scans in full, at least this often. */
+/** Watched files are swept this often, whatever the kernel reports. So a write without an event is only delayed. */
+export const SWEEP_WATCHED_MS = 10_000;
+/** A quiet file is polled in full, and a wide task scans in full, at least this often. */
 export const IN_FULL_MS = 300_000;
-/** After a change that the kernel has not reported, no sweep is left out for this long. */
+/** After a change that the kernel has not reported, no watch is trusted for this long. */
 const DISTRUST_MS = 3_600_000;
 
-/** Returns the time since which the kernel has reported no write to the task's files. Undefined: it might not report one. */
-export type Silence = () => number | undefined;
+interface Watches {
+  /** Whether an event will report the file's next change. */
+  covers(file: OpenFile): boolean;
+  /** Handles the events that the kernel has queued. */
+  drain(): void;
+}
 
 /**
- * The files of a wide task for which a poll would find nothing to do. A sweep only asks the kernel whether they have changed, and
- * hands each one that has back to the usual polls. Times are monotonic milliseconds.
+ * The files for which a poll would find nothing to do. A sweep only asks the kernel whether they have changed, and hands each one
+ * that has back to the usual polls. Most sweeps leave out the files that have a watch. Times are monotonic milliseconds.
  */
 export class QuietFiles {
   readonly #clock: Clock;
-  readonly #files = new Set<OpenFile>();
-  #dueMs = Number.POSITIVE_INFINITY;
-  /** When the last sweep began, and the last one that covered all files. */
+  readonly #watches: Watches;
+  readonly #everyMs: number | undefined;
+  readonly #polled = new Set<OpenFile>();
+  /** These were unchanged after their watch had started. */
+  readonly #watched = new Set<OpenFile>();
+  #polledDueMs = Number.POSITIVE_INFINITY;
+  #watchedDueMs = Number.POSITIVE_INFINITY;
   #sweptAtMs = 0;
-  #allSweptAtMs = Number.NEGATIVE_INFINITY;
-
-  readonly #silence: Silence | undefined;
   #distrustedUntilMs = 0;
 
-  readonly #everyMs: number | undefined;
-
   /** `everyMs` is the interval between sweeps of recently written files. */
-  constructor(clock: Clock, silence: Silence | undefined, everyMs?: number) {
-    this.#everyMs = everyMs;
-    this.#silence = silence;
+  constructor(clock: Clock, watches: Watches, everyMs?: number) {
     this.#clock = clock;
+    this.#watches = watches;
+    this.#everyMs = everyMs;
   }
 
   get size(): number {
-    return this.#files.size;
+    return this.#polled.size + this.#watched.size;
+  }
+
+  get watched(): ReadonlySet<OpenFile> {
+    return this.#watched;
   }
 
   get dueMs(): number {
-    return this.#dueMs;
+    return Math.min(this.#polledDueMs, this.#watchedDueMs);
   }
 
-  add(file: OpenFile, nowMs: number): void {
-    this.#files.add(file);
-    this.#dueMs = Math.min(this.#dueMs, nextPollMs(file, nowMs, this.#everyMs));
+  /** Leaves a file to its watch. Returns false if it has none that can be trusted, or has changed. */
+  addWatched(file: OpenFile, nowMs: number): boolean {
+    if (nowMs < this.#distrustedUntilMs || !this.#watches.covers(file) || file.hasChanged()) return false;
+    this.#polled.delete(file);
+    this.#watched.add(file);
+    this.#watchedDueMs = Math.min(this.#watchedDueMs, nowMs + SWEEP_WATCHED_MS);
+    return true;
   }
 
-  delete(file: OpenFile): void {
-    this.#files.delete(file);
+  addPolled(file: OpenFile, nowMs: number): void {
+    this.#polled.add(file);
+    this.#polledDueMs = Math.min(this.#polledDueMs, nextPollMs(file, nowMs, this.#everyMs));
+  }
+
+  /** Call this when a file's watch has ended. */
+  unwatch(file: OpenFile): void {
+    if (this.#watched.delete(file)) this.addPolled(file, this.#clock.monotonicMs());
+  }
+
+  /** Returns whether the file was here. */
+  delete(file: OpenFile): boolean {
+    return this.#polled.delete(file) || this.#watched.delete(file);
   }
 
   /** Hands a file back to the usual polls, if it is here. */
   wake(file: OpenFile | undefined): void {
-    if (file !== undefined && this.#files.delete(file)) file.pollAt(0);
+    if (file !== undefined && this.delete(file)) file.pollAt(0);
   }
 
   /** After a scan: hands back the files that it has found to be rotated, or another entry's. */
   review(): void {
-    for (const file of this.#files) if (!file.isQuiet) this.wake(file);
+    for (const file of [...this.#polled, ...this.#watched]) if (!file.isQuiet) this.wake(file);
   }
 
-  /** Sweeps the files whose poll would be due, unless kernel events cover them. */
+  unwatchAll(): void {
+    for (const file of this.#watched) this.unwatch(file);
+  }
+
   async sweepDue(): Promise<void> {
-    const nowMs = this.#clock.monotonicMs();
-    const silentSinceMs = this.#silentSinceMs();
-    if (
-      silentSinceMs !== undefined &&
-      nowMs >= this.#distrustedUntilMs &&
-      nowMs - this.#allSweptAtMs < SWEEP_SILENT_MS
-    )
-      this.#dueMs = nextPollMs({ grownAtMs: silentSinceMs }, nowMs, this.#everyMs);
-    else await this.#sweep(this.#sweptAtMs);
+    if (this.#clock.monotonicMs() >= this.#watchedDueMs) await this.#sweepWatched();
+    await this.#sweepPolled(this.#sweptAtMs);
   }
 
-  sweepAll(): Promise<void> {
-    return this.#sweep(undefined);
+  async sweepAll(): Promise<void> {
+    await this.#sweepWatched();
+    await this.#sweepPolled(undefined);
   }
 
-  /** Undefined: the silence has begun after the last sweep of all files, or there is none. */
-  #silentSinceMs(): number | undefined {
-    const sinceMs = this.#silence?.();
-    return sinceMs !== undefined && sinceMs < this.#allSweptAtMs ? sinceMs : undefined;
-  }
-
-  async #sweep(lastMs: number | undefined): Promise<void> {
+  /** With `lastMs`, only the files whose poll would have been due since then. */
+  async #sweepPolled(lastMs: number | undefined): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const slice = new TimeSlice(this.#clock);
-    const changed: OpenFile[] = [];
-    let isAll = true;
     this.#sweptAtMs = nowMs;
-    this.#dueMs = Number.POSITIVE_INFINITY;
-    for (const file of this.#files) {
-      this.#dueMs = Math.min(this.#dueMs, nextPollMs(file, nowMs, this.#everyMs));
-      if (lastMs !== undefined && nextPollMs(file, lastMs, this.#everyMs) > nowMs) {
-        isAll = false;
-        continue;
-      }
-      if (file.hasChanged()) changed.push(file);
+    this.#polledDueMs = Number.POSITIVE_INFINITY;
+    for (const file of this.#polled) {
+      this.#polledDueMs = Math.min(this.#polledDueMs, nextPollMs(file, nowMs, this.#everyMs));
+      if (lastMs !== undefined && nextPollMs(file, lastMs, this.#everyMs) > nowMs) continue;
+      if (!this.addWatched(file, nowMs) && file.hasChanged()) this.wake(file);
       if (slice.isOver) await slice.yieldTurn();
     }
-    if (changed.length > 0 && (await this.#staysSilent())) this.#distrustedUntilMs = nowMs + DISTRUST_MS;
-    for (const file of changed) this.wake(file);
-    if (isAll) this.#allSweptAtMs = nowMs;
   }
 
-  /** An event may be on its way. The event loop asks the kernel between two turns. */
-  async #staysSilent(): Promise<boolean> {
-    if (this.#silentSinceMs() === undefined) return false;
-    await nextTurn();
-    await nextTurn();
-    return this.#silentSinceMs() !== undefined;
+  async #sweepWatched(): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    const slice = new TimeSlice(this.#clock);
+    this.#watchedDueMs = this.#watched.size > 0 ? nowMs + SWEEP_WATCHED_MS : Number.POSITIVE_INFINITY;
+    for (const file of this.#watched) {
+      if (file.hasChanged()) {
+        this.#watches.drain();
+        if (this.#watched.has(file)) this.#distrustedUntilMs = nowMs + DISTRUST_MS;
+        this.wake(file);
+      }
+      if (slice.isOver) await slice.yieldTurn();
+    }
+    if (nowMs < this.#distrustedUntilMs) this.unwatchAll();
   }
 }

@@ -15,9 +15,9 @@ import { Cursor, LogPath, type PendingSearch, Stream } from "../stream/stream.ts
 import type { Location, StreamEvent } from "../stream/transitions.ts";
 import type { SourceContext } from "./context.ts";
 import { HeldArchives } from "./held-archives.ts";
-import { QuietFiles, type Silence, WIDE_FILES_MIN } from "./quiet-files.ts";
+import { QuietFiles, WIDE_FILES_MIN } from "./quiet-files.ts";
 import { Series } from "./series.ts";
-import { WatchList, type WriteEvents } from "./watch-list.ts";
+import { type TaskWatches, WatchList } from "./watch-list.ts";
 
 /** An entry decompresses at most this many files at a time. Each takes disk space until it is shipped. */
 export const DECOMPRESSED_MAX = 64;
@@ -29,6 +29,8 @@ export class Streams {
   readonly context: SourceContext;
   readonly polls = new PollSchedule<OpenFile>();
   readonly quiet: QuietFiles;
+  /** Undefined if the task has no scheduler with inotify. */
+  readonly watches: TaskWatches | undefined;
   readonly watched: WatchList;
   readonly series = new Series();
   readonly archives: HeldArchives;
@@ -45,12 +47,13 @@ export class Streams {
   readonly #slots = { decompressed: 0, buffered: 0 };
   #changes = 0;
 
-  constructor(context: SourceContext, silence?: Silence, writes?: WriteEvents) {
+  constructor(context: SourceContext, watches?: TaskWatches) {
     const { deps, totals, refusedLines } = context;
     this.context = context;
     this.archives = new HeldArchives(context);
-    this.quiet = new QuietFiles(deps.clock, silence, context.pacing.everyMs);
-    this.watched = new WatchList(context, writes);
+    this.watches = watches;
+    this.watched = new WatchList(context, watches);
+    this.quiet = new QuietFiles(deps.clock, this.watched, context.pacing.everyMs);
     this.#ackOptions = {
       ip: deps.ip,
       partitionBy: deps.partitionBy,

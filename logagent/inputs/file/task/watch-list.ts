@@ -8,19 +8,25 @@ import type { MountTable } from "../../../files/mounts.ts";
 import { FOLDER_SETTLED_MS, statOf } from "../../../files/stat.ts";
 import type { FileWatch, FileWatches } from "../discovery/file-watches.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { ALL_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
+import { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { SourceContext } from "./context.ts";
 
 /** The priority of the watch of a growing file that may be truncated. That of any other file is its mtime. */
 const EAGER_PRIORITY = Number.MAX_SAFE_INTEGER;
+/** That of a silent container log, which no job starts over. Its watch only saves polls. */
+const CONTAINER_PRIORITY = 0;
 /** A directory counts as written for this long after a log in it has grown. */
 const WRITTEN_MS = 30_000;
 
-/** The agent's file watches, and where their events go. */
-export interface WriteEvents {
-  readonly watches: FileWatches;
-  readonly onWrite: (path: string) => void;
+/** A task's view of the {@link Watcher}. */
+export interface TaskWatches {
+  readonly files: FileWatches;
+  /** The watch of a file has ended. */
+  onEnd(file: OpenFile, cause: "changed" | "revoked"): void;
+  enter(folder: string): void;
+  covers(folders: readonly string[]): boolean;
+  drain(): void;
 }
 
 /** A directory in which a log has recently grown. */
@@ -35,20 +41,21 @@ interface WrittenFolder {
 }
 
 /**
- * The files and directories that a task watches to notice a truncation coming. Polls keep the list current, so it never walks
- * all files. Container logs add nothing to it until they show a sign, or their entry has `rotated`.
+ * What a task watches besides the directories of its glob: files that are not steadily written or may be truncated, and the
+ * directories that they may be copied to. Polls keep the list current, so it never walks all files.
  * Times are monotonic milliseconds.
  */
 export class WatchList {
+  /** Whether the file systems of the task raise an event for each write, as of the last scan. */
+  isTrusted = false;
   readonly #context: SourceContext;
-  readonly #events: WriteEvents | undefined;
-  /** The files that need a watch of their own, because a neighbor's write ends the directory's watch. */
+  readonly #events: TaskWatches | undefined;
   readonly #files = new Map<OpenFile, FileWatch>();
   readonly #written = new Map<string, WrittenFolder>();
   /** The last result of `folders`, and its argument. */
   #merged: { readonly ofPattern: readonly string[]; readonly all: readonly string[] } | undefined;
 
-  constructor(context: SourceContext, events?: WriteEvents) {
+  constructor(context: SourceContext, events?: TaskWatches) {
     this.#context = context;
     this.#events = events;
   }
@@ -62,7 +69,10 @@ export class WatchList {
       ...this.#written.keys(),
       ...copyFolders,
     ]);
-    this.#merged = { ofPattern, all: [...all].slice(0, ALL_FOLDERS_MAX) };
+    this.#merged = {
+      ofPattern,
+      all: [...all].slice(0, Math.min(ofPattern.length, WATCHED_FOLDERS_MAX) + COPY_FOLDERS_MAX),
+    };
     return this.#merged.all;
   }
 
@@ -79,32 +89,43 @@ export class WatchList {
   /** Call this after each poll. */
   polled(file: OpenFile, poll: { readonly atMs: number; readonly isWide: boolean }): void {
     if (this.#events === undefined) return;
-    const { watches, onWrite } = this.#events;
+    const { files, onEnd } = this.#events;
     const priority = this.#priorityOf(file, poll);
     const known = this.#files.get(file);
     if (priority === undefined) this.unwatch(file);
-    else if (known?.path === file.stream.logPath) watches.setPriority(known, priority);
-    else {
-      this.unwatch(file);
-      const path = file.stream.logPath;
+    else if (known !== undefined) files.setPriority(known, priority);
+    else
       this.#files.set(
         file,
-        watches.add(path, priority, () => onWrite(path)),
+        files.add(file.fd, priority, (cause) => onEnd(file, cause)),
       );
-    }
+  }
+
+  /** Whether an event will report the file's next change. */
+  covers(file: OpenFile): boolean {
+    return this.isTrusted && this.#files.get(file)?.watcher !== undefined;
+  }
+
+  /** Handles the events that the kernel has queued. */
+  drain(): void {
+    this.#events?.drain();
   }
 
   /** Whether the file needs a watch of its own, and none is left. */
   lacksWatch(file: OpenFile): boolean {
     const known = this.#files.get(file);
-    return known !== undefined && this.#events?.watches.isGranted(known) === false;
+    return (
+      known !== undefined &&
+      known.priority !== CONTAINER_PRIORITY &&
+      this.#events?.files.isGranted(known) === false
+    );
   }
 
   /** When the file must be polled to get its watch, if it does not grow until then. */
   watchDueMs(file: OpenFile, nowMs: number): number {
     const { pacing } = this.#context;
     const willNeedWatch =
-      this.#events !== undefined && !pacing.isSilent(file, nowMs) && pacing.isPlainLog(file);
+      this.#events !== undefined && !this.#files.has(file) && !pacing.isSilent(file, nowMs);
     return willNeedWatch ? pacing.silentAtMs(file) : Number.POSITIVE_INFINITY;
   }
 
@@ -116,7 +137,7 @@ export class WatchList {
     const folder = dirname(logPath);
     const known = this.#written.get(folder);
     if (known !== undefined) known.writtenAtMs = nowMs;
-    else if (this.#written.size < ALL_FOLDERS_MAX) {
+    else if (this.#written.size < COPY_FOLDERS_MAX) {
       this.#written.set(folder, { logPath, writtenAtMs: nowMs, copyFolders: new Set(), refreshAtMs: nowMs });
       this.#merged = undefined;
     }
@@ -126,7 +147,7 @@ export class WatchList {
     const known = this.#files.get(file);
     if (known === undefined) return;
     this.#files.delete(file);
-    this.#events?.watches.delete(known);
+    this.#events?.files.delete(known);
   }
 
   isRefreshDue(nowMs: number): boolean {
@@ -151,7 +172,7 @@ export class WatchList {
         )
           written.listed = { subfolders: await listSubfolders(folder, { signal, mounts }), atWallMs };
         const rotated = await declared(entry.rotated, written.logPath);
-        const found = [...rotated.folders, ...written.listed.subfolders].slice(0, ALL_FOLDERS_MAX);
+        const found = [...rotated.folders, ...written.listed.subfolders].slice(0, COPY_FOLDERS_MAX);
         written.copyFolders = new Set(
           found.filter((one) => one !== folder && mounts.refusalBehind(one) === undefined),
         );
@@ -165,8 +186,10 @@ export class WatchList {
     const { pacing } = this.#context;
     const isSilent = pacing.isSilent(file, poll.atMs);
     if (pacing.mayBeTruncated(file, poll.atMs)) return isSilent ? file.mtimeMs : EAGER_PRIORITY;
-    const isReadAtOnce = isSilent || (pacing.everyMs === undefined && !poll.isWide);
-    return isReadAtOnce && pacing.isPlainLog(file) ? file.mtimeMs : undefined;
+    if (isSilent) return pacing.isPlainLog(file) ? file.mtimeMs : CONTAINER_PRIORITY;
+    // A file that grows between any two polls needs no event.
+    const isAwaited = pacing.everyMs === undefined || file.grownAtMs < poll.atMs;
+    return isAwaited && !poll.isWide && file.stream.isActive ? file.mtimeMs : undefined;
   }
 }
 
@@ -184,10 +207,10 @@ async function listSubfolders(
       for (const entry of entries)
         if (entry.isDirectory() || (entry.isSymbolicLink() && leadsToFolder(join(folder, entry.name))))
           found.push(join(folder, entry.name));
-      if (found.length >= ALL_FOLDERS_MAX) break;
+      if (found.length >= COPY_FOLDERS_MAX) break;
     }
   } catch (error) {
     if (signal.aborted || errorCode(error) === undefined) throw error;
   }
-  return found.slice(0, ALL_FOLDERS_MAX);
+  return found.slice(0, COPY_FOLDERS_MAX);
 }

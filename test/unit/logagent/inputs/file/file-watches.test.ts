@@ -3,30 +3,30 @@ import { suite, test } from "node:test";
 import { systemClock } from "../../../../../base/async/clock.ts";
 import { FileWatches } from "../../../../../logagent/inputs/file/discovery/file-watches.ts";
 
-/** Requests watches for `/logs/1` to `/logs/<files>`, each with its number as the priority. */
+/** Requests watches for the descriptors 1 to `files`, each with its number as the priority. */
 function requested(options: {
   readonly files: number;
   readonly filesMax: number;
   readonly systemMax?: number;
 }) {
   const state = { nowMs: 0, systemMax: options.systemMax ?? Number.POSITIVE_INFINITY };
-  const open = new Set<string>();
+  const open = new Set<number>();
   const watches = new FileWatches({
     clock: Object.create(systemClock, { monotonicMs: { value: () => state.nowMs } }) as typeof systemClock,
     filesMax: options.filesMax,
-    watchOnce(path) {
+    watchOnce(fd) {
       if (open.size >= state.systemMax) return "exhausted";
-      open.add(path);
+      open.add(fd);
       assert.ok(open.size <= options.filesMax);
-      return { close: () => void open.delete(path) };
+      return { close: () => void open.delete(fd) };
     },
   });
-  const add = (number: number) => watches.add(`/logs/${number}`, number, () => undefined);
+  const add = (number: number) => watches.add(number, number, () => undefined);
   const requests = Array.from({ length: options.files }, (_, index) => add(index + 1));
   const watchedAfter = (ms: number) => {
     state.nowMs += ms;
     watches.watchAgain();
-    return [...open].map((path) => Number(path.slice("/logs/".length))).sort((a, b) => a - b);
+    return [...open].sort((a, b) => a - b);
   };
   return { watches, state, add, requests, watchedAfter };
 }
@@ -50,10 +50,8 @@ suite("FileWatches", () => {
   test("passes freed watches to the waiting files", () => {
     const { watches, requests, watchedAfter } = requested({ files: 4, filesMax: 2 });
     assert.deepEqual(watchedAfter(0), [3, 4]);
-    assert.equal(watches.hasWaitingIn("/logs"), true);
     for (const request of requests.slice(2)) watches.delete(request);
     assert.deepEqual(watchedAfter(5_000), [1, 2]);
-    assert.equal(watches.hasWaitingIn("/logs"), false);
   });
 
   test("makes room for a directory's watch once, however often that is retried", () => {

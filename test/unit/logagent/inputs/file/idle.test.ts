@@ -61,7 +61,7 @@ async function shipped(context: TestContext, { glob = "app/*.log", type = "ext4"
   return { fixture, run };
 }
 
-for (const glob of ["app/*.log", "app/a.log"])
+for (const glob of ["app/*.log", "app/a.log", "*/a.log"])
   test(`an idle task for ${glob} sleeps, and a write wakes it`, async (context) => {
     const { fixture, run } = await shipped(context, { glob });
     assert.ok((await run(2 * IDLE_TICK_MS)) <= 4);
@@ -70,7 +70,7 @@ for (const glob of ["app/*.log", "app/a.log"])
     assert.deepEqual(fixture.sink.lines(), ["first", "next"]);
   });
 
-test("a new file wakes an idle task, even if another file's event has ended the watch", async (context) => {
+test("a new file wakes an idle task, next to another program's file", async (context) => {
   const { fixture, run } = await shipped(context);
   writeFileSync(fixture.path("app/other.txt"), "noise\n");
   writeFileSync(fixture.path("app/b.log"), "new\n");
@@ -102,7 +102,6 @@ const UNCOVERED: Record<string, Setup> = {
   "a file system without reliable events": { type: "overlay" },
   "a symlink": { glob: "link.log", before: (at) => symlinkSync(at.path("app/a.log"), at.path("link.log")) },
   "a second hard link": { before: (at) => linkSync(at.path("app/a.log"), at.path("link")) },
-  "directories that are not watched": { glob: "*/a.log" },
   "a missing directory": { glob: "{app,missing}/*.log" },
   "an unfinished line": { before: (at) => appendFileSync(at.path("app/a.log"), "half") },
 };

@@ -13,7 +13,6 @@ import {
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
-import { WATCHED_FILES_MAX } from "../../../../../logagent/inputs/file/discovery/file-watches.ts";
 import { startTailTask } from "../../../../../logagent/inputs/file/input.ts";
 import { CROWD_FILES_MIN } from "../../../../../logagent/inputs/file/reader/tailer.ts";
 import { Scheduler } from "../../../../../logagent/inputs/file/scheduler.ts";
@@ -42,7 +41,7 @@ interface Options {
 /** Runs a task on `*.log`. When this resolves, `a.log` has been written steadily, and a flush time has just passed. */
 async function steady(options: Options = {}) {
   const { intervalMs = 1_000, glob = "*.log", name = "a.log", neighbors = [] } = options;
-  const { rotated, wideFilesMin, watchedFilesMax = WATCHED_FILES_MAX, before } = options;
+  const { rotated, wideFilesMin, watchedFilesMax = 2_048, before } = options;
   const fixture = await SourceFixture.open();
   const { clock, sink } = fixture;
   clock.wallOffsetMs = Date.now();
@@ -327,13 +326,11 @@ suite("a file that may be truncated, next to busy files", () => {
   const limitCases: Record<string, Options> = {
     "among 300 silent logs": { before: makeOldLogs },
     "among more silent logs than watches": { before: makeOldLogs, watchedFilesMax: 8 },
-    "in an entry with many files, if no file gets a watch": { wideFilesMin: 1, watchedFilesMax: 0 },
   };
   for (const [where, options] of Object.entries(limitCases)) {
     test(`ships a short run of \`job > a.log\` ${where} [slow]`, async () => {
       await using agent = await steady({ ...options, neighbors: ["b.log"] });
-      // A directory's watch stands in only after its busy time.
-      await agent.run(options.watchedFilesMax === 0 ? 11_000 : 7_000);
+      await agent.run(7_000);
       writeFileSync(agent.log, "first run\n");
       await agent.run(200);
       writeFileSync(agent.log, "the second run\n");
@@ -342,18 +339,23 @@ suite("a file that may be truncated, next to busy files", () => {
     });
   }
 
-  test("is polled four times a second while it is silent, if no file gets a watch", async () => {
-    await using agent = await steady({
-      neighbors: numbered(4, (index) => `b${index}.log`),
-      watchedFilesMax: 0,
+  for (const [where, options] of [
+    ["", {}],
+    [" in an entry with many files", { wideFilesMin: 1 }],
+  ] as const)
+    test(`is polled four times a second while it is silent, if no file gets a watch${where}`, async () => {
+      await using agent = await steady({
+        ...options,
+        neighbors: numbered(4, (index) => `b${index}.log`),
+        watchedFilesMax: 0,
+      });
+      await agent.run(7_000);
+      for (const line of ["first run", "the second run"]) {
+        writeFileSync(agent.log, `${line}\n`);
+        await agent.run(300);
+        assert.ok(agent.has(line), line);
+      }
     });
-    await agent.run(7_000);
-    for (const line of ["first run", "the second run"]) {
-      writeFileSync(agent.log, `${line}\n`);
-      await agent.run(300);
-      assert.ok(agent.has(line), line);
-    }
-  });
 
   test("is not a container log that is written after a silence", async () => {
     await using fixture = await SourceFixture.open();
@@ -441,13 +443,15 @@ suite("the warning of a copy", () => {
     assert.deepEqual(listedOutsideQueue, []);
   });
 
-  test("costs no watch for the directory of a container log", async () => {
+  test("costs no watch for the subdirectories of a container log", async () => {
     for (const [fields, folders] of [
-      [{}, 2],
-      [{ container: "cri" }, 1],
+      [{}, 3],
+      [{ container: "cri" }, 2],
     ] as const) {
       await using fixture = await SourceFixture.open();
       await using running = await unwatched(fixture, fields, "pod/0.log");
+      mkdirSync(fixture.path("pod/old"));
+      await running.source.refreshCopyFolders();
       assert.equal(running.source.folders.length, folders);
     }
   });

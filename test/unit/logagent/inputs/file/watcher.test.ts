@@ -1,152 +1,186 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdtempSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { suite, test } from "node:test";
+import { join, relative } from "node:path";
+import { type TestContext, test } from "node:test";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
 import { garbageCollector } from "../../../../../base/runtime/v8.ts";
+import { MountTable } from "../../../../../logagent/files/mounts.ts";
 import {
-  DirectoryWatcher,
   type Hint,
-  STAND_IN_WRITES_MAX,
+  type NameHint,
+  Watcher,
+  type WatcherOptions,
 } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
 import { eventually, until } from "../../../../support/process.ts";
 
 const logger = pino({ level: "silent" });
+const mounted = (type: string) => new MountTable({ read: () => `1 0 0:1 / / rw - ${type} disk rw` });
 
-/** A watched directory with one file, and the hints so far. */
-async function watched(
-  run: (fixture: { folder: string; hints: DirectoryWatcher; told: Hint[] }) => Promise<void>,
-) {
-  const folder = mkdtempSync(join(tmpdir(), "logagent-hints-"));
-  writeFileSync(join(folder, "app.log"), "");
-  // An old mtime, so that the kernel's coarse clock causes no hint.
-  utimesSync(folder, 1_000_000_000, 1_000_000_000);
-  const hints = new DirectoryWatcher({ clock, logger });
-  const told: Hint[] = [];
-  const target = { hint: (hint: Hint) => told.push(hint) > 0 };
-  hints.watch(target, [folder]);
-  told.length = 0;
-  try {
-    await run({ folder, hints, told });
-  } finally {
-    hints.forget(target);
-    rmSync(folder, { recursive: true });
-  }
+/** The real kernel watches `logs/`, which has the open file `app.log`. */
+async function watched(context: TestContext, options: Partial<WatcherOptions> = {}) {
+  const root = realpathSync(mkdtempSync(join(tmpdir(), "logagent-watcher-")));
+  const folder = join(root, "logs");
+  const log = join(folder, "app.log");
+  mkdirSync(folder);
+  const fd = openSync(log, "w+");
+  const watcher = new Watcher({ clock, logger, ...options });
+  await watcher.open();
+  const hints: Hint[] = [];
+  const target = { hint: (hint: Hint) => void hints.push(hint) };
+  watcher.watch(target, [folder]);
+  hints.length = 0;
+  context.after(() => {
+    watcher.forget(target);
+    watcher.close();
+    closeSync(fd);
+    rmSync(root, { recursive: true });
+  });
+  const take = () => {
+    watcher.drain();
+    return hints
+      .splice(0)
+      .map((hint) =>
+        "path" in hint
+          ? `${"change" in hint ? hint.change : hint.kind} ${relative(root, hint.path)}`
+          : hint.kind,
+      );
+  };
+  return { root, folder, log, fd, watcher, target, hints, take };
 }
 
-suite("DirectoryWatcher", () => {
-  test("an event in another directory ends the silence, because the kernel's queue may have overflowed", async () => {
-    await watched(async ({ folder, hints, told }) => {
-      await watched(async ({ folder: calm }) => {
-        const target = { hint: () => true };
-        hints.watch(target, [calm]);
-        const sinceMs = hints.silentSinceMs([calm]) ?? Number.NaN;
-        appendFileSync(join(folder, "app.log"), "1\n");
-        await until(() => told.length > 0);
-        assert.ok((hints.silentSinceMs([calm]) ?? 0) > sinceMs);
-        hints.forget(target);
-      });
-    });
-  });
+test("a directory's watch reports no write, and a file's watch only the first until it is restarted", async (context) => {
+  const { log, fd, watcher, take } = await watched(context);
+  const onEnd = context.mock.fn();
+  watcher.files.add(fd, 0, onEnd);
+  for (const round of [1, 2]) {
+    for (let write = 0; write < 100; write += 1) {
+      appendFileSync(log, "1\n");
+      assert.deepEqual(take(), []);
+    }
+    assert.equal(onEnd.mock.callCount(), round);
+    watcher.files.watchAgain();
+  }
+});
 
-  test("a directory is silent only while it is watched, and until its first event", async () => {
-    await watched(async ({ folder, hints, told }) => {
-      const sinceMs = hints.silentSinceMs([folder]) ?? Number.NaN;
-      assert.equal(hints.silentSinceMs([folder, tmpdir()]), undefined);
-      appendFileSync(join(folder, "app.log"), "1\n");
-      await until(() => told.length > 0);
-      assert.equal(hints.silentSinceMs([folder]), undefined);
-      hints.watchAgain();
-      assert.ok((hints.silentSinceMs([folder]) ?? 0) > sinceMs);
-    });
-  });
+test("two rotations arrive in order, with their names paired", async (context) => {
+  const { log, hints, take } = await watched(context);
+  for (const suffix of [".1", ".ü"]) {
+    renameSync(log, log + suffix);
+    writeFileSync(log, "");
+  }
+  await until(() => hints.length === 6);
+  const [a, b, , c, d] = (hints as NameHint[]).map(({ cookie }) => cookie);
+  assert.ok(a === b && c === d && a !== c);
+  assert.deepEqual(
+    take(),
+    [".1", ".ü"].flatMap((suffix) => [
+      "moved-from logs/app.log",
+      `moved-to logs/app.log${suffix}`,
+      "created logs/app.log",
+    ]),
+  );
+});
 
-  test("reports a rotation right after a write, although the write ended the watch", async () => {
-    await watched(async ({ folder, hints, told }) => {
-      appendFileSync(join(folder, "app.log"), "1\n");
-      await until(() => told.length > 0);
-      assert.deepEqual(told.splice(0), [{ kind: "content", path: join(folder, "app.log") }]);
-      renameSync(join(folder, "app.log"), join(folder, "app.log.1"));
-      assert.deepEqual(told, []);
-      hints.watchAgain();
-      assert.deepEqual(told, [{ kind: "names", path: folder }]);
-    });
-  });
+test("an overflow is reported and ends the file watches, and then events resume [slow]", async (context) => {
+  const { folder, log, fd, watcher, take } = await watched(context);
+  const onEnd = context.mock.fn();
+  watcher.files.add(fd, 0, onEnd);
+  const [a, b] = [join(folder, "a"), join(folder, "b")];
+  writeFileSync(a, "");
+  for (let left = Number(readFileSync("/proc/sys/fs/inotify/max_queued_events")); left >= 0; left -= 4) {
+    renameSync(a, b);
+    renameSync(b, a);
+  }
+  appendFileSync(log, "unreported\n");
+  assert.deepEqual([take().at(-1), onEnd.mock.callCount()], ["overflow", 1]);
+  watcher.files.watchAgain();
+  rmSync(log);
+  assert.deepEqual([take(), onEnd.mock.callCount()], [["deleted logs/app.log"], 2]);
+});
 
-  test("writes never cause a hint about names", async () => {
-    await watched(async ({ folder, hints, told }) => {
-      for (let i = 0; i < 3; i++) {
-        appendFileSync(join(folder, "app.log"), "1\n");
-        await until(() => told.length > 0);
-        hints.watchAgain();
-        assert.deepEqual(told.splice(0), [{ kind: "content", path: join(folder, "app.log") }]);
-      }
-    });
-  });
+test("events still arrive after a flood of wakeups", async (context) => {
+  const { log, hints } = await watched(context);
+  for (let count = 1; count <= 60; count += 1) {
+    writeFileSync(`${log}.${count}`, "");
+    while (hints.length < count) await clock.sleep(1);
+  }
+  assert.equal(hints.length, 60);
+});
 
-  test("keeps a directory's watch open for a file without one, until there are too many writes", async () => {
-    await watched(async ({ folder }) => {
-      const stopped = Object.create(clock, { monotonicMs: { value: () => 0 } }) as typeof clock;
-      const hints = new DirectoryWatcher({ clock: stopped, logger, watchedFilesMax: 0 });
-      const log = join(folder, "app.log");
-      const told: Hint[] = [];
-      const target = { followsWrites: false, hint: (hint: Hint) => told.push(hint) < 0 };
-      hints.watch(target, [folder]);
-      hints.files.add(log, 0, () => assert.fail("the file has no watch"));
-      try {
-        for (let writes = 0; writes <= STAND_IN_WRITES_MAX; writes += 1) {
-          assert.notEqual(hints.silentSinceMs([folder]), undefined);
-          told.length = 0;
-          appendFileSync(log, "1\n");
-          await until(() => told.length > 0);
-        }
-        assert.equal(hints.silentSinceMs([folder]), undefined);
-      } finally {
-        hints.forget(target);
-      }
-    });
-  });
+test("a directory that is replaced is watched again, and the old one is not", async (context) => {
+  const { root, folder, log, watcher, target, take } = await watched(context);
+  renameSync(folder, join(root, "old"));
+  mkdirSync(folder);
+  assert.deepEqual([take(), watcher.covers(target, [folder], mounted("ext4"))], [["names logs"], false]);
+  watcher.enter(target, folder);
+  for (const path of [join(root, "old/other.log"), log]) writeFileSync(path, "");
+  assert.deepEqual(
+    [take(), watcher.covers(target, [folder], mounted("ext4"))],
+    [["created logs/app.log"], true],
+  );
+});
 
-  test("does not take a bug in a target for a directory that can't be watched", async () => {
-    await watched(async ({ folder }) => {
-      const hints = new DirectoryWatcher({ clock, logger });
-      const target = { hint: () => assert.fail("a bug") };
-      assert.throws(() => hints.watch(target, [folder]), /a bug/);
-      hints.forget(target);
-    });
-  });
+test("a directory keeps its watch when another path to it is dropped", async (context) => {
+  const { root, folder, log, watcher, target, take } = await watched(context);
+  const link = join(root, "link");
+  symlinkSync(folder, link);
+  watcher.watch(target, [folder, link]);
+  assert.equal(watcher.covers(target, [link], mounted("ext4")), false);
+  watcher.watch(target, [folder]);
+  rmSync(log);
+  assert.deepEqual(take(), ["names link", "deleted logs/app.log"]);
+});
 
-  test("keeps no reference to a forgotten target whose last file watch had ended [slow]", async () => {
-    await watched(async ({ folder }) => {
-      const hints = new DirectoryWatcher({ clock, logger });
-      const log = join(folder, "app.log");
-      const watchAndForget = async () => {
-        const told: Hint[] = [];
-        const target = { followsWrites: false, hint: (hint: Hint) => told.push(hint) < 0 };
-        const write = () => {
-          told.length = 0;
-          appendFileSync(log, "1\n");
-          return until(() => told.length > 0);
-        };
-        hints.watch(target, [folder]);
-        await write();
-        const fileWatch = hints.files.add(log, 0, () => target.hint({ kind: "content", path: log }));
-        await write();
-        hints.files.delete(fileWatch);
-        hints.watch(target, []);
-        hints.forget(target);
-        return new WeakRef(target);
-      };
-      const forgotten = await watchAndForget();
-      const collectGarbage = garbageCollector();
-      await eventually(() => {
-        collectGarbage();
-        assert.equal(forgotten.deref(), undefined);
-      });
-      // The watcher itself is still in use.
-      hints.watchAgain();
-    });
+test("a watch does not cover a network mount", async (context) => {
+  const { folder, watcher, target } = await watched(context);
+  assert.equal(watcher.covers(target, [folder], mounted("nfs4")), false);
+});
+
+test("nothing is covered without inotify", async (context) => {
+  const { folder, fd, watcher, target } = await watched(context, {
+    openInotify: () => Promise.reject(new Error("no addon")),
+  });
+  assert.equal(watcher.covers(target, [folder], mounted("ext4")), false);
+  assert.equal(watcher.files.isGranted(watcher.files.add(fd, 0, () => undefined)), false);
+});
+
+test("a bug in a target is not taken for a directory that can't be watched", async (context) => {
+  const { root, watcher } = await watched(context);
+  const target = { hint: () => assert.fail("a bug") };
+  assert.throws(() => watcher.watch(target, [root]), /a bug/);
+  watcher.forget(target);
+});
+
+test("no reference is kept to a forgotten target whose last file watch had ended [slow]", async (context) => {
+  const { folder, log, fd, watcher } = await watched(context);
+  const watchAndForget = () => {
+    const target = { hint: () => undefined };
+    watcher.watch(target, [folder]);
+    const fileWatch = watcher.files.add(fd, 0, () => target.hint());
+    appendFileSync(log, "1\n");
+    watcher.drain();
+    watcher.files.delete(fileWatch);
+    watcher.forget(target);
+    return new WeakRef(target);
+  };
+  const forgotten = watchAndForget();
+  const collectGarbage = garbageCollector();
+  await eventually(() => {
+    collectGarbage();
+    assert.equal(forgotten.deref(), undefined);
   });
 });

@@ -16,6 +16,7 @@ import { FINGERPRINT_BYTES } from "../../../../../logagent/files/hash.ts";
 import { MountTable } from "../../../../../logagent/files/mounts.ts";
 import { FOLDER_SETTLED_MS, foldersStamp, statOf } from "../../../../../logagent/files/stat.ts";
 import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
+import { FileWatches } from "../../../../../logagent/inputs/file/discovery/file-watches.ts";
 import {
   SCAN_MS,
   ScanQueue,
@@ -35,15 +36,22 @@ import { TailSource } from "../../../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext } from "../../../../../logagent/inputs/file/task/context.ts";
 import {
   IN_FULL_MS,
-  SWEEP_SILENT_MS,
+  SWEEP_WATCHED_MS,
   WIDE_FILES_MIN,
 } from "../../../../../logagent/inputs/file/task/quiet-files.ts";
+import type { TaskWatches } from "../../../../../logagent/inputs/file/task/watch-list.ts";
 import type { LossRecord } from "../../../../../logagent/state/losses/loss.ts";
 import { eventually } from "../../../../support/process.ts";
 import { type Running, SourceFixture } from "../../../../support/source-fixture.ts";
 
-/** A watch that loses every event. */
-const DEAF = { silentSinceMs: () => 0 };
+/** File watches that lose every event. */
+const DEAF = ({ clock }: SourceFixture): TaskWatches => ({
+  files: new FileWatches({ clock, watchOnce: () => ({ close: () => undefined }) }),
+  onEnd: () => undefined,
+  enter: () => undefined,
+  covers: () => false,
+  drain: () => undefined,
+});
 
 /** A wide task that has shipped everything, and is idle. */
 async function startWide(
@@ -59,8 +67,8 @@ async function startWide(
   const { entry, deps } = fixture.start({ path: fixture.path("*.log") }).context;
   const scans = new ScanQueue(new MountTable({ clock: fixture.clock, read: mountInfo }));
   const context = new SourceContext(entry, { ...deps, scans });
-  const running = { context, source: new TailSource(context, watches) };
-  await fixture.run(running, 5_000);
+  const running = { context, source: new TailSource(context, watches?.(fixture)) };
+  await fixture.run(running, 7_000);
   assert.ok(fixture.sink.arrived.splice(0).length > WIDE_FILES_MIN);
   return { ...running, [Symbol.asyncDispose]: () => fixture.stop(running) };
 }
@@ -96,10 +104,10 @@ suite("a wide task", () => {
       writeFileSync(fixture.path("lone.log"), "first\n");
       await using running = await startWide(fixture, DEAF);
       fixture.clock.advance(quietMs);
-      await fixture.run(running, 7 * SWEEP_SILENT_MS);
+      await fixture.run(running, 7 * SWEEP_WATCHED_MS);
       appendFileSync(fixture.path("lone.log"), "hidden\n");
       writeFileSync(fixture.path("lone.log"), "");
-      await fixture.run(running, 2 * SWEEP_SILENT_MS);
+      await fixture.run(running, 2 * SWEEP_WATCHED_MS);
       assert.deepEqual(
         fixture.checkpoints.newestLosses.map(({ to }) => to),
         losses,
@@ -111,7 +119,7 @@ suite("a wide task", () => {
     await using fixture = await SourceFixture.open();
     await using running = await startWide(fixture, DEAF);
     appendFileSync(fixture.path("f1x.log"), "hidden\n");
-    await fixture.run(running, SWEEP_SILENT_MS);
+    await fixture.run(running, SWEEP_WATCHED_MS);
     appendFileSync(fixture.path("f2x.log"), "soon\n");
     await fixture.run(running, POLL_MS);
     assert.deepEqual(fixture.sink.lines(), ["hidden", "soon"]);
@@ -248,7 +256,7 @@ suite("a wide task", () => {
       appendFileSync(path, "before\n");
       rotate?.(path, `${path}.1`);
       writeFileSync(path, "after\n", { flag: rotate === undefined ? "a" : "w" });
-      await fixture.run(running, SWEEP_SILENT_MS);
+      await fixture.run(running, SWEEP_WATCHED_MS);
       assert.deepEqual(fixture.sink.lines(), ["before", "after"]);
       assert.deepEqual(fixture.checkpoints.newestLosses, []);
     });

@@ -1,0 +1,124 @@
+// inotify(7), called through libc. Node's `fs.watch` has no event mask, no rename cookie and no overflow event.
+import { constants as fsConstants } from "node:fs";
+import { constants } from "node:os";
+
+export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
+
+export type InotifyEvent =
+  | {
+      readonly kind: "name";
+      readonly watch: number;
+      readonly change: NameChange;
+      readonly name: string;
+      readonly isFolder: boolean;
+      /** The same for both halves of a rename. */
+      readonly cookie: number;
+    }
+  /** The watched file has changed, or the watched directory has left its path. */
+  | { readonly kind: "self"; readonly watch: number }
+  /** The kernel's queue was full, so events of any watch are missing here. */
+  | { readonly kind: "overflow" };
+
+/** A watch descriptor, or why there is none. An inode has the same descriptor under all its paths. */
+export type Added = number | "exhausted" | "failed";
+
+export interface Inotify {
+  /** Reports each name that is added to or removed from a directory, and no writes. */
+  watchNames(folder: string): Added;
+  /** Reports the next change of an open file, and then ends. */
+  watchOnce(fd: number): Added;
+  remove(watch: number): void;
+  /** Takes all queued events, oldest first. */
+  read(): readonly InotifyEvent[];
+  /** Sets the function to call while events are queued. Without one, they wait in the kernel. */
+  listen(onReadable: (() => void) | undefined): void;
+  close(): void;
+}
+
+const IN = {
+  MODIFY: 0x2,
+  ATTRIB: 0x4,
+  MOVED_FROM: 0x40,
+  MOVED_TO: 0x80,
+  CREATE: 0x100,
+  DELETE: 0x200,
+  MOVE_SELF: 0x800,
+  Q_OVERFLOW: 0x4000,
+  ONLYDIR: 0x1000000,
+  ISDIR: 0x40000000,
+  ONESHOT: 0x80000000,
+} as const;
+const CHANGES: ReadonlyMap<number, NameChange> = new Map([
+  [IN.CREATE, "created"],
+  [IN.DELETE, "deleted"],
+  [IN.MOVED_FROM, "moved-from"],
+  [IN.MOVED_TO, "moved-to"],
+]);
+const NAMES = IN.CREATE | IN.DELETE | IN.MOVED_FROM | IN.MOVED_TO;
+/** The same on x64 and arm64. */
+const O_CLOEXEC = 0o2000000;
+
+/** `struct inotify_event` without its name. */
+const HEADER_BYTES = 16;
+const EVENT_BYTES_MAX = HEADER_BYTES + 256;
+const BUFFER_BYTES = 16 * 1024;
+
+/** Rejects if `koffi` doesn't load, or the user has no inotify instance left. */
+export async function openInotify(): Promise<Inotify> {
+  const { default: koffi } = await import("koffi");
+  const libc = koffi.load("libc.so.6");
+  const addWatch = libc.func("int inotify_add_watch(int, const char *, uint32_t)");
+  const removeWatch = libc.func("int inotify_rm_watch(int, int)");
+  // `readSync` would throw for an empty queue, which costs more than the call.
+  const read = libc.func("long read(int, void *, size_t)");
+  const fd: number = libc.func("int inotify_init1(int)")(fsConstants.O_NONBLOCK | O_CLOEXEC);
+  if (fd < 0) throw new Error(`inotify_init1 failed with errno ${koffi.errno()}`);
+  const buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
+  const poll = koffi.node.poll(fd, { readable: true }, () => undefined);
+  poll.stop();
+  poll.unref();
+
+  function add(path: string, mask: number): Added {
+    const watch: number = addWatch(fd, path, mask >>> 0);
+    if (watch >= 0) return watch;
+    return koffi.errno() === constants.errno.ENOSPC ? "exhausted" : "failed";
+  }
+
+  return {
+    watchNames: (folder) => add(folder, NAMES | IN.MOVE_SELF | IN.ONLYDIR),
+    watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.ATTRIB | IN.MOVE_SELF | IN.ONESHOT),
+    remove: (watch) => void removeWatch(fd, watch),
+    read() {
+      const events: InotifyEvent[] = [];
+      for (let length = BUFFER_BYTES; length > BUFFER_BYTES - EVENT_BYTES_MAX; ) {
+        length = read(fd, buffer, BUFFER_BYTES);
+        for (let at = 0; at < length; at += HEADER_BYTES + buffer.readUInt32LE(at + 12))
+          events.push(eventAt(buffer, at));
+      }
+      return events;
+    },
+    listen: (onReadable) => (onReadable ? poll.start({ readable: true }, onReadable) : poll.stop()),
+    close() {
+      poll.close();
+      libc.func("int close(int)")(fd);
+    },
+  };
+}
+
+/** The kernel also ends each watch with an event, as after a deletion or an unmount. That one is `self`. */
+function eventAt(bytes: Buffer, at: number): InotifyEvent {
+  const watch = bytes.readInt32LE(at);
+  const mask = bytes.readUInt32LE(at + 4);
+  if ((mask & IN.Q_OVERFLOW) !== 0) return { kind: "overflow" };
+  const change = CHANGES.get(mask & NAMES);
+  if (change === undefined) return { kind: "self", watch };
+  const name = bytes.toString("utf8", at + HEADER_BYTES, bytes.indexOf(0, at + HEADER_BYTES));
+  return {
+    kind: "name",
+    watch,
+    change,
+    name,
+    isFolder: (mask & IN.ISDIR) !== 0,
+    cookie: bytes.readUInt32LE(at + 8),
+  };
+}
