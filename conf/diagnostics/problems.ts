@@ -661,9 +661,33 @@ const FILES = {
     hidesLines: "until-fixed",
     summary:
       "The glob of `run --once` matches a compressed file that is not a rotated copy of a log that the agent follows.",
-    message: ({ path }: AtPath) => `Not shipped: ${path} is compressed; decompress it, or narrow the glob`,
-    advice: "decompress the file, or narrow the glob",
+    message: ({ path }: AtPath) =>
+      `Not shipped: ${path} is compressed; ship it with --archives or "archives": true, or narrow the glob`,
+    advice: 'ship the file with --archives or "archives": true, or narrow the glob',
     hasAdviceInMessage: true,
+  },
+  "archive-skipped": {
+    severity: "warning",
+    hidesLines: "no",
+    summary: "A new compressed file matches an entry without `archives`, and is not a rotated log.",
+    message: ({ path }: AtPath) =>
+      `Not shipped: ${path} is compressed, and its entry does not have "archives": true`,
+    advice: 'set "archives": true to ship compressed files, or list them in excludePaths',
+    isFixedInConfig: true,
+  },
+  "archive-incomplete": {
+    severity: "error",
+    hidesLines: "until-fixed",
+    summary: "A file that `archives` selects is truncated or damaged, and has not changed for 20 seconds.",
+    message: ({ path }: AtPath) => `Not shipped: the archive ${path} is incomplete or damaged`,
+    advice: "deliver the file again, or delete it, which is recorded as a loss",
+  },
+  "archive-unsupported": {
+    severity: "error",
+    hidesLines: "until-fixed",
+    summary: "An entry with `archives` matches a compressed file whose format or name is not supported.",
+    message: ({ path, reason }: AtPath & Reason) => `Not shipped: ${path} is ${reason}`,
+    advice: "deliver single files as .gz, .zst or .br, and list other archives in excludePaths",
   },
   "buffer-without-entry": {
     severity: "error",

@@ -24,7 +24,9 @@ export function entryDigests({ entries }: MergedList): { readonly topic: string;
   return entries.flatMap(({ path, written }) => {
     const entry = destinationsSchema.safeParse(written).data;
     if (entry === undefined) return [];
-    const selection = JSON.stringify([path, ...SELECTORS.map((name) => entry[name])]);
+    // Released agents have stored digests without this field.
+    const archives = entry.archives === true ? ["archives"] : [];
+    const selection = JSON.stringify([path, ...SELECTORS.map((name) => entry[name]), ...archives]);
     return sinksOfEntry(entry).flatMap((sink) =>
       topicsOfEntry(entry).map((topic) => ({
         topic: qualifiedTopic({ sink, topic: topicPattern(topic) }),

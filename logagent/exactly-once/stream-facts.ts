@@ -15,6 +15,7 @@ import {
   hasSeenPastHeader,
   isDetached,
   isDone,
+  isSelectedArchive,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
 import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts";
@@ -80,6 +81,7 @@ function pathsByStableKey(folder: string): ReadonlyMap<string, string> {
 
 function hasSeenBytesAt(path: string, checkpoint: Checkpoint): boolean {
   if (isDetached(checkpoint)) return false;
+  if (isSelectedArchive(checkpoint)) return isAtItsPath({ ...checkpoint, path });
   const hasSeenBytes = (fd: number, size: number) =>
     size >= checkpoint.seen && continues(checkpoint, contentOf(fd, size));
   return peekKnown({ ...checkpoint, path }, hasSeenBytes) === true;
@@ -87,7 +89,7 @@ function hasSeenBytesAt(path: string, checkpoint: Checkpoint): boolean {
 
 /** The size of the checkpoint's file if that no longer has the stream. Undefined if it has, or is not at its path. */
 export function sizeAfterTruncation(checkpoint: SharedCheckpoint): number | undefined {
-  if (isDetached(checkpoint)) return undefined;
+  if (isDetached(checkpoint) || isSelectedArchive(checkpoint)) return undefined;
   return peekKnown(checkpoint, (fd, size) => (continues(checkpoint, contentOf(fd, size)) ? undefined : size));
 }
 

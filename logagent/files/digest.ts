@@ -72,6 +72,7 @@ export async function digestOfArchive(
   if (!isComplete) return undefined;
   const textTo = Math.min(endOfUnits(text.last, text.to) ?? text.to, size);
   const last = Buffer.concat([text.last, Buffer.alloc(textTo - text.to)]);
+  if (!kept.has(textTo)) kept.set(textTo, last);
   const matches = (expected: BytesHash, to: number) =>
     // An acknowledgement may have moved a checkpoint's offset while the file was read.
     to <= size && !kept.has(to)

@@ -10,7 +10,7 @@ export const NS_PER_MS = 1_000_000n;
 const NS_PER_SECOND = 1_000_000_000n;
 
 /** Some compressors round the modification time to seconds. zip rounds it to two seconds. */
-const MTIME_ROUNDING_NS = 2_000_000_000n;
+export const MTIME_ROUNDING_NS = 2_000_000_000n;
 
 /** Node and Python pass file times as floating-point seconds, which are accurate to about a microsecond. */
 const UTIMES_ERROR_MS = 0.002;

@@ -19,6 +19,7 @@ import {
   type IdRange,
   isDetached,
   isDone,
+  isUnreadCompressed,
   type StreamId,
   stableKeyOf,
 } from "../state/checkpoints/checkpoint.ts";
@@ -74,7 +75,9 @@ export async function listCandidates(
       getOrCompute(byLog, log, () => []).push(checkpoint);
   const listing = await listGenerations(context, known, options);
   return listing.flatMap((file) => {
-    const own = context.deps.checkpoints.find(file.stats).filter(({ entry }) => entry === context.entry.path);
+    const own = context.deps.checkpoints
+      .find(file.stats)
+      .filter((one) => one.entry === context.entry.path && !isUnreadCompressed(one));
     const ofLog = byLog.get(file.logPath) ?? [];
     const mayBeWanted =
       own[0] === undefined ? isWanted(file.logPath) || ofLog.length > 0 : isWanted(own[0].path);

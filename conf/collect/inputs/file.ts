@@ -142,6 +142,11 @@ export const entrySchema = z
       .describe(
         "Glob of the rotated files, such as `app-*.log*` or `/archive/app/*`. A relative glob starts at the directory of each log. Set it only if rotated files get random names or go to another directory.",
       ),
+    archives: z.boolean().optional().meta({
+      description:
+        "Also ship the `.gz`, `.zst` and `.br` files that `path` matches, each once it is complete. An archive of a file that has a checkpoint is skipped. Following a log through its rotation and compression doesn't need this option.",
+      default: false,
+    }),
     followSymlinks: z.boolean().optional().meta({
       description:
         "If false, a file is refused if any part of its path is a symlink. Use it where untrusted programs can create links.",
@@ -214,6 +219,7 @@ export const FILE_SCHEMA: InputSchema<EntryFields> = {
       pathWarnings(pattern).map((warning) => `excludePaths[${index}] is ${shownValue(pattern)}: ${warning}`),
     ),
     ...journalFiles(entry),
+    ...onlyArchives(entry),
     ...pathsAmongPatterns(entry),
   ],
   checkAllow: insideAllow,
@@ -274,6 +280,11 @@ function folderHint(path: string, { patterns }: Allowed): string {
   return folder === undefined
     ? ""
     : ` (to allow the whole directory, add ${JSON.stringify(`${folder}/**`)} to allow)`;
+}
+
+function onlyArchives({ path, archives }: EntryFields): readonly string[] {
+  if (archives !== undefined || !/\.(?:gz|zst|br)$/.test(path)) return [];
+  return ['the path matches only compressed files: set "archives": true to ship them'];
 }
 
 /** Warns if a path points at the journal's binary files. */

@@ -10,11 +10,12 @@ export interface RunFlags {
   readonly topic?: string;
   readonly brokers?: string;
   readonly from?: "beginning" | "end";
+  readonly archives?: true;
   readonly dataDir?: string;
 }
 
 const REQUIRED = ["path", "topic", "brokers"] as const;
-const ALL = [...REQUIRED, "from", "dataDir"] as const;
+const ALL = [...REQUIRED, "from", "archives", "dataDir"] as const;
 
 export function withRunFlags(command: Command): Command {
   const append = (path: string, paths: readonly string[] = []) => [...paths, path];
@@ -28,6 +29,7 @@ export function withRunFlags(command: Command): Command {
         "end",
       ]),
     )
+    .option("--archives", "also ship the compressed files that --path matches")
     .option(
       "--data-dir <dir>",
       "directory for the checkpoints of --path (default: /var/lib/logagent for root, otherwise ~/.local/state/logagent)",
@@ -46,19 +48,19 @@ export function runFlagsError(command: Command): string | undefined {
   }
   if (ALL.every((name) => flags[name] === undefined)) return undefined;
   if (command.getOptionValueSource("config") === "cli")
-    return "--config cannot be used with --path, --topic, --brokers, --from or --data-dir";
+    return "--config cannot be used with --path, --topic, --brokers, --from, --archives or --data-dir";
   const missing = REQUIRED.filter((name) => flags[name] === undefined).map((name) => `--${name}`);
   return missing.length === 0 ? undefined : `${missing.join(" and ")} must be specified too`;
 }
 
 /** `LOGAGENT_*` variables set the other options. Throws CodedError "EBADCONFIG". */
 export function configOfFlags(
-  { path = [], topic, brokers = "", from, dataDir }: RunFlags,
+  { path = [], topic, brokers = "", from, archives, dataDir }: RunFlags,
   env: NodeJS.ProcessEnv,
 ): LoadedAgentConfig {
   const paths = path.map((one) => resolve(one));
   const options = {
-    collect: paths.map((one) => ({ path: one, topic, from })),
+    collect: paths.map((one) => ({ path: one, topic, from, ...(archives && { archives }) })),
     // Rotated files have other names, and may be in a subdirectory.
     allow: [...new Set(paths.map((one) => join(dirname(one), "**")))],
     sink: { brokers: brokers.split(",").map((broker) => broker.trim()) },

@@ -25,7 +25,7 @@ export interface FileFacts {
   /** The pattern's last component, if `find -name` interprets it as the agent does. */
   readonly namePattern: string | undefined;
   readonly readable: number;
-  /** How many of the readable files are compressed. */
+  /** How many of the readable files are skipped because they are compressed. */
   readonly compressed: number;
   readonly denials: readonly Denial[];
   /** Problems other than the denials. */
@@ -56,7 +56,8 @@ export function checkFiles(facts: FileFacts, target: Target): readonly Finding[]
   if (readable > 0 && compressed === readable)
     findings.push(
       warning(`${pattern}: only compressed files match, and they are not shipped`, {
-        advice: "Set the path to the active log file. The agent finds its rotated files automatically.",
+        advice:
+          'Set the path to the active log file. The agent finds its rotated files automatically. To ship the compressed files themselves, set "archives": true.',
       }),
     );
   const notes = (facts.notes ?? []).map(({ message }) => ok(message));

@@ -59,7 +59,7 @@ export async function collectFileFacts(
     }
     if (opened.kind !== "open") continue;
     readable += 1;
-    if (unlessSystemError(() => isCompressed(opened.fd)) === true) compressed += 1;
+    if (entry.archives !== true && unlessSystemError(() => isCompressed(opened.fd)) === true) compressed += 1;
     closeSync(opened.fd);
     seen.add(fileKeyOf(opened.stats));
     const texts = textsOfFile(entry, path);

@@ -379,7 +379,10 @@ export class TailSource {
       this.#tailer.scanEnded();
     }
     this.#context.refusedLines.clearIfOver();
-    const hasFiles = this.openFiles > 0 || this.streams.all.some(isWatchedByName);
+    const hasFiles =
+      this.openFiles > 0 ||
+      this.streams.all.some(isWatchedByName) ||
+      this.#scanner.planner.archives?.hasMatches === true;
     this.#withoutFilesSinceMs = hasFiles ? undefined : (this.#withoutFilesSinceMs ?? clock.monotonicMs());
   }
 }

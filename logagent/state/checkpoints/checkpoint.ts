@@ -1,3 +1,4 @@
+import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { Random } from "../../../base/random.ts";
 import type { LinePosition } from "../../pipeline/framing/types.ts";
 import type { FileAccount } from "./account.ts";
@@ -115,6 +116,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly isCompressed?: boolean;
   /** The {@link stableKeyOf} of the compressed copy of this content. */
   readonly archiveKey?: string;
+  /** For an archive that the option `archives` selects: its compressed size and its mtime when it was found to be complete. */
+  readonly archiveStamp?: string;
   /** The file is a copy of the start of the stream with this ID, which was shipped further before its truncation. */
   readonly copyOf?: string;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
@@ -229,6 +232,14 @@ export function hasEndedInPlace({ writes, leftAtMs }: Checkpoint): boolean {
 /** Whether this is a compressed file that could not be read yet. It may still be a copy of a known file. */
 export function isUnreadCompressed({ isCompressed, writes, seen }: Checkpoint): boolean {
   return isCompressed === true && writes === "expected" && seen === 0;
+}
+
+/** Whether the stream is an archive that is a log of its own. That of a rotated file has its log's path. */
+export function isSelectedArchive({
+  isCompressed,
+  path,
+}: Pick<Checkpoint, "isCompressed" | "path">): boolean {
+  return isCompressed === true && isCompressedName(path);
 }
 
 /** Whether the inode no longer identifies the content: it was overwritten, or deleted and had no btime. */

@@ -5,11 +5,11 @@ import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { host } from "./standalone-host.ts";
 
-function job(path = "logs/*") {
+function job(path = "logs/*", fields = {}) {
   const { at, configure, command, shipped } = host();
   mkdirSync(at("logs"));
   writeFileSync(at("logs/a.log"), "a\n");
-  configure({ collect: [{ path: at(path), topic: "a" }], allow: [at("logs"), at("logs/**")] });
+  configure({ collect: [{ path: at(path), topic: "a", ...fields }], allow: [at("logs"), at("logs/**")] });
   /** Runs `--once`, which must fail for this reason, or else succeed. */
   const run = async (reason?: RegExp) => {
     const { code, stderr } = await command("run", "--once");
@@ -43,6 +43,17 @@ suite("run --once", () => {
     writeFileSync(log("old.log"), "old\n");
     await run();
     assert.equal(shipped("a"), "a\nold\n");
+  });
+
+  test("with `archives`, ships each archive once, and fails for one that it cannot read [slow]", async () => {
+    const { log, run, shipped } = job("logs/*", { archives: true });
+    const lines = Array.from({ length: 150 }, (_, index) => `old ${index}`);
+    for (const [index, line] of lines.entries()) writeFileSync(log(`a.log.${index + 1}.gz`), gzipSync(line));
+    await run();
+    writeFileSync(log("export.xz"), Buffer.from("fd377a585a000004e6d6b446", "hex"));
+    await run(/archive-unsupported/);
+    await run(/archive-unsupported/);
+    assert.deepEqual(shipped("a").trimEnd().split("\n").sort(), ["a", ...lines].sort());
   });
 
   test("accepts the archives of a rotation, but not an unrelated one that appears later [slow]", async () => {

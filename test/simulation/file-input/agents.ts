@@ -78,13 +78,14 @@ export abstract class Agents {
     this.setDiskFull(this.#isDiskFull);
     if (this.entry !== undefined) return;
     if (this.dataDisk.owner !== this.#sender.ip) await this.#renewIds(this.current);
-    const { glob, from, format, isContainer } = settings;
+    const { glob, from, format, isContainer, archives } = settings;
     this.entry = {
       path: world.path(glob),
       topic: this.#topic,
       from,
       format,
       isContainer,
+      archives,
       rules: this.#rules,
     };
     await this.addEntry(this.entry);

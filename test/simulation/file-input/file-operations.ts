@@ -80,6 +80,16 @@ export class FileOperations {
         for (const { content, paths } of world.inodes)
           if (content.source?.kind === "compressed") for (const name of [...paths]) world.unlink(name);
         break;
+      case "deliver archive": {
+        const name = world.path(`${op.name ?? "export"}.gz`);
+        if (world.at(name) !== undefined) break;
+        const original = world.create(`${name}.source`, name);
+        this.#append(original, op);
+        const finish = world.deliver(original, name);
+        if (op.isPartial === true) this.#unwritten.push(finish);
+        else finish();
+        break;
+      }
       case "heal reads":
         for (const inode of world.inodes) inode.badRange = undefined;
         break;

@@ -157,7 +157,8 @@ export class History implements FsWatcher {
   }
 
   isMatched(content: Content): boolean {
-    if (content.isTruncated || content.source?.kind === "compressed") return false;
+    if (content.isTruncated || (content.source?.kind === "compressed" && !this.settings.archives))
+      return false;
     const links = [...this.world.links].filter(([, target]) => content.inode.paths.has(target));
     return [...content.inode.paths, ...links.map(([link]) => link)].some((path) => this.#matches(path));
   }

@@ -8,6 +8,8 @@ export interface Settings {
   /** `path` and `from` of the one entry. */
   readonly glob: string;
   readonly from: "beginning" | "end";
+  /** The entry has `archives`. No seed sets it. */
+  readonly archives?: true | undefined;
   /** What programs write. A `plain` line is only a number, and takes no rules. `multiline` is `text` with stack traces. */
   readonly format: "plain" | "text" | "multiline" | "json";
   /** A container runtime wraps the lines in the CRI format, and splits some into rows. */
@@ -132,6 +134,8 @@ export type FileOperation =
   | Op<"delete", AtLog & { staysOpen: boolean }>
   | Op<"delete rotated", AtRotated>
   | Op<"delete archives">
+  /** A provider puts `NAME.gz` into the directory, with an old mtime. With `isPartial`, its second half follows at `write back`. */
+  | Op<"deliver archive", { name: string; isPartial: boolean } & Text>
   | Op<"link" | "rename", AtLog & { to: string }>
   | Op<"move back", AtLog & AtRotated>
   | Op<"compress", AtRotated & { zstd: boolean }>
@@ -158,6 +162,7 @@ const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
   delete: true,
   "delete rotated": true,
   "delete archives": true,
+  "deliver archive": true,
   link: true,
   rename: true,
   "move back": true,

@@ -20,6 +20,7 @@ const STEPS: Readonly<Record<Operation["op"], boolean>> = {
   rotate: true,
   copytruncate: true,
   compress: true,
+  "deliver archive": true,
   shred: true,
   truncate: true,
   delete: true,

@@ -10,6 +10,7 @@ const NS_PER_MS = 1_000_000n;
 /** The smallest step that a double of milliseconds since 1970 still resolves. */
 const FINE_NS = 1_000n;
 const FIRST_INO = 100n;
+const DELIVERY_TAKES_NS = 600_000n * NS_PER_MS;
 
 const SHORT_LINE_BYTES = 40;
 /** Long lines make files outgrow the 1 KiB that the agent hashes. */
@@ -202,6 +203,18 @@ export class World {
     this.#copy(inode, `${path}.${format}`, "compressed", bytes).mtimeNs = inode.mtimeNs;
     this.closeWriter(inode);
     this.unlink(path);
+  }
+
+  /** Replaces a file with the first half of its archive. The returned function writes the rest, and sets an old mtime. */
+  deliver(original: Inode, path: string): () => void {
+    const bytes = gzipSync(original.content.bytes);
+    const archive = this.#copy(original, path, "compressed", bytes.subarray(0, bytes.length >> 1));
+    this.closeWriter(original);
+    for (const name of [...original.paths]) this.unlink(name);
+    return () => {
+      if (this.#write(archive, bytes, 0)) this.setWriteTime(archive, original.mtimeNs - DELIVERY_TAKES_NS);
+      this.closeWriter(archive);
+    };
   }
 
   /** Starts a new content in the file, with the first `length` bytes of the old one. */

@@ -1,8 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { doubledMs } from "../../../../base/async/backoff.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { errorCode, errorMessage } from "../../../../base/errors.ts";
+import { errorCode, errorMessage, unlessSystemError } from "../../../../base/errors.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { isCompressed } from "../../../files/decompress.ts";
 import { isOpenSystemBinary } from "../../../files/system-binaries.ts";
 import { FINAL_FLUSH, type Flush, NO_FLUSH, STOP_FLUSH } from "../../../pipeline/framing/types.ts";
 import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
@@ -246,10 +247,19 @@ export class Tailer {
       abort.abort(new Error("another file is waiting to be opened"));
   }
 
+  /** A file that was empty when it was opened may turn out to be a binary, or an archive under a temporary name. */
+  #hasNoLines({ stream, cursor, fd }: OpenFile): boolean {
+    const { entry, openLimits } = this.#context;
+    if (isOpenSystemBinary(stream.logPath, fd, openLimits)) return true;
+    return (
+      entry.archives === true && cursor.offset === 0 && unlessSystemError(() => isCompressed(fd)) === true
+    );
+  }
+
   #advance(file: OpenFile, nowMs: number): void {
     const streams = this.#streams;
     const { stream, cursor } = file;
-    if (file.size > cursor.offset && isOpenSystemBinary(stream.logPath, file.fd, this.#context.openLimits)) {
+    if (file.size > cursor.offset && this.#hasNoLines(file)) {
       if (cursor.acks.isSettled && !this.isScanning) discardFile(file, streams);
     } else if (stream.isLeaving) {
       // The next task must find the oldest file first.

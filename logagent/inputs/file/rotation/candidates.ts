@@ -18,6 +18,7 @@ import {
   isDetached,
   isDistinct,
   isDone,
+  isSelectedArchive,
   isUnreadCompressed,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
@@ -265,7 +266,9 @@ export class CandidateSearch {
     return (
       isInWindow(file) ||
       (isCompressedName(file.path) && emptyOrphans.some(mayBeOf)) ||
-      context.deps.registry.checkpointsOf(file.stats).some(isUnreadCompressed)
+      context.deps.registry
+        .checkpointsOf(file.stats)
+        .some((one) => isUnreadCompressed(one) && !isSelectedArchive(one))
     );
   }
 

@@ -14,7 +14,7 @@ import type { Origin } from "./origins.ts";
 /** What one scan found on disk. Collecting it changes no checkpoint or stream. */
 export interface Findings {
   readonly scanResults: Map<string, ScanResult>;
-  readonly candidates: Candidate[];
+  candidates: Candidate[];
   /** Streams that may have been followed at their path by files that are not shipped, with the paths of any candidates. */
   readonly missed: Map<Checkpoint, readonly string[]>;
   /** Paths whose files changed during the scan, so that it may have missed one. They are postponed to the next scan. */

@@ -21,6 +21,7 @@ import {
   hasSeenPastHeader,
   isDone,
   isHole,
+  isSelectedArchive,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { ageOf, compareAges, type Place } from "../stream/age.ts";
@@ -99,7 +100,7 @@ export class OriginIndex {
   isOrphan(checkpoint: Checkpoint): boolean {
     const isExpected =
       !isDone(checkpoint) || (checkpoint.truncatedBy !== undefined && checkpoint.archiveKey === undefined);
-    return isExpected && this.#places.get(checkpoint)?.kind === "gone";
+    return isExpected && !isSelectedArchive(checkpoint) && this.#places.get(checkpoint)?.kind === "gone";
   }
 
   /**

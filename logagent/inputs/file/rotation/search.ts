@@ -13,6 +13,7 @@ import {
   type FileIdentity,
   isDetached,
   isDone,
+  isSelectedArchive,
   isUnreadCompressed,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
@@ -45,7 +46,10 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   const { context } = streams;
   const view = new DirectoryView(context, options);
   const places = await locateCheckpoints(findings, streams, view, options);
-  const paths = pathsOf(findings, places.keys());
+  const paths = pathsOf(
+    findings,
+    places.keys().filter((one) => !isSelectedArchive(one)),
+  );
   for (const path of await findVacantPaths({ view, context, known: paths }, options))
     paths.set(path, { path, checkpoints: [], active: undefined });
   const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);

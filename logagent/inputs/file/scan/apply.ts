@@ -12,6 +12,7 @@ import {
   type Checkpoint,
   identityOf,
   isDone,
+  isSelectedArchive,
   isWrittenUnseen,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
@@ -222,7 +223,7 @@ function addFileResult(
 }
 
 /** The result for a stream that has no plain file. */
-function addResult(checkpoint: Checkpoint, place: Place, { scanResults }: Findings): void {
+export function addResult(checkpoint: Checkpoint, place: Place, { scanResults }: Findings): void {
   scanResults.set(checkpoint.id, {
     key: checkpoint.id,
     logPath: checkpoint.path,
@@ -304,9 +305,14 @@ function updateKnown(
 ): void {
   const file = streams.files.get(stream);
   stream.isLeaving = streams.context.isForeign(stream.logPath);
-  const { state, startsAtEnd, lastClose, isInFlight } = stream;
+  const { state, startsAtEnd, lastClose, isInFlight, checkpoint } = stream;
+  const isOwedArchive = checkpoint !== undefined && isSelectedArchive(checkpoint);
   // The stream may have got its place from a scan that a rotation overtook, so it is added again.
-  if (coverage.hasSearched && state === "pending" && !(startsAtEnd || lastClose || isInFlight))
+  if (
+    coverage.hasSearched &&
+    state === "pending" &&
+    !(startsAtEnd || lastClose || isInFlight || isOwedArchive)
+  )
     streams.remove(stream);
   else if (result !== undefined) {
     if (result.logPath === stream.logPath) locate(stream, result, streams);

@@ -23,6 +23,7 @@ import { CoveredSince } from "./covered-since.ts";
 import { needsSearch } from "./isolated-changes.ts";
 import { GlobMatcher, type GlobMatches } from "./matches.ts";
 import { plan, type Step } from "./plan.ts";
+import { SelectedArchives } from "./selected-archives.ts";
 
 /** The last search before a task stops is at most this old, even if scans pause for as long as they can. */
 const SEARCH_BEFORE_STOP_MS = REST_MAX_MS;
@@ -44,6 +45,8 @@ export interface ScanPlan {
 /** The first half of a scan: it finds the files, records the findings, and plans. It opens no stream. */
 export class ScanPlanner {
   readonly pattern: GlobMatcher;
+  /** Undefined unless the entry has `archives`. */
+  readonly archives: SelectedArchives | undefined;
   /** The folders that would show a new file, as of the last scan. */
   folders: readonly string[] = [];
   /** Is the task wide, and do these folders show every change of its files? */
@@ -67,6 +70,7 @@ export class ScanPlanner {
     this.#streams = streams;
     this.#sameNames = new SameNames(streams);
     this.pattern = new GlobMatcher(streams.context);
+    this.archives = streams.context.entry.archives === true ? new SelectedArchives(streams) : undefined;
     this.#coveredSince = new CoveredSince(streams.context);
   }
 
@@ -147,6 +151,7 @@ export class ScanPlanner {
   async planWithin(within: Subtrees, options: Abortable): Promise<ScanPlan | undefined> {
     const streams = this.#streams;
     const { deps, problems } = this.#context;
+    if (this.archives !== undefined) return undefined;
     // Only a full scan can tell that a problem is gone.
     if (this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0) return undefined;
     const { inside = [], outside = [] } = Object.groupBy(this.#matchedPaths, (path) =>
@@ -197,10 +202,12 @@ export class ScanPlanner {
     this.#matchedPaths = pathsOf(present);
     this.trustsFolders =
       hasNoLinks &&
+      // An archive is not open, so only a scan sees it change.
+      this.archives === undefined &&
       this.#streams.isWideWith(present.size) &&
       folders.length <= STAMPED_FOLDERS_MAX &&
       folders.every((folder) => mounts.showsChangesIn(folder));
-    return found;
+    return { ...found, present: (await this.archives?.take(present, options)) ?? present };
   }
 
   /** Call this while the names are unchanged. Returns false if a search is needed. Only a periodic search can be skipped. */
@@ -259,7 +266,11 @@ export class ScanPlanner {
       searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS,
     });
     options.signal.throwIfAborted();
+    const { archives } = this;
+    if (archives !== undefined)
+      findings.candidates = findings.candidates.filter((one) => archives.leavesToSearch(one));
     applyCandidates(findings, this.#streams);
+    await archives?.apply(findings, options);
     if (findings.racedPaths.size === 0) {
       this.#searchedAtMs = this.#coveredUntilMs(findings, this.#searchedAtMs, options.atMs);
       this.#isFirstSearch = false;

@@ -21,6 +21,7 @@ import {
 } from "./open.ts";
 import type { Step } from "./plan.ts";
 import { type ScanPlan, ScanPlanner } from "./planner.ts";
+import { clearSkippedArchives } from "./skipped-archives.ts";
 
 /** A scan opens at most this many queued files that have changed. It notes only the size of the others. */
 const VISITS_MAX = 1_000;
@@ -272,6 +273,7 @@ export class Scanner {
     const { files, all } = this.#streams;
     const present = [...paths, ...files.keys().map(({ logPath }) => logPath)];
     problems.clearOthers("/", new Set(present));
+    clearSkippedArchives(this.#context);
     problems.clearOthers(ABOUT_ENCODING, new Set(present.map((path) => `${ABOUT_ENCODING}${path}`)));
     const mayFail = (one: Stream) => one.state === "queued" || (files.get(one)?.failedReads ?? 0) > 0;
     problems.clearOthers(ABOUT_READ, new Set(all.filter(mayFail).map(aboutRead)));

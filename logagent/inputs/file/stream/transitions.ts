@@ -125,6 +125,15 @@ export type StreamEvent =
       readonly hasFile: boolean;
       readonly sentTo: number;
     }
+  /** The stream is shipped, and this archive has exactly its bytes. */
+  | { readonly kind: "archiveMatched"; readonly archive: FileIdentity }
+  /** The stream is an archive of its own, which is complete and has this content. */
+  | {
+      readonly kind: "archiveChecked";
+      readonly stamp: string;
+      readonly fingerprint: BytesHash;
+      readonly end: CopyEnd;
+    }
   /** No file with its bytes was found, or can be. For `wasIdle`, see idle-rule.ts. */
   | { readonly kind: "searchEnded"; readonly sentTo: number; readonly wasIdle?: boolean }
   /** Streams that the agent never saw may have been at its path, and will not be shipped. */
@@ -350,6 +359,18 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       endWrites(changes);
       return;
     }
+
+    case "archiveMatched":
+      changes.archiveKey = stableKeyOf(event.archive);
+      return;
+
+    case "archiveChecked":
+      changes.archiveStamp = event.stamp;
+      changes.fingerprint = event.fingerprint;
+      changes.presence = "present";
+      endAt(next, event.end);
+      endWrites(changes);
+      return;
 
     case "searchEnded":
       invariant(
