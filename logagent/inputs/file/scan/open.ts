@@ -42,6 +42,7 @@ import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createCheckpoint, createSuccessor, createUnseen, firstSample } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
+import { warnIfMirrored } from "./mirrored-logs.ts";
 import { reportSkippedArchive } from "./skipped-archives.ts";
 
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
@@ -305,6 +306,7 @@ function resumePlain(
     streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint), file: opened });
     checkpoints.touch(checkpoint);
   }
+  if (last === undefined && isActive) warnIfMirrored(stream, probe, streams);
   streams.noteDirectory(checkpoint, realPath);
   // No hash shows whether a file that was empty has had other streams since. Undefined: the directory does not tell either.
   let isCopied: boolean | undefined = false;
