@@ -201,6 +201,11 @@ export const recordFields = {
       "How to handle invalid UTF-8 in raw records. `keep` ships the bytes unchanged, and `replace` substitutes U+FFFD. JSON records always use `replace`.",
     default: "keep",
   }),
+  stripColors: z.boolean().optional().meta({
+    description:
+      "Remove a terminal's [color codes](rules.md#color-codes) from each record, before the filters, `parse` and `redact`.",
+    default: false,
+  }),
   compression: z
     .enum(["none", "gzip", "zstd", "lz4", "snappy"])
     .optional()

@@ -36,6 +36,8 @@ export class Text implements ByteSource {
   view = EMPTY_VIEW;
   start = 0;
   end = 0;
+  /** False if the text is known to have no ESC byte, which saves a search in each line. */
+  mayHaveColors = true;
 
   moveTo(bytes: Buffer, start = 0, end = bytes.length): void {
     if (bytes !== this.bytes) {
@@ -44,6 +46,7 @@ export class Text implements ByteSource {
     }
     this.start = start;
     this.end = end;
+    this.mayHaveColors = true;
   }
 
   toBuffer(): Buffer {

@@ -1,5 +1,11 @@
-import { type ByteRange, compilePattern, type Meter } from "../../../base/patterns/linear-pattern.ts";
+import {
+  type ByteRange,
+  compilePattern,
+  type Meter,
+  rangeOf,
+} from "../../../base/patterns/linear-pattern.ts";
 import type { Multiline } from "../../../conf/collect/inputs/file.ts";
+import { ESC, uncolored } from "./color-codes.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "./joiner.ts";
 import type { LineCoding } from "./line-coding.ts";
 import { stackTraceJoiner } from "./stack-traces.ts";
@@ -192,8 +198,15 @@ interface PatternRules {
 function byPattern(text: string, { meter, begin = () => OPEN, join }: PatternRules): LineJoiner {
   const pattern = compilePattern(text);
   const kindOf = (line: ByteRange) => (pattern.test(line, meter) ? MATCHES : OTHER);
+  // A pattern may match color codes on purpose. One such as `^\S`, which accepts any control character, does so by accident.
+  const matchesAnyControl = pattern.test(rangeOf("\x1a"));
+  const kindOfColored = (line: ByteRange) => {
+    const plain = uncolored(line);
+    if (plain === undefined) return kindOf(line);
+    return !matchesAnyControl && kindOf(line) === MATCHES ? MATCHES : kindOf(plain);
+  };
   return {
-    classifier: () => kindOf,
+    classifier: (lines) => (lines.includes(ESC) ? kindOfColored : kindOf),
     begin,
     join: (_state, kind) => join(kind),
     isTentative: () => false,

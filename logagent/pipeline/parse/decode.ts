@@ -68,7 +68,7 @@ export function withDecoding(
       ? Object.create(null)
       : lineParser
         ? objectOf(fields, text, reading)
-        : objectIn(text, reading);
+        : objectIn(fields.parsedSpanOf(text), reading);
     if (own === undefined) return error;
     const root = expandKeys ? expanded(own) : own;
     if (!applyRules(root, rules, { line: text, isParsed, meter, reading }) && !(expandKeys && isParsed))
@@ -77,6 +77,7 @@ export function withDecoding(
     out.clear();
     writeDecoded(out, root);
     rewritten.moveTo(out.bytes, 0, out.length);
+    rewritten.mayHaveColors = false;
     const isPartial = isParsed && fields.isPartial;
     const tooLarge = json(rewritten, fields, meter);
     // If the result is too deep or too wide, a failure would exempt the line's own fields from filters and `dropFields`.

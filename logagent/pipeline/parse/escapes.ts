@@ -1,3 +1,5 @@
+import { codeLength, ESC } from "../framing/color-codes.ts";
+
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const CAPITAL_U = 0x55;
@@ -11,7 +13,6 @@ const RAW_BYTES = 0x11_0000;
 /** The code of an escape that stands for no text. */
 const NOTHING = RAW_BYTES + 0x100;
 const LENGTH_BITS = 6;
-const ESC = 0x1b;
 const HASH = 0x23;
 
 /** The character for each two-character JSON escape (RFC 8259 §7), or 0 if the letter is not one. */
@@ -49,13 +50,11 @@ export const GO_ESCAPES: Escaping = {
   },
 };
 
-/** A terminal's colours and other control sequences (ECMA-48 §5.4), which a reader never sees. */
 export const TERMINAL_CODES: Escaping = {
   mark: ESC,
   read(bytes, at, end) {
-    const [code] =
-      /^\[[0-?]*[@-~]/.exec(bytes.toString("latin1", at + 1, Math.min(end, at + 2 ** LENGTH_BITS - 1))) ?? [];
-    return code === undefined ? NO_ESCAPE : packed(NOTHING, 1 + code.length);
+    const length = codeLength(bytes, at, end);
+    return length === 0 ? NO_ESCAPE : packed(NOTHING, length);
   },
 };
 

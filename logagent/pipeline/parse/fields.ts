@@ -1,7 +1,14 @@
 import type { Meter } from "../../../base/patterns/linear-pattern.ts";
 import { FIELDS_MAX } from "../../../conf/collect/parse/parse-field.ts";
 import { type ByteSource, ByteWriter, Text } from "../encode/byte-writer.ts";
-import { type Escaping, GO_ESCAPES, JSON_ESCAPES, unescapeJson, writeUnescaped } from "./escapes.ts";
+import {
+  type Escaping,
+  GO_ESCAPES,
+  JSON_ESCAPES,
+  TERMINAL_CODES,
+  unescapeJson,
+  writeUnescaped,
+} from "./escapes.ts";
 import { type Shape, ShapeTree } from "./shapes.ts";
 import type { Span } from "./span.ts";
 
@@ -46,6 +53,8 @@ export class Fields {
   isVerbatim = false;
   /** The values are ranges of a JSON text that was made from the line. */
   isRewritten = false;
+  /** The values are ranges of a copy of the line without its color codes. */
+  isUncolored = false;
   readonly kinds = new Uint8Array(FIELDS_MAX);
   readonly starts = new Uint32Array(FIELDS_MAX);
   readonly ends = new Uint32Array(FIELDS_MAX);
@@ -62,6 +71,7 @@ export class Fields {
   #keyCount = 0;
   readonly #detachedLine = new Text();
   #line = new Text();
+  #uncolored: { readonly line: Span; readonly plain: Span } | undefined;
 
   begin(line: Text, shapes: ShapeTree): void {
     this.#line = line;
@@ -69,6 +79,7 @@ export class Fields {
     this.isPartial = false;
     this.isVerbatim = false;
     this.isRewritten = false;
+    this.isUncolored = false;
     this.#keyCount = 0;
     this.copies.clear();
   }
@@ -92,9 +103,16 @@ export class Fields {
     this.#keyEnds[this.#keyCount++] = end;
   }
 
+  /** The text that the parser has read of `line`. */
+  parsedSpanOf(line: Span): Span {
+    if (!this.isUncolored) return line;
+    if (this.#uncolored?.line !== line) this.#uncolored = { line, plain: line.unescaped(TERMINAL_CODES) };
+    return this.#uncolored.plain;
+  }
+
   keySpanOf(index: number, line: Span): Span | undefined {
     return index < this.#keyCount
-      ? line.slice(this.#keyStarts[index]!, this.#keyEnds[index]!).unescaped(GO_ESCAPES)
+      ? this.parsedSpanOf(line).slice(this.#keyStarts[index]!, this.#keyEnds[index]!).unescaped(GO_ESCAPES)
       : undefined;
   }
 
@@ -150,9 +168,10 @@ export class Fields {
   /** A value's unescaped text before it was converted to its type. `line` is the text that was parsed. */
   spanOf(index: number, line: Span): Span {
     const isCopy = this.#isCopy[index] === 1;
+    const parsed = this.parsedSpanOf(line);
     const span = isCopy
-      ? line.slice(this.#lineStarts[index]!, this.#lineEnds[index]!)
-      : line.slice(this.starts[index]!, this.ends[index]!);
+      ? parsed.slice(this.#lineStarts[index]!, this.#lineEnds[index]!)
+      : parsed.slice(this.starts[index]!, this.ends[index]!);
     const escaping = isCopy
       ? this.#escapings[index]
       : this.kinds[index] === JSON_STRING

@@ -1,6 +1,7 @@
 import { overlaps } from "../../../conf/collect/common-fields.ts";
 import { expressionsOf, type Parse } from "../../../conf/collect/parse/parse-field.ts";
 import { auditdParser } from "./auditd.ts";
+import { seeingThroughColors } from "./colors.ts";
 import { convertTypes } from "./convert.ts";
 import { withDecoding } from "./decode.ts";
 import { delimitedParser } from "./delimited.ts";
@@ -50,8 +51,16 @@ function parserOf(
   if (decode.length > 0 || expandKeys) {
     const lineParser = parse.preset === "json" ? undefined : parserOf(plain, naming, []);
     const rules = decode.map((rule) => ({ ...rule, read: rule.parser && compileParser(rule.parser, []) }));
-    return withDecoding({ json: jsonParser(naming), lineParser }, { rules, expandKeys }, droppedNames);
+    return withDecoding(
+      { json: seeingThroughColors(jsonParser(naming)), lineParser },
+      { rules, expandKeys },
+      droppedNames,
+    );
   }
+  return seeingThroughColors(formatParser(parse, naming));
+}
+
+function formatParser(parse: Parse, naming: Omit<FieldNaming, "pathOf">): Parser {
   if (parse.preset === "json") return jsonParser(naming);
   if (parse.preset === "logfmt") return logfmtParser(naming);
   if (parse.preset === "auditd") return auditdParser(naming);

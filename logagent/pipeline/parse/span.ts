@@ -50,12 +50,7 @@ export class Span {
     if (origin === undefined) return index;
     origin.escapes ??= escapesOf(origin);
     const { escaped, escapes } = origin;
-    let after = 0;
-    for (let high = escapes.length / 4; after < high; ) {
-      const middle = (after + high) >>> 1;
-      if (escapes[4 * middle]! <= index) after = middle + 1;
-      else high = middle;
-    }
+    const after = countUpTo(escapes, 0, index);
     if (after === 0) return escaped.offsetAt(escaped.start + index);
     const last = 4 * (after - 1);
     const pastEscape = index - escapes[last + 1]!;
@@ -65,15 +60,8 @@ export class Span {
 
   /** The index of the character that was written at this offset, within [start, end]. */
   indexAt(offset: number): number {
-    let [low, high] = [this.start, this.end];
-    if (this.#origin === undefined) return Math.min(high, Math.max(low, offset));
-    while (low < high) {
-      const middle = (low + high + 1) >>> 1;
-      if (this.offsetAt(middle) <= offset) low = middle;
-      else high = middle - 1;
-    }
-    while (low > this.start && this.offsetAt(low - 1) === this.offsetAt(low)) low -= 1;
-    return low;
+    const index = this.#origin === undefined ? offset : unescapedIndex(this.#origin, offset);
+    return Math.min(this.end, Math.max(this.start, index));
   }
 
   toBuffer(): Buffer {
@@ -83,6 +71,29 @@ export class Span {
   toString(): string {
     return this.bytes.toString("utf8", this.start, this.end);
   }
+}
+
+/** An offset in a color code gives the index of the character after the code. */
+function unescapedIndex(origin: Origin, offset: number): number {
+  origin.escapes ??= escapesOf(origin);
+  const { escaped, escapes } = origin;
+  const at = escaped.indexAt(offset);
+  const after = countUpTo(escapes, 2, at);
+  if (after === 0) return at - escaped.start;
+  const last = 4 * (after - 1);
+  const pastEscape = at - escapes[last + 3]!;
+  return pastEscape < 0 ? escapes[last]! : escapes[last + 1]! + pastEscape;
+}
+
+/** The number of escapes that start at or before `position`. `column` selects one of an escape's four numbers. */
+function countUpTo(escapes: Uint32Array, column: 0 | 2, position: number): number {
+  let count = 0;
+  for (let high = escapes.length / 4; count < high; ) {
+    const middle = (count + high) >>> 1;
+    if (escapes[4 * middle + column]! <= position) count = middle + 1;
+    else high = middle;
+  }
+  return count;
 }
 
 const character = Buffer.alloc(4);

@@ -25,7 +25,7 @@ export class Forms {
     const twice = String.raw`\x{${quote.charCodeAt(0).toString(16)}}`.repeat(2);
     // An empty string, as in `a="" b=1` or `["",""]`, is not an escape.
     const doubledQuote = String.raw`${twice}[^\s,;}\])]|[^\s,;=:\[(]${twice}`;
-    this.hint = String.raw`\\|\x1b\[|#0[0-3][0-7]|${doubledQuote}`;
+    this.hint = String.raw`\\|\x1b[\[(]|#0[0-3][0-7]|${doubledQuote}`;
     this.#hint = compilePattern(this.hint);
     this.#doubledQuote = compilePattern(doubledQuote);
     this.#quotes = doubledQuotes(quote.charCodeAt(0));

@@ -4,6 +4,7 @@ import { templateNames } from "../../../conf/collect/text-template.ts";
 import type { Text } from "../encode/byte-writer.ts";
 import type { PartMark } from "../framing/types.ts";
 import { convertMasked } from "../parse/convert.ts";
+import { TERMINAL_CODES } from "../parse/escapes.ts";
 import { type Fields, observer, type Parser, type Rewriter, STRING } from "../parse/fields.ts";
 import { Span } from "../parse/span.ts";
 import { compileDetectors, type Detector, needsOpening } from "./detectors.ts";
@@ -185,7 +186,11 @@ export class Redactor {
   #redact(record: Redactable, search: Search, { whole, counted, hintBits }: SearchScope): Masks | undefined {
     const parsed = this.#parsedAs(record);
     const line = new Span(record.bytes, record.start, record.end);
-    if (search.inText(line, "", 0, hintBits) || this.#mayHaveOtherText(record)) {
+    const hasHint = search.inText(line, "", 0, hintBits);
+    // Without its color codes, the line may be JSON, or have other escapes.
+    const plain = parsed !== undefined && record.mayHaveColors ? line.unescaped(TERMINAL_CODES) : line;
+    const hasPlainHint = plain !== line && search.inText(plain);
+    if (hasHint || hasPlainHint || this.#mayHaveOtherText(record)) {
       // The search in the line has covered the values of a JSON line.
       if (parsed?.kind === "flat") search.inFields(parsed.fields, line);
       if (parsed?.kind === "decoded")
@@ -200,7 +205,9 @@ export class Redactor {
       dropped.length === 0
         ? ofFields
         : new MaskedText(new Masks([...found, ...dropped]), this.#restructuring);
-    const masked = ofLine.of(line);
+    // Masks keep JSON valid only if they are applied to the JSON itself.
+    const isColoredJson = parsed?.kind === "json" && plain !== line;
+    const masked = isColoredJson ? (ofLine.of(plain) ?? plain.toBuffer()) : ofLine.of(line);
     if (masked === undefined) return ofLine.masks;
     if (parsed?.kind === "flat") maskFields(parsed.fields, line, ofFields);
     if (parsed?.kind === "decoded") this.#parseAgain(record, parsed.fields, masking(ofFields));

@@ -1,4 +1,9 @@
-import { compilePattern, type Meter, rangeOf } from "../../../base/patterns/linear-pattern.ts";
+import {
+  compilePattern,
+  type LinearPattern,
+  type Meter,
+  rangeOf,
+} from "../../../base/patterns/linear-pattern.ts";
 import {
   ATTRIBUTES_PREFIX,
   type Condition,
@@ -7,6 +12,7 @@ import {
   PATH_FIELD,
 } from "../../../conf/collect/conditions.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { uncolored } from "../framing/color-codes.ts";
 import { STREAM_NAMES } from "../framing/types.ts";
 import { isMetadataName } from "./container-metadata.ts";
 import { valueAt } from "./dotted-name.ts";
@@ -71,20 +77,33 @@ function compileTest(test: FieldTest, meter: Meter): (text: string | undefined) 
     const values = [test].flat();
     const texts = new Set<string | undefined>(values.map(String));
     const numbers = new Set(values.filter((value) => typeof value === "number"));
-    return (text) => texts.has(text) || (numbers.size > 0 && numbers.has(numberOf(text)));
+    return (text) =>
+      texts.has(text) ||
+      texts.has(uncoloredText(text) ?? text) ||
+      (numbers.size > 0 && numbers.has(numberOf(text)));
   }
   const { min = Number.NEGATIVE_INFINITY, max = Number.POSITIVE_INFINITY, exists = true } = test;
   const hasRange = test.min !== undefined || test.max !== undefined;
   const patterns = [test.pattern ?? []].flat().map((one) => compilePattern(one));
   const forbidden = test.notPattern === undefined ? undefined : compilePattern(test.notPattern);
   const mayBeMissing = !exists || (forbidden !== undefined && Object.keys(test).length === 1);
+  const matches = (pattern: LinearPattern, text: string) => {
+    if (pattern.test(rangeOf(text), meter)) return true;
+    const plain = uncoloredText(text);
+    return plain !== undefined && pattern.test(rangeOf(plain), meter);
+  };
   return (text) => {
     if (text === undefined) return mayBeMissing;
     const number = hasRange ? numberOf(text) : 0;
     if (!(exists && number >= min && number <= max)) return false;
-    for (const pattern of patterns) if (!pattern.test(rangeOf(text), meter)) return false;
-    return !forbidden?.test(rangeOf(text), meter);
+    for (const pattern of patterns) if (!matches(pattern, text)) return false;
+    return forbidden === undefined || !matches(forbidden, text);
   };
+}
+
+function uncoloredText(text: string | undefined): string | undefined {
+  const plain = text?.includes("\x1b") ? uncolored(rangeOf(text)) : undefined;
+  return plain?.bytes.toString("utf8", 0, plain.end);
 }
 
 function numberOf(text: string | undefined): number {

@@ -354,7 +354,7 @@ function framingRules(entry: Entry, pipeline: RecordPipeline, budget: WorkBudget
           },
     decode: (line) => {
       meter.spend(line.length);
-      return pipeline.decoded(line);
+      return pipeline.inUtf8(line);
     },
   };
 }

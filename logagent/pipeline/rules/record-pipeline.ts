@@ -5,6 +5,7 @@ import { UTF_8 } from "../../../conf/collect/encodings.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { testedFields } from "../../../conf/collect/field-rules.ts";
 import type { ByteWriter, Text } from "../encode/byte-writer.ts";
+import { stripColors, uncolored } from "../framing/color-codes.ts";
 import { convertTypes } from "../parse/convert.ts";
 import { Fields, type Parser } from "../parse/fields.ts";
 import { compileSplitter } from "../parse/parser.ts";
@@ -30,7 +31,7 @@ let sharedFields: Fields | undefined;
  * An entry's rules for single records, compiled once and used by every input. After an input has joined lines into a
  * record, the stages run in this order:
  *
- *     prepare:   decode → filter by text
+ *     prepare:   decode → strip colors → filter by text
  *     select:    parse → filter by field
  *     sampler:   keep one record in N
  *     redactor:  mask the text and the fields
@@ -58,6 +59,7 @@ export class RecordPipeline {
   readonly hasExclude: boolean;
   readonly #budget: WorkBudget;
   readonly #decoder: InstanceType<typeof TextDecoder> | undefined;
+  readonly #stripsColors: boolean;
   readonly #include: readonly LinearPattern[];
   readonly #exclude: readonly LinearPattern[];
   readonly #omitsUnparsed: boolean;
@@ -75,6 +77,7 @@ export class RecordPipeline {
     // UTF-8 needs no decoder, unless invalid bytes are to be replaced.
     const decodes = encoding !== UTF_8 || invalidUtf8 === "replace";
     this.#decoder = decodes ? new TextDecoder(encoding, { ignoreBOM: true }) : undefined;
+    this.#stripsColors = entry.stripColors === true;
     this.#include = include.map((text) => compilePattern(text));
     this.#exclude = exclude.map((text) => compilePattern(text));
     const included = includeWhen.map((when) => compileCondition(when, entry, budget));
@@ -114,10 +117,10 @@ export class RecordPipeline {
     this.isJson = this.#encoder !== undefined;
     this.hasRoutes = routes.length > 0;
     this.hasExclude = exclude.length > 0;
-    this.inspectsText = decodes || include.length + exclude.length + redact.length > 0;
+    this.inspectsText = decodes || this.#stripsColors || include.length + exclude.length + redact.length > 0;
     this.inspectsFields = parse !== undefined || tested.length + ofKey.length > 0;
     this.drops = hasFilters(entry) || entry.sample !== undefined;
-    this.changes = decodes || redact.length > 0 || this.isJson;
+    this.changes = decodes || this.#stripsColors || redact.length > 0 || this.isJson;
   }
 
   /** Decodes the text. Returns the option that drops it, if any. */
@@ -127,7 +130,10 @@ export class RecordPipeline {
   }
 
   decode(text: Text): void {
-    if (this.#decoder !== undefined) text.moveTo(this.decoded(text.toBuffer()));
+    if (this.#decoder === undefined && !this.#stripsColors) return;
+    const raw = text.toBuffer();
+    const decoded = this.decoded(raw);
+    if (decoded !== raw) text.moveTo(decoded);
   }
 
   /** Sets the record's fields. Returns false if it is dropped. */
@@ -156,16 +162,19 @@ export class RecordPipeline {
     else this.#encoder.encode(record, out);
   }
 
-  /** In UTF-8. */
+  /** The text as the rules see it. */
   decoded(raw: Buffer): Buffer {
+    return this.#stripsColors ? stripColors(this.inUtf8(raw)) : this.inUtf8(raw);
+  }
+
+  inUtf8(raw: Buffer): Buffer {
     return this.#decoder === undefined ? raw : Buffer.from(this.#decoder.decode(raw));
   }
 
   /** The option that drops this text, if any. */
   textFilterOf(text: Text): "exclude" | "include" | undefined {
-    for (const pattern of this.#exclude) if (pattern.test(text, this.#budget)) return "exclude";
-    for (const pattern of this.#include) if (pattern.test(text, this.#budget)) return undefined;
-    return this.#include.length === 0 ? undefined : "include";
+    if (this.#matchesAny(this.#exclude, text)) return "exclude";
+    return this.#include.length === 0 || this.#matchesAny(this.#include, text) ? undefined : "include";
   }
 
   /** The option that drops this record, if any. */
@@ -179,6 +188,14 @@ export class RecordPipeline {
     for (const matches of excludeWhen) if (matches(record)) return "excludeWhen";
     for (const matches of includeWhen) if (matches(record)) return undefined;
     return includeWhen.length === 0 ? undefined : "includeWhen";
+  }
+
+  #matchesAny(patterns: readonly LinearPattern[], text: Text): boolean {
+    for (const pattern of patterns) if (pattern.test(text, this.#budget)) return true;
+    const plain = text.mayHaveColors && patterns.length > 0 ? uncolored(text) : undefined;
+    if (plain === undefined) return false;
+    for (const pattern of patterns) if (pattern.test(plain, this.#budget)) return true;
+    return false;
   }
 
   #parse(record: LogRecord): void {

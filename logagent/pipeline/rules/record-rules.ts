@@ -1,6 +1,7 @@
 import { hasOffset } from "../../../base/byte-ranges.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { ByteWriter } from "../encode/byte-writer.ts";
+import { ESC } from "../framing/color-codes.ts";
 import type { LineSpans, PartMark, RuntimeStamps } from "../framing/types.ts";
 import { PLAIN_MASK } from "../redact/masks.ts";
 import { SECRET_BYTES_MAX, type Surroundings } from "../redact/redactor.ts";
@@ -111,6 +112,7 @@ export class RecordRules {
     const routes = pipeline.hasRoutes ? new Uint8Array(count) : undefined;
     const keys: (Buffer | undefined)[] | undefined = pipeline.keys.kind === "of each" ? [] : undefined;
     const record = new LogRecord(origin);
+    const mayHaveColors = (pipeline.inspectsText || pipeline.inspectsFields) && hasEscByte(records);
     let kept = 0;
     let parseFailures = 0;
     let taken = 0;
@@ -134,6 +136,7 @@ export class RecordRules {
       const end = ends[taken]!;
       if (!isSkipped) budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
+      record.mayHaveColors = mayHaveColors;
       const part = marks.size === 0 ? undefined : marks.get(taken);
       const isTruncated = truncated.size > 0 && truncated.has(taken);
       record.offset = base + position;
@@ -257,6 +260,17 @@ function moveStamp(stamps: RuntimeStamps, from: number, to: number, record: LogR
   timeLengths[to] = timeLengths[from]!;
   record.stream = streams[to]!;
   record.stamp.moveTo(bytes, timeStarts[to]!, timeStarts[to]! + timeLengths[to]!);
+}
+
+/** The records of a container's two streams need not be in the order of their bytes. */
+function hasEscByte({ bytes, count, starts, ends }: FramedRecords): boolean {
+  let start = bytes.length;
+  let end = 0;
+  for (let i = 0; i < count; i++) {
+    start = Math.min(start, starts[i]!);
+    end = Math.max(end, ends[i]!);
+  }
+  return bytes.subarray(start, end).includes(ESC);
 }
 
 function capacityFor({ count, starts, ends }: FramedRecords): number {

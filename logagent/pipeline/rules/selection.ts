@@ -5,7 +5,7 @@ import type { PipelineOutput } from "./types.ts";
 
 export type SelectionRules = Pick<
   Entry,
-  "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse" | "multiline"
+  "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse" | "multiline" | "stripColors"
 > & {
   readonly maxLineBytes?: number | undefined;
   /** Set for the rules that 0.4.0 logged. It sampled all records with an all-zero ID as one trace. */
@@ -33,9 +33,10 @@ export function protectsText(entry: Entry): boolean {
 /** Undefined if the entry ships every record. */
 export function selectionOf(entry: SelectionRules): SelectionRules | undefined {
   const { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes } = entry;
+  const { stripColors } = entry;
   const selects = hasFilters(entry) || sample !== undefined;
   return selects
-    ? { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes }
+    ? { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes, stripColors }
     : undefined;
 }
 

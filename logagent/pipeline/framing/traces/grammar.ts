@@ -1,10 +1,6 @@
 import { invariant } from "../../../../base/invariant.ts";
-import {
-  type ByteRange,
-  compilePattern,
-  type Meter,
-  rangeOf,
-} from "../../../../base/patterns/linear-pattern.ts";
+import { type ByteRange, compilePattern, type Meter } from "../../../../base/patterns/linear-pattern.ts";
+import { ESC, uncolored } from "../color-codes.ts";
 import { CLOSED, COMPLETE, type LineJoiner, NO_LINE } from "../joiner.ts";
 
 /**
@@ -32,9 +28,6 @@ export interface TraceGrammar {
 export type TraceStates = Readonly<Record<string, Readonly<Record<string, string>>>>;
 
 const TEXT = "text";
-const ESCAPE = 0x1b;
-// biome-ignore lint/suspicious/noControlCharactersInRegex: that is how a colour begins
-const COLOUR = /\x1b\[[\d;]*m/g;
 
 /** The kinds are built in, so the limits for users' patterns don't apply. */
 const NO_LIMITS = { characters: Number.POSITIVE_INFINITY, steps: Number.POSITIVE_INFINITY };
@@ -61,17 +54,11 @@ export function compileGrammar({ kinds, states }: TraceGrammar, meter: Meter): L
   const tentative = stateNames.map((name) => name.endsWith("?"));
   const [start, line] = [rows[numberOf("start")], numberOf("line")];
   return {
-    classifier: (text) => (text.includes(ESCAPE) ? (line) => kindOf(withoutColours(line)) : kindOf),
+    classifier: (text) => (text.includes(ESC) ? (line) => kindOf(uncolored(line) ?? line) : kindOf),
     begin: (kind) => start?.[kind] ?? (alone.has(kind) ? CLOSED : line),
     join: (state, kind) => rows[state]?.[kind],
     isTentative: (state) => tentative[state] === true,
   };
-}
-
-/** Many loggers colour the time and level, even in a file. */
-function withoutColours({ bytes, start, end }: ByteRange): ByteRange {
-  const line = Buffer.from(bytes.subarray(start, end)).toString("latin1");
-  return rangeOf(Buffer.from(line.replace(COLOUR, ""), "latin1"));
 }
 
 function indexIn(names: readonly string[], name: string): number {
