@@ -1,8 +1,17 @@
 // The options that parse a line into fields, and then filter, reshape and route records by them.
+
 import { z } from "zod";
 import { isOneEditAway, nearestHint } from "../schema/suggestions.ts";
-import { ATTRIBUTES_PREFIX, conditionField, LINE_FIELD, PATH_FIELD } from "./conditions.ts";
+import {
+  ATTRIBUTES_PREFIX,
+  conditionField,
+  isLevelTest,
+  LEVEL_FIELD,
+  LINE_FIELD,
+  PATH_FIELD,
+} from "./conditions.ts";
 import { type ContainerFormat, mayMatchContainers } from "./containers.ts";
+import { levelNameField } from "./levels.ts";
 import {
   hasAnnotation,
   METADATA_NAMES,
@@ -12,6 +21,7 @@ import {
   relatedKinds,
   relatedLabels,
 } from "./metadata-fields.ts";
+import { CORE_NAMES, coreSources, droppedWithSources } from "./normalized-names.ts";
 import {
   FIELD_NAME_EXPECTED,
   fieldNameField,
@@ -96,12 +106,35 @@ const routeSchema = z.strictObject({
   ),
 });
 
+const coreField = (content: string, use = "`normalize`") =>
+  fieldNameField
+    .optional()
+    .describe(
+      `Parsed field that holds the ${content}, for ${use}. By default, [common names](normalize.md#message-level-and-trace) are tried.`,
+    );
+
 export const fieldRules = {
   parse: parseField
     .optional()
     .describe(
       "Parses each line into fields. Set exactly one of `preset`, `pattern`, `grok` and `columns`. A line that fails to parse is shipped as text: see `omitUnparsed`. Implies the `json` format, unless `format` is set.",
     ),
+  normalize: z.boolean().optional().meta({
+    description:
+      "Put a parsed line's message, level, trace ID and span ID where the schema expects them, and give a preset's fields [the schema's names](normalize.md). Requires the schema `ecs` or `otel`.",
+    default: false,
+  }),
+  messageField: coreField("message"),
+  levelField: coreField("level", "`normalize` and conditions on `@level`"),
+  levelValues: z
+    .record(z.string().min(1).max(64), levelNameField)
+    .refine((values) => Object.keys(values).length <= NAMES_MAX, `at most ${NAMES_MAX} values`)
+    .optional()
+    .describe(
+      'The [levels](normalize.md#levels) that a program\'s own words or numbers stand for, such as `{"AUDIT": "info", "30": "warn"}`.',
+    ),
+  traceIdField: coreField("trace ID"),
+  spanIdField: coreField("span ID"),
   includeWhen: conditionsField.describe(
     'Conditions on fields, such as `[{"level": ["warn", "error"]}]`. If set, only records that match at least one of them are shipped.',
   ),
@@ -166,9 +199,11 @@ export function testedFields({ includeWhen = [], excludeWhen = [], routes = [], 
     ...excludeWhen.map((when, index) => ({ when, path: ["excludeWhen", index] })),
     ...routes.map(({ when }, index) => ({ when, path: ["routes", index, "when"] })),
     ...sample.map(({ when = {} }, index) => ({ when, path: ["sample", index, "when"] })),
-  ].flatMap(({ when, path }) => Object.keys(when).map((name) => ({ name, path: [...path, name] })));
+  ].flatMap(({ when, path }) =>
+    Object.keys(when).map((name) => ({ name, path: [...path, name], isLevel: isLevelTest(when[name]) })),
+  );
   const hashed = sample.flatMap(({ by }, index) =>
-    by === undefined ? [] : { name: by, path: ["sample", index, "by"] },
+    by === undefined ? [] : { name: by, path: ["sample", index, "by"], isLevel: false },
   );
   return [...ofConditions, ...hashed];
 }
@@ -226,6 +261,7 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
       if (name.startsWith(relatedLabels(kind)) && entry.kubernetes && !relatedKinds(entry).includes(kind))
         refuse(path, `"kubernetes.${kind}Metadata" to be set`);
   }
+  checkNormalize(entry, refuse);
   const parsed = parse === undefined ? [] : parsedNames(parse);
   if (parsed === undefined) return;
 
@@ -240,15 +276,62 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
     (name) =>
       SOURCE_OBJECTS.includes(name.replace(ATTRIBUTES_PREFIX, "")) || typeof entry.fields[name] === "object",
   );
-  for (const { name, path } of testedFields(entry)) {
+  for (const { name, path, isLevel } of testedFields(entry)) {
     if (
+      isLevel ||
       [LINE_FIELD, PATH_FIELD, ...parsed, ...others].includes(name) ||
       objects.some((object) => name.startsWith(`${object}.`))
     )
       continue;
-    const fix = parse === undefined ? ', or "parse" to be set' : "";
+    const fix =
+      name === LEVEL_FIELD
+        ? ', or "atLeast" or "below"'
+        : parse === undefined
+          ? ', or "parse" to be set'
+          : "";
     refuse(path, `a field that the records have${hint(name, [...parsed, ...others])}${fix}`);
   }
+}
+
+function checkNormalize(entry: Checked, refuse: (path: (string | number)[], message: string) => void): void {
+  const { normalize, schema, parse } = entry;
+  if (normalize && schema !== "ecs" && schema !== "otel")
+    refuse(["normalize"], 'the schema "ecs" or "otel" to be set with it');
+  if (normalize && entry.jsonField !== undefined)
+    refuse(["jsonField"], 'it to be omitted with "normalize": use "parse" with the preset "json" instead');
+  const parsed =
+    entry.kubernetes?.parsers !== undefined ? undefined : parse === undefined ? [] : parsedNames(parse);
+  const isParsed = (name: string) => parsed?.includes(name) ?? true;
+  const levelTests = testedFields(entry).filter(({ isLevel }) => isLevel);
+  for (const core of CORE_NAMES) {
+    const option = `${core}Field` as const;
+    const name = entry[option];
+    if (name === undefined) continue;
+    if (!isParsed(name)) refuse([option], `a field that "parse" produces${hint(name, parsed ?? [])}`);
+    else if (!normalize && core !== "level") refuse([option], '"normalize": true to be set with it');
+  }
+  for (const option of ["levelField", "levelValues"] as const)
+    if (entry[option] !== undefined && !normalize && levelTests.length === 0)
+      refuse([option], `"normalize": true or a condition on "${LEVEL_FIELD}" to be set with it`);
+  if (sourceFields(entry).includes("priority") || coreSources(entry, "level").some(isParsed)) return;
+  for (const { path } of levelTests)
+    refuse(path, 'records with a level: a "parse" that produces "level", or "levelField"');
+}
+
+/** Advice for `logagent check`. These entries may be just as intended, so they get no warning. */
+export function fieldHints(entry: Checked): readonly string[] {
+  const { schema, parse, normalize, kubernetes } = entry;
+  const hints: string[] = [];
+  const parses = (parse ?? kubernetes?.parsers) !== undefined;
+  if ((schema === "ecs" || schema === "otel") && parses && normalize === undefined)
+    hints.push(
+      `set "normalize": true to put the message, level and trace IDs where the schema "${schema}" expects them, or false to keep the parser's names`,
+    );
+  if (testedFields(entry).some(({ name, isLevel }) => name === LEVEL_FIELD && !isLevel))
+    hints.push(
+      `"${LEVEL_FIELD}" is looked up in the parsed line here: to test the level of any format, write {"atLeast": "warn"} or {"below": "warn"}`,
+    );
+  return hints;
 }
 
 /** Warnings for names that are valid, because the line or the schema could have them, but probably wrong. */
@@ -296,8 +379,8 @@ export interface RemovedFields {
 
 /** Undefined if the entry ships every parsed field. */
 export function removedFields(entry: Checked, parse: Parse): RemovedFields | undefined {
-  const { keepFields, dropFields = [], renameFields = {} } = entry;
-  const dropped = dropFields.filter((name) => mayBeParsed(name, entry, parse));
+  const { keepFields, renameFields = {} } = entry;
+  const dropped = droppedWithSources(entry).filter((name) => mayBeParsed(name, entry, parse));
   const kept = keepFields && [...keepFields, ...Object.keys(renameFields)];
   const prefix = parse.target === undefined ? "" : `${parse.target}.`;
   const isKept = (field: string) => kept?.some((name) => `${prefix}${field}.`.startsWith(`${name}.`)) ?? true;

@@ -67,13 +67,24 @@ export function lineOf(value: string, entry: Entry): string | undefined {
   const record = tryParseJson(Buffer.from(value));
   const embedded = jsonField === undefined ? undefined : valueAt(record, jsonField);
   if (embedded !== undefined) return JSON.stringify(embedded);
+  const original =
+    schema === "otel" ? otelAttribute(record, "log.record.original") : scalarAt(record, "event.original");
+  if (entry.normalize && original !== undefined) return original;
   // Otherwise a parsed field can have the line's name.
   const hasLine =
     parse === undefined ||
     parse.keepLine ||
-    schema === "otel" ||
-    PARSE_ERROR_FIELDS.some((name) => valueAt(record, name) !== undefined);
+    (schema === "otel" && !entry.normalize) ||
+    PARSE_ERROR_FIELDS.some((name) => (valueAt(record, name) ?? otelAttribute(record, name)) !== undefined);
   return hasLine ? LINE_FIELDS[schema].flatMap((name) => scalarAt(record, name) ?? [])[0] : undefined;
+}
+
+function otelAttribute(record: unknown, key: string): string | undefined {
+  const attributes = [valueAt(record, `${OTEL_RECORD}.attributes`)].flat();
+  return scalarAt(
+    attributes.find((one) => valueAt(one, "key") === key),
+    "value.stringValue",
+  );
 }
 
 async function runningEntry(

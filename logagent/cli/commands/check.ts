@@ -7,6 +7,7 @@ import { readNamedTlsFiles, type TlsFileProblem } from "../../../base/net/tls-fi
 import { counted } from "../../../base/text/format.ts";
 import { type AgentConfig, isStandalone } from "../../../conf/agent/config.ts";
 import { isAboutFiles, isFileEntry, kindOf } from "../../../conf/collect/entry.ts";
+import { fieldHints } from "../../../conf/collect/field-rules.ts";
 import { type MergedConfig, parseCollectConfig, readEntries } from "../../../conf/collect/parse-config.ts";
 import { readsHostFiles } from "../../../conf/collect/pod-volumes.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
@@ -67,6 +68,8 @@ async function checkCollect(name: string, value: Buffer, config: AgentConfig): P
     ...(isStandalone(config) ? await linksOutsideAllow(list, config) : []),
   ])
     printNote(`${name}: warning: ${text}`);
+  for (const entry of list.entries)
+    for (const hint of fieldHints(entry)) printNote(`${name}: hint: ${shownValue(entry.path)}: ${hint}`);
   printLines([`${name}: valid, ${summary(list, config)}`]);
 }
 

@@ -8,15 +8,19 @@ import {
   ATTRIBUTES_PREFIX,
   type Condition,
   type FieldTest,
+  isLevelTest,
+  LEVEL_FIELD,
   LINE_FIELD,
   PATH_FIELD,
 } from "../../../conf/collect/conditions.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
+import { LEVELS } from "../../../conf/collect/levels.ts";
 import { uncolored } from "../framing/color-codes.ts";
 import { STREAM_NAMES } from "../framing/types.ts";
 import { isMetadataName } from "./container-metadata.ts";
 import { valueAt } from "./dotted-name.ts";
 import type { LogRecord } from "./log-record.ts";
+import { compileLevelNumber } from "./normalize/core-fields.ts";
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 
@@ -24,12 +28,15 @@ export type Predicate = (record: LogRecord) => boolean;
 
 /** Throws PatternError. */
 export function compileCondition(condition: Condition, entry: Entry, meter: Meter): Predicate {
-  const tests = Object.entries(condition).map(([name, test]) => ({
-    name,
-    isMetadata: isMetadataName(entry, name),
-    textOf: compileField(name, entry),
-    passes: compileTest(test, meter),
-  }));
+  const hasLevel = compileLevelTest(condition[LEVEL_FIELD], entry);
+  const tests = Object.entries(condition)
+    .filter(([, test]) => !isLevelTest(test))
+    .map(([name, test]) => ({
+      name,
+      isMetadata: isMetadataName(entry, name),
+      textOf: compileField(name, entry),
+      passes: compileTest(test, meter),
+    }));
   return (record) => {
     for (const { name, isMetadata, textOf, passes } of tests) {
       if (name === LINE_FIELD && isFragment(record)) return false;
@@ -38,7 +45,7 @@ export function compileCondition(condition: Condition, entry: Entry, meter: Mete
       if (!passes(text) || (text === undefined && !isMetadata && record.parseError !== undefined))
         return false;
     }
-    return true;
+    return hasLevel?.(record) ?? true;
   };
 }
 
@@ -52,6 +59,18 @@ export function compileField(name: string, entry: Entry): (record: LogRecord) =>
 /** Whether the record has only some of its line, so that `@line` is unknown. */
 export function isFragment({ part, isTruncated }: LogRecord): boolean {
   return part !== undefined || isTruncated;
+}
+
+/** A record without a level fails the test. */
+function compileLevelTest(test: FieldTest | undefined, entry: Entry): Predicate | undefined {
+  if (!isLevelTest(test)) return undefined;
+  const lowest = LEVELS[test.atLeast ?? "trace"];
+  const limit = test.below === undefined ? Number.POSITIVE_INFINITY : LEVELS[test.below];
+  const levelNumberOf = compileLevelNumber(entry);
+  return (record) => {
+    const number = levelNumberOf(record);
+    return number >= lowest && number < limit;
+  };
 }
 
 /** A static field wins over a parsed one, and that over an attribute of the message. */

@@ -5,6 +5,7 @@ import type { ByteWriter } from "../encode/byte-writer.ts";
 import type { Shape } from "../parse/shapes.ts";
 import { JsonLine } from "./json-line.ts";
 import type { LogRecord, RecordOrigin } from "./log-record.ts";
+import { Normalizer } from "./normalize/normalizer.ts";
 import type { Attributes } from "./schemas/attributes.ts";
 import { ecsSchema } from "./schemas/ecs.ts";
 import { filebeatSchema } from "./schemas/filebeat.ts";
@@ -50,12 +51,13 @@ const IS_MULTILINE = 256;
 const IS_PARTIAL_MATCH = 512;
 const IS_VERBATIM = 1024;
 const IS_SAMPLED = 2048;
+const VARIANTS = 4096;
 
 const NEWLINE = 0x0a;
 const SAMPLE_RATE = computed(({ sampleRate }) => sampleRate);
 const NO_ATTRIBUTES: NamedAttributes = {};
 
-/** The variant, with the names of a message's attributes or of a container's metadata. */
+/** The variant, with the outcome of `normalize`, and the names of a message's attributes or of a container's metadata. */
 type TemplateKey = number | string;
 
 /** The templates of one shape, and the one that was used last. A log's lines mostly alternate between a few shapes. */
@@ -74,6 +76,7 @@ export class JsonEncoder {
   readonly #meter: Meter;
   readonly #omitsUnparsed: boolean;
   readonly #times: RecordTimes | undefined;
+  readonly #normalizer: Normalizer | undefined;
   readonly #messageInput: "journal" | "syslog";
   readonly #metadataNames: MetadataNames;
   readonly #derived: Derived = { object: undefined, attributes: NO_ATTRIBUTES };
@@ -90,6 +93,7 @@ export class JsonEncoder {
     this.#omitsUnparsed = omitsUnparsed;
     this.#metadataNames = new MetadataNames(entry.schema ?? "logagent");
     this.#times = entry.lineTime === false ? undefined : new RecordTimes(entry);
+    this.#normalizer = entry.normalize ? new Normalizer(entry) : undefined;
     this.#messageInput = isOfKind(entry, "syslog") ? "syslog" : "journal";
   }
 
@@ -129,6 +133,7 @@ export class JsonEncoder {
     ].flatMap((name) => [name, name.replace(/(^|\.)_/g, "$1")]);
     return [
       ...timeFieldNames(this.#entry),
+      ...(this.#normalizer?.usedNames() ?? []),
       ...inRecord.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : [])),
     ];
   }
@@ -136,7 +141,9 @@ export class JsonEncoder {
   encode(record: LogRecord, out: ByteWriter): void {
     const variant = this.#variantOf(record);
     const shape = record.fields?.shape;
-    const key = variant & IS_MESSAGE ? templateKey(variant, this.#derived.attributes) : variant;
+    const outcome = (record.fields && this.#normalizer?.read(record, record.fields)) ?? 0;
+    const layout = typeof outcome === "number" ? outcome * VARIANTS + variant : `${outcome} ${variant}`;
+    const key = variant & IS_MESSAGE ? templateKey(layout, this.#derived.attributes) : layout;
     let known = this.#last;
     if (known === undefined || known.shape !== shape) known = this.#templates.get(shape ?? this);
     if (known?.key !== key || known.metadata !== record.origin.metadata)
@@ -256,10 +263,10 @@ export class JsonEncoder {
       path: parse?.target === undefined ? avoiding(reserved, one.path) : one.path,
       reserved,
     }));
-    const members = reshape(
-      [...withoutOverwritten({ own: [...own, ...stamp, ...offset, ...rate], parsed }, rules), ...parsed],
-      rules,
-    );
+    const plain = { own: [...own, ...stamp, ...offset, ...rate], parsed };
+    const named = (shape && this.#normalizer?.members(shape, plain, contents)) ?? plain;
+    const reshaped = reshape([...withoutOverwritten(named, rules), ...named.parsed], rules);
+    const members = this.#normalizer?.withSummary(reshaped) ?? reshaped;
     // After a partial match, only the line has the rest of the text. With `keepFields`, that rest is not wanted.
     const needsLine =
       variant & (keepFields === undefined ? HAS_PARSE_ERROR | IS_PARTIAL_MATCH : HAS_PARSE_ERROR);
@@ -293,8 +300,8 @@ export class JsonEncoder {
 }
 
 /** A message's template also depends on which attributes it has. Their names contain no newline. */
-function templateKey(variant: number, attributes: NamedAttributes): string {
-  let key = String(variant);
+function templateKey(layout: TemplateKey, attributes: NamedAttributes): string {
+  let key = String(layout);
   for (const name in attributes) if (attributes[name] !== undefined) key += `\n${name}`;
   return key;
 }

@@ -4,12 +4,14 @@ import { LINE_FIELD, PATH_FIELD } from "../../../conf/collect/conditions.ts";
 import { UTF_8 } from "../../../conf/collect/encodings.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { testedFields } from "../../../conf/collect/field-rules.ts";
+import { coreSources } from "../../../conf/collect/normalized-names.ts";
 import type { ByteWriter, Text } from "../encode/byte-writer.ts";
 import { stripColors, uncolored } from "../framing/color-codes.ts";
 import { convertTypes } from "../parse/convert.ts";
 import { Fields, type Parser } from "../parse/fields.ts";
 import { compileSplitter } from "../parse/parser.ts";
 import { droppedFields } from "../redact/dropped-values.ts";
+import { withNormalizedSources } from "../redact/normalized-sources.ts";
 import { Redactor } from "../redact/redactor.ts";
 import { compileRemovedValues } from "../redact/removed-values.ts";
 import { omitsUnparsed } from "../redact/unparsed-text.ts";
@@ -36,7 +38,7 @@ let sharedFields: Fields | undefined;
  *     sampler:   keep one record in N
  *     redactor:  mask the text and the fields
  *     route:     route → key
- *     encode:    reshape and serialize
+ *     encode:    normalize → reshape → serialize
  *
  * Filters and the sampler see the original text, so a mask can't defeat them. Everything after the redactor sees only the masked text.
  */
@@ -95,9 +97,12 @@ export class RecordPipeline {
     this.#routes = routes.map(({ when }) => compileCondition(when, entry, budget));
     this.sampler = compileSampler(entry, budget);
     this.keys = recordKeys(entry);
-    this.#omitsUnparsed = omitsUnparsed(entry);
+    const redacting = withNormalizedSources(entry);
+    this.#omitsUnparsed = omitsUnparsed(redacting);
     this.#encoder = isJson(entry) ? new JsonEncoder(entry, budget, this.#omitsUnparsed) : undefined;
-    const tested = testedFields(entry).map(({ name }) => name);
+    const tested = testedFields(entry).flatMap(({ name, isLevel }) =>
+      isLevel ? [name, ...coreSources(entry, "level")] : name,
+    );
     const ofKey = this.keys.kind === "of each" ? [this.keys.name] : [];
     this.#parser =
       parse &&
@@ -106,12 +111,12 @@ export class RecordPipeline {
         [...tested, ...ofKey, ...(this.#encoder?.usedNames() ?? [])],
         droppedNames(entry),
       );
-    const isDropped = droppedFields(entry);
+    const isDropped = droppedFields(redacting);
     const removedValues = compileRemovedValues(entry);
     const options = { meter: budget, hashKey, splitter: this.#parser, isDropped, removedValues };
     this.redactor =
       redact.length > 0 || (isDropped ?? removedValues) !== undefined
-        ? new Redactor(entry, options)
+        ? new Redactor(redacting, options)
         : undefined;
 
     this.isJson = this.#encoder !== undefined;

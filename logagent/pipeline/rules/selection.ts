@@ -5,7 +5,16 @@ import type { PipelineOutput } from "./types.ts";
 
 export type SelectionRules = Pick<
   Entry,
-  "include" | "exclude" | "includeWhen" | "excludeWhen" | "sample" | "parse" | "multiline" | "stripColors"
+  | "include"
+  | "exclude"
+  | "includeWhen"
+  | "excludeWhen"
+  | "sample"
+  | "parse"
+  | "multiline"
+  | "stripColors"
+  | "levelField"
+  | "levelValues"
 > & {
   readonly maxLineBytes?: number | undefined;
   /** Set for the rules that 0.4.0 logged. It sampled all records with an all-zero ID as one trace. */
@@ -33,10 +42,22 @@ export function protectsText(entry: Entry): boolean {
 /** Undefined if the entry ships every record. */
 export function selectionOf(entry: SelectionRules): SelectionRules | undefined {
   const { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes } = entry;
-  const { stripColors } = entry;
+  const { stripColors, levelField, levelValues } = entry;
   const selects = hasFilters(entry) || sample !== undefined;
   return selects
-    ? { include, exclude, includeWhen, excludeWhen, sample, parse, multiline, maxLineBytes, stripColors }
+    ? {
+        include,
+        exclude,
+        includeWhen,
+        excludeWhen,
+        sample,
+        parse,
+        multiline,
+        maxLineBytes,
+        stripColors,
+        levelField,
+        levelValues,
+      }
     : undefined;
 }
 

@@ -74,6 +74,14 @@ suite("logagent check of a collect config", () => {
     );
   });
 
+  test("suggests normalize for a parsed log with the schema ecs", async () => {
+    const { code, messages } = await check([
+      { path: "/srv/a.log", schema: "ecs", parse: { preset: "json" } },
+    ]);
+    assert.equal(code, 0);
+    assert.match(messages.join(), /"normalize": true/);
+  });
+
   test("warns about a path that ends with a space", async () => {
     const { code, messages } = await check([{ path: "/srv/a.log " }]);
     assert.equal(code, 0);

@@ -5,4 +5,5 @@ import "./typed-columns.ts";
 import "./schemas.ts";
 import "./to-elasticsearch.ts";
 import "./to-loki.ts";
+import "./normalized.ts";
 import "./released.ts";

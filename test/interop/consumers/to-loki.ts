@@ -5,12 +5,10 @@ import { createServer, type Server } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { fromBinary } from "@bufbuild/protobuf";
-import { BinaryReader } from "@bufbuild/protobuf/wire";
-import { EmptySchema } from "@bufbuild/protobuf/wkt";
 import { eventually, freePort } from "../../support/process.ts";
 import { startCollector } from "./collector.ts";
 import { assertSameLines, joined } from "./lines.ts";
+import { fieldsAt, textAt } from "./protobuf-fields.ts";
 import { LONG_WAIT, shipWithRepeats } from "./topics.ts";
 
 const LOKI_ROUTE = "/otlp/v1/logs";
@@ -94,16 +92,4 @@ function logsOf(request: Uint8Array): Log[] {
       };
     }),
   );
-}
-
-function textAt(message: Uint8Array, fieldPath: readonly number[]): string {
-  return Buffer.concat(fieldsAt(message, fieldPath)).toString();
-}
-
-function fieldsAt(message: Uint8Array, [wanted, ...further]: readonly number[]): Uint8Array[] {
-  if (wanted === undefined) return [message];
-  // Parsing as an empty message exposes every field as an unknown field.
-  return (fromBinary(EmptySchema, message).$unknown ?? [])
-    .filter(({ no }) => no === wanted)
-    .flatMap(({ data }) => fieldsAt(new BinaryReader(data).bytes(), further));
 }

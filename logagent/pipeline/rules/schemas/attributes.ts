@@ -28,6 +28,9 @@ export interface Attributes {
   readonly journal?: NamedValues | undefined;
 }
 
+/** Indexed by syslog severity (OpenTelemetry Logs Data Model, Appendix B). */
+export const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
+
 /** Returns undefined unless the text is an integer that a double holds exactly. */
 export function integerOf(text: string | undefined): number | undefined {
   return text !== undefined && /^\d{1,15}$/.test(text) ? Number(text) : undefined;

@@ -1,5 +1,7 @@
 // The members of a JSON record as a list, which is reshaped and then serialized. None of this runs for each record.
+
 import type { FieldRules } from "../../../../conf/collect/field-rules.ts";
+import type { CoreField } from "../../../../conf/collect/normalized-names.ts";
 import type { Piece } from "./template.ts";
 import { type JsonValue, joinedJson, type Value } from "./values.ts";
 
@@ -12,6 +14,16 @@ export interface Member {
   readonly isRequired?: boolean;
   /** The objects that it must not join if a rename moves its object to the top level. */
   readonly reserved?: ReadonlySet<string | undefined>;
+
+  // Set by `normalize`.
+  /** The parser's name for the field that the value comes from. */
+  readonly field?: string;
+  /** Where that field would be without `normalize`. `keepFields` and `dropFields` also accept these names. */
+  readonly formerPaths?: readonly (readonly string[])[];
+  /** Other members have taken its place, so it is only there to be copied. */
+  readonly isReplaced?: boolean;
+  /** The schema has a place for the value outside of its members. */
+  readonly core?: CoreField;
 }
 
 type Rename = readonly [from: string, to: string];
@@ -24,22 +36,36 @@ export function member(name: string, value: Value | undefined): Member {
 }
 
 /** Resolves collisions, and then applies `copyFields`, `keepFields`, `dropFields` and `renameFields`. */
-export function reshape(members: readonly Member[], rules: FieldRules): readonly Member[] {
+export function reshape(all: readonly Member[], rules: FieldRules): readonly Member[] {
   const { keepFields, dropFields = [], copyFields = [] } = rules;
   const renames = renamesOf(rules);
   const [staying, moved]: [Member[], Member[]] = [[], []];
+  const members = all.filter(({ isReplaced }) => !isReplaced);
+  const replaced = all.flatMap((one) =>
+    one.isReplaced ? { ...one, path: one.formerPaths?.at(-1) ?? one.path } : [],
+  );
+  const copiesOf = (one: Member, copies: typeof copyFields) =>
+    copies.flatMap(({ from, to }) => {
+      const below = pathBelow(one.path, from);
+      return below === undefined ? [] : { ...one, path: [...to.split("."), ...below] };
+    });
+  moved.push(...replaced.flatMap((one) => copiesOf(one, copyFields)));
+  const otherCopies = copyFields.filter(({ from }) => !replaced.some(({ path }) => path.join(".") === from));
   for (const [index, one] of withoutCollisions(members).entries()) {
-    for (const copy of copyFields) {
-      const below = pathBelow(one.path, copy.from);
-      if (below !== undefined) moved.push({ ...one, path: [...copy.to.split("."), ...below] });
-    }
+    moved.push(...copiesOf(one, otherCopies));
     const isIn = (name: string) => pathBelow(one.path, name) !== undefined;
     const rename = renames.find(([name]) => isIn(name));
     // A name also covers the members that lost it in a collision, unless they are renamed by their new name.
     const wasIn = (name: string) => pathBelow(members[index]!.path, name) !== undefined;
+    const { formerPaths = [] } = one;
+    const isRenamedByFormerName = renames.some(
+      ([name]) => pathBelow(formerPaths.at(-1) ?? [], name) !== undefined,
+    );
+    const wasFormerlyIn = (name: string) =>
+      formerPaths.slice(isRenamedByFormerName ? -1 : 0).some((path) => pathBelow(path, name) !== undefined);
     const covers = (name: string) =>
-      isIn(name) || (wasIn(name) && (rename === undefined || wasIn(rename[0])));
-    const isKept = (keepFields?.some(covers) ?? true) || rename !== undefined;
+      isIn(name) || wasFormerlyIn(name) || (wasIn(name) && (rename === undefined || wasIn(rename[0])));
+    const isKept = (keepFields?.some(covers) ?? true) || rename !== undefined || isRenamedByFormerName;
     if (!one.isRequired && (!isKept || dropFields.some(covers))) continue;
     const path = rename && renamedPath(one, rename);
     if (path === undefined) staying.push(one);
@@ -124,7 +150,7 @@ export function startsWith(path: readonly string[], prefix: readonly string[]): 
  * The collision rule: the earlier member keeps its name, and the later one gets a leading underscore. If that is taken
  * too, it also gets a number. Objects with the same name are merged.
  */
-function withoutCollisions(members: readonly Member[]): readonly Member[] {
+export function withoutCollisions(members: readonly Member[]): readonly Member[] {
   const root: Tree = new Map();
   // Elasticsearch treats {"a.b": 1} and {"a": {"b": 1}} as the same field.
   const leafNames = new Set<string>();

@@ -1,13 +1,13 @@
 import { PRIORITIES } from "../../../../conf/collect/inputs/journal.ts";
 import { fromRfc3339, toUnixNano } from "../time/instant.ts";
-import { type Attributes, integerOf, senderOf } from "./attributes.ts";
+import { type Attributes, integerOf, SEVERITY_NUMBERS, senderOf } from "./attributes.ts";
 import { type Member, otlpKeyValues } from "./layout.ts";
 import { type Contents, type NamedAttributes, objectMember, type Schema } from "./schema.ts";
 import type { Piece } from "./template.ts";
 import { HOST, IP, LINE, OFFSET, ofOrigin, PATH, POS, STREAM, type Value } from "./values.ts";
 
-/** Indexed by syslog severity (OpenTelemetry Logs Data Model, Appendix B). */
-const SEVERITY_NUMBERS = [21, 19, 18, 17, 13, 10, 9, 5];
+/** The fields that `normalize` gives these names describe the resource. Loki takes its labels from there. */
+const RESOURCE_NAMES = ["host.name", "service.name"];
 
 const FILE_NAME = ofOrigin(({ path }) => path.slice(path.lastIndexOf("/") + 1));
 const TIME: readonly Piece[] = ['"timeUnixNano":"', (out, { time }) => time.writeUnixNanos(out), '",'];
@@ -37,12 +37,24 @@ export const otelSchema: Schema = {
       name,
       ofOrigin(({ fields }) => fields[name]),
     ]);
-    const resource = {
-      "host.name": HOST,
-      "logagent.ip": IP,
+    const known = {
       ...present(contents, resourceAttributes),
       ...Object.fromEntries(contents.metadata.map(({ path, value }) => [path.join("."), value])),
       ...Object.fromEntries(statics),
+    };
+    const ofResource = members.filter(
+      ({ path: [name = "", ...inner], field }) =>
+        field !== undefined &&
+        field !== name &&
+        inner.length === 0 &&
+        RESOURCE_NAMES.includes(name) &&
+        !(name in known),
+    );
+    const resource = {
+      "host.name": HOST,
+      "logagent.ip": IP,
+      ...Object.fromEntries(ofResource.map(({ path, value }) => [path[0], value])),
+      ...known,
     };
     return [
       '{"resourceLogs":[{"resource":{"attributes":',
@@ -50,14 +62,31 @@ export const otelSchema: Schema = {
       '},"scopeLogs":[{"scope":{"name":"logagent"},"logRecords":[{',
       ...(contents.hasTime ? TIME : []),
       OBSERVED_TIME,
-      ...Object.entries(present(contents, severity)).flatMap(([name, { json }]) => [`,"${name}":`, ...json]),
-      ...(contents.hasLine ? [',"body":', ...LINE.otlp] : []),
+      ...coreFields(members, contents),
       ',"attributes":',
-      ...otlpKeyValues(members),
+      ...otlpKeyValues(members.filter((one) => one.core === undefined && !ofResource.includes(one))),
       "}]}]}]}",
     ];
   },
 };
+
+/** The log record's own fields. Those that `normalize` has found win over the message's priority and the line. */
+function coreFields(members: readonly Member[], contents: Contents): readonly Piece[] {
+  const found = (name: Member["core"]) => members.find(({ core }) => core === name)?.value;
+  const level = found("level");
+  const ofPriority = present(contents, severity);
+  const fields = {
+    severityNumber:
+      level?.severityNumber === undefined ? ofPriority.severityNumber?.json : [level.severityNumber],
+    severityText: (level ?? ofPriority.severityText)?.json,
+    body: (found("message") ?? (contents.hasLine ? LINE : undefined))?.otlp,
+    traceId: found("traceId")?.json,
+    spanId: found("spanId")?.json,
+  };
+  return Object.entries(fields).flatMap(([name, value]) =>
+    value === undefined ? [] : [`,"${name}":`, ...value],
+  );
+}
 
 /** Attribute names contain dots, but are not nested. */
 function flat(values: Readonly<Record<string, Value | undefined>>): readonly Member[] {

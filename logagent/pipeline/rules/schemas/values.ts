@@ -18,6 +18,10 @@ export interface Value {
   readonly otlp: readonly Piece[];
   /** Set if the JSON is a copy of the line from the value of the first field to that of the last. */
   readonly verbatim?: { readonly first: Shape; readonly last: Shape };
+  /** Writes a parsed value as a part of a JSON string. */
+  readonly content?: Writer;
+  /** Set for a level. */
+  readonly severityNumber?: Writer;
 }
 
 export type JsonValue = Omit<Value, "otlp">;
@@ -84,8 +88,13 @@ export const OBJECT: Value = {
 export function parsedField(field: Shape, isVerbatim: boolean): Value {
   const { index } = field;
   const otlp: readonly Piece[] = [(out, { fields }) => writeAnyValue(out, parsed(fields), index)];
-  if (isVerbatim && field.type === undefined) return { ...verbatimFields(field, field), otlp };
-  return { json: [(out, { fields }) => writeField(out, parsed(fields), index)], otlp };
+  const content: Writer = (out, record) => {
+    const fields = parsed(record.fields);
+    if (fields.kinds[index] === JSON_STRING) writeContent(out, fields, index);
+    else out.escape(fields.sourceOf(index), fields.starts[index]!, fields.ends[index]!);
+  };
+  if (isVerbatim && field.type === undefined) return { ...verbatimFields(field, field), otlp, content };
+  return { json: [(out, { fields }) => writeField(out, parsed(fields), index)], otlp, content };
 }
 
 /** One JSON value that stands for `before`, a comma and the next member, if the line has them in just this form. */

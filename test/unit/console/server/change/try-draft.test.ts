@@ -36,6 +36,15 @@ test("tryDraft() says that samples lack the attributes that a condition tests", 
   assert.match(tried(text, "x").problem ?? "", /conditions on "unit"/);
 });
 
+test("lineOf() doesn't take a normalized message for the line", () => {
+  for (const schema of ["ecs", "otel"])
+    for (const keepLine of [false, true]) {
+      const entry = { schema, normalize: true, parse: { preset: "logfmt", keepLine } };
+      const lines = shippedTexts(entry, "msg=hi", "oops").map((value) => lineOf(value, entryOf(entry)));
+      assert.deepEqual(lines, [keepLine ? "msg=hi" : undefined, "oops"]);
+    }
+});
+
 test("lineOf() unwraps every schema, and takes no other field for the line", () => {
   const linesOf = (entry: Record<string, unknown>, ...lines: string[]) =>
     shippedTexts(entry, ...lines).map((value) => lineOf(value, entryOf(entry)));
