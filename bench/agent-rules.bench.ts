@@ -4,15 +4,17 @@ import type { Entry } from "../conf/collect/entry.ts";
 import { REDACTION_PRESETS } from "../conf/collect/redaction.ts";
 import type { Benchmark, Row } from "./runner/benchmark.ts";
 import { brokerLog } from "./shipping/broker-log.ts";
-import { floorOf, startContest } from "./shipping/contest.ts";
+import { type Contest, floorOf, startContest } from "./shipping/contest.ts";
 import { type FluentBitWork, fluentBit } from "./shipping/fluent-bit.ts";
-import { writeLog } from "./shipping/log-text.ts";
+import { type LogFile, writeLog } from "./shipping/log-text.ts";
 import type { Shipper } from "./shipping/measure.ts";
-import { accessLines, asCri, linesOf, withTraces } from "./shipping/rule-texts.ts";
+import { accessLines, asCri, asJson, linesOf, withTraces } from "./shipping/rule-texts.ts";
 
 const LINES = 1_440_000;
 const QUICK_LINES = 700_000;
 const PEAK_MB_MAX = 120;
+/** `normalize` may cost 15 % more CPU than the same entry without it. */
+const NORMALIZED_PERCENT_MAX = 115;
 const EXCLUDED = "WARN|healthz";
 const IPV4 = String.raw`\b\d{1,3}\.\d{1,3}\.\d{1,3}\.\d{1,3}\b`;
 const EMAIL = String.raw`[\w.+-]+@[\w-]+\.[\w.]+`;
@@ -104,6 +106,12 @@ const WORKS: readonly Work[] = [
   },
 ];
 
+/** Each runs with and without `normalize`. */
+const NORMALIZED_WORKS = (["ecs", "otel"] as const).flatMap((schema): Work[] => [
+  { name: `access log as \`${schema}\``, records: accessLines, ours: { schema, parse: { preset: "nginx" } } },
+  { name: `JSON log as \`${schema}\``, records: asJson, ours: { schema, parse: { preset: "json" } } },
+]);
+
 /**
  * Ships a whole file with each kind of rule, start included, with zstd at level 1. The text is a broker's log, or the
  * file in `BENCH_TEXT`. Fluent Bit sends no record headers, so the agent doesn't either.
@@ -147,6 +155,34 @@ export const benchmark: Benchmark = async (context) => {
       },
     );
   }
+  for (const work of NORMALIZED_WORKS.filter(({ name }) =>
+    `${name}, with \`normalize\``.includes(BENCH_WORK),
+  )) {
+    const text = Buffer.from(work.records(lines).join("\n"), "latin1");
+    const log = writeLog(contest.logPath, text, { lines: context.isQuick ? QUICK_LINES : LINES });
+    rows.push(...(await normalizeRows(contest, log, work)));
+  }
   rmSync(contest.logPath);
   return rows;
 };
+
+/** The two agents take turns in short slices, so that other load on the machine affects both alike. */
+async function normalizeRows(contest: Contest, log: LogFile, { name, ours }: Work): Promise<readonly Row[]> {
+  const plain = { compression: "zstd", headers: false, ...ours };
+  const rounds = await contest.runSliced(log, { ours: { plain, normalized: { ...plain, normalize: true } } });
+  const percentOf = (round: (typeof rounds)[number]) =>
+    (100 * round.normalized.cpuSeconds) / round.plain.cpuSeconds;
+  const median = rounds.toSorted((a, b) => percentOf(a) - percentOf(b))[rounds.length >> 1] ?? assert.fail();
+  const cpu = { unit: "CPU seconds", better: "less" } as const;
+  return [
+    { work: `${name}, without \`normalize\``, ...cpu, ours: median.plain.cpuSeconds },
+    { work: `${name}, with \`normalize\``, ...cpu, ours: median.normalized.cpuSeconds },
+    {
+      work: `${name}: CPU with \`normalize\``,
+      unit: "% of that without",
+      better: "less",
+      ours: percentOf(median),
+      goal: { value: NORMALIZED_PERCENT_MAX },
+    },
+  ];
+}

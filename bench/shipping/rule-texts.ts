@@ -57,3 +57,20 @@ export function accessLines(): readonly string[] {
     return `10.${below(256)}.${below(256)}.${below(256)} - user${below(500)} [${day}/${month}/${year}:${clock} +0000] "${request}" ${pick(200, 200, 200, 304, 404, 500)} ${below(1e5)} "${referer}" "${pick(...BROWSERS)}"`;
   });
 }
+
+/** Wraps each line as pino does. Three in four are logged within a trace. */
+export function asJson(lines: readonly string[]): readonly string[] {
+  const random = seededRandom(1);
+  const hex = (length: number) =>
+    Array.from({ length }, () => Math.floor(random.next() * 16).toString(16)).join("");
+  return lines.map((msg, index) =>
+    JSON.stringify({
+      level: index % 10 === 0 ? 40 : 30,
+      time: new Date(START_MS + index * 3),
+      pid: 1,
+      hostname: "web-1",
+      ...(index % 4 > 0 && { trace_id: hex(32), span_id: hex(16) }),
+      msg,
+    }),
+  );
+}
