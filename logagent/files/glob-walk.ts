@@ -37,6 +37,8 @@ export interface FoundFiles {
   readonly folders: readonly string[];
   /** All paths are in these directories, and none is a symlink. */
   readonly isListed: boolean;
+  /** See `WalkOptions.skips`. */
+  readonly hasSkipped: boolean;
 }
 
 /** The pod volumes that a walk passes through. */
@@ -55,6 +57,8 @@ export interface WalkOptions {
   readonly volumes?: VolumeBounds | undefined;
   /** Only matches in these subtrees are returned, and only the directories in and above them are read. */
   readonly within?: Subtrees | undefined;
+  /** Whether to leave out a match, which then counts against no limit. It is not asked about a refused path. */
+  readonly skips?: ((path: string) => boolean) | undefined;
   /** Called before the walk looks into a directory. */
   readonly onFolder?: ((folder: string) => void) | undefined;
   /** Default: FILES_PER_ENTRY_MAX. */
@@ -80,6 +84,7 @@ export async function findFiles(globs: readonly Glob[], options: WalkOptions): P
     refusals: [...walk.refusals.values()],
     folders: [...walk.folders],
     isListed: walk.isListed,
+    hasSkipped: walk.hasSkipped,
   };
 }
 
@@ -152,11 +157,13 @@ class Walk {
   readonly refusals = new Map<string, Problem>();
   readonly folders = new Set<string>();
   isListed = true;
+  hasSkipped = false;
   readonly #signal: AbortSignal;
   readonly #mounts: MountTable;
   readonly #excluded: ExcludedPaths | undefined;
   readonly #volumes: VolumeBounds | undefined;
   readonly #within: Subtrees | undefined;
+  readonly #skips: WalkOptions["skips"];
   readonly #onFolder: WalkOptions["onFolder"];
   readonly #filesMax: number;
   readonly #foldersMax: number;
@@ -166,7 +173,18 @@ class Walk {
   readonly #entered = new Set<string>();
   #isFull = false;
 
-  constructor({ signal, mounts, excluded, volumes, within, onFolder, filesMax, foldersMax }: WalkOptions) {
+  constructor({
+    signal,
+    mounts,
+    excluded,
+    volumes,
+    within,
+    skips,
+    onFolder,
+    filesMax,
+    foldersMax,
+  }: WalkOptions) {
+    this.#skips = skips;
     this.#onFolder = onFolder;
     this.#within = within;
     this.#volumes = volumes;
@@ -249,7 +267,7 @@ class Walk {
 
   #add(path: string, entry: Dirent | undefined): void {
     // Entries from a directory listing were already checked for exclusion.
-    if (entry === undefined && this.#excluded?.has(path) === true) return;
+    if (entry === undefined && this.#isLeftOut(path)) return;
     // A literal name may be a link too.
     const isPlain = entry !== undefined && !entry.isSymbolicLink();
     const refusal = isPlain ? this.#mounts.refusalAt(path) : this.#mounts.refusalBehind(path);
@@ -335,9 +353,17 @@ class Walk {
 
   /** A directory, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
   #isExcluded(folder: string, entry: Dirent, isLast: boolean): boolean {
-    if (this.#excluded === undefined) return false;
+    if (this.#excluded === undefined && this.#skips === undefined) return false;
     const path = child(folder, entry.name);
-    return isLast && !entry.isDirectory() ? this.#excluded.has(path) : this.#excluded.hasAllIn(path);
+    return isLast && !entry.isDirectory() ? this.#isLeftOut(path) : this.#excluded?.hasAllIn(path) === true;
+  }
+
+  #isLeftOut(path: string): boolean {
+    if (this.#excluded?.has(path) === true) return true;
+    const isSkipped =
+      this.#skips !== undefined && this.#mounts.refusalBehind(path) === undefined && this.#skips(path);
+    this.hasSkipped ||= isSkipped;
+    return isSkipped;
   }
 
   #isEntered(entry: Dirent, folder: string): boolean {

@@ -11,6 +11,7 @@ import { variablesIn } from "../../../conf/collect/variables.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { isCompressed } from "../../files/decompress.ts";
 import { fileAt, findFiles, literalNameProblem } from "../../files/glob-walk.ts";
+import { withoutOldFiles } from "../../files/old-files.ts";
 import { openLogFile } from "../../files/open.ts";
 import { binaryFileNotes, isSystemBinary } from "../../files/system-binaries.ts";
 import { fileKeyOf } from "../../files/times.ts";
@@ -34,7 +35,12 @@ export async function collectFileFacts(
 ): Promise<FileFacts> {
   const { limits, seen, signal } = probe;
   const globs = compileGlob(entry.path);
-  const found = await findFiles(globs, { signal, mounts: limits.mounts, excluded: excludedPaths(entry) });
+  const found = await findFiles(globs, {
+    signal,
+    mounts: limits.mounts,
+    excluded: excludedPaths(entry),
+    ...withoutOldFiles(entry, { nowMs: systemClock.wallMs(), isKnown: () => false }),
+  });
   const problems = [
     ...found.problems.filter(({ code }) => code !== "folder-permission-denied"),
     ...found.refusals,

@@ -8,11 +8,12 @@ import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/gl
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { fileAt, findFiles, literalNameProblem, type WalkOptions } from "../../../files/glob-walk.ts";
+import { withoutOldFiles } from "../../../files/old-files.ts";
 import { ownFileProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
-import { type FileStamp, fileKeyOf, sameStamp } from "../../../files/times.ts";
+import { type FileStamp, fileKeyOf, type NamedFile, sameStamp } from "../../../files/times.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "../../shared/problems.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
@@ -36,6 +37,8 @@ export interface GlobMatches {
   readonly isComplete: boolean;
   /** The files have names only in `folders`, and no link leads to them. */
   readonly hasNoLinks: boolean;
+  /** Some old files are not in `present`. Only a full scan sees that one is written again. */
+  readonly hasSkipped: boolean;
 }
 
 /** Matches an entry's glob, and reports the problems that it meets. */
@@ -73,10 +76,18 @@ export class GlobMatcher {
   async match(
     options: Abortable & Pick<WalkOptions, "onFolder"> & { readonly within?: Subtrees },
   ): Promise<GlobMatches> {
-    const { patterns, deps } = this.#context;
+    const { entry, patterns, deps } = this.#context;
     const { mounts } = deps.scans;
     const { volumes } = deps;
-    const found = await findFiles(this.#globs, { ...options, mounts, volumes, excluded: this.#excluded });
+    const isKnown = ({ path, stats }: NamedFile) =>
+      [...deps.registry.checkpointsOf(stats), ...deps.checkpoints.ofPath(path)].length > 0;
+    const found = await findFiles(this.#globs, {
+      ...options,
+      ...withoutOldFiles(entry, { nowMs: deps.clock.wallMs(), isKnown }),
+      mounts,
+      volumes,
+      excluded: this.#excluded,
+    });
     const present = await this.#statAll(found.paths, options);
     const isPartial = options.within !== undefined;
     await this.#own.removeFrom(present, { ...options, isListed: found.isListed, isPartial });
@@ -89,6 +100,7 @@ export class GlobMatcher {
     return {
       present,
       hasNoLinks,
+      hasSkipped: found.hasSkipped,
       patternFolders: () => (this.#isLiteral ? [] : found.folders),
       literalPaths: this.#isLiteral ? found.paths : [],
       folders: found.folders,

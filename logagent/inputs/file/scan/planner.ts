@@ -196,6 +196,7 @@ export class ScanPlanner {
       hasNoLinks &&
       // An archive is not open, so only a scan sees it change.
       this.archives === undefined &&
+      !found.hasSkipped &&
       this.#streams.isWideWith(present.size) &&
       folders.length <= STAMPED_FOLDERS_MAX &&
       folders.every((folder) => mounts.showsChangesIn(folder));
