@@ -1,5 +1,6 @@
 import { untilAborted } from "../../base/async/abort.ts";
 import { errorCode, errorMessage } from "../../base/errors.ts";
+import { openInotify } from "../files/inotify.ts";
 import { checkAgent } from "./checks/agent.ts";
 import { CHECKS, failed, type Result, skipped } from "./checks/finding.ts";
 import type { ClockFacts } from "./checks/time.ts";
@@ -40,7 +41,11 @@ export async function diagnose(
     }));
   }
   const { target, facts } = found;
-  const inotify = readInotify({ uid: target.account.uid, agentPid: target.running?.pid });
+  const limits = readInotify({ uid: target.account.uid, agentPid: target.running?.pid });
+  const inotify = limits && {
+    ...limits,
+    failure: await openInotify().then((opened) => void opened.close(), errorMessage),
+  };
   const examined = await runExaminer(
     found,
     { timeoutMs, sink, inotify, isSynchronized: await isClockSynchronized() },

@@ -11,6 +11,7 @@ import { WrittenFiles } from "../runtime/own-files/written-files.ts";
 import { checkFiles } from "./checks/files.ts";
 import { type Finding, failed, skipped, warning } from "./checks/finding.ts";
 import { checkJournal } from "./checks/journal.ts";
+import type { EntryMode } from "./checks/limits.ts";
 import { checkSyslog } from "./checks/syslog.ts";
 import type { TopicNeeds } from "./checks/topics.ts";
 import { type CheckContext, deadline, type EntryProbe, WITHOUT_PERMISSIONS } from "./examination.ts";
@@ -25,6 +26,7 @@ export interface Sources {
   readonly unknownTopics: readonly string[];
   /** Undefined if some entries were not checked. */
   readonly needs: { readonly files: number; readonly folders: number } | undefined;
+  readonly modes: readonly EntryMode[];
   readonly buffersBytes: number;
 }
 
@@ -34,6 +36,7 @@ interface Diagnosis {
   readonly topics?: readonly string[];
   /** The folders that the agent would watch with inotify. */
   readonly folders?: readonly string[];
+  readonly mode?: EntryMode;
 }
 
 /** Returns undefined if there is no list. */
@@ -79,6 +82,7 @@ export async function examineSources(
   return {
     ...topicsOf(entries, results),
     needs: left === 0 ? { files: probe.seen.size, folders: folders.size } : undefined,
+    modes: results.flatMap(({ mode }) => mode ?? []),
     buffersBytes: entries.reduce((sum, entry) => sum + growthOf(entry), 0),
   };
 }
@@ -89,7 +93,7 @@ async function examineEntry(entry: Entry, probe: EntryProbe): Promise<Diagnosis>
     return { findings: [skipped(`${entry.path}: the running agent checks pod volumes; see logctl agents`)] };
   if (isFileEntry(entry)) {
     const facts = await collectFileFacts(entry, probe, probe.checkpoints.get(entry.path));
-    return { findings: checkFiles(facts, target), topics: facts.topics, folders: facts.folders };
+    return { findings: checkFiles(facts, target), topics: facts.topics, folders: facts.folders, mode: facts };
   }
   if (isOfKind(entry, "journal"))
     return { findings: checkJournal(await collectJournalFacts(entry, probe), target) };

@@ -14,7 +14,7 @@ import { checkBrokers } from "./checks/brokers.ts";
 import { checkConfig } from "./checks/config.ts";
 import { CHECKS, type Finding, failed, ok, orOk, skipped } from "./checks/finding.ts";
 import { checkData, checkFolder, checkFreeSpace } from "./checks/folders.ts";
-import { checkDescriptors, checkInotify } from "./checks/limits.ts";
+import { checkDescriptors, checkInotify, checkModes } from "./checks/limits.ts";
 import { type CertificateFacts, checkCertificates, checkClock } from "./checks/time.ts";
 import { checkTopic } from "./checks/topics.ts";
 import { checkTransactions } from "./checks/transactions.ts";
@@ -169,12 +169,12 @@ function examineLimits(
   report("open-files", [
     checkDescriptors({ files, heldMax, wantedMax: openFilesMax ?? OPEN_FILES_DEFAULT_MAX }, target),
   ]);
-  report(
-    "inotify",
-    inotify === undefined
+  report("inotify", [
+    ...(inotify === undefined
       ? [skipped("cannot read the kernel's inotify limits")]
-      : checkInotify(inotify, folders + Math.min(files, heldMax, watchedFilesMax()), target),
-  );
+      : checkInotify(inotify, folders + Math.min(files, heldMax, watchedFilesMax()), target)),
+    ...checkModes(sources.modes, inotify?.failure),
+  ]);
 }
 
 /** Checks the agent's own certificates, and those of the servers that responded. */

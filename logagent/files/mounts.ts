@@ -131,9 +131,20 @@ export class MountTable {
   /** Whether a directory's mtime and inotify events reflect all changes to its files. The directory must not be refused. */
   showsChangesIn(folder: string): boolean {
     const real = realPathOf(folder);
-    return (
-      real !== undefined && DIRECT_TYPES.test(this.mountOf(real)?.type ?? "") && !this.#parents.has(real)
-    );
+    return real !== undefined && this.#whyIndirect(real) === undefined;
+  }
+
+  /** Why a watch on a directory would miss changes at its path, as a clause about it. No event reports that a symlink was switched. */
+  whyUnwatchable(folder: string): string | undefined {
+    const real = realPathOf(folder);
+    if (real === undefined) return "is missing or inaccessible";
+    return real === folder ? this.#whyIndirect(real) : "has a symlink in its path";
+  }
+
+  #whyIndirect(real: string): string | undefined {
+    const { type = "an unknown file system" } = this.mountOf(real) ?? {};
+    if (!DIRECT_TYPES.test(type)) return `is on ${type}`;
+    return this.#parents.has(real) ? "contains a mount point" : undefined;
   }
 
   /** The real path of a symlink, or the path that a dangling one names. Undefined if the path is not a symlink, or is refused. */

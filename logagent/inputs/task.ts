@@ -120,6 +120,8 @@ export interface TaskStatus {
   /** Age of the oldest byte that is read but unacknowledged, or 0. */
   readonly oldestUnackedAgeMs: number;
   readonly openFiles: number;
+  /** How a file entry notices changes. See ADR 16. */
+  readonly mode?: "watched" | "polled";
   /** Files that are tracked by name only, because they are fully shipped or waiting. */
   readonly closedFiles: number;
   /** Closed files that have data to ship and are waiting to be opened. */

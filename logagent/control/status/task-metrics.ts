@@ -109,6 +109,12 @@ export const TASK_METRICS: readonly TaskMetric[] = [
     of: (task) => task.openFiles,
   },
   {
+    name: "logagent_entry_polled",
+    help: "1 if a file entry is scanned every second, because inotify can't report all changes in its directories. logagent doctor gives the reason.",
+    kind: "gauge",
+    of: (task) => (task.mode === "polled" ? 1 : 0),
+  },
+  {
     name: "logagent_closed_files",
     help: "Files that are closed and polled by path once per second, because they are idle or waiting to be opened.",
     kind: "gauge",

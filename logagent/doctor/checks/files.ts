@@ -33,6 +33,8 @@ export interface FileFacts {
   readonly notes?: readonly Problem[];
   /** The directories that the agent may watch, except those that only hold copies. */
   readonly folders: readonly string[];
+  /** Undefined if inotify can report all changes. */
+  readonly whyPolled?: string | undefined;
   readonly topics: readonly string[];
 }
 

@@ -29,6 +29,8 @@ export interface InotifyLimit {
 }
 
 export interface InotifyFacts {
+  /** Why inotify cannot be used at all. */
+  readonly failure?: string | undefined;
   readonly instances: InotifyLimit;
   readonly watches: InotifyLimit;
 }
@@ -51,6 +53,29 @@ export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
   const text = `the collect config matches ${files} files, but the agent keeps at most ${heldMax} open, so a file that is deleted while it is closed loses its unread lines`;
   if (heldMax < wantedMax) return warning(`${text}; ${allowed}`, raise);
   return warning(text, editConfig(target, `Set openFilesMax: ${2 * files}.`));
+}
+
+export interface EntryMode {
+  readonly pattern: string;
+  readonly whyPolled?: string | undefined;
+}
+
+/** Says which file entries are watched, and why the others are polled. `failure` is why inotify can't be used at all. */
+export function checkModes(modes: readonly EntryMode[], failure: string | undefined): readonly Finding[] {
+  if (modes.length === 0) return [];
+  if (failure !== undefined)
+    return [
+      warning(`all entries are polled, because inotify is unavailable: ${failure}`, {
+        advice: "If the koffi addon is missing, reinstall logagent.",
+      }),
+    ];
+  const polled = modes.filter(({ whyPolled }) => whyPolled !== undefined);
+  return [
+    ok(
+      `${modes.length - polled.length} of ${counted(modes.length, "file entry", "file entries")} can be watched`,
+    ),
+    ...polled.map(({ pattern, whyPolled }) => ok(`${pattern} is polled, because ${whyPolled}`)),
+  ];
 }
 
 /** Without inotify the agent polls, which adds latency and widens the window for a truncation. */

@@ -54,6 +54,7 @@ export function tailStatus(
     problems: [...shortened(waiting), ...problems],
     ...(context.binaryPaths.size > 0 && { notes: binaryFileNotes(context.binaryPaths) }),
     ...shipping.throttle?.status,
+    mode: source.isWatched ? "watched" : "polled",
     files: openFiles + closedFiles,
     openFiles,
     closedFiles,

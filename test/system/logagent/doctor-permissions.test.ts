@@ -42,6 +42,8 @@ inNamespace(import.meta.filename, () => {
       "warning",
       /matches 60 files, but the agent keeps at most 50 open.* limit of 100 open files/,
     );
+    report.has("inotify", "ok", /closed.log is polled, because .* (contains a mount point|is on )/);
+    report.has("inotify", "ok", /[12] of 3 file entries can be watched/);
     // Three directories, and the 50 open files.
     const [raise] = report.has("inotify", "warning", /1 of 1 watches left, but the agent needs 53/).commands;
     assert.equal(raise, "sysctl -w user.max_inotify_watches=106");

@@ -4,7 +4,6 @@ import type { Logger } from "../../../../base/log/logger.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, type NameChange, openInotify } from "../../../files/inotify.ts";
 import type { MountTable } from "../../../files/mounts.ts";
-import { realPathOf } from "../../../files/stat.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
 
 /** One task watches at most this many directories for new files. With more, it is polled. */
@@ -129,7 +128,7 @@ export class Watcher {
     this.#ofTarget.delete(target);
   }
 
-  /** Whether the target gets a hint for each change of the names in these directories. No event reports that a symlink was switched. */
+  /** Whether the target gets a hint for each change of the names in these directories. */
   covers(target: HintTarget, paths: readonly string[], mounts: MountTable): boolean {
     const { version } = mounts;
     return paths.every((path) => {
@@ -137,7 +136,7 @@ export class Watcher {
       if (folder?.watch === undefined || !folder.targets.has(target)) return false;
       if (folder.coverage?.mounts !== version)
         folder.coverage = {
-          isComplete: realPathOf(path) === path && mounts.showsChangesIn(path),
+          isComplete: mounts.whyUnwatchable(path) === undefined,
           mounts: version,
         };
       return folder.coverage.isComplete;

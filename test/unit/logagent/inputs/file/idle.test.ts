@@ -58,12 +58,13 @@ async function shipped(context: TestContext, { glob = "app/*.log", type = "ext4"
     return mock.callCount();
   };
   await run(2 * IDLE_TICK_MS);
-  return { fixture, run };
+  return { fixture, run, task };
 }
 
 for (const glob of ["app/*.log", "app/a.log", "*/a.log"])
   test(`an idle task for ${glob} sleeps, and a write wakes it`, async (context) => {
-    const { fixture, run } = await shipped(context, { glob });
+    const { fixture, run, task } = await shipped(context, { glob });
+    assert.equal(task.status.mode, "watched");
     assert.ok((await run(2 * IDLE_TICK_MS)) <= 4);
     appendFileSync(fixture.path("app/a.log"), "next\n");
     await run(2_000);
@@ -108,6 +109,7 @@ const UNCOVERED: Record<string, Setup> = {
 
 for (const [name, setup] of Object.entries(UNCOVERED))
   test(`a task with ${name} polls every second`, async (context) => {
-    const { run } = await shipped(context, setup);
+    const { run, task } = await shipped(context, setup);
+    assert.equal(task.status.mode, name === "an unfinished line" ? "watched" : "polled");
     assert.ok((await run(4_000)) >= 3);
   });
