@@ -4,6 +4,7 @@ const DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ["shortened before it was read", "truncated before it was read"],
   ["replaced while the agent was down", "truncated or replaced while the agent did not have it open"],
   ["another file may have been at the path", "a file that the agent never saw may have been at the path"],
+  ["gone before it was opened", "deleted or moved away before the agent could open it"],
   ["gone while nobody held it", "removed while the agent did not have it open"],
   ["deleted, and held for longer than there was room", "deleted, and deletedFiles.maxHeldBytes was exceeded"],
   ["deleted, and left by its entry", "deleted, and no longer collected by any entry"],

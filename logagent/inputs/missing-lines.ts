@@ -23,6 +23,7 @@ export interface MissingLines extends Pick<LedgerItem, "closesBy"> {
 /** The file may be intact elsewhere. */
 const MAY_RETURN: readonly LossReason[] = [
   "gone while nobody held it",
+  "renamed to a path outside allow",
   "unmounted, and not in the disk buffer",
 ];
 

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { isExactlyOnce } from "../../../conf/collect/inputs/file.ts";
 import { hasMetadata } from "../../../conf/collect/metadata-fields.ts";
@@ -125,6 +126,15 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     return this.#stopped;
   }
 
+  /** The first scan may wait long for its turn, and a log may be rotated meanwhile. */
+  startWatching(): void {
+    const { patterns, deps } = this.#context;
+    for (const { isLiteral, literalPrefix } of deps.owners.globsOf(patterns.path)) {
+      const folder = isLiteral ? dirname(literalPrefix) : literalPrefix;
+      if (deps.scans.mounts.refusalBehind(folder) === undefined) this.#scheduler.watcher?.enter(this, folder);
+    }
+  }
+
   tick(): Promise<number> {
     this.#lastTick = this.#poll();
     return this.#lastTick;
@@ -190,6 +200,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
+    this.source.saveEvents();
     this.#scheduler.remove(this);
     this.#scheduler.watcher?.forget(this);
     const { logger, deps } = this.#context;

@@ -17,6 +17,8 @@ const WOKEN = new Error("the sleep was interrupted");
 export interface ScheduledTask {
   /** Does the work that is due, and resolves with the monotonic time of the next tick in ms. Must not reject. */
   tick(): Promise<number>;
+  /** Called when the task is added, and again if inotify opens later. */
+  startWatching?(): void;
   /** Called while a tick is taking long, for work that can't wait until it ends. */
   onSlowTick?(): void;
   /** Whether it has no work until a watch reports an event. */
@@ -63,6 +65,7 @@ export class Scheduler {
   /** The first tick runs as soon as possible. */
   add(task: ScheduledTask): void {
     this.#tasks.set(task, { dueMs: 0, isTicking: false, isTickRequested: false });
+    task.startWatching?.();
     if (this.#isRunning) this.#wakeFor(0);
     else void this.#run();
   }
@@ -84,6 +87,7 @@ export class Scheduler {
   async #run(): Promise<void> {
     this.#isRunning = true;
     await this.watcher.open();
+    for (const task of this.#tasks.keys()) task.startWatching?.();
     while (this.#tasks.size > 0) {
       // Watch before reading, so that no write is missed in between.
       this.watcher.files.watchAgain();

@@ -76,7 +76,9 @@ export class TailSource {
 
   /** The folders that would show a new file as of the last scan, and then those that would show a copy. */
   get folders(): readonly string[] {
-    return this.streams.watched.folders(this.#scanner.planner.folders);
+    const usual = this.streams.watched.folders(this.#scanner.planner.folders);
+    const renamedTo = this.streams.names.folders;
+    return renamedTo.length === 0 ? usual : [...new Set([...usual, ...renamedTo])];
   }
 
   /** The time of the next poll, in monotonic milliseconds. It is at most POLL_MS after the last one while lines are in flight. */
@@ -110,6 +112,7 @@ export class TailSource {
   hint(hint: Hint): boolean {
     const { deps, pacing } = this.#context;
     const nowMs = deps.clock.monotonicMs();
+    this.streams.names.add(hint);
     switch (hint.kind) {
       case "content": {
         const files = this.streams.filesAt(hint.path).filter((file) => pacing.written(file, nowMs));
@@ -237,6 +240,11 @@ export class TailSource {
     });
     await Promise.race([this.idle(), limit]);
     done.abort(null);
+  }
+
+  /** Saves what inotify has revealed since the last scan. Call this before the task gives up its watches. */
+  saveEvents(): void {
+    this.#scanner.evidence.beforeStop();
   }
 
   /** Aborts waiting deliveries, and stops reading. Files stay open. */

@@ -179,6 +179,8 @@ export type LossReason =
   | "written into a hole that was skipped"
   | "replaced while the agent was down"
   | "gone while nobody held it"
+  | "gone before it was opened"
+  | "renamed to a path outside allow"
   | "another file may have been at the path"
   | "deleted, and held for longer than there was room"
   | "deleted, and left by its entry"

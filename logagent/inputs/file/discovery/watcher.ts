@@ -14,13 +14,16 @@ export const COPY_FOLDERS_MAX = 128;
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
 const FLOOD = { wakeups: 50, pauseMs: 20 } as const;
 
+/** The events of this many concurrent renames may be interleaved. */
+const RENAMES_MAX = 16;
+
 /** This name was added or removed. */
 export interface NameHint {
   readonly kind: "name";
   readonly path: string;
   readonly change?: NameChange;
   readonly isFolder?: boolean;
-  /** The same for both halves of a rename. A target gets only the halves in its own directories. */
+  /** The same for both halves of a rename. A target that got the first half gets the second from any watched directory. */
   readonly cookie?: number;
 }
 
@@ -65,6 +68,8 @@ export class Watcher {
   /** By watch descriptor. Several paths may lead to one directory. */
   readonly #foldersOf = new Map<number, Set<Folder>>();
   readonly #filesOf = new Map<number, Set<() => void>>();
+  /** The first halves of the latest renames. */
+  #renames: readonly { readonly cookie: number; readonly folder: Folder }[] = [];
   #wakeups = { second: 0, count: 0 };
 
   constructor(options: WatcherOptions) {
@@ -214,6 +219,7 @@ export class Watcher {
       if (event.kind === "name") {
         const { change, isFolder, cookie, name } = event;
         const path = `${folder.path === "/" ? "" : folder.path}/${name}`;
+        this.#followRename(folder, event);
         notify(folder, { kind: "name", path, change, isFolder, cookie });
       } else {
         this.#stop(folder);
@@ -221,6 +227,15 @@ export class Watcher {
       }
     }
     this.#endFileWatch(event.watch);
+  }
+
+  /** The targets of a file's old directory join its new one, until their next `watch()`. */
+  #followRename(folder: Folder, { change, cookie }: Extract<InotifyEvent, { kind: "name" }>): void {
+    if (change === "moved-from") this.#renames = [{ cookie, folder }, ...this.#renames].slice(0, RENAMES_MAX);
+    if (change !== "moved-to") return;
+    for (const { cookie: first, folder: from } of this.#renames)
+      if (first === cookie && from.watch !== folder.watch)
+        for (const target of from.targets) this.#join(target, folder.path);
   }
 
   /** A watch that the kernel still has is used again by the next request for its file. */

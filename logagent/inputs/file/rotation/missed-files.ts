@@ -237,7 +237,7 @@ export class MissedFiles {
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */
-  #isOfOtherLog({ path }: NamedFile, { path: logPath, target }: History): boolean {
+  #isOfOtherLog({ path }: NamedFile, { path: logPath, target, last, active }: History): boolean {
     const beside = join(dirname(logPath), basename(uncompressedPath(path)));
     // `web-7c9e6679.txt` may be a rotated `web.log`.
     const logsOf = (one: string) => [
@@ -246,6 +246,9 @@ export class MissedFiles {
     ];
     const logs = [beside, ...logsOf(beside), ...logsOf(path)];
     if (logs.some((log) => log !== logPath && this.#search.paths.has(log))) return true;
+    // The path of a short-lived job stays empty. A later job's file is named after a path of its own.
+    const isOfLaterJob = active === undefined && !wasAtPath(last) && !hasStem(path, logPath);
+    if (isOfLaterJob && logs.some((log) => this.#search.context.matches(log))) return true;
     const { suffix, template } = changingPartOf(path);
     return target !== undefined && isDate(suffix) && template !== changingPartOf(target).template;
   }

@@ -104,6 +104,17 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     if (slice.isOver) await slice.yieldTurn(options);
     if (isInWindow !== undefined) await missedFiles.find(facts, isInWindow);
   }
+  postponeExplained(findings, streams);
+}
+
+/** A suspect may have been renamed during this search. The next one ships it, so it is no possible loss. */
+function postponeExplained({ missed, racedPaths }: Findings, { names, watches }: Streams): void {
+  if (missed.size > 0) watches?.drain();
+  for (const [checkpoint, paths] of missed) {
+    if (!paths.some((path) => names.at(path)?.state === "named")) continue;
+    missed.delete(checkpoint);
+    racedPaths.add(checkpoint.path);
+  }
 }
 
 /** The scan result of a file that the glob matches. Its log path comes from its history, not from the name that matched. */

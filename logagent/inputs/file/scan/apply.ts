@@ -304,7 +304,8 @@ function updateKnown(
   { streams, coverage }: { readonly streams: Streams; readonly coverage: Coverage },
 ): void {
   const file = streams.files.get(stream);
-  stream.isLeaving = streams.context.isForeign(stream.logPath);
+  const isHandedOver = file !== undefined && file.checkpoint.entry !== streams.context.entry.path;
+  stream.isLeaving = isHandedOver || streams.context.isForeign(stream.logPath);
   const { state, startsAtEnd, lastClose, isInFlight, checkpoint } = stream;
   const isOwedArchive = checkpoint !== undefined && isSelectedArchive(checkpoint);
   // The stream may have got its place from a scan that a rotation overtook, so it is added again.

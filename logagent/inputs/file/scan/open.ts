@@ -215,7 +215,12 @@ function openScanned({ stream, file }: Opening, streams: Streams): OpenedFile | 
   const { context } = streams;
   const { clock, registry } = context.deps;
   const opened = openAgain({ ...file, logPath: stream.logPath }, context.openLimits);
+  if (opened.kind !== "gone") streams.names.opened(file.path);
   if (opened.kind !== "refused") return opened.kind === "open" ? opened : { stream, state: "changed" };
+  // Its loss record has made a gap, so no problem needs to hold the watermark.
+  const isWrittenOff =
+    !stream.isMatched && stream.checkpoint?.presence === "missing" && isDone(stream.checkpoint);
+  if (isWrittenOff && opened.problem.code === "path-not-allowed") return { stream, state: "closed" };
   context.problems.set(aboutOf(stream, file), opened.problem);
   if (!stream.isActive || ACCESS_PROBLEMS.has(opened.problem.code)) rememberUnopened(stream, file, streams);
   if (opened.problem.code !== "out-of-descriptors") return { stream, state: "pending" };
@@ -258,7 +263,8 @@ function isOpenElsewhere({ file: { path, stats }, stream }: Opening, context: So
   const isOpen =
     registry.isOpenElsewhere(stats, context) ||
     registry.checkpointsOf(stats).some((checkpoint) => registry.isBusyElsewhere(checkpoint, context));
-  if (isOpen && stream.isMatched) {
+  const isHandedOver = stream.checkpoint?.entry === context.entry.path && stream.checkpoint.path !== path;
+  if (isOpen && stream.isMatched && !isHandedOver) {
     const reason = "another entry ships the same file under another name";
     context.problems.set(path, problem("entries-overlap", { path, more: 0, reason }));
   }

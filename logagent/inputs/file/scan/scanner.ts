@@ -10,6 +10,7 @@ import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 import { reportAmbiguous } from "./ambiguous-files.ts";
 import { applySearched, forgetFinished } from "./apply.ts";
+import { NameEvidence } from "./name-evidence.ts";
 import {
   ABOUT_ROTATED,
   adoptOrphan,
@@ -31,6 +32,7 @@ const RACED_SCANS_MAX = 8;
 /** Scans for the files of one entry, and carries out the resulting plan. */
 export class Scanner {
   readonly planner: ScanPlanner;
+  readonly evidence: NameEvidence;
   readonly #context: SourceContext;
   readonly #streams: Streams;
   /** The number of consecutive scans that raced with a change, by path. */
@@ -46,6 +48,7 @@ export class Scanner {
     this.#context = streams.context;
     this.#streams = streams;
     this.planner = new ScanPlanner(streams);
+    this.evidence = new NameEvidence(streams);
   }
 
   /** Files were renamed during the last scan, so the next one should follow soon. */
@@ -55,7 +58,7 @@ export class Scanner {
 
   /** Like `isStale`, however long that has lasted. An archive that is still being written has this effect too. */
   get mayHaveMissedFiles(): boolean {
-    return this.#racedScans.size > 0;
+    return this.#racedScans.size > 0 || this.evidence.isBehind;
   }
 
   get mayOpenMore(): boolean {
@@ -85,6 +88,7 @@ export class Scanner {
   async scan(options: Abortable): Promise<void> {
     const streams = this.#streams;
     const { entry, deps, timing } = this.#context;
+    this.evidence.beforeScan();
     const names = timing.begin(deps.clock.monotonicMs());
     streams.settle();
     const orphans = deps.registry.takeOrphans(entry.path);
@@ -98,8 +102,10 @@ export class Scanner {
     } else timing.isPartial = true;
     const { findings, steps, atMs } = scanPlan;
     this.#plannedAtMs = deps.clock.monotonicMs();
+    this.evidence.planned(findings);
     try {
       await this.#act(scanPlan, options);
+      this.evidence.afterScan(findings, scanPlan);
     } finally {
       deps.checkpoints.writeNewIds();
     }

@@ -16,6 +16,7 @@
 //   bufferDamaged         archived              the same   the damaged lines
 //   searchEnded           missing               done       the rest; none if the idle rule holds
 //   archiveUnreadable     archived              done       the rest
+//   disallowed            any                   done       the rest
 //   evicted, unowned      unlinked              done       the rest
 //   metadataExpired       unlinked, archived    done       the rest
 //   unmounted             any                   missing    unsaved bytes, of unknown size if written late; done if none are left
@@ -209,6 +210,8 @@ export type StreamEvent =
   | { readonly kind: "rewound" }
   /** The stream's deleted file is closed to free disk space. */
   | { readonly kind: "evicted"; readonly sentTo: number }
+  /** The stream's closed file was renamed to a path outside `allow`, where it has `size` bytes. */
+  | { readonly kind: "disallowed"; readonly size: number }
   /** The stream's deleted file is closed because no entry collects it. */
   | { readonly kind: "unowned" }
   /** The stream's log is long deleted, and the metadata that decides about its lines is still unknown. */
@@ -553,6 +556,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       changes.truncatedBy = "deleted, and held for longer than there was room";
       expectWrites(changes);
       giveUp(next, before, event);
+      return;
+
+    case "disallowed":
+      raiseSeen(changes, event.size);
+      loseRest(next, changes.offset, "renamed to a path outside allow");
+      changes.presence = "missing";
       return;
 
     case "unowned":

@@ -1,9 +1,11 @@
 import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
+import { matchesAny } from "../../../../base/patterns/glob.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { isTemporaryName, NameLog } from "../discovery/name-log.ts";
 import { commit, reportLoss } from "../registry/commit.ts";
 import { type NewlyOpen, OpenFile } from "../registry/open-file.ts";
 import { PollSchedule } from "../registry/poll-schedule.ts";
@@ -32,6 +34,7 @@ export class Streams {
   /** Undefined if the task has no scheduler with inotify. */
   readonly watches: TaskWatches | undefined;
   readonly watched: WatchList;
+  readonly names: NameLog;
   readonly series = new Series();
   readonly archives: HeldArchives;
   readonly #all = new Set<Stream>();
@@ -52,6 +55,7 @@ export class Streams {
     this.context = context;
     this.archives = new HeldArchives(context);
     this.watches = watches;
+    this.names = new NameLog((path) => isLogPath(path, context));
     this.watched = new WatchList(context, watches);
     this.quiet = new QuietFiles(deps.clock, this.watched, context.pacing.everyMs);
     this.#ackOptions = {
@@ -401,4 +405,11 @@ export class Streams {
     this.#draining.delete(stream);
     if (checkpoint !== undefined) this.context.deps.registry.removeInFlight(checkpoint, this.context);
   }
+}
+
+/** The glob comes first, so that unrelated names don't fill the cache of owners. */
+function isLogPath(path: string, context: SourceContext): boolean {
+  const glob = context.patterns.path;
+  if (!matchesAny(context.deps.owners.globsOf(glob), path)) return false;
+  return (!isTemporaryName(path) || isTemporaryName(glob)) && context.matches(path);
 }

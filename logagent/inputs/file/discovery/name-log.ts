@@ -1,0 +1,186 @@
+// Follows files from name to name by inotify's events, from when they match an entry until the agent has opened them.
+// It is pure: scan/name-evidence.ts compares it with the disk.
+
+import { basename, dirname } from "node:path";
+import { isCompressedName, isNamedAfter, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import type { Hint, NameHint } from "./watcher.ts";
+
+/** The default length of the kernel's queue. Only scans find the files beyond it. */
+export const TRACKED_FILES_MAX = 16_384;
+
+/** Such a file is no log, even if a wide glob matches it. Keep the list in rotation/README.md the same. */
+const TEMPORARY_NAMES = [
+  // Vim and nano. Vim tests a directory with 4913, and adds 123 while the name is taken.
+  /^\..*\.sw[a-px]x?$|^(?:4913|5036|5159)$|~$/,
+  // Emacs and GNOME's editors.
+  /^\.#|^#.*#$|^\.goutputstream-/,
+  // `sed -i`, `perl -i` and rsync.
+  /^(?:sed|XX|\..+\.)[A-Za-z0-9]{6}$/,
+  // Atomic writes, locks and sockets.
+  /^\.tmp|\.(?:tmp|temp|new|lock|lck|pid|sock|socket)$/,
+];
+
+type Whereabouts =
+  /** It is at `path`. */
+  | "named"
+  /** It was at `path`, and later events may be missing. */
+  | "unsure"
+  /** It has left `path` for an unknown place, where a search may find it. */
+  | "moved"
+  /** It was deleted at `path`, and a search may find its archive. */
+  | "archived"
+  | "deleted";
+
+export interface TrackedFile {
+  /** The matching path at which it was written. */
+  logPath: string;
+  /** Its last known name. */
+  path: string;
+  state: Whereabouts;
+  /** How it got to `logPath`. `earlier`: before the last scan, so it has a checkpoint unless the entry skips it. */
+  arrival: "created" | "renamed" | "earlier";
+  hasArchive: boolean;
+  /** The numbers of its first and last event. */
+  readonly firstEvent: number;
+  lastEvent: number;
+}
+
+export class NameLog {
+  /** The number of the last event. */
+  events = 0;
+  readonly #isLog: (path: string) => boolean;
+  readonly #files = new Set<TrackedFile>();
+  readonly #byPath = new Map<string, TrackedFile>();
+  /** By cookie: the renames whose second half has not come. */
+  readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
+  #lastSource = "";
+
+  constructor(isLog: (path: string) => boolean) {
+    this.#isLog = isLog;
+  }
+
+  /** Oldest first. */
+  get files(): ReadonlySet<Readonly<TrackedFile>> {
+    return this.#files;
+  }
+
+  /** The other directories that files were renamed to. They must stay watched. */
+  get folders(): readonly string[] {
+    return [...this.#files].flatMap(({ path, logPath }) =>
+      path === logPath || dirname(path) === dirname(logPath) ? [] : dirname(path),
+    );
+  }
+
+  at(path: string): Readonly<TrackedFile> | undefined {
+    return this.#byPath.get(path);
+  }
+
+  add(hint: Hint): void {
+    if (hint.kind === "content") return;
+    this.events += 1;
+    if (hint.kind === "name") this.#change(hint);
+    else
+      for (const file of this.#byPath.values())
+        if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
+  }
+
+  /** The scan saw the file at this path before it read the events, and has now opened it there. So the events are about that file. */
+  opened(path: string): void {
+    const file = this.#byPath.get(path);
+    if (file !== undefined) this.remove(file);
+  }
+
+  /** Call this when the file is accounted for. */
+  remove(file: TrackedFile): void {
+    this.#files.delete(file);
+    if (this.#byPath.get(file.path) === file) this.#byPath.delete(file.path);
+  }
+
+  /** Call this when the file is not where the events say, or can't be shipped from there. */
+  loseTrack(file: TrackedFile): void {
+    this.#byPath.delete(file.path);
+    file.state = "moved";
+  }
+
+  /** Forgets the renames of removed files. */
+  prune(): void {
+    for (const [cookie, { files }] of this.#renames)
+      if (!files.some((file) => this.#files.has(file))) this.#renames.delete(cookie);
+  }
+
+  #change({ path, change, isFolder = false, cookie = 0 }: NameHint): void {
+    if (change === "moved-from") this.#beginRename(path, { cookie, isFolder });
+    else if (change === "moved-to") this.#endRename(path, { cookie, isFolder });
+    else if (change !== undefined && !isFolder) {
+      this.#delete(path);
+      if (change === "created") this.#track(path, "created");
+    }
+  }
+
+  #beginRename(from: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {
+    const files = isFolder
+      ? [...this.#byPath.values().filter(({ path }) => path.startsWith(`${from}/`))]
+      : [this.#byPath.get(from) ?? this.#track(from, "earlier") ?? []].flat();
+    const followed = files.filter(({ state }) => state === "named");
+    if (followed.length > 0) this.#renames.set(cookie, { from, files: followed });
+    for (const file of files) {
+      this.loseTrack(file);
+      file.lastEvent = this.events;
+    }
+    this.#lastSource = from;
+  }
+
+  #endRename(to: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {
+    const { from = "", files = [] } = this.#renames.get(cookie) ?? {};
+    this.#renames.delete(cookie);
+    const replaced = this.#byPath.get(to);
+    // An atomic write replaces a file with its next version.
+    const isVersion = replaced?.arrival === "renamed" || isTemporaryName(this.#lastSource);
+    if (replaced?.logPath === to && isVersion) this.remove(replaced);
+    else this.#delete(to);
+    this.#lastSource = "";
+    const followed = files.filter((file) => this.#files.has(file));
+    if (followed.length === 0 && !isFolder) this.#track(to, "renamed");
+    for (const file of followed) this.#place(file, to + file.path.slice(from.length));
+  }
+
+  #place(file: TrackedFile, path: string): void {
+    this.#delete(path);
+    Object.assign(file, { path, state: "named", lastEvent: this.events });
+    this.#byPath.set(path, file);
+    if (!this.#isLog(path) || isNamedAfter(path, { log: file.logPath })) return;
+    file.logPath = path;
+    if (file.arrival === "created") file.arrival = "renamed";
+  }
+
+  #track(path: string, arrival: TrackedFile["arrival"]): TrackedFile | undefined {
+    if (isCompressedName(path)) {
+      const original = this.#byPath.get(uncompressedPath(path));
+      if (original !== undefined) original.hasArchive = true;
+      return undefined;
+    }
+    if (this.#files.size >= TRACKED_FILES_MAX || !this.#isLog(path)) return undefined;
+    const numbers = { firstEvent: this.events, lastEvent: this.events };
+    const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
+    this.#files.add(file);
+    this.#byPath.set(path, file);
+    return file;
+  }
+
+  #delete(path: string): void {
+    const file = this.#byPath.get(path);
+    if (file === undefined) return;
+    this.#byPath.delete(path);
+    file.lastEvent = this.events;
+    // An editor keeps the old version under this name until it has written the new one.
+    if (path === `${file.logPath}~`) this.remove(file);
+    else if (file.state === "unsure") file.state = "moved";
+    // A rotated file may be compressed into a directory that is not watched.
+    else file.state = file.hasArchive || path !== file.logPath ? "archived" : "deleted";
+  }
+}
+
+export function isTemporaryName(path: string): boolean {
+  const name = basename(path);
+  return TEMPORARY_NAMES.some((pattern) => pattern.test(name));
+}

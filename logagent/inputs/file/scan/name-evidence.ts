@@ -1,0 +1,260 @@
+// Accounts for each file that inotify has reported at a matching path. It ships nothing by itself:
+//
+//   the file is                               result
+//   at a matching path                        the scan opens it, or skips it on purpose
+//   under another name                        it gets a checkpoint, by which the search finds it as a rotated file
+//   under a name of another entry             that entry ships it, from the checkpoint if there is one
+//   closed, and outside `allow`               a loss record for its backlog
+//   moved out of sight, or maybe compressed   a possible loss, unless the search finds a new rotated file of its log
+//   deleted                                   a possible loss
+
+import { lstatSync } from "node:fs";
+import { basename } from "node:path";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { matchesAny } from "../../../../base/patterns/glob.ts";
+import {
+  isCompressedName,
+  unambiguousActiveNames,
+  unambiguousActivePaths,
+} from "../../../../base/patterns/rotated-names.ts";
+import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
+import { isText } from "../../../files/formats.ts";
+import { hashHead } from "../../../files/hash.ts";
+import { openProblem } from "../../../files/open.ts";
+import { realPathOf, statOf } from "../../../files/stat.ts";
+import { msOf, type NamedFile } from "../../../files/times.ts";
+import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
+import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
+import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import type { NameLog, TrackedFile } from "../discovery/name-log.ts";
+import { EXCLUDED } from "../discovery/owners.ts";
+import type { Candidate, Findings } from "../rotation/findings.ts";
+import type { SourceContext } from "../task/context.ts";
+import { createUnseen } from "../task/new-checkpoints.ts";
+import type { Streams } from "../task/streams.ts";
+
+/** An entry gets at most one loss record for missed files in this time. */
+const LOSS_EVERY_MS = 60_000;
+const REASON = "gone before it was opened";
+const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctimeNs: 0n } as const;
+
+type FoundFile = Pick<Candidate, "path" | "logPath" | "stats">;
+
+export class NameEvidence {
+  readonly #streams: Streams;
+  readonly #context: SourceContext;
+  readonly #log: NameLog;
+  /** The number of the last event before the current or last scan. */
+  #scannedEvents = 0;
+  /** The new rotated files of this scan that no event has led to. */
+  #foundBySearch: readonly FoundFile[] = [];
+  /** Monotonic. */
+  #nextLossMs = Number.NEGATIVE_INFINITY;
+
+  constructor(streams: Streams) {
+    this.#streams = streams;
+    this.#context = streams.context;
+    this.#log = streams.names;
+  }
+
+  /** Whether a file from before the last scan is not accounted for. */
+  get isBehind(): boolean {
+    const [oldest] = this.#log.files;
+    return oldest !== undefined && oldest.firstEvent <= this.#scannedEvents;
+  }
+
+  beforeScan(): void {
+    this.#readEvents();
+    this.#scannedEvents = this.#log.events;
+    for (const file of [...this.#log.files]) {
+      if (!needsSearch(file)) continue;
+      this.#context.timing.nextSearchMs = 0;
+      if (file.state === "named") this.#follow(file);
+    }
+  }
+
+  /** Call this after the scan's last stat, and before it opens a file. */
+  planned({ candidates, scanResults }: Findings): void {
+    this.#drain();
+    this.#foundBySearch = [];
+    if (!this.#log.files.values().some(needsSearch)) return;
+    // A glob that matches a rotated name may ship the file as a log of its own.
+    const matched = [...scanResults.values()].flatMap(({ place, checkpoint }) =>
+      place.kind === "live" && checkpoint === undefined
+        ? unambiguousActivePaths(place.path).map((logPath) => ({ ...place, logPath }))
+        : [],
+    );
+    const found = [...candidates.filter(isNewRotated), ...matched];
+    this.#foundBySearch = found.filter(({ path }) => this.#log.at(path) === undefined);
+  }
+
+  afterScan({ racedPaths }: Findings, { hasSearched }: { readonly hasSearched: boolean }): void {
+    const log = this.#log;
+    const isCovered = ({ lastEvent, logPath, path }: TrackedFile) =>
+      lastEvent <= this.#scannedEvents && !racedPaths.has(logPath) && !racedPaths.has(path);
+    for (const file of [...log.files])
+      if (isCovered(file) && log.at(file.path) === file) this.#checkUnopened(file);
+    for (const found of this.#foundBySearch) this.#accountFor(found);
+    this.#foundBySearch = [];
+    this.#reportMissed((file) => file.state === "deleted" || (hasSearched && isCovered(file)));
+    log.prune();
+    if (log.files.values().some(needsSearch)) this.#context.timing.searchSoon();
+  }
+
+  /** Call this while the task still has its watches. The next task has only the checkpoints. */
+  beforeStop(): void {
+    this.#readEvents();
+    for (const file of [...this.#log.files]) if (file.state === "named") this.#follow(file);
+    this.#reportMissed(({ state }) => state === "deleted");
+  }
+
+  /** A new entry with `from: end` owes nothing from before its first scan. */
+  #readEvents(): void {
+    const { entry, deps } = this.#context;
+    this.#drain();
+    if (entry.from === "end" && !deps.checkpoints.wasApplied(entry.path))
+      for (const file of this.#log.files) this.#log.remove(file);
+  }
+
+  /** Saves in a checkpoint where the events have led. */
+  #follow(file: TrackedFile): void {
+    const { path, lastEvent } = file;
+    const { scans, registry } = this.#context.deps;
+    const stats = scans.mounts.refusalBehind(path) === undefined ? statOf(path) : undefined;
+    this.#drain();
+    if (file.lastEvent !== lastEvent || file.state !== "named") return;
+    const known = stats && registry.checkpointsOf(stats).at(-1);
+    if (known !== undefined) this.#moveKnown(known, path);
+    const isAccountedFor =
+      known !== undefined ||
+      this.#isLeftToOtherEntry(file) ||
+      (stats !== undefined && (!stats.isFile() || this.#adopt(file, { path, stats })));
+    if (isAccountedFor) this.#log.remove(file);
+    else this.#log.loseTrack(file);
+    if (stats !== undefined) this.#checkAllowed({ path, stats });
+  }
+
+  /** An open file is read to its end under any name. A closed one can't be opened outside `allow`. */
+  #checkAllowed({ path, stats }: NamedFile): void {
+    const context = this.#context;
+    const checkpoint = context.deps.registry.checkpointsOf(stats).at(-1);
+    if (checkpoint === undefined || !context.owns(checkpoint) || this.#streams.isInFlight(checkpoint)) return;
+    const size = Number(stats.size);
+    if (size > checkpoint.offset && openProblem(path, context.openLimits)?.code === "path-not-allowed")
+      this.#streams.dispatch(checkpoint, { kind: "disallowed", size });
+  }
+
+  #moveKnown(checkpoint: Checkpoint, path: string): void {
+    const { owners } = this.#context.deps;
+    if (!this.#context.owns(checkpoint)) return;
+    this.#streams.noteDirectory(checkpoint, realPathOf(path));
+    const entry = owners.known(owners.ownerOf(path) ?? EXCLUDED);
+    if (entry !== undefined && this.#isLeftToOtherEntry({ path, logPath: checkpoint.path }))
+      this.#streams.dispatch(checkpoint, { kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
+  }
+
+  /** A catch-all entry may match `app.log.1`. That must not take the end of each rotated log past its own entry's redaction. */
+  #isLeftToOtherEntry({ path, logPath }: Pick<TrackedFile, "path" | "logPath">): boolean {
+    const { owners } = this.#context.deps;
+    const owner = owners.ownerOf(path);
+    if (owner === undefined || owner === this.#context.entry.path) return false;
+    if (unambiguousActiveNames(basename(path)).includes(basename(logPath))) return false;
+    const isOfOtherSink = (entry: string) =>
+      owners.known(entry) === undefined && matchesAny(owners.globsOf(entry), path);
+    return owner !== EXCLUDED || owners.entries.some(isOfOtherSink);
+  }
+
+  /** Gives a renamed file a checkpoint, unless the entry skips it. Returns false if no checkpoint could identify it. */
+  #adopt(file: TrackedFile, { path, stats }: NamedFile): boolean {
+    const context = this.#context;
+    const { entry, deps } = context;
+    const { logPath } = file;
+    // On overlayfs, a rename can give a known file another identity.
+    if (file.arrival === "earlier" && this.#hasCheckpoint(logPath)) return true;
+    if (!this.#isOwed(file) || deps.own?.whatIs(path, stats) !== undefined) return true;
+    if (isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), nowMs: deps.clock.wallMs(), isKnown: false }))
+      return true;
+    const renamed = { path, stats, logPath };
+    const needsHash = stats.birthtimeNs === 0n;
+    const head = needsHash
+      ? context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined))
+      : undefined;
+    const fingerprint = head ?? NO_BYTES;
+    if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
+    createUnseen(renamed, { fingerprint, seen: fingerprint.length }, context);
+    return true;
+  }
+
+  /** A matching file that a scan does not open is open already, is ignored, or is no regular file. */
+  #checkUnopened(file: TrackedFile): void {
+    const { path, lastEvent } = file;
+    const isSkipped =
+      this.#context.matches(path) &&
+      unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) !== true;
+    this.#drain();
+    if (file.lastEvent !== lastEvent) return;
+    if (isSkipped) this.#log.remove(file);
+    else this.#log.loseTrack(file);
+  }
+
+  /** Each new rotated file stands for one file that the events have lost track of. */
+  #accountFor({ path, logPath, stats }: FoundFile): void {
+    if (this.#log.files.size === 0 || this.#context.deps.registry.checkpointsOf(stats).length === 0) return;
+    const ofLog = [...this.#log.files].filter(
+      (file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath),
+    );
+    const archived = ofLog.findLast(({ state }) => state === "archived" && isCompressedName(path));
+    const file = archived ?? ofLog.findLast(({ state }) => state === "moved" || state === "unsure");
+    if (file !== undefined) this.#log.remove(file);
+  }
+
+  #reportMissed(isMissed: (file: TrackedFile) => boolean): void {
+    const { entry, deps } = this.#context;
+    const gone = [...this.#log.files].filter(isMissed);
+    for (const file of gone) this.#log.remove(file);
+    // The search looks for the earlier targets of a symlink.
+    const paths = gone
+      .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
+      .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
+    for (const [topic, [path = ""]] of Map.groupBy(paths, (one) => topicOfFile(entry, one))) {
+      const cause = `possible loss (${describeLossReason(REASON)})`;
+      // Without a loss record, the watermark still needs a gap.
+      if (deps.clock.monotonicMs() < this.#nextLossMs)
+        deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic, path, cause });
+      else this.#recordLoss(path);
+    }
+  }
+
+  /** A loss record needs a stream, so the file gets one that ends at once. */
+  #recordLoss(path: string): void {
+    const file = { path, logPath: path, stats: NO_FILE };
+    const checkpoint = createUnseen(file, { fingerprint: NO_BYTES, seen: 0 }, this.#context);
+    this.#streams.dispatch(checkpoint, { kind: "streamsMissed", reason: REASON });
+    this.#streams.dispatch(checkpoint, { kind: "forgotten" });
+    this.#nextLossMs = this.#context.deps.clock.monotonicMs() + LOSS_EVERY_MS;
+  }
+
+  /** A file that appears under a rotated name of a log is that log's copy or backup. The search compares its bytes. */
+  #isOwed({ logPath }: TrackedFile): boolean {
+    const isLog = (log: string) =>
+      this.#hasCheckpoint(log) || (this.#context.matches(log) && statOf(log) !== undefined);
+    return !this.#context.isForeign(logPath) && !unambiguousActivePaths(logPath).some(isLog);
+  }
+
+  #hasCheckpoint(path: string): boolean {
+    return [...this.#context.deps.checkpoints.ofPath(path)].length > 0;
+  }
+
+  #drain(): void {
+    this.#streams.watches?.drain();
+  }
+}
+
+function needsSearch({ state, path, logPath }: TrackedFile): boolean {
+  return (state !== "named" && state !== "deleted") || path !== logPath;
+}
+
+function isNewRotated({ origin, classification }: Candidate): boolean {
+  const isOfKnownStream = origin.kind === "new" && origin.emptyOrphan !== undefined;
+  return classification?.kind === "rotated" && origin.kind !== "copy" && !isOfKnownStream;
+}

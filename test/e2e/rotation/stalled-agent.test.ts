@@ -1,0 +1,189 @@
+// Real programs and the real inotify. The agent is stalled while a command runs.
+import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { basename } from "node:path";
+import { suite, type TestContext, test } from "node:test";
+import type { FileEntry } from "../../../conf/collect/entry.ts";
+import { compileAllowList } from "../../../logagent/files/open.ts";
+import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discovery/name-log.ts";
+import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
+import { TailTask } from "../../../logagent/inputs/file/input.ts";
+import { ScanPlanner } from "../../../logagent/inputs/file/scan/planner.ts";
+import { ensureLogrotate } from "../../support/deps/programs.js";
+import { SourceFixture } from "../../support/source-fixture.ts";
+
+const { program, libraries } = await ensureLogrotate();
+
+interface Setup {
+  readonly entries?: readonly (Partial<FileEntry> & { readonly path: string })[];
+  readonly before?: string;
+  readonly allow?: string;
+}
+
+async function start(
+  t: TestContext,
+  { entries = [{ path: "*.log" }], before = ":", allow = "**" }: Setup = {},
+) {
+  const fixture = await SourceFixture.open();
+  const watcher = new Watcher(fixture);
+  await watcher.open();
+  const ignore = () => undefined;
+  const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
+  // Files have the kernel's times.
+  t.mock.method(fixture.clock, "wallMs", Date.now);
+  const deps = { ...fixture.deps, allow: compileAllowList([fixture.path(allow)]) };
+  const tasks = entries.map(
+    (one) => new TailTask(fixture.entry({ ...one, path: fixture.path(one.path) }), deps, scheduler),
+  );
+  t.after(async () => {
+    for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
+    watcher.close();
+    await fixture[Symbol.asyncDispose]();
+  });
+  async function run(command: string, { polls = 8, everyMs = 1_000 } = {}): Promise<void> {
+    execSync(command, { cwd: fixture.path(""), stdio: "pipe" });
+    for (let poll = 0; poll < polls; poll += 1) {
+      fixture.clock.advance(everyMs);
+      watcher.drain();
+      watcher.files.watchAgain();
+      for (const task of tasks) {
+        await task.tick();
+        await task.source.idle();
+      }
+    }
+  }
+  await run(before, { polls: 2 });
+  return {
+    run,
+    tasks,
+    lines: () => fixture.sink.lines(),
+    losses: () =>
+      fixture.checkpoints.newestLosses.map(({ path, to, reason }) => `${basename(path)} ${to}: ${reason}`),
+    warnings: () => fixture.logged.filter(({ level }) => level >= 40),
+  };
+}
+
+suite("a file that the agent never saw at its path is shipped without a warning", () => {
+  const cases: Record<string, Setup & { readonly command: string }> = {
+    "after two renames": { command: "echo 1 > a.log; mv a.log x; mv x done-4711" },
+    "if it is renamed onto a log": { command: "echo 1 > part.log; mv part.log a.log" },
+    "if it is compressed": { command: "echo 1 > a.log; gzip a.log" },
+    "if its new name is excluded": {
+      entries: [{ path: "*", excludePaths: ["/**/*.done"] }],
+      command: "echo 1 > a; mv a a.done",
+    },
+    "if it is moved to a directory that another entry watches": {
+      entries: [{ path: "a/*.log" }, { path: "b/*.txt" }],
+      before: "mkdir a b",
+      command: "echo 1 > a/a.log; mv a/a.log b/x; mv b/x b/y",
+    },
+    "if its directory is renamed": {
+      entries: [{ path: "*/*.log" }],
+      before: "mkdir a",
+      command: "echo 1 > a/a.log; mv a b",
+    },
+    "and another program's file that takes its name is not": {
+      command: "echo 1 > a.log; mv a.log x; mv x y; echo 2 > x",
+    },
+  };
+  for (const [name, setup] of Object.entries(cases))
+    test(name, async (t) => {
+      const agent = await start(t, setup);
+      await agent.run(setup.command);
+      assert.deepEqual([agent.lines(), agent.warnings()], [["1"], []]);
+    });
+});
+
+suite("a possible loss names a new file that", () => {
+  for (const [name, command] of Object.entries({
+    "is deleted": "echo 1 > a.log; rm a.log",
+    "is renamed and deleted": "echo 1 > a.log; mv a.log x; rm x",
+    "is renamed and overwritten": "echo 1 > a.log; mv a.log x; echo 2 > y; mv y x",
+    "is moved out of the watched directories": "echo 1 > a.log; mv a.log ..",
+    "is moved in and deleted": "echo 1 > ../x; mv ../x a.log; rm a.log",
+  }))
+    test(name, async (t) => {
+      const agent = await start(t);
+      await agent.run(command);
+      assert.deepEqual([agent.lines(), agent.losses()], [[], ["a.log unknown: gone before it was opened"]]);
+    });
+});
+
+suite("there is no loss record after", () => {
+  const logrotate = (options: string, times = 3) =>
+    `printf '%s\\n' "$PWD/a.log {" 'rotate 9' ${options} '}' > ../conf; chmod 644 ../conf; for i in $(seq ${times}); do echo line $i >> a.log; sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s ../state ../conf; done`;
+  const cases: readonly (readonly [name: string, command: string])[] = [
+    ["sed -i", "sed -i s/0/1/ a.log; sed -i s/1/2/ a.log"],
+    [
+      "the calls of Vim",
+      ": > .a.log.swp; for i in 1 2; do : > 4913; rm 4913; mv a.log a.log~; echo $i > a.log; rm a.log~; done; rm .a.log.swp",
+    ],
+    ["the calls of rsync", "for i in 1 2; do echo $i > .a.log.Xy12a$i; mv .a.log.Xy12a$i a.log; done"],
+    ["atomic writes", "for i in 1 2 3; do echo $i > next.log; mv next.log a.log; done"],
+    ["lock files and directories", "touch a.lock a.pid; mkdir d.log; rm -r a.lock a.pid d.log"],
+    ["an excluded file", "echo 1 > debug.log; rm debug.log"],
+    ["an open log is moved back and deleted", "mv a.log x; mv x a.log; rm a.log"],
+    [
+      "the kubelet's rotation",
+      "r=a.log.20270101-101010; mv a.log $r; : > a.log; gzip -c $r > $r.tmp; mv $r.tmp $r.gz; rm $r",
+    ],
+    ["logrotate with compress", logrotate("create compress")],
+    ["logrotate with olddir", logrotate("create compress delaycompress 'olddir old'")],
+    ["logrotate with dateext", `rm a.log; ${logrotate("nocreate dateext", 1)}`],
+    ["logrotate with copytruncate", logrotate("copytruncate compress", 1)],
+  ];
+  for (const [name, command] of cases) {
+    for (const path of ["*.log", "{*,.*}"])
+      test(`${name}, with ${path}`, async (t) => {
+        const entries = [{ path, excludePaths: ["/**/debug.log"] }];
+        const agent = await start(t, { entries, before: "mkdir old; echo 0 > a.log" });
+        await agent.run(command);
+        assert.deepEqual(agent.losses(), []);
+      });
+  }
+
+  test("the end of a FIFO, a dangling symlink or an ignored file that a scan has seen", async (t) => {
+    const agent = await start(t, { entries: [{ path: "*.log", ignoreOlderThanSeconds: 60 }] });
+    await agent.run(
+      "mkfifo a.log; ln -s none b.log; echo 1 | tee c.log > d.log; touch -d 2001-01-01 c.log d.log",
+    );
+    await agent.run("rm a.log b.log c.log; mv d.log x");
+    assert.deepEqual([agent.lines(), agent.losses()], [[], []]);
+  });
+});
+
+test("another entry that matches the new name continues from the checkpoint", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "*.log" }, { path: "*.txt", topic: "u" }],
+    before: "echo 1 > a.log",
+  });
+  await agent.run("mv a.log b.txt; echo 2 >> b.txt; echo 3 > c.log; mv c.log d.txt");
+  assert.deepEqual([agent.lines().toSorted(), agent.warnings()], [["1", "2", "3"], []]);
+  assert.deepEqual(
+    agent.tasks.map(({ status }) => status.linesAcked),
+    [1, 2],
+  );
+});
+
+test("a backlog outside allow gets one loss record with its range", async (t) => {
+  const agent = await start(t, { allow: "*.log" });
+  await agent.run("echo 1 > a.log; mv a.log done", { polls: 25 });
+  const expected = ["unknown", 2].map((to) => `a.log ${to}: renamed to a path outside allow`);
+  assert.deepEqual([agent.lines(), agent.losses()], [[], expected]);
+  assert.ok(agent.tasks[0]?.status.problems.every(({ code }) => code !== "path-not-allowed"));
+});
+
+test("an isolated new, deleted or missed log causes no full scan", async (t) => {
+  const agent = await start(t, { before: "echo 1 | tee a.log > b.log" });
+  const { mock } = t.mock.method(ScanPlanner.prototype, "plan");
+  for (const command of ["echo 2 > c.log", "rm c.log", "echo 3 > d.log; rm d.log"])
+    await agent.run(command, { polls: 1, everyMs: 150 });
+  assert.deepEqual([mock.callCount(), agent.losses()], [0, ["d.log unknown: gone before it was opened"]]);
+});
+
+test("the log of names is bounded", () => {
+  const log = new NameLog(() => true);
+  for (let file = 0; file <= TRACKED_FILES_MAX; file += 1)
+    log.add({ kind: "name", change: "created", path: `/${file}` });
+  assert.equal(log.files.size, TRACKED_FILES_MAX);
+});
