@@ -1,7 +1,6 @@
 import { mkdirSync, readdirSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { invariant } from "../../../base/invariant.ts";
-import type { Logger } from "../../../base/log/logger.ts";
 import { type AgentConfig, agentConfigSchema } from "../../../conf/agent/config.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { Collector } from "../../../logagent/control/collector.ts";
@@ -16,6 +15,7 @@ import { Taps } from "../../../logagent/runtime/taps.ts";
 import type { CheckpointStore } from "../../../logagent/state/checkpoints/checkpoint-store.ts";
 import { dataPath } from "../../../logagent/state/data-files.ts";
 import type { DyingDisk } from "./dying-disk.ts";
+import type { ModelInotify } from "./model-inotify.ts";
 import { ModelPlatform, type PlatformOptions } from "./model-platform.ts";
 import { ModelStore } from "./model-store.ts";
 
@@ -28,7 +28,6 @@ const FIRST_SENDER: Sender = { ip: "10.0.0.1", partitionBy: "10.0.0.1" };
 const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 
 export interface LifeOptions extends PlatformOptions {
-  readonly logger: Logger;
   /** Without it, the tasks get no barrier until the agent stops. */
   readonly store?: ModelStore | undefined;
   readonly dataDir: string;
@@ -79,6 +78,7 @@ export class AgentLife {
     // Archives are decompressed into the real folder.
     mkdirSync(dataPath(config.dataDir, "checkpoints"), { recursive: true });
     const platform = new ModelPlatform(options);
+    await platform.watcher?.open();
     const host = { state: NO_CONFIG };
     const collector = await Collector.open(config, {
       platform,
@@ -121,8 +121,20 @@ export class AgentLife {
     await this.finish(supervisor.settled());
   }
 
+  get inotify(): ModelInotify | undefined {
+    return this.#options.inotify;
+  }
+
   async poll(): Promise<void> {
-    const { task } = this.#parts.platform;
+    const isLate = this.inotify?.settings.wakes === "after the poll";
+    if (!isLate) this.inotify?.wake();
+    await this.#tick();
+    if (isLate && !this.disk.isDead && this.inotify?.wake() === true) await this.#tick();
+  }
+
+  async #tick(): Promise<void> {
+    const { task, watcher } = this.#parts.platform;
+    watcher?.files.watchAgain();
     if (task === undefined) await this.rest();
     // If the data disk is dead, the poll never finishes.
     else await this.finish(Promise.all([task.tick(), this.#pollDuringScan(task.source)]));

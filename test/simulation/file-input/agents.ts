@@ -12,6 +12,7 @@ import { AgentLife, type LifeOptions } from "./agent-life.ts";
 import { DataDisk } from "./data-disk.ts";
 import { copyOfDataDir } from "./data-folder.ts";
 import type { History } from "./history.ts";
+import { ModelInotify } from "./model-inotify.ts";
 import { type ModelDelivery, ModelSink, type SteeredSink } from "./model-sink.ts";
 import { ModelStore } from "./model-store.ts";
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
@@ -228,7 +229,11 @@ export abstract class Agents {
     const { history, random } = this.options;
     const { chunkPoolBytes, openFilesMax, isWide, pollsDuringScan, flushIntervalMs } = history.settings;
     let life: AgentLife | undefined;
+    const { inotify: watched, hasImage } = history.settings;
+    const inotify = watched && new ModelInotify(history.world, history.revealed, watched);
+    history.revealed.reader = inotify;
     life = await AgentLife.begin({
+      ...(inotify && { inotify, isExt4: !hasImage }),
       ...edges,
       disk: this.dataDisk.forProcess(),
       dataDir: this.dataDisk.dataDir,

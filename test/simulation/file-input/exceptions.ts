@@ -119,11 +119,11 @@ export function findException(kind: ExceptionKind, ...args: Parameters<Exception
   return Object.entries<Exception>(EXCEPTIONS[kind]).find(([, applies]) => applies(...args))?.[0];
 }
 
-/** No agent has opened it, or only just before a crash, and none had to. */
+/** No agent has opened it, or only just before a crash, none had to, and no event has revealed it. */
 function isUnseen(content: Content, history: History): boolean {
   const { seen, polledMs, unreachableAt } = history.of(content);
   const hadToOpen = polledMs >= OPENED_WITHIN_MS && history.settings.openFilesMax >= ENOUGH;
-  return seen === undefined && unreachableAt !== undefined && !hadToOpen;
+  return seen === undefined && unreachableAt !== undefined && !hadToOpen && !history.revealed.has(content);
 }
 
 /** The agent saw all of `older`, and its file still has that size, with a later mtime. */

@@ -4,6 +4,8 @@ import type { TestContext } from "node:test";
 import { hashHead } from "../../../logagent/files/hash.ts";
 import { MountTable } from "../../../logagent/files/mounts.ts";
 import { WrittenEnd } from "../../../logagent/files/zero-padding.ts";
+import { NameLog } from "../../../logagent/inputs/file/discovery/name-log.ts";
+import type { Hint } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { OpenFile } from "../../../logagent/inputs/file/registry/open-file.ts";
 import { DirectoryView } from "../../../logagent/inputs/file/rotation/directory-view.ts";
 import { Cursor, LogPath, Stream } from "../../../logagent/inputs/file/stream/stream.ts";
@@ -111,6 +113,27 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   "preallocated zeros that count as written": (mock) =>
     mock.method(WrittenEnd.prototype, "find", (_fd: number, size: number) => size),
 };
+
+/** Only an agent with inotify can have these. */
+export const WATCHED_FAULTS: Readonly<Record<string, Fault>> = {
+  "a rename whose halves are not paired": (mock) =>
+    changeHints(mock, (hint) =>
+      hint.kind === "name" && hint.change === "moved-to" ? { ...hint, cookie: 0 } : hint,
+    ),
+  "a short-lived file that is not reported": (mock) =>
+    changeEvents(mock, (event) =>
+      event.kind === "streamsMissed" && event.reason === "gone before it was opened"
+        ? { kind: "ended" }
+        : event,
+    ),
+};
+
+function changeHints(mock: Mock, change: (hint: Hint) => Hint): void {
+  const { add } = NameLog.prototype;
+  mock.method(NameLog.prototype, "add", function (this: NameLog, hint: Hint) {
+    add.call(this, change(hint));
+  });
+}
 
 /** Changes each event on its way to the state machine. */
 export function changeEvents(mock: Mock, change: (event: StreamEvent) => StreamEvent): void {

@@ -5,6 +5,7 @@ import { CodedError } from "../../../base/errors.ts";
 import { compileGlob, matchesAny } from "../../../base/patterns/glob.ts";
 import type { Content } from "./content.ts";
 import type { Inode } from "./inode.ts";
+import { RevealedFiles } from "./revealed.ts";
 import type { Settings } from "./scenario.ts";
 import { showAsWorld } from "./shown-stats.ts";
 import { UnobservedChanges } from "./unobserved.ts";
@@ -83,6 +84,7 @@ export class History implements FsWatcher {
   readonly world: World;
   readonly settings: Settings;
   readonly unobserved: UnobservedChanges;
+  readonly revealed = new RevealedFiles();
   /** The number of the current operation. */
   now = 0;
   /** File system calls so far. */
@@ -201,6 +203,7 @@ export class History implements FsWatcher {
   isReachable(content: Content): boolean {
     if (this.isMatched(content)) return true;
     if (this.isOpen(content)) return content.inode.wasRelinked !== true || !this.#isRewrite(content);
+    if (content.exists && content.inode.btimeNs !== 0n && this.revealed.isFollowed(content)) return true;
     return content.exists && (this.#isKnownAndRenamed(content) || this.#isRecognizedAsRotated(content));
   }
 
@@ -296,6 +299,7 @@ export class History implements FsWatcher {
       trace.polledMs += elapsedMs;
       trace.closedMs = this.isOpen(content) ? 0 : (trace.closedMs ?? 0) + elapsedMs;
     }
+    if (canWrite) this.revealed.polled(elapsedMs);
     this.#entryPoll ??= this.#polls;
     this.#polls += 1;
     if (!canWrite) this.#memories.length = 1;
@@ -355,6 +359,7 @@ export class History implements FsWatcher {
   /** The next agent has only the committed positions. */
   lostData(): void {
     this.#hasLostData = true;
+    this.revealed.clear();
     for (const trace of this.#traces.values()) trace.keptTo = undefined;
     this.#restore({ ...NO_MEMORY, views: new Map(this.#committed), entryPoll: undefined });
   }

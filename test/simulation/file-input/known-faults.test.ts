@@ -1,11 +1,12 @@
 // Open bugs: scenarios in which the agent still breaks an invariant. Each test is an expected failure. It fails when the bug is
-// fixed, and the scenario then moves to regressions.test.ts.
+// fixed, and the scenario then moves to regressions.test.ts. A `faultOfPolling` must pass if the agent has inotify.
 import { suite } from "node:test";
 import type { Operation, Scenario } from "./scenario.ts";
 import {
   ackAll,
   append,
   copytruncate,
+  faultOfPolling,
   knownFault,
   longLine,
   poll,
@@ -16,7 +17,7 @@ import {
 } from "./scenario-test.ts";
 
 suite("not yet true: a file that was rotated unseen is shipped or reported", () => {
-  knownFault(
+  faultOfPolling(
     "if the log before it was a hard link of another log",
     "unseen bytes are shipped or reported as a possible loss",
     "The checkpoint has only the other log's path, so this path seems to have had no file.",
@@ -76,7 +77,7 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if the clock goes back before three rotations, and forward right after them",
     "unseen bytes are shipped or reported as a possible loss",
     "It reports no possible loss, although the folder has files with the log's rotated names.",
@@ -127,7 +128,7 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if it is moved away in the kernel tick of its creation, and gets its first line later",
     "unseen bytes are shipped or reported as a possible loss",
     "It looks like another program's new file. Only inotify's rename events show that it was at the path.",
@@ -144,7 +145,7 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if it is created, moved away and written to between two polls, and its path stays empty",
     "unseen bytes are shipped or reported as a possible loss",
     "The write hides the rename, so it looks like another program's new file. Only inotify's rename events show that it was at the path.",
@@ -287,7 +288,7 @@ suite("not yet true: there is no false alarm", () => {
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if another log is created and moved away in the kernel tick of a log's deletion",
     "a possible loss is reported only if one was possible",
     "The moved file's times fit the deleted log's path. Only inotify's rename events show where it was.",
@@ -572,7 +573,7 @@ suite("not yet true: no line arrives behind the watermark", () => {
       ops: [append, copytruncate, { op: "poll", ms: 1 }, poll, poll, poll, { op: "crash" }],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if its log is created and gets a dated name in one kernel tick, and the path stays empty for a while",
     "the watermark passes only lines that are accounted for",
     "The file looks as if it was written under its dated name. Only inotify's rename events show that it was at the path.",
@@ -592,7 +593,7 @@ suite("not yet true: no line arrives behind the watermark", () => {
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if its log is rotated between its entry's start and the first scan, and is written again",
     "the lines of a complete time have arrived",
     "The first search takes the file for older than the entry. Only inotify's rename events show that it is not.",
@@ -611,7 +612,7 @@ suite("not yet true: no line arrives behind the watermark", () => {
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if an unseen empty log is moved away, and is written under its new name",
     "the watermark passes only lines that are accounted for",
     "The write hides the rename. Only inotify's rename events show that the file was at the path.",
@@ -662,7 +663,7 @@ suite("not yet true: no line arrives behind the watermark", () => {
   knownFault(
     "if a copy from before its entry's first scan is compressed during that scan",
     "the watermark passes only lines that are accounted for",
-    "The archive has the mtime of a copy that seems older than the entry. Only inotify's events show that it is not.",
+    "The archive has the mtime of a copy that seems older than the entry. The copy never had a matching name, so the agent doesn't follow its events.",
     {
       glob: "current",
       barriers: "periodic",

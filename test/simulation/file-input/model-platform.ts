@@ -3,8 +3,10 @@ import "../../../logagent/exactly-once/exactly-once.ts";
 import assert from "node:assert/strict";
 import type { Clock } from "../../../base/async/clock.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
+import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import { MountTable } from "../../../logagent/files/mounts.ts";
+import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import type { TaskScheduler } from "../../../logagent/inputs/file/scheduler.ts";
 import type { SinkDeps, SinkOptions } from "../../../logagent/outputs/options.ts";
@@ -12,6 +14,10 @@ import type { Sink, TransactionalSink } from "../../../logagent/outputs/output.t
 import type { Output, Platform } from "../../../logagent/runtime/platform.ts";
 import { CountedScans } from "./counted-scans.ts";
 import { DyingDisk } from "./dying-disk.ts";
+import type { ModelInotify } from "./model-inotify.ts";
+
+/** Some scenarios have more files. */
+const WATCHED_FILES_MAX = 6;
 
 export interface PlatformOptions {
   readonly disk: Disk;
@@ -24,9 +30,13 @@ export interface PlatformOptions {
   readonly onTask?: (task: TailTask) => void;
   readonly logs: string;
   readonly isWide: boolean;
+  /** Default: ext4 if `isWide`, or else overlayfs. */
+  readonly isExt4?: boolean;
+  readonly inotify?: ModelInotify | undefined;
+  readonly logger: Logger;
 }
 
-/** The edges of one simulated agent process. It has no inotify watches and no threads, and polls only when the scenario says so. */
+/** The edges of one simulated agent process. It has no threads, and polls only when the scenario says so. */
 export class ModelPlatform implements Platform {
   readonly disk: DyingDisk;
   readonly clock: Clock;
@@ -35,11 +45,12 @@ export class ModelPlatform implements Platform {
   readonly wideFilesMin?: number;
   /** The errors of work that nobody awaits, and those that the agent only logs. */
   readonly failures: unknown[] = [];
+  readonly watcher: Watcher | undefined;
   task: TailTask | undefined;
   readonly #options: PlatformOptions;
 
   constructor(options: PlatformOptions) {
-    const { disk, clock, random, logs, isWide } = options;
+    const { disk, clock, random, logs, isWide, isExt4 = isWide, inotify, logger } = options;
     this.#options = options;
     this.disk = new DyingDisk(disk);
     this.clock = {
@@ -50,8 +61,11 @@ export class ModelPlatform implements Platform {
     };
     this.random = random;
     this.scans = new CountedScans(
-      new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${isWide ? "ext4" : "overlay"} disk rw` }),
+      new MountTable({ read: () => `1 0 0:1 / ${logs} rw - ${isExt4 ? "ext4" : "overlay"} disk rw` }),
     );
+    this.watcher =
+      inotify &&
+      new Watcher({ clock, logger, watchedFilesMax: WATCHED_FILES_MAX, openInotify: async () => inotify });
     if (isWide) this.wideFilesMin = 1;
   }
 
@@ -80,13 +94,16 @@ export class ModelPlatform implements Platform {
 
   newScheduler(): TaskScheduler {
     return {
+      ...(this.watcher && { watcher: this.watcher }),
       add: (task) => {
         assert.ok(task instanceof TailTask);
         this.task = task;
         this.#noteFailuresOf(task);
         this.#options.onTask?.(task);
+        if (this.watcher !== undefined) task.startWatching();
       },
       remove: (task) => {
+        this.#options.inotify?.taskEnded();
         if (task === this.task) this.task = undefined;
       },
       requestTick: () => undefined,

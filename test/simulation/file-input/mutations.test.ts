@@ -3,9 +3,9 @@ import { syncBuiltinESMExports } from "node:module";
 import { suite, type TestContext, test } from "node:test";
 import { seedsFrom } from "../../support/simulation/seeds-from.ts";
 import { Violation } from "../../support/simulation/violation.ts";
-import { FAULTS, type Fault } from "./faults.ts";
+import { FAULTS, type Fault, WATCHED_FAULTS } from "./faults.ts";
 import { FAULTS as EXACTLY_ONCE_FAULTS } from "./once/faults.ts";
-import { scenarioOf } from "./plan.ts";
+import { scenarioOf, watchedScenarioOf } from "./plan.ts";
 import { FAULTS as RECORD_FAULTS } from "./records/faults.ts";
 import type { Settings } from "./scenario.ts";
 import { simulate } from "./simulation.ts";
@@ -70,13 +70,20 @@ suite("the oracle finds", () => {
     test(name, (t) => find(t, fault, "at-least-once"));
   for (const [name, fault] of Object.entries(EXACTLY_ONCE_FAULTS))
     test(name, (t) => find(t, fault, "exactly-once"));
+  for (const [name, fault] of Object.entries(WATCHED_FAULTS))
+    test(name, (t) => find(t, fault, "at-least-once", watchedScenarioOf));
 });
 
 /** Looks for a seed that violates an invariant with the bug, and passes without it. */
-async function find(t: TestContext, switchOn: Fault, delivery: Settings["delivery"]): Promise<void> {
+async function find(
+  t: TestContext,
+  switchOn: Fault,
+  delivery: Settings["delivery"],
+  generate: typeof watchedScenarioOf = scenarioOf,
+): Promise<void> {
   for (const seed of seedsFrom(FIRST_SEEDS[t.name] ?? 1, SEEDS_MAX)) {
     // Many of these bugs show only in the last replay and verification. collector-mutations.test.ts covers stops and watermarks.
-    const { barriers: _barriers, ending: _ending, ...scenario } = scenarioOf(seed, delivery);
+    const { barriers: _barriers, ending: _ending, ...scenario } = generate(seed, delivery);
     switchOn(t.mock);
     const { violation } = await simulate(scenario);
     t.mock.reset();

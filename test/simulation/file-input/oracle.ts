@@ -10,6 +10,7 @@ import { type LossScope, scopeOf, watchLosses } from "./loss-scope.ts";
 import { ENOUGH } from "./scenario.ts";
 
 const LF = 10;
+const MINUTE_MS = 60_000;
 
 /** Consecutive lines of one file id. */
 export interface Batch {
@@ -288,6 +289,13 @@ export class Oracle {
     return scope.stream.has(original) || (loss.to === "unknown" && scope.window.has(original));
   }
 
+  /** Such a loss record stands for all files that its entry misses within a minute. verdicts.ts demands a gap for each. */
+  #coversUnopened({ reason, noticedAtMs }: Loss, content: Content): boolean {
+    const { seen, leftMs } = this.#history.of(content);
+    if (reason !== "gone before it was opened" || seen !== undefined || leftMs === undefined) return false;
+    return this.#history.hasClockJumped || leftMs < noticedAtMs + MINUTE_MS;
+  }
+
   #findDebt(content: Content, settled: ByteSet, reported = this.#reported): Violation | undefined {
     const { unreachableAt, seenSinceCrash, keptTo = 0, hadReadError } = this.#history.of(content);
     const debt = (invariant: string, to: number) => {
@@ -305,7 +313,9 @@ export class Oracle {
     );
     for (const loss of losses)
       if (loss.to !== "unknown" && this.#mayBeAbout(loss, content)) settled.add(loss.from, loss.to);
-    const isPossibleLossReported = losses.some(({ to }) => to === "unknown");
+    const isPossibleLossReported =
+      losses.some(({ to }) => to === "unknown") ||
+      reported.some((loss) => this.#coversUnopened(loss, content));
     return (
       debt("seen bytes are shipped or in a loss record", seenSinceCrash) ??
       (isPossibleLossReported

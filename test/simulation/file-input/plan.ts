@@ -124,6 +124,29 @@ export function supportedScenarioOf(seed: number, delivery: Settings["delivery"]
   return withinSupportedConditions(scenarioOf(seed, delivery));
 }
 
+/** The supported scenario of a seed with inotify, and with a few short-lived logs that only its events reveal. */
+export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = scenarioOf(seed, delivery);
+  const rng = new Rng(seed + VARIANT_SEED_OFFSET);
+  const inotify = {
+    ...rng.pick([{}, { wakes: "at once" }, { wakes: "after the poll" }] as const),
+    ...(rng.chance(0.25) && { queueMax: 2 + rng.below(10) }),
+    ...(rng.chance(0.5) && { isFlat: true }),
+  };
+  const ops = scenario.ops.flatMap((op, index): Operation[] => {
+    if (op.op !== "poll" || scenario.glob?.includes("*") !== true || !rng.chance(0.1)) return [op];
+    const log = `app-job${index}x.log`;
+    const end = rng.pick<FileOperation[]>([
+      [{ op: "delete", log }],
+      [{ op: "rename", log, to: `${rng.pick(["", "", "old/", "far/away/"])}done-${index}x` }],
+      [{ op: "rotate", log, noCreate: true }, { op: "compress" }],
+    ]);
+    const race: Operation = { op: "poll", afterCalls: rng.below(CALLS_PER_POLL), during: end };
+    return [{ op: "append", log }, ...(rng.chance(0.3) ? [race] : end), op];
+  });
+  return withinSupportedConditions({ ...scenario, inotify, ops });
+}
+
 /** The supported scenario of a seed, with an idle hour before some of the changes that replace a log. */
 export function idleScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = supportedScenarioOf(seed, delivery);

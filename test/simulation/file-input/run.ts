@@ -7,6 +7,7 @@ import {
   scenarioOf,
   supportedScenarioOf,
   unreadableScenarioOf,
+  watchedScenarioOf,
 } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
@@ -36,6 +37,8 @@ const { values } = parseArgs({
     unreadable: { type: "boolean", default: false },
     /** Only the conditions of supported.ts, in which every seed must pass. */
     supported: { type: "boolean", default: false },
+    /** Supported histories in which the agent has inotify. */
+    watched: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -54,13 +57,16 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
-const variant = (["idle", "unreadable", "ordinary", "supported"] as const).find((name) => values[name]);
+const variant = (["watched", "idle", "unreadable", "ordinary", "supported"] as const).find(
+  (name) => values[name],
+);
 const totalPath =
   values.total ??
   `.cache/model/total${delivery === "exactly-once" ? "-exactly-once" : ""}${variant ? `-${variant}` : ""}.json`;
 
 const generate = variant
   ? {
+      watched: watchedScenarioOf,
       idle: idleScenarioOf,
       ordinary: ordinaryScenarioOf,
       unreadable: unreadableScenarioOf,

@@ -58,6 +58,12 @@ export function knownFault(
     });
 }
 
+/** A known fault of an agent that only polls. With inotify, the scenario keeps all invariants. */
+export function faultOfPolling(name: string, invariant: string, fault: string, scenario: Scenario): void {
+  knownFault(`${name}, without inotify`, invariant, fault, scenario);
+  test(`but it is true with inotify ${name}`, () => assertHolds({ ...scenario, inotify: {} }));
+}
+
 /** Asserts that the scenario's silent loss is still one after each of its logs has lost another line, and has a loss record for it. */
 export async function assertNotExcused(scenario: Scenario): Promise<void> {
   const logs = new Set(scenario.ops.map((op) => ("log" in op && op.log) || DEFAULT_LOG));

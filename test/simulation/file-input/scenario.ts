@@ -40,8 +40,19 @@ export interface Settings {
   readonly barriers?: "periodic" | "urgent";
   /** Shortly before each poll, inotify reports one name of the log directory. Its other events are lost. */
   readonly reportsNames?: true;
+  /** The agent has inotify, and the file system is ext4 unless it has an image. Without this setting, the agent only polls. */
+  readonly inotify?: InotifySettings;
   /** For file ids, torn writes and commits in doubt. */
   readonly randomSeed: number;
+}
+
+export interface InotifySettings {
+  /** When the agent learns that events are queued. The default is before its next poll. After a stall, its timers fire first. */
+  readonly wakes?: "at once" | "after the poll";
+  /** The queue overflows after this many events. */
+  readonly queueMax?: number;
+  /** The log directory starts without subdirectories, which would rule out a partial scan. */
+  readonly isFlat?: boolean;
 }
 
 /** The options of the entry. records/entry.ts has their values. */

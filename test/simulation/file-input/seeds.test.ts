@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { seedCount } from "../../support/seed-count.ts";
 import { invariantOf } from "../../support/simulation/violation.ts";
-import { ordinaryScenarioOf, scenarioOf, supportedScenarioOf } from "./plan.ts";
+import { ordinaryScenarioOf, scenarioOf, supportedScenarioOf, watchedScenarioOf } from "./plan.ts";
 import { report, shrink } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -13,6 +13,7 @@ const SEEDS = {
 /** Keeps each test within its timeout on a busy machine. */
 const SEEDS_PER_TEST = 100;
 const SUPPORTED_SEEDS = 50;
+const WATCHED_SEEDS = seedCount({ ci: 50, all: 100 });
 /** A run proves something only if this much happens per seed, on average. */
 const ACTIVITY_MIN = { contents: 3, deliveries: 2, losses: 0.2, replayed: 5 };
 const SILENT = "the watermark passes only lines that are accounted for";
@@ -57,6 +58,14 @@ for (const delivery of ["at-least-once", "exactly-once"] as const) {
         const outcome = await simulate(supportedScenarioOf(seed, delivery));
         if (outcome.violation !== undefined)
           assert.fail(`seed ${seed} --supported\n${report(await shrink(outcome))}`);
+      }
+    });
+
+    test(`keeps its invariants for ${WATCHED_SEEDS} seeds with inotify [slow]`, async () => {
+      for (let seed = firstSeed; seed < firstSeed + WATCHED_SEEDS; seed += 1) {
+        const outcome = await simulate(watchedScenarioOf(seed, delivery));
+        if (outcome.violation !== undefined)
+          assert.fail(`seed ${seed} --watched\n${report(await shrink(outcome))}`);
       }
     });
 

@@ -138,6 +138,7 @@ class Simulation {
     this.#history.now += 1;
     if (isFileOperation(op)) {
       this.#change(op);
+      if (this.#history.settings.inotify?.wakes === "at once") this.#agents.current?.inotify?.wake();
       // The pause may have woken the timer that writes checkpoints, which takes one turn.
       return nextTurn();
     }

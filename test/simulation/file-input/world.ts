@@ -25,15 +25,25 @@ export interface WorldOptions {
   readonly tickMs: number;
   readonly hasBirthTimes: boolean;
   readonly reportsNames?: true;
+  readonly inotify?: { readonly isFlat?: boolean };
   /** The names that programs log to. */
   readonly lanes: readonly string[];
   /** Absent if programs write plain lines. */
   readonly events?: Events | undefined;
 }
 
+/** A name was removed, added, or both by a rename. With neither, the file itself has changed. A symlink has no `inode`. */
+export interface DiskChange {
+  readonly inode?: Inode | undefined;
+  readonly from?: string;
+  readonly to?: string;
+  readonly isFolder?: boolean;
+}
+
 /** The simulated disk: real files in a temporary folder, with simulated inode numbers and times, and every byte ever written. */
 export class World {
   readonly contents: Content[] = [];
+  readonly listeners = new Set<(change: DiskChange) => void>();
   readonly folder: string;
   /** The paths that programs log to. */
   readonly logs: readonly string[];
@@ -54,7 +64,7 @@ export class World {
     this.events = options.events;
     this.logs = options.lanes.map((name) => this.path(name));
     // A subdirectory rules out a partial scan.
-    for (const name of options.reportsNames ? [""] : ["", "old", "sub", "app"])
+    for (const name of options.reportsNames || options.inotify?.isFlat ? [""] : ["", "old", "sub", "app"])
       real.mkdirSync(this.path(name), { recursive: true });
     real.mkdirSync(`${this.folder}.c`);
   }
@@ -169,6 +179,7 @@ export class World {
     } as Inode;
     this.#newContent(inode, log);
     this.#inodes.push(inode);
+    this.#notify({ inode, to: path });
     return inode;
   }
 
@@ -187,6 +198,7 @@ export class World {
 
   /** Like `utimensat`. */
   setWriteTime(inode: Inode, mtimeNs: bigint): void {
+    this.#notify({ inode });
     inode.mtimeNs = mtimeNs;
     inode.ctimeNs = this.#nowNs();
   }
@@ -226,6 +238,7 @@ export class World {
     const fd = real.openSync(path, constants.O_WRONLY);
     real.ftruncateSync(fd, length);
     real.closeSync(fd);
+    this.#notify({ inode });
     const content = this.#newContent(inode, old.log);
     if (length > 0) inherit(content, { kind: "shortened", content: old, length });
     inode.mtimeNs = this.#nowNs();
@@ -242,6 +255,8 @@ export class World {
     replaced?.paths.delete(to);
     this.#namesChanged(from);
     this.#addName(inode, to);
+    this.#notify({ inode, from, to });
+    this.#notify({ inode: replaced });
     this.forgetGone();
   }
 
@@ -250,12 +265,14 @@ export class World {
     if (inode === undefined) return;
     real.linkSync(from, to);
     this.#addName(inode, to);
+    this.#notify({ inode, to });
   }
 
   unlink(path: string): void {
     const inode = this.at(path);
     if (inode === undefined) return;
     real.unlinkSync(path);
+    this.#notify({ inode, from: path });
     this.#namesChanged(path);
     inode.paths.delete(path);
     inode.ctimeNs = this.#nowNs();
@@ -266,6 +283,8 @@ export class World {
   switchLink(path: string, target: string): void {
     real.symlinkSync(target, `${path}.new`);
     real.renameSync(`${path}.new`, path);
+    this.#notify({ to: `${path}.new` });
+    this.#notify({ from: `${path}.new`, to: path });
     this.links.set(path, target);
     this.#namesChanged(path);
   }
@@ -318,9 +337,14 @@ export class World {
       inode.writerFd = real.openSync(path, constants.O_WRONLY);
     }
     real.writeSync(inode.writerFd, bytes, 0, bytes.byteLength, position);
+    this.#notify({ inode });
     inode.mtimeNs = this.#nowNs();
     inode.ctimeNs = inode.mtimeNs;
     return true;
+  }
+
+  #notify(change: DiskChange): void {
+    for (const listener of this.listeners) listener(change);
   }
 
   #addName(inode: Inode, path: string): void {
@@ -334,6 +358,7 @@ export class World {
     if (this.#folderChanges.has(folder) || real.existsSync(folder)) return;
     this.#makeFolder(dirname(folder));
     real.mkdirSync(folder);
+    this.#notify({ to: folder, isFolder: true });
     this.#namesChanged(folder);
   }
 

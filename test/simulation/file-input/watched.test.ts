@@ -1,0 +1,88 @@
+// Regression tests for an agent with inotify.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { supportedScenarioOf, watchedScenarioOf } from "./plan.ts";
+import { append, assertHolds, poll, rotate, stop } from "./scenario-test.ts";
+import { simulate } from "./simulation.ts";
+
+test("a seed replays", async () => {
+  const scenario = watchedScenarioOf(3, "at-least-once");
+  assert.deepEqual((await simulate(scenario)).transcript, (await simulate(scenario)).transcript);
+});
+
+test("the supported seeds that need rename events pass [slow]", async () => {
+  const seeds = { "at-least-once": [7200527, 7201447], "exactly-once": [7201077, 7202752] };
+  for (const delivery of ["at-least-once", "exactly-once"] as const)
+    for (const seed of seeds[delivery])
+      await assertHolds({ ...supportedScenarioOf(seed, delivery), inotify: {} });
+});
+
+test("short-lived files get one loss record a minute, and each gets a gap", async () => {
+  const job = (log: string) => [{ ...append, log }, { op: "delete", log }, poll, poll, poll] as const;
+  const ops = [poll, ...job("x.log"), ...job("y.log"), { op: "poll", ms: 60_000 }, ...job("z.log")] as const;
+  const { violation, losses } = await simulate({ inotify: {}, barriers: "urgent", ops });
+  assert.deepEqual({ violation, losses }, { violation: undefined, losses: 2 });
+});
+
+test("a file that appears just before a stop is found under another name", () =>
+  assertHolds(
+    {
+      inotify: {},
+      barriers: "urgent",
+      ops: [append, poll, rotate, append, stop, { op: "rename" }, { op: "append to rotated" }],
+    },
+    { isLossless: true },
+  ));
+
+test("a job's rotated file is not taken for an earlier job's", () =>
+  assertHolds({
+    naming: "random",
+    barriers: "urgent",
+    ops: [
+      { op: "append", log: "app-job75x.log" },
+      { op: "rotate", log: "app-job75x.log", noCreate: true },
+      poll,
+      stop,
+      { op: "append", log: "app-job82x.log" },
+      { op: "poll", during: [{ op: "rotate", log: "app-job82x.log", noCreate: true }, { op: "compress" }] },
+    ],
+    inotify: { wakes: "at once" },
+  }));
+
+test("an overflow between the halves of a rename is no loss", () =>
+  assertHolds({
+    glob: "*.log*",
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+    ],
+    inotify: { wakes: "after the poll", queueMax: 2 },
+  }));
+
+test("a log that is renamed and shredded unseen is not shipped", () =>
+  assertHolds({
+    barriers: "urgent",
+    ops: [append, rotate, append, { op: "shred" }],
+    inotify: { wakes: "after the poll", isFlat: true },
+  }));
+
+test("a file that is rotated unseen to a matching name stays with its log", () =>
+  assertHolds({
+    glob: "*.log*",
+    format: "multiline",
+    rules: { oneIn: 5 },
+    barriers: "urgent",
+    ops: [
+      { op: "append", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+      poll,
+      { op: "delete", log: "b.log" },
+      { op: "create", log: "b.log" },
+      poll,
+      { op: "compress", file: 2 },
+      { op: "rotate", log: "b.log" },
+    ],
+    inotify: { isFlat: true },
+  }));
