@@ -62,6 +62,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
   "a change without a line that is not mirrored": 2,
   "a task that outlives its session": 2,
   "lines that are committed after their task has ended": 25,
+  "a rename whose halves are not paired": 3,
   "a removed record that comes back from the topic": 11,
 };
 

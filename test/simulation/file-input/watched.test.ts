@@ -86,3 +86,17 @@ test("a file that is rotated unseen to a matching name stays with its log", () =
     ],
     inotify: { isFlat: true },
   }));
+
+test("a new entry with from: end begins with its first scan", () =>
+  assertHolds({
+    inotify: {},
+    from: "end",
+    barriers: "urgent",
+    ops: [append, { op: "rename" }, poll, { op: "append to rotated" }],
+  }));
+
+test("an empty log that is rotated unseen into a directory without a watch is no loss", () =>
+  assertHolds(
+    { inotify: {}, naming: "subfolder", ops: [poll, { op: "create" }, { ...rotate, noCreate: true }] },
+    { isLossless: true },
+  ));

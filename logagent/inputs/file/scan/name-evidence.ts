@@ -64,7 +64,7 @@ export class NameEvidence {
   }
 
   beforeScan(): void {
-    this.#readEvents();
+    this.#drain();
     this.#scannedEvents = this.#log.events;
     for (const file of [...this.#log.files]) {
       if (!needsSearch(file)) continue;
@@ -103,17 +103,9 @@ export class NameEvidence {
 
   /** Call this while the task still has its watches. The next task has only the checkpoints. */
   beforeStop(): void {
-    this.#readEvents();
+    this.#drain();
     for (const file of [...this.#log.files]) if (file.state === "named") this.#follow(file);
     this.#reportMissed(({ state }) => state === "deleted");
-  }
-
-  /** A new entry with `from: end` owes nothing from before its first scan. */
-  #readEvents(): void {
-    const { entry, deps } = this.#context;
-    this.#drain();
-    if (entry.from === "end" && !deps.checkpoints.wasApplied(entry.path))
-      for (const file of this.#log.files) this.#log.remove(file);
   }
 
   /** Saves in a checkpoint where the events have led. */
