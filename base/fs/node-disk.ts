@@ -1,9 +1,13 @@
-import { constants, writeSync } from "node:fs";
+import { closeSync, constants, fstatSync, fsync, openSync, writeSync } from "node:fs";
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { promisify } from "node:util";
 import { errorCode } from "../errors.ts";
 import type { SharedDisk, SharedFile } from "./disk.ts";
 import { tryFlock } from "./flock.ts";
 
+const fsyncInPool = promisify(fsync);
+
+/** A call in the thread pool costs two wakeups, so calls that need only an inode that was just used are synchronous. */
 export const nodeDisk: SharedDisk = {
   open: async (path, { create, isReadOnly, noFollow }) => {
     const access = isReadOnly ? constants.O_RDONLY : constants.O_RDWR;
@@ -17,8 +21,8 @@ export const nodeDisk: SharedDisk = {
   rename,
   remove: (path) => rm(path),
   syncFolder: async (folder) => {
-    await using handle = await open(folder, constants.O_RDONLY);
-    await handle.sync();
+    const fd = openSync(folder, constants.O_RDONLY | constants.O_DIRECTORY);
+    await fsyncInPool(fd).finally(() => closeSync(fd));
   },
 };
 
@@ -38,7 +42,10 @@ function nodeFile(handle: FileHandle, path: string): SharedFile {
     },
     write: (buffers, position) => writeAll(handle, buffers, position),
     writeNow: (bytes, position) => writeSync(handle.fd, bytes, 0, bytes.length, position),
-    truncate: (length) => handle.truncate(length),
+    truncate: async (length) => {
+      const staysEmpty = length === 0 && !closed && fstatSync(handle.fd).size === 0;
+      if (!staysEmpty) await handle.truncate(length);
+    },
     setMtime: (mtimeMs) => {
       hasSetMtime = true;
       return handle.utimes(mtimeMs / 1000, mtimeMs / 1000);
