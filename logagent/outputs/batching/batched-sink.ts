@@ -134,7 +134,6 @@ export class BatchedSink implements Sink {
       slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
     }));
     await this.#accept(delivery, shares, options);
-    this.#deliveries += 1;
     this.#inFlightBytes += spans.to - spans.from;
   }
 
@@ -191,6 +190,8 @@ export class BatchedSink implements Sink {
       for (const { account, bytes } of claims) budget.release(account, bytes);
     }
     this.#closing.signal.throwIfAborted();
+    // The append may start to linger, which must not take these lines for a sign of more.
+    this.#deliveries += 1;
     for (const { topic, slices } of shares) topic.append(slices);
   }
 

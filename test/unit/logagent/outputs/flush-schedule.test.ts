@@ -70,6 +70,18 @@ suite("a batched sink with a flush interval", () => {
     assert.deepEqual(sink.sent, ["late"]);
   });
 
+  test("sends a single late delivery after one timer", async (t) => {
+    await using sink = await busySink();
+    const sleep = t.mock.method(sink.clock, "sleep");
+    {
+      using _reading = sink.flush.reading();
+      await sink.deliver(["deleted"], Number.NEGATIVE_INFINITY);
+    }
+    await sink.clock.advance(SOON_MS);
+    assert.deepEqual(sink.sent, ["deleted"]);
+    assert.equal(sleep.mock.calls.filter(({ arguments: [ms] }) => ms > 0).length, 1);
+  });
+
   test("does not let lines linger again after they have waited for an acknowledgment", async () => {
     await using sink = await busySink({ ackMs: 1.2 * INTERVAL_MS });
     await sink.deliver(["second"]);
