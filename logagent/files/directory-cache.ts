@@ -85,8 +85,8 @@ export class DirectoryCache {
   async list(folder: string): Promise<DirectoryListing> {
     const mayFollow = (path: string) => this.#mounts.refusalBehind(path) === undefined;
     if (!mayFollow(folder)) return { files: new Map(), folders: [], isComplete: false };
-    const mtimeNs = folderMtimeNs(folder);
-    if (mtimeNs === undefined && isMissing(folder)) {
+    const mtimeNs = unlessSystemError(() => statFile(folder)?.mtimeNs ?? ("missing" as const));
+    if (mtimeNs === "missing") {
       this.#cache.delete(folder);
       return NO_DIRECTORY;
     }
@@ -151,11 +151,6 @@ export function folderMtimeNs(folder: string): bigint | undefined {
 /** Whether a name was added to or removed from a directory at or after this time. */
 export function hasChangedSince(folder: string, sinceMs: number): boolean {
   return msOf(folderMtimeNs(folder) ?? 0n) >= sinceMs;
-}
-
-/** Cheaper than a listing that fails, because it throws no error. */
-function isMissing(folder: string): boolean {
-  return unlessSystemError(() => statFile(folder) === undefined) === true;
 }
 
 async function readOnce(

@@ -55,7 +55,7 @@ export interface WalkOptions {
   /** These paths are not returned and not counted. A fully excluded directory is not read. */
   readonly excluded?: ExcludedPaths | undefined;
   readonly volumes?: VolumeBounds | undefined;
-  /** Only matches in these subtrees are returned, and only the directories in and above them are read. */
+  /** Only matches in these subtrees are returned, and only the directories in them are listed. */
   readonly within?: Subtrees | undefined;
   /** Whether to leave out a match, which then counts against no limit. It is not asked about a refused path. */
   readonly skips?: ((path: string) => boolean) | undefined;
@@ -149,6 +149,8 @@ export function literalNameProblem(
   const spelling = JSON.stringify(escapeGlob(pattern));
   return `a file with exactly this name exists, but the path is a glob that does not match it; escape it as ${spelling}`;
 }
+
+type Entry = Pick<Dirent, "name" | "isDirectory" | "isSymbolicLink">;
 
 class Walk {
   readonly paths = new Set<string>();
@@ -251,7 +253,7 @@ class Walk {
     }
   }
 
-  #step(path: string, glob: Glob, at: number, entry?: Dirent): Promise<void> | undefined {
+  #step(path: string, glob: Glob, at: number, entry?: Entry): Promise<void> | undefined {
     if (at < glob.segments.length - 1) {
       const isFolder = entry === undefined || entry.isDirectory() || this.#isLinkToFolder(entry, path);
       return isFolder ? this.#descend(path, glob, at + 1) : undefined;
@@ -265,7 +267,7 @@ class Walk {
     this.#signal.throwIfAborted();
   }
 
-  #add(path: string, entry: Dirent | undefined): void {
+  #add(path: string, entry: Entry | undefined): void {
     // Entries from a directory listing were already checked for exclusion.
     if (entry === undefined && this.#isLeftOut(path)) return;
     // A literal name may be a link too.
@@ -322,12 +324,12 @@ class Walk {
   async #read(
     folder: string,
     { segment, isLast }: { readonly segment: Segment; readonly isLast: boolean },
-  ): Promise<readonly Dirent[]> {
+  ): Promise<readonly Entry[]> {
     this.#foldersRead.add(folder);
     const limit = isLast ? this.#filesMax : this.#foldersMax;
-    const found: Dirent[] = [];
+    const found: Entry[] = [];
     try {
-      for await (const entries of readFolder(folder)) {
+      for await (const entries of this.#entriesOf(folder)) {
         this.#signal.throwIfAborted();
         for (const entry of entries) {
           if (this.#within?.overlaps(child(folder, entry.name)) === false) continue;
@@ -351,8 +353,24 @@ class Walk {
     return await inSlices(sortInSteps(found, (a, b) => (a.name < b.name ? -1 : 1)));
   }
 
+  /** Above its subtrees, a partial walk stats a few names instead of listing all. Throws what `lstat` and `readFolder` throw. */
+  #entriesOf(folder: string): Iterable<readonly Entry[]> | AsyncIterable<readonly Entry[]> {
+    const names = this.#within?.namesIn(folder);
+    if (names === undefined) return readFolder(folder);
+    const entries: Entry[] = [];
+    for (const name of names) {
+      const path = child(folder, name);
+      // A stat can hang on a refused mount, and doesn't find a name that is invalid UTF-8.
+      if (this.#mounts.refusalBehind(path) !== undefined || name.includes("\ufffd"))
+        return readFolder(folder);
+      const stats = lstatSync(path, { throwIfNoEntry: false });
+      if (stats !== undefined) entries.push(Object.assign(stats, { name }));
+    }
+    return [entries];
+  }
+
   /** A directory, or a link to one, is excluded only if everything in it is. The check costs nothing if no paths are excluded. */
-  #isExcluded(folder: string, entry: Dirent, isLast: boolean): boolean {
+  #isExcluded(folder: string, entry: Entry, isLast: boolean): boolean {
     if (this.#excluded === undefined && this.#skips === undefined) return false;
     const path = child(folder, entry.name);
     return isLast && !entry.isDirectory() ? this.#isLeftOut(path) : this.#excluded?.hasAllIn(path) === true;
@@ -366,13 +384,13 @@ class Walk {
     return isSkipped;
   }
 
-  #isEntered(entry: Dirent, folder: string): boolean {
+  #isEntered(entry: Entry, folder: string): boolean {
     if (!entry.isSymbolicLink() || this.#volumes === undefined) return false;
     const path = child(folder, entry.name);
     return this.#volumes.isLink(path) && this.#isLinkToFolder(entry, path);
   }
 
-  #isLinkToFolder(entry: Dirent, path: string): boolean {
+  #isLinkToFolder(entry: Entry, path: string): boolean {
     if (!entry.isSymbolicLink()) return false;
     this.isListed = false;
     // `descend` reports the refusal.
@@ -392,13 +410,13 @@ function literalDepth(glob: Glob): number {
   return glob.segments.findIndex((segment) => segment.kind !== "literal");
 }
 
-function mayMatch(entry: Dirent, segment: Segment, isLast: boolean): boolean {
+function mayMatch(entry: Entry, segment: Segment, isLast: boolean): boolean {
   if (segment.kind === "wild") return segment.matches(entry.name);
   return !entry.name.startsWith(".") && (isLast || entry.isDirectory());
 }
 
 /** Node decodes invalid UTF-8 in a name as U+FFFD, and no file has the decoded name. But a valid name may contain U+FFFD too. */
-function isInvalidUtf8(entry: Dirent, path: string): boolean {
+function isInvalidUtf8(entry: Entry, path: string): boolean {
   if (!entry.name.includes("\ufffd")) return false;
   // A directory may allow listing but not entering. That error is reported when the file is opened.
   return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) ?? false;

@@ -282,7 +282,10 @@ export class OpenFile implements DescriptorHolder {
   hasChanged(): boolean {
     try {
       const { size, mtimeMs, ctimeMs, nlink } = fstatSync(this.fd);
-      return size !== this.#fileSize || mtimeMs !== this.#mtimeMs || ctimeMs !== this.#ctimeMs || nlink === 0;
+      const isNewlyDeleted = nlink === 0 && this.stream.location !== "unlinked";
+      return (
+        size !== this.#fileSize || mtimeMs !== this.#mtimeMs || ctimeMs !== this.#ctimeMs || isNewlyDeleted
+      );
     } catch {
       return true;
     }

@@ -1,4 +1,5 @@
 import { basename, dirname } from "node:path";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import { compareSuffixes, FOLDER_DATE } from "../../../../base/patterns/rotated-names.ts";
 import { KERNEL_TICK_MS } from "../../../files/times.ts";
 import type { OpenFile } from "../registry/open-file.ts";
@@ -56,6 +57,7 @@ interface Member extends Omit<SeriesName, "series"> {
  */
 export class Series {
   readonly #members = new Map<OpenFile, Member>();
+  readonly #byKey = new Map<string, Set<Member>>();
   readonly #opened = new Set<Member>();
 
   add(file: OpenFile, topic: string): void {
@@ -63,17 +65,15 @@ export class Series {
     const key = `${topic} ${series}`;
     const member = { file, key, ...name, before: undefined, next: undefined, isWaiting: true };
     this.#members.set(file, member);
+    getOrCompute(this.#byKey, key, () => new Set()).add(member);
     this.#opened.add(member);
   }
 
   /** Links the files that a scan has opened to their predecessors. */
   link(): void {
     if (this.#opened.size === 0) return;
-    const keys = new Set(this.#opened.values().map(({ key }) => key));
-    const concerned = this.#members
-      .values()
-      .filter(({ key, file }) => keys.has(key) && this.#isNewestAtPath(file));
-    for (const [key, members] of Map.groupBy(concerned, ({ key }) => key)) {
+    for (const key of new Set(this.#opened.values().map(({ key }) => key))) {
+      const members = [...(this.#byKey.get(key) ?? [])].filter(({ file }) => this.#isNewestAtPath(file));
       members.sort((a, b) =>
         compareInSeries({ date: a.date, age: a.file.stream.age }, { date: b.date, age: b.file.stream.age }),
       );
@@ -149,6 +149,8 @@ export class Series {
     if (member === undefined) return;
     this.#members.delete(file);
     this.#opened.delete(member);
+    const series = this.#byKey.get(member.key);
+    if (series?.delete(member) === true && series.size === 0) this.#byKey.delete(member.key);
     // The next file still waits for the one that this file has waited for.
     const { before, next } = member;
     if (member.isWaiting && before !== undefined && before !== next && next?.before === member) {

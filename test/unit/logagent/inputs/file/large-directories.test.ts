@@ -17,6 +17,7 @@ import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
 import { listInodes } from "../../../../../logagent/files/directory-cache.ts";
 import { findFiles, type WalkOptions } from "../../../../../logagent/files/glob-walk.ts";
 import { MountTable } from "../../../../../logagent/files/mounts.ts";
+import { Subtrees } from "../../../../../logagent/files/subtrees.ts";
 import {
   SCAN_MIN_MS,
   SCAN_MS,
@@ -72,6 +73,26 @@ suite("a directory with very many names", () => {
       assert.equal(paths.length, NAMES);
       assert.deepEqual(paths, paths.toSorted());
       assert.ok(turns >= NAMES / 2_000, `${turns} turns`);
+    });
+
+    test("finds the changed names without listing the others [slow]", async () => {
+      makeNames(NAMES);
+      mkdirSync(join(folder, "pod/app"), { recursive: true });
+      writeFileSync(join(folder, "pod/app/0.log"), "");
+      const changed = ["000007.log", "pod/app", "deleted.log", "file"];
+      const within = new Subtrees(changed.map((name) => join(folder, name)));
+      const turns = await turnsWhile(async () => {
+        assert.partialDeepStrictEqual(await find("*.log", { within }), { isListed: false });
+        const { paths } = await find("**/*.log", { within });
+        assert.deepEqual(paths, [join(folder, "000007.log"), join(folder, "pod/app/0.log")]);
+      });
+      assert.equal(turns, 0);
+    });
+
+    test("reports a changed name that is not UTF-8", async () => {
+      writeFileSync(Buffer.concat([Buffer.from(`${folder}/`), Buffer.from("\xff.log", "latin1")]), "");
+      const { problems } = await find("*.log", { within: new Subtrees([join(folder, "\ufffd.log")]) });
+      assert.partialDeepStrictEqual(problems, [{ code: "name-not-utf8" }]);
     });
 
     test("stops at the file limit, reports it, and reads no more directories", async () => {
