@@ -3,10 +3,10 @@ import { REASONS, type Scope, Unsupported } from "../source/options.ts";
 import {
   convertEncoding,
   convertGlob,
+  convertGzip,
   type Draft,
   FILE_PATH,
   OLD_FILE_NOTE,
-  reportGzip,
   type Settings,
 } from "../target/draft.ts";
 import { convertExcludes } from "../target/excludes.ts";
@@ -62,12 +62,11 @@ export function sourcesOf(input: Scope, directory: string): Settings[] {
   const globs = patternsOf(paths);
   if (globs.length === 0) throw new Unsupported("the input has no Path");
   return globs.map((written) => {
-    reportGzip(written, paths);
     const path = convertGlob(written, paths, directory);
     const excludePaths = input
       .at("exclude_path")
       .attempt((option) => convertExcludes(option, patternsOf(option), { written, path, directory }));
-    return { path, ...(excludePaths?.length && { excludePaths }) };
+    return { path, ...convertGzip(written, paths), ...(excludePaths?.length && { excludePaths }) };
   });
 }
 

@@ -27,6 +27,7 @@ export interface Settings {
   topic?: string;
   from?: "end" | undefined;
   excludePaths?: readonly string[];
+  archives?: true;
   ignoreOlderThanSeconds?: number | undefined;
   encoding?: string | undefined;
   container?: "auto" | "docker" | "cri" | "none" | undefined;
@@ -379,10 +380,15 @@ export function convertGlob(glob: string, scope: Scope, directory: string): stri
 }
 
 /** For a shipper that decompresses the files that its glob matches. */
-export function reportGzip(glob: string, scope: Scope): void {
-  const note = "logagent reads a gzip file only to finish a rotated log";
-  if (glob.endsWith(".gz")) scope.mark("unsupported", note);
-  else if (glob.endsWith("*")) scope.mark("differs", note);
+export function convertGzip(glob: string, scope: Scope): Pick<Settings, "archives"> {
+  if (glob.endsWith("*"))
+    scope.mark(
+      "differs",
+      "logagent reads a gzip file only to finish a rotated log, unless you set `archives`",
+    );
+  if (!glob.endsWith(".gz")) return {};
+  scope.mark("differs", "the archives that are there at the cut-over may be shipped again");
+  return { archives: true };
 }
 
 export function convertEncoding(scope: Scope): string | undefined {

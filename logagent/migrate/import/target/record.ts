@@ -378,7 +378,7 @@ export class RecordModel {
     const dead = this.#provided
       .filter((origin) => !this.#isLive(origin) && !(hasParser && origin === this.#line))
       .map(nameOf);
-    const statics = this.#staticFields(staticParent);
+    const statics = this.#staticFields(staticParent, dead);
     const failedLine = hasLine || !hasParser ? [] : [{ from: this.#line.name, to: this.#linePath.join(".") }];
     const moves = [...live, ...statics.moves, ...failedLine];
     const hasLiveMember = (name: string) =>
@@ -637,7 +637,10 @@ export class RecordModel {
     return parsed.some(mayCollide) ? PARSED_HOLDER : "";
   }
 
-  #staticFields(parent: Path): { readonly fields: Record<string, unknown>; readonly moves: Move[] } {
+  #staticFields(
+    parent: Path,
+    dropped: readonly string[],
+  ): { readonly fields: Record<string, unknown>; readonly moves: Move[] } {
     const fields: Record<string, unknown> = {};
     const taken = [
       ...ENVELOPE_FIELDS,
@@ -651,6 +654,7 @@ export class RecordModel {
       const isAllowed =
         /^[\w.@-]{1,64}$/.test(name) &&
         !taken.includes(name) &&
+        !dropped.includes([...parent, ...wanted].join(".")) &&
         // In the agent's conditions, a static field hides a parsed one.
         !this.#tested.keys().some((tested) => overlaps(tested, wanted.join("."))) &&
         !used.some((other) => startsWith(other, wanted) || startsWith(wanted, other)) &&

@@ -10,10 +10,10 @@ import { yamlOptions } from "../source/yaml-options.ts";
 import {
   convertEncoding,
   convertGlob,
+  convertGzip,
   Draft,
   FILE_PATH,
   OLD_FILE_NOTE,
-  reportGzip,
   type Settings,
 } from "../target/draft.ts";
 import { convertExcludes } from "../target/excludes.ts";
@@ -216,13 +216,15 @@ function convertSource(source: Scope, sink: Sink, directory: string): Draft[] {
     const path = convertGlob(glob, include, directory);
     if (/[*?[]/.test(glob))
       include.mark("differs", "wildcards are case-sensitive, and skip names that start with a dot");
-    reportGzip(glob, include);
     const excludePaths = convertExcludes(source.at("exclude"), source.list("exclude"), {
       written: glob,
       path,
       directory,
     });
-    return convertFile(source, start({ path, ...(excludePaths.length > 0 && { excludePaths }) }));
+    return convertFile(
+      source,
+      start({ path, ...convertGzip(glob, include), ...(excludePaths.length > 0 && { excludePaths }) }),
+    );
   });
 }
 

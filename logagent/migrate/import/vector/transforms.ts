@@ -1,9 +1,12 @@
-// The transforms that aren't scripts. Current versions of Vector have only `throttle` of these.
+// Current versions of Vector have only `remap` and `throttle` of these transforms.
 import { mapStrings } from "../../../../conf/collect/static-fields.ts";
+import { isSection } from "../../../../conf/schema/coerce.ts";
+import { startsWith } from "../../../pipeline/rules/schemas/layout.ts";
 import { REASONS, type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import { NOT_JSON } from "../target/parsing.ts";
 import type { Path } from "../target/record.ts";
+import { parseVrl, type Statement } from "./vrl.ts";
 
 type Transform = (transform: Scope, draft: Draft, line: Path) => void;
 
@@ -12,6 +15,7 @@ const TRANSFORMS: ReadonlyMap<string, Transform> = new Map(
     add_fields: addFields,
     remove_fields: removeFields,
     json_parser: parseJson,
+    remap,
     throttle,
   }),
 );
@@ -19,9 +23,10 @@ const TRANSFORMS: ReadonlyMap<string, Transform> = new Map(
 /** Why a transform can't be converted, or undefined if it can. */
 export function refusalOf(transform: Scope): string | undefined {
   const type = transform.peek("type") ?? "";
+  if (type === "remap") return refusalOfRemap(transform);
   if (TRANSFORMS.has(type)) return undefined;
   if (type === "sample") return "set `sample` in the entries by hand";
-  return /^(remap|lua|filter|(exclusive_)?route)$/.test(type)
+  return /^(lua|filter|(exclusive_)?route)$/.test(type)
     ? REASONS.script
     : "logagent has no equivalent of this transform";
 }
@@ -78,11 +83,110 @@ function parseJson(transform: Scope, draft: Draft, line: Path): void {
   parsing.parseLine({ preset: "json" }, target ? pathOf(target) : []);
   if (!target) record.apply({ kind: "demoteStatics", by: transform });
   transform.at("type").mark("differs", REASONS.collision);
-  const dropInvalid = transform.at("drop_invalid");
+  convertInvalidJson(transform, draft, transform.at("drop_invalid"));
+}
+
+function convertInvalidJson(transform: Scope, draft: Draft, dropInvalid: Scope): void {
   if (dropInvalid.flag()) {
     draft.drop({ kind: "line", pattern: NOT_JSON }, dropInvalid);
     dropInvalid.mark("differs", "a malformed object in braces is shipped, with `parse_error`");
   } else transform.at("type").mark("differs", REASONS.notJson);
+}
+
+function refusalOfRemap(transform: Scope): string | undefined {
+  const source = transform.peek("source");
+  if (source === undefined) return "the importer reads VRL only from `source`";
+  if (transform.isOn("reroute_dropped")) return "the importer does not convert the output `dropped`";
+  try {
+    parseVrl(source);
+    return undefined;
+  } catch (error) {
+    if (error instanceof Unsupported) return error.message;
+    throw error;
+  }
+}
+
+function remap(transform: Scope, draft: Draft): void {
+  for (const statement of parseVrl(transform.text("source") ?? ""))
+    applyStatement(statement, transform, draft);
+  transform.markRest(
+    "unnecessary",
+    "it does not affect these statements",
+    /^(drop_on_(error|abort)|reroute_dropped|timezone|metric_tag_values)$/,
+  );
+}
+
+function applyStatement(statement: Statement, transform: Scope, draft: Draft): void {
+  const { record } = draft;
+  switch (statement.kind) {
+    case "set": {
+      const { path, value } = statement;
+      // VRL replaces an object, whereas `overwrite` merges.
+      clearField(path, draft);
+      if (hasEmptyObject(value)) transform.at("source").mark("differs", "an empty object is omitted");
+      record.apply({ kind: "overwrite", path, value });
+      return;
+    }
+    case "delete":
+      record.apply({ kind: "discard", path: statement.path });
+      return;
+    case "move":
+    case "copy": {
+      const { kind, from, to } = statement;
+      if (startsWith(from, to) && startsWith(to, from)) return;
+      if (startsWith(from, to) || startsWith(to, from))
+        throw new Unsupported("the importer does not move a field into or out of itself");
+      if (!record.hasAlways(from))
+        transform.at("source").mark("differs", "a field that is set from a missing one is absent, not null");
+      const isMovedLine = kind === "move" && record.candidates(from).some((one) => one.kind === "line");
+      if (record.chosenBy(from) !== undefined && !isMovedLine)
+        throw new Unsupported(`${from.join(".")} may or may not come from the merged JSON`);
+      clearField(to, draft);
+      record.apply(kind === "move" ? { kind: "rename", from, to, others: "moved" } : { kind, from, to });
+      return;
+    }
+    case "parse":
+    case "merge":
+      draft.parsing.requireUnparsedLine(statement.from);
+      if (statement.kind === "merge") mergeJson(statement.from, transform, draft);
+      else assignJson(statement, draft);
+      convertInvalidJson(transform, draft, transform.at("drop_on_error"));
+      if (!transform.isOn("drop_on_error"))
+        transform.at("source").mark("differs", "the other statements also apply to a line that is not JSON");
+      return;
+    default:
+      statement satisfies never;
+  }
+}
+
+/** Removes what an assignment replaces: the field, and any scalar in place of one of its parents. */
+function clearField(path: Path, { record }: Draft): void {
+  const scalar = record.fields.find(
+    ({ path: own, origin }) => startsWith(path, own) && !("isOpen" in origin && origin.isOpen),
+  );
+  const replaced = scalar?.path ?? path;
+  if (record.candidates(replaced).length > 0) record.apply({ kind: "remove", path: replaced });
+}
+
+function assignJson({ from, to }: Readonly<Record<"from" | "to", Path>>, draft: Draft): void {
+  const { record, parsing } = draft;
+  if (to.length === 0 && !draft.hasState)
+    throw new Unsupported("the importer cannot replace all fields of a journal or syslog message");
+  if (to.length === 0) record.apply({ kind: "keep", paths: [from] });
+  if (startsWith(from, to)) record.apply({ kind: "removeLine" });
+  if (to.length > 0) clearField(to, draft);
+  parsing.parseLine({ preset: "json" }, to);
+}
+
+function mergeJson(line: Path, transform: Scope, { record, parsing }: Draft): void {
+  parsing.parseLine({ preset: "json" }, []);
+  record.apply({ kind: "demoteLine", path: line, by: transform });
+  record.apply({ kind: "demoteStatics", by: transform });
+  transform.at("type").mark("differs", REASONS.collision);
+}
+
+function hasEmptyObject(value: unknown): boolean {
+  return isSection(value) && (Object.keys(value).length === 0 || Object.values(value).some(hasEmptyObject));
 }
 
 function throttle(transform: Scope, draft: Draft): void {

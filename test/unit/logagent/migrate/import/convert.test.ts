@@ -780,7 +780,7 @@ suite("importVector()", () => {
   test("reports a transform, and converts the source behind it", () => {
     const text = `
 sources: {app: {type: file, include: [/var/log/a.log], read_from: end}}
-transforms: {shape: {type: remap, inputs: [app], source: .a = 1}}
+transforms: {shape: {type: remap, inputs: [app], source: .a = now()}}
 sinks: {bus: {type: kafka, inputs: [shape], bootstrap_servers: k, topic: t, encoding.codec: text}}`;
     const { entries, unsupported } = convert(importVector, { "vector.yaml": text });
     assert.deepEqual([entries[0].format, entries[0].from], ["raw", "end"]);

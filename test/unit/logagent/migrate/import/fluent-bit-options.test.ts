@@ -127,8 +127,8 @@ test("importFluentBit() skips the options that have no effect, and refuses them 
   assert.ok(fluentBit(TAIL + KAFKA + lines("Threaded On")).differs.includes("output.0.threaded"));
 });
 
-test("importFluentBit() refuses a Path of gzip files", () => {
-  assert.deepEqual(fluentBit(TAIL.replace("a.log", "*.gz") + KAFKA).unsupported, ["input.0.path"]);
+test("importFluentBit() converts a Path of gzip files", () => {
+  assert.equal(whole(fluentBit(TAIL.replace("a.log", "*.gz") + KAFKA))[0].archives, true);
 });
 
 test("importFluentBit() excludes by a relative pattern, by `**`, and by many wildcards", () => {

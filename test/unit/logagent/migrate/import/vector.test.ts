@@ -35,6 +35,61 @@ test("importVector() applies transforms in order", () => {
   assert.deepEqual(entry.rateLimit, { linesPerSecond: 10 });
 });
 
+const LINE = { message: "hi", user: { id: 7, pin: "1" }, host: "own" };
+const TEXT = JSON.stringify(LINE);
+const BARE = "del(.file); del(.host); del(.timestamp); del(.source_type)\n";
+const PARSE = ". = parse_json!(.message)\n";
+
+for (const [source, expected] of [
+  [PARSE, LINE],
+  [`.gone = 1\n${PARSE}.host = "a#b;" # why\r\ndel(.user.pin)`, { ...LINE, user: { id: 7 }, host: "a#b;" }],
+  [`${PARSE}.host = del(.user.id)\n.msg = del(.message)`, { msg: "hi", user: { pin: "1" }, host: 7 }],
+  [`${PARSE}.user = { "a": [1, true,],\n "b": s'x' }`, { ...LINE, user: { a: [1, true], b: "x" } }],
+  [`${PARSE}.@who = .host\ndel(.host)`, { message: "hi", user: LINE.user, "@who": "own" }],
+  [`${PARSE}.user.pin = "hidden"`, { ...LINE, user: { id: 7, pin: "hidden" } }],
+  [`.kind = del(.source_type)\n${BARE}.log.text = del(.message)`, { kind: "file", log: { text: TEXT } }],
+  [`${BARE}.n = -1_000\n."a-b".c = false`, { message: TEXT, n: -1000, "a-b": { c: false } }],
+  [`${BARE}.app = parse_json!(string!(.message))`, { message: TEXT, app: LINE }],
+  [`${BARE}.app = parse_json!(.message)\ndel(.message)`, { app: LINE }],
+  [`${BARE}.message = parse_json!(.message)`, { message: LINE }],
+  [`${BARE}.user = "default"\n. |= object!(parse_json!(.message))`, LINE],
+  [`. = merge!(., parse_json!(.message))\n${BARE}del(.message)`, { user: LINE.user }],
+  [`${BARE}.app = parse_json!(.message); del(.message); .app.host = "h"`, { app: { ...LINE, host: "h" } }],
+  [`${BARE}. |= parse_json!(.message); .msg = del(.message)`, { msg: "hi", user: LINE.user, host: "own" }],
+] as const)
+  test(`importVector() translates ${JSON.stringify(source)}`, () => {
+    const [entry] = whole(vector(FILE, { type: "remap", source }));
+    assert.deepEqual(recordOf(entry, LINE), expected);
+  });
+
+test("importVector() ships a line that parse_json! rejects, unless drop_on_error is set", () => {
+  const shipped = (drop_on_error: boolean) =>
+    shippedTexts(whole(vector(FILE, { type: "remap", source: PARSE, drop_on_error }))[0], "plain");
+  assert.equal(JSON.parse(shipped(false)[0] ?? "").message, "plain");
+  assert.deepEqual(shipped(true), []);
+});
+
+test("importVector() translates no other VRL, and copies no secret from it", () => {
+  for (const source of [
+    'if .a == "hunter2" { del(.b) }',
+    '.a = "x" + .b',
+    '.a = "{{ b }}"',
+    ".a[0] = 1",
+    `${PARSE}.id = .user.id; .user = "hidden"`,
+    ".a = trueish",
+    ".a = 1 .b = 2",
+    ".a = [",
+    "del(.a, compact: true)",
+    ". = parse_json(.message) ?? {}",
+    ". = parse_json!(.host)",
+    '.password = "hunter2"',
+  ]) {
+    const { unsupported, everything } = vector(FILE, { type: "remap", source });
+    assert.ok(unsupported.includes("transforms.c1.source"), source);
+    assert.doesNotMatch(everything, /hunter2/);
+  }
+});
+
 test("importVector() converts no transform beside a script", () => {
   assert.ok(
     vector(FILE, { type: "remap", source: "." }, { type: "json_parser" }).unsupported.includes(
@@ -136,7 +191,7 @@ test("importVector() gives the file the name that host_key has freed, and refuse
     assert.deepEqual(withSink(source, {}).unsupported, [`sources.in.${Object.keys(source)[0]}`]);
 });
 
-test("importVector() refuses gzip files, and an empty only_fields", () => {
-  assert.deepEqual(withSink({ include: ["/l/*.gz"] }, {}).unsupported, ["sources.in.include"]);
+test("importVector() converts gzip files, and refuses an empty only_fields", () => {
+  assert.equal(whole(withSink({ include: ["/l/*.gz"] }, {}))[0].archives, true);
   assert.notDeepEqual(withSink({}, { encoding: { codec: "json", only_fields: [] } }).unsupported, []);
 });
