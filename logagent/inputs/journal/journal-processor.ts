@@ -50,7 +50,7 @@ export class JournalProcessor {
   constructor(deps: ProcessorDeps, progress: PositionedProgress) {
     this.#deps = deps;
     this.#filter = new JournalFilter(deps.entry.journal);
-    this.#lines = new PartialLines(progress.unfinished);
+    this.#lines = new PartialLines(progress.unfinished, { mayGuess: deps.entry.redact.length === 0 });
     this.#progress = progress;
     const { multiline, maxLineBytes } = deps.entry;
     // The rules would split a larger message in the middle of a line.

@@ -280,8 +280,8 @@ function layoutOf(lines: readonly HeldLine[]) {
   return { starts, ends, standalone, lineAt };
 }
 
-function isFragment({ before, isOpen, skippedBytes = 0 }: JournalLine): boolean {
-  return before !== undefined || isOpen === true || skippedBytes > 0;
+function isFragment({ before, starts, isOpen, skippedBytes = 0 }: JournalLine): boolean {
+  return (before ?? starts) !== undefined || isOpen === true || skippedBytes > 0;
 }
 
 function joined(lines: readonly Uint8Array[]): Buffer {

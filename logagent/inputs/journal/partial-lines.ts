@@ -1,4 +1,5 @@
 import { BEFORE_BYTES_MAX, type Message } from "../../pipeline/messages/message.ts";
+import { AmbiguousPieces, PIPE_PRIORITIES, STDIO_BUF_SIZE } from "./ambiguous-pieces.ts";
 import type { Cursor } from "./cursor.ts";
 import { fieldOf, JOURNAL_MESSAGE_BYTES_MAX, type JournalRecord } from "./export-parser.ts";
 
@@ -13,10 +14,10 @@ export const PARTIAL_FIELDS = [
 /** journald and conmon 2.2 remove a prefix such as `<4>`, and give its priority only to the line's first piece. */
 const PREFIX_BYTES = 3;
 /** conmon's pieces have at least STDIO_BUF_SIZE bytes, or exactly this many without a prefix (`write_journald()`). */
-const CONMON_PREFIXED_BYTES = 8192 - PREFIX_BYTES;
-/** The priorities of a container's stdout and stderr. */
-const PIPE_PRIORITIES = ["6", "3"];
-/** Stand-ins for those priorities, until the second piece of a prefixed line shows its pipe. */
+const CONMON_PREFIXED_BYTES = STDIO_BUF_SIZE - PREFIX_BYTES;
+/** In place of a pipe in a stored stream: the container writes prefixes. */
+const PREFIXED = "prefixed";
+/** Stand-ins for the priorities of the pipes, until the second piece of a prefixed line shows its pipe. */
 const UNKNOWN_PIPES = ["first", "second"];
 /** The default of `LineMax=` in journald.conf. */
 const LINE_MAX_BYTES = 48 * 1024;
@@ -59,8 +60,11 @@ export class PartialLines<Piece extends Message & { readonly cursor?: Pick<Curso
   readonly #unfinished: Map<string, Buffer | "lost">;
   /** By stream: the last piece that journald has split off. */
   readonly #splits = new Map<string, { readonly priority: string | undefined; readonly timeUs: number }>();
+  /** By their PREFIXED stream: the containers whose pieces are not joined. Undefined if a wrong join is harmless. */
+  readonly #ambiguous: Map<string, AmbiguousPieces> | undefined;
 
-  constructor(unfinished: readonly string[] = []) {
+  constructor(unfinished: readonly string[] = [], { mayGuess = true } = {}) {
+    this.#ambiguous = mayGuess ? undefined : new Map();
     this.#unfinished = new Map(unfinished.map((stream) => [stream, "lost"]));
   }
 
@@ -72,11 +76,15 @@ export class PartialLines<Piece extends Message & { readonly cursor?: Pick<Curso
 
   /** Whether the entry is only a piece of a line. */
   isPiece(record: JournalRecord): boolean {
-    return isContinued(record) || this.#continuedStream(record) !== undefined;
+    return isContinued(record) || this.#isAmbiguous(record) || this.#continuedStream(record) !== undefined;
   }
 
   /** Returns the message if it can be shipped at once. Otherwise holds it. */
   add(record: JournalRecord, message: Piece, isSelected: boolean): Piece | undefined {
+    if (this.#isAmbiguous(record)) {
+      this.#addAmbiguous(record, message, isSelected);
+      return undefined;
+    }
     const isContainer = record.fields.has("CONTAINER_ID");
     const isOpen = isContinued(record);
     if (!isContainer) this.#endLineWithoutRest(record, message.cursor?.timeUs ?? 0);
@@ -108,6 +116,7 @@ export class PartialLines<Piece extends Message & { readonly cursor?: Pick<Curso
     for (const stream of [...this.#unfinished.keys()].slice(0, -UNFINISHED_MAX)) {
       this.#unfinished.delete(stream);
       this.#splits.delete(stream);
+      this.#ambiguous?.delete(stream);
     }
     const messages = this.#held
       .filter(({ isSelected }) => isSelected)
@@ -125,6 +134,70 @@ export class PartialLines<Piece extends Message & { readonly cursor?: Pick<Curso
     this.heldBytes = 0;
     this.#heldEntries = 0;
     return { messages, unfinished: [...this.#unfinished.keys()] };
+  }
+
+  /** Whether the entry is the first to show that its container writes prefixes, or may be a piece in such a container. */
+  #isAmbiguous(record: JournalRecord): boolean {
+    if (this.#ambiguous === undefined || !record.fields.has("CONTAINER_ID")) return false;
+    if (record.fields.has("CONTAINER_PARTIAL_ORDINAL")) return false;
+    const key = streamOf(record, PREFIXED) ?? "";
+    const pieces = this.#ambiguous.get(key);
+    if (pieces !== undefined) return pieces.isWithinLine || isContinued(record);
+    if (this.#unfinished.has(key) || hadPrefix(record)) return true;
+    return !PIPE_PRIORITIES.includes(fieldOf(record, "PRIORITY") ?? DEFAULT_PRIORITY);
+  }
+
+  /** Holds the entry as a line of its own, so that its release stores which pipes are within a line. */
+  #addAmbiguous(record: JournalRecord, message: Piece, isOwnSelected: boolean): void {
+    const key = streamOf(record, PREFIXED) ?? "";
+    const { bytes, skippedBytes, cursor } = message;
+    const timeUs = cursor?.timeUs ?? 0;
+    const isOpen = isContinued(record);
+    const pieces = this.#ambiguous?.get(key) ?? this.#stopJoining(record, timeUs);
+    this.#ambiguous?.set(key, pieces);
+    const { starts, isSelected } = pieces.add({
+      bytes,
+      timeUs,
+      isOpen,
+      priority: fieldOf(record, "PRIORITY") ?? DEFAULT_PRIORITY,
+      hadPrefix: hadPrefix(record),
+      isSelected: isOwnSelected,
+    });
+    for (const pipe of [PREFIXED, ...PIPE_PRIORITIES]) this.#unfinished.delete(streamOf(record, pipe) ?? "");
+    for (const pipe of [PREFIXED, ...pieces.awaitedPipes])
+      this.#unfinished.set(streamOf(record, pipe) ?? "", "lost");
+    this.#held.push({
+      first: { ...message, starts },
+      pieces: [Buffer.from(bytes)],
+      isContainer: true,
+      before: undefined,
+      ordinal: 0,
+      isSelected,
+      isOpen,
+      skippedBytes,
+    });
+    this.heldBytes += bytes.length;
+    this.#heldEntries += 1;
+  }
+
+  /** Hands over the incomplete lines of the entry's container. */
+  #stopJoining(record: JournalRecord, timeUs: number): AmbiguousPieces {
+    const pieces = new AmbiguousPieces();
+    for (const pipe of [...PIPE_PRIORITIES, ...UNKNOWN_PIPES]) {
+      const stream = streamOf(record, pipe) ?? "";
+      const line = this.#open.get(stream);
+      const text = line === undefined ? this.#unfinished.get(stream) : endOf(line);
+      this.#open.delete(stream);
+      this.#unfinished.delete(stream);
+      if (text === undefined) continue;
+      // Without its text, a start masks each entry that may continue it. So only the first one counts.
+      const start = { text, timeUs: text === "lost" ? Number.NEGATIVE_INFINITY : timeUs };
+      pieces.addStart(
+        { ...start, isSelected: line?.isSelected ?? false },
+        UNKNOWN_PIPES.includes(pipe) ? PIPE_PRIORITIES : [pipe],
+      );
+    }
+    return pieces;
   }
 
   /** A line has no rest if it ends exactly at `LineMax=`, or if journald has dropped the rest. It must not swallow the next line. */

@@ -17,6 +17,7 @@ import {
   type Message,
   type MessageContent,
   type MessageParser,
+  type PossibleStarts,
 } from "./message.ts";
 
 /** Identifies the agent and entry that ship a message. */
@@ -69,6 +70,7 @@ const DROPPED: ProcessedMessage = {
   hasParseError: false,
 };
 const SAMPLED_OUT: ProcessedMessage = { ...DROPPED, isSampledOut: true };
+const NOTHING = Buffer.alloc(0);
 const NEWLINE = Buffer.from("\n");
 /** Shared, because each value is copied out of it at once. */
 const encoded = new ByteWriter();
@@ -110,7 +112,8 @@ export class MessageRules<Input extends Message> {
   }
 
   /** `readAt` is ISO 8601 in UTC. */
-  apply(message: Input, readAt: string): ProcessedMessage {
+  apply(input: Input, readAt: string): ProcessedMessage {
+    const message = input.starts ? { ...input, before: this.#safeStart(input, input.starts, readAt) } : input;
     const pipeline = this.#pipeline;
     const { skippedBytes = 0 } = message;
     this.#budget.spend(this.#cost(message.bytes.length));
@@ -194,13 +197,51 @@ export class MessageRules<Input extends Message> {
   }
 
   /** Decodes and filters. Returns undefined if the message is dropped. */
-  #prepared({ bytes, before, group }: Input): Buffer | undefined {
+  #prepared({ bytes, before, starts, group }: Input): Buffer | undefined {
     if (!this.isCostly) return asBuffer(bytes);
     const text = new Text();
     text.moveTo(asBuffer(this.#parser?.decoded(bytes) ?? bytes));
+    if (starts !== undefined) return this.#preparedAmbiguous(text, starts);
     if (before !== undefined) return this.#preparedRest(text, before);
     if (group?.before !== undefined) return this.#preparedInGroup(text, group.before);
     return this.#pipeline.prepare(text) === undefined ? text.toBuffer() : undefined;
+  }
+
+  /** The start under which `redact` masks all that it would under any other. Redaction also searches the message by itself. */
+  #safeStart(message: Input, { all, likely }: PossibleStarts, readAt: string): Message["before"] {
+    const maskedAfter = (before: Buffer) => {
+      this.#budget.spend(this.#cost(before.length + message.bytes.length));
+      const record = new LogRecord(this.#originOf(message.source, readAt));
+      record.moveTo(asBuffer(message.bytes));
+      this.#pipeline.redactor?.redact(record, {
+        before,
+        after: NOTHING,
+        rest: message.isOpen ? "unknown" : "none",
+      });
+      return record.toBuffer().toString("latin1");
+    };
+    const byResult = new Map<string, Buffer>();
+    for (const start of all) {
+      if (start === "lost") return start;
+      byResult.set(maskedAfter(asBuffer(start)), start);
+    }
+    byResult.delete(maskedAfter(NOTHING));
+    const [decisive = likely] = byResult.values();
+    return byResult.size > 1 ? "lost" : decisive;
+  }
+
+  /** It may be a line of its own, so another line's start never drops it. The likely rest of an excluded line is masked. */
+  #preparedAmbiguous(text: Text, { all, likely }: PossibleStarts): Buffer | undefined {
+    const option = this.#pipeline.prepare(text);
+    if (option === "exclude") return undefined;
+    const own = text.toBuffer();
+    const optionAfter = (start: Buffer | "lost") => {
+      if (start === "lost") return undefined;
+      text.moveTo(Buffer.concat([start, own]));
+      return this.#pipeline.textFilterOf(text);
+    };
+    if (option === "include" && all.every((start) => optionAfter(start) !== undefined)) return undefined;
+    return likely !== undefined && optionAfter(likely) === "exclude" ? PLAIN_MASK : own;
   }
 
   /** A match of `include` or `exclude` in the earlier lines of a group also decides about these lines. */

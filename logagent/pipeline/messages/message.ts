@@ -21,6 +21,8 @@ export interface Message<Mark = unknown> {
   /** For filters and redaction, if the input had to cut a message: the end of the earlier pieces, and whether another may follow. */
   readonly before?: Buffer | "lost" | undefined;
   readonly isOpen?: boolean | undefined;
+  /** In place of `before`, if the input can't tell whether the message is a whole line or the rest of one. */
+  readonly starts?: PossibleStarts | undefined;
   readonly group?: GroupContext | undefined;
   /** The unit, program or address that the status names if its messages use up the rate limit. */
   readonly sender?: string | undefined;
@@ -30,6 +32,13 @@ export interface Message<Mark = unknown> {
   readonly attributes: Attributes;
   /** The input's resume position after this message, passed to `onAcked`. It is retained until then, so keep it small. */
   readonly mark: Mark;
+}
+
+/** The texts that may precede a message in its line. */
+export interface PossibleStarts {
+  readonly all: readonly (Buffer | "lost")[];
+  /** One of them, unless the message is more likely a whole line. */
+  readonly likely: Buffer | "lost" | undefined;
 }
 
 /** For filters and redaction, if a limit or a timeout may have split a multiline group into several messages. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { host } from "../../../integration/logagent/standalone-host.ts";
 import { type Fields, TestJournal } from "../../../support/journal.ts";
+import { eventually } from "../../../support/process.ts";
 import { journalFixture } from "./journal-fixture.ts";
 
 const redact = [{ pattern: "key=\\w+" }];
@@ -53,6 +54,64 @@ test("joins a line whose first piece has the priority of its prefix, as conmon 2
     `${text("c")}3`,
     `${text("d")}4`,
   ]);
+});
+
+const STDERR = { PRIORITY: "3" };
+/** A first piece of conmon, which is 3 bytes shorter if it had a prefix. */
+const padded = (end: string, length = 8189) => end.padStart(length, ".");
+
+test("with redact, masks each entry that may be the rest of a prefixed line", async (t) => {
+  const { journal, start } = journalFixture(t);
+  journal.write([
+    piece(padded("key=op"), { PRIORITY: "4" }),
+    last("[stderr] key=own\n", STDERR),
+    last("[stderr with the prefix of stdout]\n"),
+    last("ening end\n"),
+  ]);
+  journal.timeUs += 2_000_000;
+  journal.write([last("later\n"), last("later\n", STDERR)]);
+  await start({ redact }).ships([
+    padded("key=op").replace("key=op", "***"),
+    "[stderr] ***",
+    "[stderr with the prefix of stdout]",
+    "*** end",
+    "later",
+    "later",
+  ]);
+});
+
+test("with redact, no order of two pipes' pieces leaks a secret or loses a line", async (t) => {
+  const { journal, start } = journalFixture(t);
+  const orders = (a: readonly Fields[], b: readonly Fields[]): Fields[][] => {
+    if (a.length === 0 || b.length === 0) return [[...a, ...b]];
+    return [
+      ...orders(a.slice(1), b).map((rest) => [...a.slice(0, 1), ...rest]),
+      ...orders(a, b.slice(1)).map((rest) => [...b.slice(0, 1), ...rest]),
+    ];
+  };
+  const stdout = [piece(padded(" key=Z"), STDERR), piece("Z".repeat(8192)), last("Z out\n")];
+  const stderrs = [
+    [piece(padded(" key=")), last("ZZ err\n", STDERR), last("- key=Z\n")],
+    [last("-\n", { PRIORITY: "5" }), piece(padded(" key=Z", 8192), STDERR), last("Z err\n", STDERR)],
+  ];
+  const all = stderrs.flatMap((stderr) => orders(stdout, stderr));
+  const entries = all.flatMap((order, index) => order.map((one) => ({ ...one, CONTAINER_ID: `${index}` })));
+  journal.write(entries);
+  const { sink } = start({ redact });
+  await eventually(() => assert.equal(sink.lines().length, entries.length));
+  assert.doesNotMatch(sink.lines().join(), /Z/);
+  assert.equal(sink.lines().filter((line) => / (?:out|err)$/.test(line)).length, 2 * all.length);
+});
+
+test("with redact, a prefixed line that is not selected swallows no other, and a restart exposes no rest", async (t) => {
+  const { journal, start } = journalFixture(t);
+  const entry = { redact, journal: { priority: "info" } };
+  journal.write([piece(padded("key=op"), { PRIORITY: "7" }), last("[error]\n", STDERR)]);
+  const first = start(entry);
+  await first.ships(["[error]"]);
+  await first.stop();
+  journal.write([last("ening\n"), last("whole\n")]);
+  await start(entry).ships(["***", "whole"]);
 });
 
 test("masks a piece that is late, or that follows a missing one", async (t) => {
