@@ -30,7 +30,8 @@ export function tailStatus(
   const waiting = topicProblems(deps.sink, topics);
   // Every file needs the topics of all routes.
   const isBlocked = waiting.length > 0 && (waiting.length === topics.length || entry.routes !== undefined);
-  const { closedFiles, waitingFiles, firstAtRisk, ...backlog } = backlogOf(streams);
+  const { closedFiles: closedLogs, waitingFiles, firstAtRisk, ...backlog } = backlogOf(streams);
+  const closedFiles = closedLogs + source.archivesAtRest;
   const problems = [
     ...context.problems.list(),
     ...(firstAtRisk

@@ -77,6 +77,10 @@ export class TailSource {
     return this.streams.files.size;
   }
 
+  get archivesAtRest(): number {
+    return this.#scanner.planner.archives?.atRest ?? 0;
+  }
+
   /** The time since which scans have found no file, in monotonic milliseconds. Undefined: there is a file, or no scan has run yet. */
   get withoutFilesSinceMs(): number | undefined {
     return this.#withoutFilesSinceMs;
@@ -379,10 +383,7 @@ export class TailSource {
       this.#tailer.scanEnded();
     }
     this.#context.refusedLines.clearIfOver();
-    const hasFiles =
-      this.openFiles > 0 ||
-      this.streams.all.some(isWatchedByName) ||
-      this.#scanner.planner.archives?.hasMatches === true;
+    const hasFiles = this.openFiles > 0 || this.streams.all.some(isWatchedByName) || this.archivesAtRest > 0;
     this.#withoutFilesSinceMs = hasFiles ? undefined : (this.#withoutFilesSinceMs ?? clock.monotonicMs());
   }
 }

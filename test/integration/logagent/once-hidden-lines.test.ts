@@ -15,6 +15,7 @@ function job(path = "logs/*", fields = {}) {
     const { code, stderr } = await command("run", "--once");
     assert.equal(code, reason === undefined ? 0 : 1, stderr);
     if (reason !== undefined) assert.match(stderr, reason);
+    return stderr;
   };
   return { log: (name: string) => at(`logs/${name}`), run, shipped };
 }
@@ -54,6 +55,13 @@ suite("run --once", () => {
     await run(/archive-unsupported/);
     await run(/archive-unsupported/);
     assert.deepEqual(shipped("a").trimEnd().split("\n").sort(), ["a", ...lines].sort());
+  });
+
+  test("with `archives`, counts a shipped archive as a matching file [slow]", async () => {
+    const { log, run } = job("logs/*.gz", { archives: true });
+    writeFileSync(log("export.gz"), gzipSync("export\n"));
+    await run();
+    assert.doesNotMatch(await run(), /no file matches/);
   });
 
   test("accepts the archives of a rotation, but not an unrelated one that appears later [slow]", async () => {

@@ -89,8 +89,15 @@ export class SelectedArchives {
     this.#streams = streams;
   }
 
-  get hasMatches(): boolean {
-    return this.#matched.size > 0;
+  /** The number of matched archives that are neither open nor queued. */
+  get atRest(): number {
+    const isAtRest = ({ isCompressed, stats }: Archive) =>
+      isCompressed &&
+      this.#streams.context.deps.checkpoints.find(stats).every((checkpoint) => {
+        const stream = this.#streams.of(checkpoint);
+        return stream?.isOpen !== true && stream?.state !== "queued";
+      });
+    return [...this.#matched.values()].filter(isAtRest).length;
   }
 
   /** Takes the archives out of a scan's matches, and returns the other files. Makes a search due if an archive has changed. */
