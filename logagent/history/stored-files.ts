@@ -65,8 +65,9 @@ export async function listCandidates(
   isWanted: (logPath: string) => boolean,
   options: Abortable,
 ): Promise<readonly Candidate[]> {
-  const known = [...context.deps.checkpoints.ofEntry(context.entry.path)].filter(({ path }) =>
-    isWanted(path),
+  // An unread archive may yet turn out to hold another checkpoint's stream.
+  const known = [...context.deps.checkpoints.ofEntry(context.entry.path)].filter(
+    (one) => isWanted(one.path) && !isUnreadCompressed(one),
   );
   // A glob such as `app.log*` may have first matched a file under its rotated name, which is then its checkpoint's path.
   const byLog = new Map<string, Checkpoint[]>();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Operation, Scenario } from "./scenario.ts";
-import { ackAll, append, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
+import { ackAll, append, assertHolds, poll, rotate, shipped, start, stop } from "./scenario-test.ts";
 import { report } from "./shrink.ts";
 import { simulate } from "./simulation.ts";
 
@@ -81,4 +81,16 @@ test("`archives` does not ship a followed log again when it is compressed", asyn
       { glob: "a.log*", ops: [...shipped, append, rotate, ...meanwhile, compress, start, ...settle, rotate] },
       { lines: 2 },
     );
+});
+
+test("a replay finds withheld lines in a selected archive, and in one that is not yet matched to its log", async () => {
+  const ofLog = [{ ...append, lines: LINES }, poll, rotate, compress, poll, ackAll];
+  for (const ops of [[deliver, ...settle], ofLog])
+    await assertHolds({
+      archives: true,
+      format: "text",
+      glob: "*",
+      rules: { oneIn: 5 },
+      ops: [...ops, { op: "replay withheld" }],
+    });
 });
