@@ -18,10 +18,7 @@ const BEFORE_LINE_NUMBER = [...Buffer.from(":(@")];
 const INTEGER_DIGITS_MAX = 15;
 const IPV6_BYTES_MAX = 45;
 const ID_DIGITS = { traceId: 32, spanId: 16 };
-/** Flags for each byte of an ID. */
-const [NOT_HEX, NOT_ZERO] = [1, 2];
-const ID_FLAGS = new Uint8Array(256).fill(NOT_HEX);
-for (const byte of Buffer.from("0123456789abcdef")) ID_FLAGS[byte] = byte === ZERO ? 0 : NOT_ZERO;
+const HIGH_BITS = 0x8080_8080 | 0;
 
 const IDS_IN_CONTEXT = {
   traceId: /"TraceId": ?"(\w+)"|(?:^|^00-|,)([\da-f]{16,32})[-,][\da-f]{16}\b/,
@@ -54,8 +51,10 @@ export class Extract {
     const { text } = this;
     const { index } = this.field;
     const source = fields.sourceOf(index);
-    text.bytes = source.bytes;
-    text.view = source.view;
+    if (text.bytes !== source.bytes) {
+      text.bytes = source.bytes;
+      text.view = source.view;
+    }
     text.start = fields.starts[index]!;
     text.end = fields.ends[index]!;
     return this.#extractor(text, fields.kinds[index]!);
@@ -101,27 +100,48 @@ export function idExtractor(
   { isContext }: { readonly isContext: boolean },
 ): Extractor {
   const digits = ID_DIGITS[id];
+  if (!isContext)
+    return (value) => {
+      const form = value.end - value.start === digits ? idForm(value) : "other";
+      return form === "other" ? respellId(value, id, { isContext }) : form === "valid";
+    };
+  const keep = id === "traceId" ? keepBefore : keepAfter;
   return (value) => {
-    if (value.end - value.start < ID_DIGITS.spanId) return false;
     const hyphen = value.start + ID_DIGITS.traceId;
-    if (isContext && value.end === hyphen + 1 + ID_DIGITS.spanId && value.bytes[hyphen] === HYPHEN)
-      return (id === "traceId" ? keepBefore : keepAfter)(value, hyphen) && idFlags(value) === NOT_ZERO;
-    const flags = !isContext && value.end - value.start === digits ? idFlags(value) : NOT_HEX;
-    if ((flags & NOT_HEX) === 0) return flags === NOT_ZERO;
-    const text = value.toString();
-    const [, inScope, inPair] = IDS_IN_CONTEXT[id].exec(text) ?? [];
-    const hex = (inScope ?? inPair ?? (isContext ? "" : text)).replace(/^0x|-/g, "");
-    // Zipkin and Jaeger also have trace IDs of 64 bits, which are padded.
-    if (hex.length !== digits && hex.length !== ID_DIGITS.spanId) return false;
-    value.moveTo(Buffer.from(hex.toLowerCase().padStart(digits, "0")));
-    return idFlags(value) === NOT_ZERO;
+    const isPair = value.end === hyphen + 1 + ID_DIGITS.spanId && value.bytes[hyphen] === HYPHEN;
+    return isPair ? keep(value, hyphen) && idForm(value) === "valid" : respellId(value, id, { isContext });
   };
 }
 
-function idFlags({ bytes, start, end }: Text): number {
-  let flags = 0;
-  for (let at = start; at < end; at++) flags |= ID_FLAGS[bytes[at]!]!;
-  return flags;
+function respellId(
+  value: Text,
+  id: keyof typeof ID_DIGITS,
+  { isContext }: { readonly isContext: boolean },
+): boolean {
+  if (value.end - value.start < ID_DIGITS.spanId) return false;
+  const digits = ID_DIGITS[id];
+  const text = value.toString();
+  const [, inScope, inPair] = IDS_IN_CONTEXT[id].exec(text) ?? [];
+  const hex = (inScope ?? inPair ?? (isContext ? "" : text)).replace(/^0x|-/g, "");
+  // Zipkin and Jaeger also have trace IDs of 64 bits, which are padded.
+  if (hex.length !== digits && hex.length !== ID_DIGITS.spanId) return false;
+  value.moveTo(Buffer.from(hex.toLowerCase().padStart(digits, "0")));
+  return idForm(value) === "valid";
+}
+
+/** Checks four bytes at a time. Adding `0x80 - x` to an ASCII byte sets its high bit if the byte is at least `x`. */
+function idForm({ view, start, end }: Text): "valid" | "zero" | "other" {
+  let hexBits = HIGH_BITS;
+  let nonZeroBits = 0;
+  for (let at = start; at + 4 <= end; at += 4) {
+    const word = view.getInt32(at, true);
+    const digits = (word + 0x5050_5050) & ~(word + 0x4646_4646);
+    const letters = (word + 0x1f1f_1f1f) & ~(word + 0x1919_1919);
+    hexBits &= (digits | letters) & ~word;
+    nonZeroBits |= word ^ 0x3030_3030;
+  }
+  if (hexBits !== HIGH_BITS) return "other";
+  return nonZeroBits === 0 ? "zero" : "valid";
 }
 
 /** A separator that is missing is at `value.end`. */

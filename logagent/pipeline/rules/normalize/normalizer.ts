@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import {
   CORE_FIELDS,
@@ -150,11 +149,11 @@ export class Normalizer {
   }
 
   #planOf(shape: Shape): Plan {
-    if (this.#last?.shape !== shape) this.#last = getOrCompute(this.#plans, shape, this.#newPlan);
+    if (this.#last?.shape !== shape) this.#last = this.#plans.get(shape) ?? this.#addPlan(shape);
     return this.#last;
   }
 
-  readonly #newPlan = (shape: Shape): Plan => {
+  #addPlan(shape: Shape): Plan {
     const cores = CORE_NAMES.map((core) => ({
       core,
       candidates:
@@ -173,14 +172,16 @@ export class Normalizer {
           return { mapping, field, extract, applies: true };
         }),
       );
-    return {
+    const plan = {
       shape,
       cores,
       mappings,
       optional: mappings.filter(({ extract }) => extract !== undefined),
       isShort: true,
     };
-  };
+    this.#plans.set(shape, plan);
+    return plan;
+  }
 
   /** Marks the source as replaced. */
   #coreMember({ core, candidates, found }: PlannedCore, sources: readonly Source[]): Member | undefined {

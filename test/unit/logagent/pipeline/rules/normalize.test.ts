@@ -141,7 +141,8 @@ suite("normalize", () => {
     has(ecs({ message: { a: 1 } }), { message: '{"message":{"a":1}}', _message: { a: 1 } });
 
     const valid = [TRACE_ID, TRACE_ID.toUpperCase(), `0x${TRACE_ID}`, `00-${TRACE_ID}-${SPAN_ID}-01`];
-    const invalid = ["", "0".repeat(32), TRACE_ID.slice(1), "g".repeat(32), '"'.repeat(16)];
+    const nearlyHex = [..."/:`gé"].flatMap((one) => [one + TRACE_ID.slice(1), TRACE_ID.slice(1) + one]);
+    const invalid = [...nearlyHex, "", "0".repeat(32), TRACE_ID.slice(1), "é".repeat(16), '"'.repeat(16)];
     const records = texts("otel", {}, ...[...valid, ...invalid].map((id) => ({ trace_id: id }))).map(
       logRecordOf,
     );
