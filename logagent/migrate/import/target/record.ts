@@ -53,6 +53,8 @@ export type Step =
   | { kind: "removeLine" }
   /** A parsed field of the same name replaces the line at `path`. */
   | { kind: "demoteLine"; path: Path; by: Scope }
+  /** A parsed field of the same name replaces the field at `path`. */
+  | { kind: "demote"; path: Path; by: Scope }
   /** Parsed fields of the same names replace the static fields so far. */
   | { kind: "demoteStatics"; by: Scope }
   /** A condition reads the field. Unsupported if the model can't know the field. */
@@ -236,11 +238,11 @@ export class RecordModel {
         this.#choose(step.path, [...this.candidates(step.path), ...line], step.by);
         break;
       }
+      case "demote":
+        for (const field of this.#fields) if (isSame(field.path, step.path)) this.#demote(field, step.by);
+        break;
       case "demoteStatics":
-        for (const { path, origin } of this.#fields.filter((field) => field.origin.kind === "static")) {
-          this.#choose(path, [...this.#membersOfOpen(path), origin], step.by);
-          this.#allowOverwrite(path);
-        }
+        for (const field of this.#fields) if (field.origin.kind === "static") this.#demote(field, step.by);
         break;
       case "test":
         this.find(step.path);
@@ -320,6 +322,12 @@ export class RecordModel {
     return fields.some(
       ({ origin }) => origin.kind !== "parsed" && !(origin.kind === "schema" && origin.isOptional),
     );
+  }
+
+  /** Whether a line can put a value of any type at this path. */
+  mayBeParsedMember(path: Path): boolean {
+    const tracked = this.#fields.flatMap((field) => (isSame(field.path, path) ? field.origin : []));
+    return [...tracked, ...this.#membersOfOpen(path)].some((one) => one.kind === "parsed" && one.name !== "");
   }
 
   /** Whether the model tracks the field or one of its members. */
@@ -524,6 +532,11 @@ export class RecordModel {
       this.#choices.push({ path, candidates: candidates.slice(0, end), addedBy });
   }
 
+  #demote({ path, origin }: Field, by: Scope): void {
+    this.#choose(path, [...this.#membersOfOpen(path), origin], by);
+    this.#allowOverwrite(path);
+  }
+
   #allowOverwrite(path: Path): void {
     const fields = this.#fields.filter((field) => isSame(field.path, path));
     const own = fields.filter(({ origin }) => origin.kind !== "parsed");
@@ -626,6 +639,9 @@ export class RecordModel {
     const root = this.#fields.find(({ origin }) => origin.kind === "parsed" && origin.name === "");
     if (root !== undefined && root.path.length > 0)
       return taken.has(root.path[0] ?? "") ? PARSED_HOLDER : root.path.join(".");
+    // `keepFields` would also keep the line's own fields that have the name of a kept field.
+    const isRootRemoved = root === undefined && parsed.some(({ name }) => name === "");
+    if (isRootRemoved) return PARSED_HOLDER;
     const isUnchanged = (origin: Provided) =>
       origin === this.#line
         ? this.#linePath.join(".") === origin.name &&
@@ -654,7 +670,7 @@ export class RecordModel {
       const isAllowed =
         /^[\w.@-]{1,64}$/.test(name) &&
         !taken.includes(name) &&
-        !dropped.includes([...parent, ...wanted].join(".")) &&
+        !dropped.some((one) => startsWith([...parent, ...wanted], one.split("."))) &&
         // In the agent's conditions, a static field hides a parsed one.
         !this.#tested.keys().some((tested) => overlaps(tested, wanted.join("."))) &&
         !used.some((other) => startsWith(other, wanted) || startsWith(wanted, other)) &&

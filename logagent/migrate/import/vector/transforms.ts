@@ -122,6 +122,7 @@ function applyStatement(statement: Statement, transform: Scope, draft: Draft): v
     case "set": {
       const { path, value } = statement;
       // VRL replaces an object, whereas `overwrite` merges.
+      reportParsedParent(path, transform, draft);
       clearField(path, draft);
       if (hasEmptyObject(value)) transform.at("source").mark("differs", "an empty object is omitted");
       record.apply({ kind: "overwrite", path, value });
@@ -141,6 +142,7 @@ function applyStatement(statement: Statement, transform: Scope, draft: Draft): v
       const isMovedLine = kind === "move" && record.candidates(from).some((one) => one.kind === "line");
       if (record.chosenBy(from) !== undefined && !isMovedLine)
         throw new Unsupported(`${from.join(".")} may or may not come from the merged JSON`);
+      reportParsedParent(to, transform, draft);
       clearField(to, draft);
       record.apply(kind === "move" ? { kind: "rename", from, to, others: "moved" } : { kind, from, to });
       return;
@@ -157,6 +159,13 @@ function applyStatement(statement: Statement, transform: Scope, draft: Draft): v
     default:
       statement satisfies never;
   }
+}
+
+/** VRL replaces a parent that is not an object, and only the line decides that. */
+function reportParsedParent(path: Path, transform: Scope, { record }: Draft): void {
+  const parent = path.slice(0, -1);
+  if (record.mayBeParsedMember(parent))
+    reportPartial(transform, `a line's own ${parent.join(".")} stays if it is not an object`);
 }
 
 /** Removes what an assignment replaces: the field, and any scalar in place of one of its parents. */
@@ -179,10 +188,23 @@ function assignJson({ from, to }: Readonly<Record<"from" | "to", Path>>, draft: 
 }
 
 function mergeJson(line: Path, transform: Scope, { record, parsing }: Draft): void {
+  const origins = record.fields.map(({ origin }) => origin).filter(({ kind }) => kind !== "static");
+  const hasCopy = new Set(origins).size < origins.length;
+  if (hasCopy) reportPartial(transform, "merged JSON cannot replace only one of a field and its copy");
   parsing.parseLine({ preset: "json" }, []);
   record.apply({ kind: "demoteLine", path: line, by: transform });
-  record.apply({ kind: "demoteStatics", by: transform });
-  transform.at("type").mark("differs", REASONS.collision);
+  for (const { path, origin } of record.fields) {
+    if (origin.kind === "parsed") continue;
+    const isSourceMetadata = path.length === 0 || path[0] === "kubernetes";
+    if (isSourceMetadata) transform.at("type").mark("differs", REASONS.collision);
+    else if (path.length === 1) record.apply({ kind: "demote", path, by: transform });
+    else reportPartial(transform, `a line's own ${path[0]} does not replace that object`);
+  }
+}
+
+/** Unlike throwing Unsupported, this still converts the statements, which may mask or delete a secret. */
+function reportPartial(transform: Scope, reason: string): void {
+  transform.at("source").mark("unsupported", `converted in part: ${reason}`);
 }
 
 function hasEmptyObject(value: unknown): boolean {

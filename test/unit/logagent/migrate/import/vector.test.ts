@@ -46,7 +46,12 @@ for (const [source, expected] of [
   [`${PARSE}.host = del(.user.id)\n.msg = del(.message)`, { msg: "hi", user: { pin: "1" }, host: 7 }],
   [`${PARSE}.user = { "a": [1, true,],\n "b": s'x' }`, { ...LINE, user: { a: [1, true], b: "x" } }],
   [`${PARSE}.@who = .host\ndel(.host)`, { message: "hi", user: LINE.user, "@who": "own" }],
-  [`${PARSE}.user.pin = "hidden"`, { ...LINE, user: { id: 7, pin: "hidden" } }],
+  [`.user = del(.file); del(.timestamp); del(.source_type); . |= parse_json!(.message)`, LINE],
+  [`${BARE}.app = parse_json!(.message); .id = del(.app.user.id); del(.app)`, { message: TEXT, id: 7 }],
+  [
+    `${BARE}.app = parse_json!(.message); del(.message); .app.user = { "a": 1 }`,
+    { app: { ...LINE, user: { a: 1 } } },
+  ],
   [`.kind = del(.source_type)\n${BARE}.log.text = del(.message)`, { kind: "file", log: { text: TEXT } }],
   [`${BARE}.n = -1_000\n."a-b".c = false`, { message: TEXT, n: -1000, "a-b": { c: false } }],
   [`${BARE}.app = parse_json!(string!(.message))`, { message: TEXT, app: LINE }],
@@ -62,6 +67,28 @@ for (const [source, expected] of [
     assert.deepEqual(recordOf(entry, LINE), expected);
   });
 
+test("importVector() lets merged JSON replace the source's fields, and ships nothing of deleted JSON", () => {
+  const line = { ...LINE, timestamp: "then", file: "a.go", source_type: "app" };
+  const shipped = (source: string) => recordOf(whole(vector(FILE, { type: "remap", source }))[0], line);
+  assert.deepEqual(shipped(". |= parse_json!(.message)"), line);
+  const { message: _, ...others } = shipped(
+    ".app = parse_json!(.message); .id = del(.app.user.id); del(.app)",
+  );
+  assert.deepEqual(Object.keys(others).sort(), ["file", "host", "id", "source_type", "timestamp"]);
+});
+
+test("importVector() reports VRL that it can't match for every line, and still applies its masks", () => {
+  for (const [source, user] of [
+    [`${PARSE}.user.pin = "hidden"`, { id: 7, pin: "hidden" }],
+    [`${PARSE}.user.pin = .host`, { id: 7, pin: "own" }],
+    [`${BARE}.user.a = 1; . |= parse_json!(.message); del(.user.pin)`, { id: 7, a: 1 }],
+  ] as const) {
+    const { unsupported, entries } = vector(FILE, { type: "remap", source });
+    assert.deepEqual(unsupported, ["transforms.c1.source"], source);
+    assert.deepEqual(recordOf(entries[0], LINE), { ...LINE, user });
+  }
+});
+
 test("importVector() ships a line that parse_json! rejects, unless drop_on_error is set", () => {
   const shipped = (drop_on_error: boolean) =>
     shippedTexts(whole(vector(FILE, { type: "remap", source: PARSE, drop_on_error }))[0], "plain");
@@ -76,6 +103,7 @@ test("importVector() translates no other VRL, and copies no secret from it", () 
     '.a = "{{ b }}"',
     ".a[0] = 1",
     `${PARSE}.id = .user.id; .user = "hidden"`,
+    ".raw = .message; . |= parse_json!(.message)",
     ".a = trueish",
     ".a = 1 .b = 2",
     ".a = [",
