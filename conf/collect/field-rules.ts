@@ -187,7 +187,7 @@ type Checked = FieldRules &
     readonly timeField?: string | undefined;
     readonly schema?: string | undefined;
     readonly jsonField?: string | undefined;
-    readonly redact?: readonly unknown[] | undefined;
+    readonly redact?: readonly { readonly fields?: readonly string[] | undefined }[] | undefined;
     readonly journal?: unknown;
     readonly syslog?: unknown;
   };
@@ -320,12 +320,17 @@ function checkNormalize(entry: Checked, refuse: (path: (string | number)[], mess
 
 /** Advice for `logagent check`. These entries may be just as intended, so they get no warning. */
 export function fieldHints(entry: Checked): readonly string[] {
-  const { schema, parse, normalize, kubernetes } = entry;
+  const { schema, parse, normalize, kubernetes, dropFields = [], redact = [] } = entry;
   const hints: string[] = [];
   const parses = (parse ?? kubernetes?.parsers) !== undefined;
   if ((schema === "ecs" || schema === "otel") && parses && normalize === undefined)
     hints.push(
       `set "normalize": true to put the message, level and trace IDs where the schema "${schema}" expects them, or false to keep the parser's names`,
+    );
+  const hidden = [...dropFields, ...redact.flatMap((rule) => rule.fields ?? [])];
+  if (schema === "otel" && normalize && hidden.includes("body"))
+    hints.push(
+      '"body" in "dropFields" or "redact" also means the message: for only a parsed field, set "parse.target" and write "TARGET.body"',
     );
   if (testedFields(entry).some(({ name, isLevel }) => name === LEVEL_FIELD && !isLevel))
     hints.push(

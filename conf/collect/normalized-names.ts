@@ -9,6 +9,13 @@ export const CORE_FIELDS = {
   spanId: "span.id",
 } as const;
 export type CoreField = keyof typeof CORE_FIELDS;
+/** Their names in an OTLP log record. */
+export const OTEL_CORE_FIELDS: Readonly<Record<CoreField, readonly string[]>> = {
+  message: ["body"],
+  level: ["severityText", "severityNumber"],
+  traceId: ["traceId"],
+  spanId: ["spanId"],
+};
 export const CORE_NAMES: readonly CoreField[] = ["message", "level", "traceId", "spanId"];
 
 /** The part or form of a field's value that a name gets. A value that has no such part is not mapped. */
@@ -213,7 +220,9 @@ export function normalizedSources(
   isMeant: (name: string) => boolean,
 ): readonly string[] {
   if (rules.normalize !== true) return [];
-  const cores = rules.schema === "ecs" ? CORE_NAMES.filter((core) => isMeant(CORE_FIELDS[core])) : [];
+  const cores = CORE_NAMES.filter((core) =>
+    rules.schema === "ecs" ? isMeant(CORE_FIELDS[core]) : OTEL_CORE_FIELDS[core].some(isMeant),
+  );
   const mapped = fieldMappings(rules).flatMap(({ from, to }) => (isMeant(to) ? from : []));
   return [...new Set([...cores.flatMap((core) => coreSources(rules, core)), ...mapped])];
 }

@@ -123,7 +123,10 @@ export class Normalizer {
     if (hasTime && time !== undefined && this.#omitsTimestamp(time)) time.isReplaced = true;
 
     const hasMessage = plan.cores.some(({ core, found }) => core === "message" && found !== -1);
-    if (!hasMessage && !hasLine) added.unshift(...this.#substituteMessage(plan));
+    // A message without a value keeps the schema from using the line instead.
+    const dropsBody = !this.#isEcs && this.#entry.dropFields?.includes("body");
+    if (dropsBody) added.push({ ...this.#placeOf("message"), value: undefined, isRequired: true });
+    else if (!hasMessage && !hasLine) added.unshift(...this.#substituteMessage(plan));
     if (hasMessage && hasLine) added.push(...this.#originalLine());
     const addedNames = new Set(added.map(({ path }) => path.join(".")));
     const givesWay = ({ path, value }: Member) => {
@@ -248,7 +251,7 @@ export class Normalizer {
     return isOfPreset && !isNamed && lineTime !== false && timeField === "timestamp";
   }
 
-  /** In OTLP, a core field is no attribute, so it gets a path that no rule can name. */
+  /** In OTLP, a core field is no attribute, so it gets a path that no attribute or rename can have. */
   #placeOf(core: CoreField): Pick<Member, "path" | "core"> {
     return this.#isEcs ? { path: CORE_FIELDS[core].split(".") } : { path: [`\0${core}`], core };
   }

@@ -1,7 +1,7 @@
 // The members of a JSON record as a list, which is reshaped and then serialized. None of this runs for each record.
 
 import type { FieldRules } from "../../../../conf/collect/field-rules.ts";
-import type { CoreField } from "../../../../conf/collect/normalized-names.ts";
+import { type CoreField, OTEL_CORE_FIELDS } from "../../../../conf/collect/normalized-names.ts";
 import type { Piece } from "./template.ts";
 import { type JsonValue, joinedJson, type Value } from "./values.ts";
 
@@ -63,8 +63,12 @@ export function reshape(all: readonly Member[], rules: FieldRules): readonly Mem
     );
     const wasFormerlyIn = (name: string) =>
       formerPaths.slice(isRenamedByFormerName ? -1 : 0).some((path) => pathBelow(path, name) !== undefined);
+    const isCore = (name: string) => one.core !== undefined && OTEL_CORE_FIELDS[one.core].includes(name);
     const covers = (name: string) =>
-      isIn(name) || wasFormerlyIn(name) || (wasIn(name) && (rename === undefined || wasIn(rename[0])));
+      isIn(name) ||
+      isCore(name) ||
+      wasFormerlyIn(name) ||
+      (wasIn(name) && (rename === undefined || wasIn(rename[0])));
     const isKept = (keepFields?.some(covers) ?? true) || rename !== undefined || isRenamedByFormerName;
     if (!one.isRequired && (!isKept || dropFields.some(covers))) continue;
     const path = rename && renamedPath(one, rename);

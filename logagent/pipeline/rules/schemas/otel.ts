@@ -74,12 +74,13 @@ export const otelSchema: Schema = {
 function coreFields(members: readonly Member[], contents: Contents): readonly Piece[] {
   const found = (name: Member["core"]) => members.find(({ core }) => core === name)?.value;
   const level = found("level");
+  const isLineBody = contents.hasLine && !members.some(({ core }) => core === "message");
   const ofPriority = present(contents, severity);
   const fields = {
     severityNumber:
       level?.severityNumber === undefined ? ofPriority.severityNumber?.json : [level.severityNumber],
     severityText: (level ?? ofPriority.severityText)?.json,
-    body: (found("message") ?? (contents.hasLine ? LINE : undefined))?.otlp,
+    body: (isLineBody ? LINE : found("message"))?.otlp,
     traceId: found("traceId")?.json,
     spanId: found("spanId")?.json,
   };

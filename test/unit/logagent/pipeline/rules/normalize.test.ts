@@ -204,9 +204,9 @@ suite("normalize", () => {
     const cases = [
       [NGINX, ACCESS, "10.0.0.1", { ecs: ["client", "source"], otel: ["client", "client.address"] }],
       [NGINX, ACCESS, "cart", { ecs: ["uri", "url.original"], otel: ["uri", "url.path"] }],
-      [JSON_LINES, json, "secret", { ecs: ["msg", "message"], otel: ["msg"] }],
-      [JSON_LINES, json, "loud", { ecs: ["level", "log.level"], otel: ["level"] }],
-      [JSON_LINES, json, TRACE_ID, { ecs: ["trace_id", "trace.id"], otel: ["trace_id"] }],
+      [JSON_LINES, json, "secret", { ecs: ["msg", "message"], otel: ["msg", "body"] }],
+      [JSON_LINES, json, "loud", { ecs: ["level", "log.level"], otel: ["level", "severityText"] }],
+      [JSON_LINES, json, TRACE_ID, { ecs: ["trace_id", "trace.id"], otel: ["trace_id", "traceId"] }],
       [JSON_LINES, '{"user":"ann"}', "ann", { ecs: ["user", "user.name"], otel: ["user"] }],
       [{ pattern: "^(?P<user>\\w+) (?P<msg>\\w+)" }, "ann left early", "ann", { ecs: ["user.name"] }],
     ] as const;
@@ -224,6 +224,19 @@ suite("normalize", () => {
         for (const rules of [...named, { keepFields: ["status"] }, { redact: [{ pattern: secret }] }])
           assert.ok(!isShipped(rules), `${schema} ${secret} ${JSON.stringify(rules)}`);
       }
+  });
+
+  test("keeps and drops the fields of an OTLP log record by their names", () => {
+    const kept = otel({ msg: "hi", level: "warn", span_id: SPAN_ID }, { keepFields: ["body", "spanId"] });
+    assert.deepEqual([kept.body, kept.severityText, kept.spanId], ["hi", undefined, SPAN_ID]);
+    const dropFields = ["body"];
+    for (const parse of [NGINX, { ...NGINX, keepLine: true }, { pattern: "^(?P<msg>\\S+)" }])
+      assert.equal(otel(ACCESS, { parse, dropFields }).body, undefined);
+    const nested = { parse: { ...JSON_LINES, target: "app" }, dropFields: ["app.body"] };
+    assert.equal(otel({ msg: "hi", body: "x" }, nested).body, "hi");
+    const hints = (rules: Rules) =>
+      fieldHints(entryOf({ schema: "otel", normalize: true, parse: JSON_LINES, ...rules })).length;
+    assert.deepEqual([{ dropFields }, { redact: [{ fields: ["body"] }] }, nested].map(hints), [1, 1, 0]);
   });
 
   test("is suggested until it is set, and refused where it has no effect", () => {
