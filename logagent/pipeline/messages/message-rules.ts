@@ -134,10 +134,7 @@ export class MessageRules<Input extends Message> {
       record.isTruncated = skippedBytes > 0 || this.#entry.longLines === "truncate";
       if (this.#entry.longLines !== "truncate") record.part = { part: 1, isLast: false, of: "line" };
     }
-    // The rest of a line may start inside any field.
-    if (message.before !== undefined && this.#entry.parse !== undefined)
-      record.part = { part: 2, isLast: message.isOpen !== true, of: "line" };
-    if (!pipeline.select(record)) return DROPPED;
+    if (!this.#select(message, record)) return DROPPED;
     if (pipeline.sampler?.(record) === false) return SAMPLED_OUT;
     // A run that was abandoned may have left counts.
     pipeline.redactor?.takeCounts();
@@ -205,6 +202,20 @@ export class MessageRules<Input extends Message> {
     if (before !== undefined) return this.#preparedRest(text, before);
     if (group?.before !== undefined) return this.#preparedInGroup(text, group.before);
     return this.#pipeline.prepare(text) === undefined ? text.toBuffer() : undefined;
+  }
+
+  /** Parses and filters. The rest of a line is not parsed, because it may start inside any field. */
+  #select({ before, starts, isOpen }: Input, record: LogRecord): boolean {
+    const { parse } = this.#entry;
+    if (parse === undefined || (before ?? starts) === undefined) return this.#pipeline.select(record);
+    // Only JSON is strict enough to show that a likely rest is a whole line.
+    const isCheckable = starts !== undefined && before !== "lost" && parse.preset === "json";
+    if (before === undefined || isCheckable) {
+      const isSelected = this.#pipeline.select(record);
+      if (record.fields?.isPartial === false) return isSelected;
+    }
+    record.part = { part: 2, isLast: isOpen !== true, of: "line" };
+    return this.#pipeline.select(record);
   }
 
   /** The start under which `redact` masks all that it would under any other. Redaction also searches the message by itself. */

@@ -80,6 +80,19 @@ test("with redact, masks each entry that may be the rest of a prefixed line", as
   ]);
 });
 
+test("with redact, the rest of a prefixed line exposes no dropped field, and JSON lines around it stay whole", async (t) => {
+  const { journal, start } = journalFixture(t);
+  journal.write([
+    piece('{"pin":"'.padEnd(8189, "."), { PRIORITY: "4" }),
+    last('{"a":"other key=hunter2","pin":"hunter2"}\n', STDERR),
+    last('hunter2"}\n'),
+    last('{"a":"whole"}\n'),
+  ]);
+  const { sink } = start({ redact, parse: { preset: "json" }, dropFields: ["pin"] });
+  await eventually(() => assert.match(sink.lines().join(), /"a":"other .*"a":"whole"/));
+  assert.doesNotMatch(sink.lines().join(), /hunter2/);
+});
+
 test("with redact, no order of two pipes' pieces leaks a secret or loses a line", async (t) => {
   const { journal, start } = journalFixture(t);
   const orders = (a: readonly Fields[], b: readonly Fields[]): Fields[][] => {
