@@ -223,6 +223,8 @@ export class SelectedArchives {
 
     this.#inherit(archive, head, findings);
     const own = this.#ownCheckpoint(archive);
+    const wasPassedOver = own?.archiveStamp === stampOf(archive) && own.seen === 0;
+    if (wasPassedOver) return this.#passOver(archive);
     const isNew = own?.archiveStamp === undefined;
     const similar = isNew ? originals.startingLike(archive, head) : [];
     const lacksRoom = isNew && !hasRoom(pass.inProgress);

@@ -7,6 +7,7 @@ import {
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { problem } from "../../../../conf/diagnostics/problems.ts";
+import { isCompressed } from "../../../files/decompress.ts";
 import { hashHead } from "../../../files/hash.ts";
 import type { Probe } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
@@ -58,13 +59,14 @@ export function reportSkippedArchive(file: NamedFile, probe: Probe, context: Sou
   } else logger.warn({ path }, "skipping compressed file");
 }
 
-/** Clears the reports of files that are gone, or have turned out to be rotated logs. */
+/** Clears the reports of files that are gone, are no longer compressed, or have turned out to be rotated logs. */
 export function clearSkippedArchives(context: SourceContext): void {
   for (const { code, params } of [...context.problems.all]) {
     if (code !== "archive-skipped" && code !== "archive-unsupported") continue;
     const { path } = params;
     const stats = context.matches(path) ? statOf(path) : undefined;
-    if (stats === undefined || hasStream({ path, stats }, context))
+    const isPlain = () => context.peek(path, ({ fd }) => isCompressed(fd)) === false;
+    if (stats === undefined || hasStream({ path, stats }, context) || isPlain())
       context.problems.clear(ABOUT_SKIPPED + path);
   }
 }

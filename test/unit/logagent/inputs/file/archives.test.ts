@@ -95,6 +95,25 @@ suite("an entry with `archives` [slow]", () => {
     await task.assertShipped(LINES);
   });
 
+  test("stops reporting a misnamed archive once text has replaced it", async () => {
+    await using task = await collect("*");
+    task.deliver("a.log", ARCHIVE);
+    await task.run();
+    assert.deepEqual(task.codes(), ["archive-unsupported"]);
+    task.deliver("a.log", text(LINES));
+    await task.run(SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(task.codes(), []);
+    await task.assertShipped(LINES);
+  });
+
+  test("still skips an archive from before `from: end` when it gets a new inode", async () => {
+    await using task = await collect("*.gz", { archives: true, from: "end" });
+    task.deliver("a.gz", ARCHIVE);
+    await task.run();
+    task.deliver("a.gz", ARCHIVE);
+    await task.assertShipped([]);
+  });
+
   for (const name of ["a.gz", "a.gz.part"])
     test(`waits for an archive that is written as ${name}`, async () => {
       await using task = await collect("*");
