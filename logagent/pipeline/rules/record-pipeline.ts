@@ -138,7 +138,10 @@ export class RecordPipeline {
     if (this.#decoder === undefined && !this.#stripsColors) return;
     const raw = text.toBuffer();
     const decoded = this.decoded(raw);
+    // ESC has its ASCII byte in every encoding, so decoding adds none.
+    const { mayHaveColors } = text;
     if (decoded !== raw) text.moveTo(decoded);
+    text.mayHaveColors = mayHaveColors;
   }
 
   /** Sets the record's fields. Returns false if it is dropped. */

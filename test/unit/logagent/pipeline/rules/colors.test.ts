@@ -68,6 +68,7 @@ suite("color codes", () => {
   test("filters match the text with and without its codes", () => {
     for (const pattern of ["^2026.* ERROR ", "\\x1b"]) {
       assert.deepEqual(shipped({ exclude: [pattern] }, "a", LINE), ["a"]);
+      assert.deepEqual(shipped({ exclude: [pattern], invalidUtf8: "replace" }, "a", LINE), ["a"]);
       assert.deepEqual(shipped({ include: [pattern] }, "a", LINE), [LINE]);
       assert.deepEqual(shipped({ excludeWhen: [{ "@line": { pattern } }] }, "a", LINE), ["a"]);
       assert.deepEqual(shipped({ includeWhen: [{ "@line": { notPattern: pattern } }] }, "a", LINE), ["a"]);
