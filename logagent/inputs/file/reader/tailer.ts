@@ -249,11 +249,8 @@ export class Tailer {
 
   /** A file that was empty when it was opened may turn out to be a binary, or an archive under a temporary name. */
   #hasNoLines({ stream, cursor, fd }: OpenFile): boolean {
-    const { entry, openLimits } = this.#context;
-    if (isOpenSystemBinary(stream.logPath, fd, openLimits)) return true;
-    return (
-      entry.archives === true && cursor.offset === 0 && unlessSystemError(() => isCompressed(fd)) === true
-    );
+    if (isOpenSystemBinary(stream.logPath, fd, this.#context.openLimits)) return true;
+    return cursor.offset === 0 && unlessSystemError(() => isCompressed(fd)) === true;
   }
 
   #advance(file: OpenFile, nowMs: number): void {

@@ -1,6 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import { memoize } from "../../../../base/memoize.ts";
 import {
+  changingPartOf,
   isCompressedName,
   isNamedAfter,
   parseRotatedName,
@@ -80,6 +81,7 @@ export class CandidateSearch {
   readonly origins: Origins;
   /** By {@link stableKeyOf}: the archives that checkpoints refer to, and the files that this search has accounted for. */
   readonly #explained: Set<string>;
+  #templates: ReadonlySet<string> | undefined;
   readonly #linkTarget = memoize((path: string) => this.context.deps.scans.mounts.linkTarget(path));
 
   constructor(
@@ -176,6 +178,12 @@ export class CandidateSearch {
   isRotatedName(path: string): boolean {
     const logs = parseRotatedName(path).map(({ original }) => join(dirname(path), original));
     return logs.some((log) => this.paths.has(log) && !this.#hasWriterMovedOn(log));
+  }
+
+  /** Whether a name differs from that of one of the entry's logs at most in its date or number. */
+  isNamedLikeLog(path: string): boolean {
+    this.#templates ??= new Set(this.paths.keys().map((log) => changingPartOf(log).template));
+    return this.#templates.has(changingPartOf(path).template);
   }
 
   async #listNamedAfter(facts: PathFacts): Promise<NamedFiles> {

@@ -2,7 +2,7 @@
 
 import { basename, dirname, join } from "node:path";
 import { getOrCompute, memoize } from "../../../../base/memoize.ts";
-import { compileGlob, escapeGlob } from "../../../../base/patterns/glob.ts";
+import { compileGlob, escapeGlob, matchesAny } from "../../../../base/patterns/glob.ts";
 import {
   changingPartOf,
   FOLDER_DATE,
@@ -31,6 +31,8 @@ const WAS_ACTIVE: Classification = {
   kind: "rotated",
   why: "the entry matches the name that it had before it was moved or compressed",
 };
+
+const TARBALL = /\.(?:tar|tar\.\w+|tgz)$/;
 
 const NOT_MOVED: Classification = { kind: "ambiguous", why: "created in its directory, not moved there" };
 
@@ -106,7 +108,15 @@ function isOfOtherLog(path: string, { origins }: CandidateSearch): boolean {
 function mayHaveBeenActive(foundPath: string, search: CandidateSearch): boolean {
   const { paths, context } = search;
   const path = uncompressedPath(foundPath);
-  return context.matches(path) && !paths.has(path) && !search.isRotatedName(path);
+  if (!context.matches(path) || paths.has(path) || search.isRotatedName(path)) return false;
+  return !isUnwantedArchive(foundPath, search) || search.isNamedLikeLog(path);
+}
+
+/** A glob such as `*` matches the original of any archive, even of a database dump that the entry excludes. */
+function isUnwantedArchive(path: string, { context }: CandidateSearch): boolean {
+  const { entry, patterns, deps } = context;
+  if (!matchesAny(deps.owners.globsOf(patterns.path), path)) return false;
+  return entry.archives === false || !context.matches(path) || TARBALL.test(path);
 }
 
 /**
