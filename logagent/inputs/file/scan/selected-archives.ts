@@ -89,8 +89,15 @@ export class SelectedArchives {
     this.#streams = streams;
   }
 
-  get hasMatches(): boolean {
-    return this.#matched.size > 0;
+  /** The number of matched archives that are neither open nor queued. */
+  get atRest(): number {
+    const isAtRest = ({ isCompressed, stats }: Archive) =>
+      isCompressed &&
+      this.#streams.context.deps.checkpoints.find(stats).every((checkpoint) => {
+        const stream = this.#streams.of(checkpoint);
+        return stream?.isOpen !== true && stream?.state !== "queued";
+      });
+    return [...this.#matched.values()].filter(isAtRest).length;
   }
 
   /** Takes the archives out of a scan's matches, and returns the other files. Makes a search due if an archive has changed. */
@@ -216,6 +223,8 @@ export class SelectedArchives {
 
     this.#inherit(archive, head, findings);
     const own = this.#ownCheckpoint(archive);
+    const wasPassedOver = own?.archiveStamp === stampOf(archive) && own.seen === 0;
+    if (wasPassedOver) return this.#passOver(archive);
     const isNew = own?.archiveStamp === undefined;
     const similar = isNew ? originals.startingLike(archive, head) : [];
     const lacksRoom = isNew && !hasRoom(pass.inProgress);

@@ -1,4 +1,3 @@
-import { getOrCompute } from "../../../../base/memoize.ts";
 import type { Entry } from "../../../../conf/collect/entry.ts";
 import {
   CORE_FIELDS,
@@ -124,7 +123,10 @@ export class Normalizer {
     if (hasTime && time !== undefined && this.#omitsTimestamp(time)) time.isReplaced = true;
 
     const hasMessage = plan.cores.some(({ core, found }) => core === "message" && found !== -1);
-    if (!hasMessage && !hasLine) added.unshift(...this.#substituteMessage(plan));
+    // A message without a value keeps the schema from using the line instead.
+    const dropsBody = !this.#isEcs && this.#entry.dropFields?.includes("body");
+    if (dropsBody) added.push({ ...this.#placeOf("message"), value: undefined, isRequired: true });
+    else if (!hasMessage && !hasLine) added.unshift(...this.#substituteMessage(plan));
     if (hasMessage && hasLine) added.push(...this.#originalLine());
     const addedNames = new Set(added.map(({ path }) => path.join(".")));
     const givesWay = ({ path, value }: Member) => {
@@ -150,11 +152,11 @@ export class Normalizer {
   }
 
   #planOf(shape: Shape): Plan {
-    if (this.#last?.shape !== shape) this.#last = getOrCompute(this.#plans, shape, this.#newPlan);
+    if (this.#last?.shape !== shape) this.#last = this.#plans.get(shape) ?? this.#addPlan(shape);
     return this.#last;
   }
 
-  readonly #newPlan = (shape: Shape): Plan => {
+  #addPlan(shape: Shape): Plan {
     const cores = CORE_NAMES.map((core) => ({
       core,
       candidates:
@@ -173,14 +175,16 @@ export class Normalizer {
           return { mapping, field, extract, applies: true };
         }),
       );
-    return {
+    const plan = {
       shape,
       cores,
       mappings,
       optional: mappings.filter(({ extract }) => extract !== undefined),
       isShort: true,
     };
-  };
+    this.#plans.set(shape, plan);
+    return plan;
+  }
 
   /** Marks the source as replaced. */
   #coreMember({ core, candidates, found }: PlannedCore, sources: readonly Source[]): Member | undefined {
@@ -247,7 +251,7 @@ export class Normalizer {
     return isOfPreset && !isNamed && lineTime !== false && timeField === "timestamp";
   }
 
-  /** In OTLP, a core field is no attribute, so it gets a path that no rule can name. */
+  /** In OTLP, a core field is no attribute, so it gets a path that no attribute or rename can have. */
   #placeOf(core: CoreField): Pick<Member, "path" | "core"> {
     return this.#isEcs ? { path: CORE_FIELDS[core].split(".") } : { path: [`\0${core}`], core };
   }

@@ -141,7 +141,8 @@ suite("normalize", () => {
     has(ecs({ message: { a: 1 } }), { message: '{"message":{"a":1}}', _message: { a: 1 } });
 
     const valid = [TRACE_ID, TRACE_ID.toUpperCase(), `0x${TRACE_ID}`, `00-${TRACE_ID}-${SPAN_ID}-01`];
-    const invalid = ["", "0".repeat(32), TRACE_ID.slice(1), "g".repeat(32), '"'.repeat(16)];
+    const nearlyHex = [..."/:`gé"].flatMap((one) => [one + TRACE_ID.slice(1), TRACE_ID.slice(1) + one]);
+    const invalid = [...nearlyHex, "", "0".repeat(32), TRACE_ID.slice(1), "é".repeat(16), '"'.repeat(16)];
     const records = texts("otel", {}, ...[...valid, ...invalid].map((id) => ({ trace_id: id }))).map(
       logRecordOf,
     );
@@ -203,9 +204,9 @@ suite("normalize", () => {
     const cases = [
       [NGINX, ACCESS, "10.0.0.1", { ecs: ["client", "source"], otel: ["client", "client.address"] }],
       [NGINX, ACCESS, "cart", { ecs: ["uri", "url.original"], otel: ["uri", "url.path"] }],
-      [JSON_LINES, json, "secret", { ecs: ["msg", "message"], otel: ["msg"] }],
-      [JSON_LINES, json, "loud", { ecs: ["level", "log.level"], otel: ["level"] }],
-      [JSON_LINES, json, TRACE_ID, { ecs: ["trace_id", "trace.id"], otel: ["trace_id"] }],
+      [JSON_LINES, json, "secret", { ecs: ["msg", "message"], otel: ["msg", "body"] }],
+      [JSON_LINES, json, "loud", { ecs: ["level", "log.level"], otel: ["level", "severityText"] }],
+      [JSON_LINES, json, TRACE_ID, { ecs: ["trace_id", "trace.id"], otel: ["trace_id", "traceId"] }],
       [JSON_LINES, '{"user":"ann"}', "ann", { ecs: ["user", "user.name"], otel: ["user"] }],
       [{ pattern: "^(?P<user>\\w+) (?P<msg>\\w+)" }, "ann left early", "ann", { ecs: ["user.name"] }],
     ] as const;
@@ -223,6 +224,19 @@ suite("normalize", () => {
         for (const rules of [...named, { keepFields: ["status"] }, { redact: [{ pattern: secret }] }])
           assert.ok(!isShipped(rules), `${schema} ${secret} ${JSON.stringify(rules)}`);
       }
+  });
+
+  test("keeps and drops the fields of an OTLP log record by their names", () => {
+    const kept = otel({ msg: "hi", level: "warn", span_id: SPAN_ID }, { keepFields: ["body", "spanId"] });
+    assert.deepEqual([kept.body, kept.severityText, kept.spanId], ["hi", undefined, SPAN_ID]);
+    const dropFields = ["body"];
+    for (const parse of [NGINX, { ...NGINX, keepLine: true }, { pattern: "^(?P<msg>\\S+)" }])
+      assert.equal(otel(ACCESS, { parse, dropFields }).body, undefined);
+    const nested = { parse: { ...JSON_LINES, target: "app" }, dropFields: ["app.body"] };
+    assert.equal(otel({ msg: "hi", body: "x" }, nested).body, "hi");
+    const hints = (rules: Rules) =>
+      fieldHints(entryOf({ schema: "otel", normalize: true, parse: JSON_LINES, ...rules })).length;
+    assert.deepEqual([{ dropFields }, { redact: [{ fields: ["body"] }] }, nested].map(hints), [1, 1, 0]);
   });
 
   test("is suggested until it is set, and refused where it has no effect", () => {
