@@ -18,6 +18,8 @@ const TEMPORARY_NAMES = [
   /^(?:sed|XX|\..+\.)[A-Za-z0-9]{6}$/,
   // Atomic writes, locks and sockets.
   /^\.tmp|\.(?:tmp|temp|new|lock|lck|pid|sock|socket)$/,
+  // mktemp, Python's tempfile and SQLite.
+  /^tmp\.[A-Za-z0-9]{10}$|^tmp[a-z0-9_]{8}$|\.(?:db|sqlite3?)-(?:journal|wal|shm)$/,
 ];
 
 type Whereabouts =
@@ -53,7 +55,8 @@ export class NameLog {
   readonly #byPath = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
-  #lastSource = "";
+  /** The cookie of the last rename of a temporary file. */
+  #atomicWrite: number | undefined;
 
   constructor(isLog: (path: string) => boolean) {
     this.#isLog = isLog;
@@ -121,13 +124,18 @@ export class NameLog {
     const files = isFolder
       ? [...this.#byPath.values().filter(({ path }) => path.startsWith(`${from}/`))]
       : [this.#byPath.get(from) ?? this.#track(from, "earlier") ?? []].flat();
+    // Each path to a directory repeats its events, and the file is followed under the first.
+    if (this.#renames.has(cookie)) {
+      for (const file of files) this.remove(file);
+      return;
+    }
     const followed = files.filter(({ state }) => state === "named");
     if (followed.length > 0) this.#renames.set(cookie, { from, files: followed });
     for (const file of files) {
       this.loseTrack(file);
       file.lastEvent = this.events;
     }
-    this.#lastSource = from;
+    if (isTemporaryName(from)) this.#atomicWrite = cookie;
   }
 
   #endRename(to: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {
@@ -135,10 +143,9 @@ export class NameLog {
     this.#renames.delete(cookie);
     const replaced = this.#byPath.get(to);
     // An atomic write replaces a file with its next version.
-    const isVersion = replaced?.arrival === "renamed" || isTemporaryName(this.#lastSource);
+    const isVersion = replaced?.arrival === "renamed" || cookie === this.#atomicWrite;
     if (replaced?.logPath === to && isVersion) this.remove(replaced);
     else this.#delete(to);
-    this.#lastSource = "";
     const followed = files.filter((file) => this.#files.has(file));
     if (followed.length === 0 && !isFolder) this.#track(to, "renamed");
     for (const file of followed) this.#place(file, to + file.path.slice(from.length));

@@ -145,7 +145,7 @@ export class NameEvidence {
       this.#streams.dispatch(checkpoint, { kind: "reassigned", owner: { entry, topic: checkpoint.topic } });
   }
 
-  /** A catch-all entry may match `app.log.1`. That must not take the end of each rotated log past its own entry's redaction. */
+  /** Neither a rotated name nor a catch-all entry, which matches both names, may take the end of a log past its own entry's redaction. */
   #isLeftToOtherEntry({ path, logPath }: Pick<TrackedFile, "path" | "logPath">): boolean {
     const { owners } = this.#context.deps;
     const owner = owners.ownerOf(path);
@@ -153,7 +153,8 @@ export class NameEvidence {
     if (unambiguousActiveNames(basename(path)).includes(basename(logPath))) return false;
     const isOfOtherSink = (entry: string) =>
       owners.known(entry) === undefined && matchesAny(owners.globsOf(entry), path);
-    return owner !== EXCLUDED || owners.entries.some(isOfOtherSink);
+    const other = owner === EXCLUDED ? owners.entries.find(isOfOtherSink) : owner;
+    return other !== undefined && !matchesAny(owners.globsOf(other), logPath);
   }
 
   /** Gives a renamed file a checkpoint, unless the entry skips it. Returns false if no checkpoint could identify it. */
@@ -180,9 +181,7 @@ export class NameEvidence {
   /** A matching file that a scan does not open is open already, is ignored, or is no regular file. */
   #checkUnopened(file: TrackedFile): void {
     const { path, lastEvent } = file;
-    const isSkipped =
-      this.#context.matches(path) &&
-      unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) !== true;
+    const isSkipped = this.#context.matches(path) && mayExist(path);
     this.#drain();
     if (file.lastEvent !== lastEvent) return;
     if (isSkipped) this.#log.remove(file);
@@ -201,12 +200,13 @@ export class NameEvidence {
   }
 
   #reportMissed(isMissed: (file: TrackedFile) => boolean): void {
-    const { entry, deps } = this.#context;
+    const { entry, deps, metadata } = this.#context;
     const gone = [...this.#log.files].filter(isMissed);
     for (const file of gone) this.#log.remove(file);
     // The search looks for the earlier targets of a symlink.
     const paths = gone
       .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
+      .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
     for (const [topic, [path = ""]] of Map.groupBy(paths, (one) => topicOfFile(entry, one))) {
       const cause = `possible loss (${describeLossReason(REASON)})`;
@@ -240,6 +240,12 @@ export class NameEvidence {
   #drain(): void {
     this.#streams.watches?.drain();
   }
+}
+
+/** A name that is not UTF-8 is decoded with U+FFFD, so no stat finds it. The scan reports it as a problem. */
+function mayExist(path: string): boolean {
+  if (path.includes("\ufffd")) return true;
+  return unlessSystemError(() => lstatSync(path, { throwIfNoEntry: false }) === undefined) !== true;
 }
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {

@@ -1,0 +1,95 @@
+// The real inotify. Each command runs between two ticks.
+import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
+import { basename } from "node:path";
+import { suite, type TestContext, test } from "node:test";
+import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
+import { TailTask } from "../../../logagent/inputs/file/input.ts";
+import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
+import { SourceFixture } from "../../support/source-fixture.ts";
+
+async function start(t: TestContext, globs: readonly string[], before = ":", deps: Partial<TailDeps> = {}) {
+  const fixture = await SourceFixture.open();
+  const watcher = new Watcher(fixture);
+  await watcher.open();
+  const ignore = () => undefined;
+  const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
+  t.mock.method(fixture.clock, "wallMs", Date.now);
+  const tasks = globs.map(
+    (glob) =>
+      new TailTask(fixture.entry({ path: fixture.path(glob) }), { ...fixture.deps, ...deps }, scheduler),
+  );
+  t.after(async () => {
+    for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
+    watcher.close();
+    await fixture[Symbol.asyncDispose]();
+  });
+  async function run(command: string): Promise<void> {
+    execSync(command, { cwd: fixture.path("") });
+    for (let round = 0; round < 5; round += 1) {
+      fixture.clock.advance(1_000);
+      watcher.drain();
+      watcher.files.watchAgain();
+      for (const task of tasks) {
+        await task.tick();
+        await task.source.idle();
+      }
+    }
+  }
+  await run(before);
+  return {
+    run,
+    tasks,
+    linesByEntry: () => tasks.map(({ status }) => status.linesAcked),
+    lost: () => fixture.checkpoints.newestLosses.map(({ path }) => basename(path)),
+  };
+}
+
+suite("the end of a log keeps its entry's rules, although a catch-all entry matches", () => {
+  for (const name of ["a.log.1", "a.log.bak", "saved"])
+    test(name, async (t) => {
+      const agent = await start(t, ["*.log", "*"], "echo 1 > a.log");
+      await agent.run(`echo secret >> a.log; mv a.log ${name}`);
+      assert.deepEqual([agent.linesByEntry(), agent.lost()], [[2, 0], []]);
+    });
+});
+
+suite("there is no possible loss for", () => {
+  test("a container that the entry doesn't select", async (t) => {
+    const agent = await start(t, ["*.log"], ":", {
+      openMetadata: ({ entry }) => ({
+        decidesRules: true,
+        problems: [],
+        lookUp: (path) => (path.endsWith("other.log") ? "excluded" : { rules: entry }),
+      }),
+    });
+    await agent.run("echo 1 > other.log; echo 2 > selected.log; rm *.log");
+    assert.deepEqual(agent.lost(), ["selected.log"]);
+  });
+
+  test("a rename in a directory that the glob reaches by two paths", async (t) => {
+    const agent = await start(t, ["*/*.log"], "mkdir v1; ln -s v1 current");
+    await agent.run("echo 1 > v1/a.log; mv v1/a.log v1/x; mv v1/x v1/done");
+    assert.deepEqual([agent.linesByEntry(), agent.lost()], [[1], []]);
+  });
+
+  test("a file whose name is not UTF-8, which is still there", async (t) => {
+    const agent = await start(t, ["*.log"]);
+    await agent.run("echo 1 > $(printf 'caf\\351.log')");
+    const codes = agent.tasks[0]?.status.problems.map(({ code }) => code);
+    await agent.run("rm *.log");
+    assert.deepEqual([codes?.includes("name-not-utf8"), agent.lost()], [true, []]);
+  });
+
+  test("the temporary files of mktemp, Python and SQLite", async (t) => {
+    const agent = await start(t, ["*"]);
+    await agent.run("mktemp -p .; touch tmpk3_x9a0q history.sqlite-journal a.db-wal a.db-shm; rm *");
+    assert.deepEqual(agent.lost(), []);
+  });
+});
+
+test("an unrelated rename of a temporary file doesn't hide that a new log was overwritten", async (t) => {
+  const agent = await start(t, ["*.log"]);
+  await agent.run("echo 1 > a.log; : > x.tmp; mv x.tmp ..; echo 2 > ../y; mv ../y a.log");
+  assert.deepEqual(agent.lost(), ["a.log"]);
+});
