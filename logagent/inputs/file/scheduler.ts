@@ -89,6 +89,7 @@ export class Scheduler {
     await this.watcher.open();
     for (const task of this.#tasks.keys()) task.startWatching?.();
     while (this.#tasks.size > 0) {
+      if (this.watcher.isReopenDue) await this.watcher.open();
       // Watch before reading, so that no write is missed in between.
       this.watcher.files.watchAgain();
       await this.#tickDueTasks();

@@ -14,6 +14,9 @@ export const COPY_FOLDERS_MAX = 128;
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
 const FLOOD = { wakeups: 50, pauseMs: 20 } as const;
 
+/** If inotify can't be opened, as when the user has no instance left, it is tried again after this long. */
+export const REOPEN_MS = 60_000;
+
 /** The events of this many concurrent renames may be interleaved. */
 const RENAMES_MAX = 16;
 
@@ -71,6 +74,8 @@ export class Watcher {
   /** The first halves of the latest renames. */
   #renames: readonly { readonly cookie: number; readonly folder: Folder }[] = [];
   #wakeups = { second: 0, count: 0 };
+  /** Monotonic. Undefined unless the last `open()` has failed. */
+  #reopenAtMs: number | undefined;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -83,15 +88,20 @@ export class Watcher {
 
   /** Never rejects: without inotify, nothing gets a watch, and all tasks are polled. */
   async open(): Promise<void> {
+    const { clock, logger } = this.#options;
     try {
       this.#inotify ??= await (this.#options.openInotify ?? openInotify)();
       this.#inotify.listen(this.#onReadable);
+      this.#reopenAtMs = undefined;
     } catch (error) {
-      this.#options.logger.warn(
-        { reason: errorMessage(error) },
-        "cannot use inotify, falling back to polling",
-      );
+      if (this.#reopenAtMs === undefined)
+        logger.warn({ reason: errorMessage(error) }, "cannot use inotify, falling back to polling");
+      this.#reopenAtMs = clock.monotonicMs() + REOPEN_MS;
     }
+  }
+
+  get isReopenDue(): boolean {
+    return this.#reopenAtMs !== undefined && this.#options.clock.monotonicMs() >= this.#reopenAtMs;
   }
 
   /** Call this when all targets are forgotten. */
@@ -200,7 +210,14 @@ export class Watcher {
 
   readonly #onReadable = (): void => {
     const { clock } = this.#options;
-    this.drain();
+    try {
+      this.drain();
+    } catch (error) {
+      // koffi would swallow the exception, and never call this function again.
+      queueMicrotask(() => {
+        throw error;
+      });
+    }
     const second = Math.floor(clock.monotonicMs() / 1_000);
     if (second !== this.#wakeups.second) this.#wakeups = { second, count: 0 };
     if (++this.#wakeups.count <= FLOOD.wakeups) return;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import { pino } from "pino";
+import { openInotify } from "../../../../../logagent/files/inotify.ts";
+import { REOPEN_MS } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
 import { type ScheduledTask, Scheduler, TICK_MIN_MS } from "../../../../../logagent/inputs/file/scheduler.ts";
 import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 
@@ -37,6 +39,25 @@ class PeriodicTask implements ScheduledTask {
 }
 
 suite("Scheduler", () => {
+  test("inotify is tried again until an instance is free, with one warning", async (t) => {
+    const clock = new CountingClock();
+    const logged: string[] = [];
+    const inotify = await openInotify();
+    const open = t.mock.fn(
+      async () => inotify,
+      () => Promise.reject(new Error("EMFILE")),
+      { times: 2 },
+    );
+    const logger = pino({}, { write: (line) => void logged.push(line) });
+    const scheduler = new Scheduler({ clock, logger, openInotify: open });
+    const task = new PeriodicTask(clock, 1_000);
+    scheduler.add(task);
+    await clock.advance(4 * REOPEN_MS);
+    scheduler.remove(task);
+    await clock.advance(1_000);
+    assert.deepEqual([open.mock.callCount(), logged.length], [3, 1]);
+  });
+
   test("a thousand tasks that are due together wake the agent as often as one", async () => {
     const { clock, scheduler } = setUp();
     const tasks = Array.from({ length: 1_000 }, () => new PeriodicTask(clock, 250));

@@ -14,6 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
+import process from "node:process";
 import { type TestContext, test } from "node:test";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
@@ -163,6 +164,19 @@ test("a bug in a target is not taken for a directory that can't be watched", asy
   const target = { hint: () => assert.fail("a bug") };
   assert.throws(() => watcher.watch(target, [root]), /a bug/);
   watcher.forget(target);
+});
+
+test("a bug in a target is an uncaught exception, although koffi has made the call", async (context) => {
+  const { folder, log, watcher } = await watched(context);
+  const target = { hint: ({ kind }: Hint) => assert.notEqual(kind, "name", "a bug") };
+  const uncaught: unknown[] = [];
+  process.setUncaughtExceptionCaptureCallback((error) => void uncaught.push(error));
+  context.after(() => process.setUncaughtExceptionCaptureCallback(null));
+  watcher.watch(target, [folder]);
+  rmSync(log);
+  await until(() => uncaught.length > 0);
+  watcher.forget(target);
+  assert.match(String(uncaught), /a bug/);
 });
 
 test("no reference is kept to a forgotten target whose last file watch had ended [slow]", async (context) => {
