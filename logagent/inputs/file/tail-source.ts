@@ -134,7 +134,7 @@ export class TailSource {
         const mayBeLog =
           files.length > 0 ||
           this.#withoutFilesSinceMs !== undefined ||
-          this.#scanner.planner.pattern.mayMatch(hint.path);
+          this.#scanner.planner.pattern.mayMatch(hint.path, hint.isFolder);
         return (mayBeLog && this.#hurryScanOf(hint.path, dirname(hint.path))) || isPolled;
       }
       case "overflow":

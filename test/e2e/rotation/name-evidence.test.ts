@@ -17,7 +17,11 @@ async function start(t: TestContext, globs: readonly string[], before = ":", dep
   t.mock.method(fixture.clock, "wallMs", Date.now);
   const tasks = globs.map(
     (glob) =>
-      new TailTask(fixture.entry({ path: fixture.path(glob) }), { ...fixture.deps, ...deps }, scheduler),
+      new TailTask(
+        fixture.entry({ path: fixture.path(glob), excludePaths: ["/**/*.skip"] }),
+        { ...fixture.deps, ...deps },
+        scheduler,
+      ),
   );
   t.after(async () => {
     for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
@@ -92,4 +96,10 @@ test("an unrelated rename of a temporary file doesn't hide that a new log was ov
   const agent = await start(t, ["*.log"]);
   await agent.run("echo 1 > a.log; : > x.tmp; mv x.tmp ..; echo 2 > ../y; mv ../y a.log");
   assert.deepEqual(agent.lost(), ["a.log"]);
+});
+
+test("a new directory is scanned at once if an exclusion matches its name, but not its files", async (t) => {
+  const agent = await start(t, ["*/*.log"], "mkdir a; echo 1 > a/a.log");
+  await agent.run("mkdir b.skip; echo 2 > b.skip/b.log");
+  assert.deepEqual(agent.linesByEntry(), [2]);
 });

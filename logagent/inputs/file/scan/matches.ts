@@ -63,8 +63,9 @@ export class GlobMatcher {
   }
 
   /** Whether adding or removing this name may change the matches. */
-  mayMatch(path: string): boolean {
-    if (this.#excluded?.has(path) === true) return false;
+  mayMatch(path: string, isFolder = false): boolean {
+    const isExcluded = isFolder ? this.#excluded?.hasAllIn(path) : this.#excluded?.has(path);
+    if (isExcluded === true) return false;
     return this.#hasWildFolders || this.matches(path);
   }
 

@@ -79,7 +79,7 @@ export class ScanPlanner {
     const { deps, problems } = this.#context;
     if (!this.isWatched || this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0)
       return false;
-    return this.archives?.hasMatches !== true && this.#streams.all.every(needsNoScan);
+    return (this.archives?.atRest ?? 0) === 0 && this.#streams.all.every(needsNoScan);
   }
 
   /** `blindWindowOf` replaces the agent's rule for blind windows. Rejects with the signal's reason. */
