@@ -9,6 +9,7 @@ import { FINAL_FLUSH, type Flush, NO_FLUSH, STOP_FLUSH } from "../../../pipeline
 import { flushDue, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
 import { RULE_WORKER_FAILED } from "../../../pipeline/scheduling/rule-workers.ts";
 import { wasCreatedOffline } from "../../../state/checkpoints/checkpoint.ts";
+import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
 import { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_MS } from "../registry/poll-schedule.ts";
 import { neverAtPathMs } from "../stream/blind-window.ts";
@@ -109,7 +110,7 @@ export class Tailer {
         grown += 1;
       // Let the shipment run first, so that its chunk is free for the next file.
       if (file.stream.shipment !== undefined) await afterMicrotasks();
-      if (!slice.isOver) continue;
+      if (!slice.isOver && !this.#waitsAloneForRules(file)) continue;
       await slice.yieldTurn();
       nowMs = clock.monotonicMs();
     }
@@ -118,6 +119,15 @@ export class Tailer {
     // A truncated stream has no file to poll, but its delivery may still be waiting.
     for (const stream of this.#streams.draining) abortIfLeaving(stream);
     this.#streams.settle();
+  }
+
+  /**
+   * Whether the rules have used up their time slice, and only this file waits for the next one. Each further file would hold a
+   * chunk and wait for a turn of its own. Polls don't wait for a backlog, which has more or larger chunks.
+   */
+  #waitsAloneForRules({ stream: { shipment } }: OpenFile): boolean {
+    const isRead = shipment !== undefined && shipment.chunkTo > 0 && shipment.deliveringSinceMs === undefined;
+    return isRead && this.#shipping.chunkQuota.heldBytes === SMALL_CHUNK_BYTES;
   }
 
   /** Starts shipping a file to its end. `flush` says whether to include an unfinished last line or record. */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { truncateSync, writeFileSync } from "node:fs";
+import { appendFileSync, truncateSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
@@ -162,6 +162,23 @@ suite("rules on files", () => {
     assert.equal(fixture.chunks.heldBytes, 0);
     await fixture.step(start(fixture, REDACT, pool.workers));
     assert.equal(fixture.sink.arrived.length, 21);
+  });
+
+  test("files with a few new lines share one buffer, also when a time slice ends during their polls", async (t) => {
+    await using fixture = await SourceFixture.open();
+    const paths = Array.from({ length: 10 }, (_, file) => fixture.path(`${2 * file}.log`));
+    for (const path of paths) writeFileSync(path, `${path}\n`);
+    const running = fixture.start({ path: fixture.path("*.log"), ...REDACT });
+    await fixture.step(running);
+    for (const path of paths) appendFileSync(path, "more\n");
+    const release = t.mock.method(fixture.chunks, "release");
+
+    await running.source.shipping.scheduler.nextSlice(t);
+    fixture.clock.advance(250);
+    await running.source.poll();
+    await running.source.idle();
+    assert.equal(fixture.sink.arrived.length, 2 * paths.length);
+    assert.equal(new Set(release.mock.calls.map(({ arguments: [chunk] }) => chunk)).size, 1);
   });
 
   test("a topic that accepts nothing does not take the entry's buffers from its other topics", async () => {
