@@ -307,6 +307,7 @@ export class SelectedArchives {
     if (this.#ownCheckpoint(archive) !== undefined) return;
     const isEarlierCopy = (one: Checkpoint) => {
       if (one.isCompressed !== true || scanResults.get(one.id)?.place.kind !== "gone") return false;
+      if (replacesDamaged(archive, one)) return true;
       if (!fitsHead(one, head)) return false;
       if (one.archiveStamp !== undefined) return one.archiveStamp === stampOf(archive);
       return one.fingerprint.length > 0;
@@ -329,6 +330,10 @@ export class SelectedArchives {
         size: 0,
         fingerprint: archive.head && hashOf(archive.head),
       });
+    const size = Number(archive.stats.size);
+    const isDamaged = isUnreadCompressed(checkpoint) && archive.defect === "compressed, and damaged";
+    if (isDamaged && checkpoint.statSize !== size)
+      streams.dispatch(checkpoint, { kind: "archiveDamaged", size });
     this.#place(checkpoint, { kind: "unknown" }, findings);
   }
 
@@ -377,6 +382,12 @@ function stampOf({ stats }: NamedFile): string {
 
 function isUnfinished({ defect, isGrowing }: Archive): boolean {
   return isGrowing || defect !== undefined;
+}
+
+/** The first bytes can't identify a damaged archive: it may have none, or wrong ones. Only `archiveDamaged` sets its `statSize`. */
+function replacesDamaged({ stats }: NamedFile, earlier: Checkpoint): boolean {
+  if (!isUnreadCompressed(earlier) || earlier.statSize === undefined) return false;
+  return earlier.fingerprint.length === 0 || earlier.statSize === Number(stats.size);
 }
 
 function isSameStream(checkpoint: Checkpoint, archive: NamedFile & { readonly digest: Digest }): boolean {

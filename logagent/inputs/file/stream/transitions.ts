@@ -134,6 +134,8 @@ export type StreamEvent =
       readonly fingerprint: BytesHash;
       readonly end: CopyEnd;
     }
+  /** The stream is an unread archive of its own, whose `size` compressed bytes are incomplete or damaged. */
+  | { readonly kind: "archiveDamaged"; readonly size: number }
   /** No file with its bytes was found, or can be. For `wasIdle`, see idle-rule.ts. */
   | { readonly kind: "searchEnded"; readonly sentTo: number; readonly wasIdle?: boolean }
   /** Streams that the agent never saw may have been at its path, and will not be shipped. */
@@ -364,7 +366,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       changes.archiveKey = stableKeyOf(event.archive);
       return;
 
+    case "archiveDamaged":
+      changes.statSize = event.size;
+      return;
+
     case "archiveChecked":
+      changes.statSize = undefined;
       changes.archiveStamp = event.stamp;
       changes.fingerprint = event.fingerprint;
       changes.presence = "present";
@@ -419,7 +426,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
     }
 
     case "archiveUnreadable":
-      loseRest(next, changes.offset, event.reason);
+      loseRest(next, before, changes.offset, event.reason);
       return;
 
     case "holeFilled":
@@ -556,7 +563,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "unowned":
-      loseRest(next, changes.offset, "deleted, and left by its entry");
+      loseRest(next, before, changes.offset, "deleted, and left by its entry");
       return;
 
     case "metadataExpired":
@@ -587,7 +594,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "expired":
       if (Math.max(changes.seen, changes.doubted ?? 0) > changes.offset)
-        loseRest(next, changes.offset, "gone while nobody held it");
+        loseRest(next, before, changes.offset, "gone while nobody held it");
       next.isRemoved = true;
       return;
 
@@ -610,7 +617,7 @@ function giveUp(
 ): void {
   const { changes } = next;
   if (wasIdle === true) next.location = "done";
-  else loseRest(next, sentTo, changes.truncatedBy ?? "gone while nobody held it");
+  else loseRest(next, before, sentTo, changes.truncatedBy ?? "gone while nobody held it");
   // A crash must report the bytes in flight as lost.
   raiseSeen(changes, sentTo);
   endWrites(changes);
@@ -619,13 +626,14 @@ function giveUp(
 }
 
 /** Reports the seen bytes from `from` on, and a loss of unknown size unless the end of the stream is known. */
-function loseRest(next: Draft, from: number, reason: LossReason): void {
+function loseRest(next: Draft, before: Checkpoint, from: number, reason: LossReason): void {
   const { changes } = next;
   raiseSeen(changes, changes.doubted ?? 0);
   const { seen, truncatedBy, writes } = changes;
   if (seen > from) lose(next, { from, to: seen, reason });
-  if (truncatedBy === undefined || writes === "expected")
-    lose(next, { from: Math.max(from, seen), to: "unknown", reason });
+  const isEndKnown =
+    writes !== "expected" && (truncatedBy !== undefined || before.archiveStamp !== undefined);
+  if (!isEndKnown) lose(next, { from: Math.max(from, seen), to: "unknown", reason });
   endWrites(changes);
   next.location = "done";
 }

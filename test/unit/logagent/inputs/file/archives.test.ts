@@ -52,6 +52,9 @@ async function collect(glob: string, fields: Partial<FileEntry> = { archives: tr
       utimesSync(at(".part"), LONG_AGO, LONG_AGO);
       renameSync(at(".part"), at(name));
     },
+    async whileOffline(happens: () => void) {
+      running = await whileDown(fixture, running, happens);
+    },
     /** Also asserts that there is no alarm, and that a restart repeats nothing. */
     async assertShipped(lines: readonly string[]) {
       await run(SEARCH_MS + SETTLED_MS);
@@ -93,6 +96,52 @@ suite("an entry with `archives` [slow]", () => {
     assert.deepEqual([task.codes(), task.fixture.sink.lines()], [["archive-incomplete"], []]);
     task.deliver("a.gz", ARCHIVE);
     await task.assertShipped(LINES);
+  });
+
+  test("records no loss if an archive with a damaged start is delivered again", async () => {
+    await using task = await collect("*.gz");
+    const lines = numbered("cdn", 0, 5000);
+    const stored = gzipSync(text(lines), { level: 0 });
+    const damaged = [
+      "",
+      "junk",
+      Buffer.from(stored).fill(0xff, 10, 20),
+      Buffer.from(stored).fill("?", 20, 30),
+    ];
+    for (const [index, bytes] of damaged.entries()) task.deliver(`${index}.gz`, bytes);
+    task.deliver("z.gz", "");
+    await task.run(INCOMPLETE_MS + SETTLED_MS);
+    for (const index of damaged.keys()) task.deliver(`${index}.gz`, stored);
+    await task.run();
+    await task.whileOffline(() => task.deliver("z.gz", ARCHIVE));
+    await task.assertShipped([...damaged.flatMap(() => lines), ...LINES]);
+  });
+
+  test("records a possible loss if a damaged archive is deleted, or replaced by other lines", async () => {
+    await using task = await collect("*.gz");
+    task.deliver("a.gz", "");
+    task.deliver("b.gz", ARCHIVE.subarray(0, HALF));
+    await task.run();
+    task.deliver("b.gz", gzipSync("other\n"));
+    rmSync(task.at("a.gz"));
+    await task.run(SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(
+      losses(task.fixture).map(([, to]) => to),
+      ["unknown", "unknown"],
+    );
+  });
+
+  test("records only the known rest of an archive that is deleted before it is acknowledged", async () => {
+    await using task = await collect("*.gz");
+    task.fixture.sink.autoAck = false;
+    task.deliver("a.gz", ARCHIVE);
+    await task.run();
+    await task.whileOffline(() => rmSync(task.at("a.gz")));
+    await task.run(SEARCH_MS + SETTLED_MS);
+    assert.deepEqual(
+      losses(task.fixture).map(([, to]) => to),
+      [text(LINES).length],
+    );
   });
 
   test("stops reporting a misnamed archive once text has replaced it", async () => {
