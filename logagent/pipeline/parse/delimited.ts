@@ -1,5 +1,6 @@
 import type { Parse } from "../../../conf/collect/parse/parse-field.ts";
 import type { Text } from "../encode/byte-writer.ts";
+import { codeLength, ESC, uncolored } from "../framing/color-codes.ts";
 import { doubledQuotes, type Escaping } from "./escapes.ts";
 import { type Fields, type Parser, STRING } from "./fields.ts";
 import { dottedPath, type FieldNaming, ShapeTree } from "./shapes.ts";
@@ -43,12 +44,26 @@ export function delimitedParser(
       } else {
         const start = at;
         while (at < end && (bytes[at] !== separator[0] || !isSeparatorAt(line, at))) at += 1;
+        if (line.mayHaveColors && at < end && isSplitByColor(line, start, at, quoteByte))
+          return `a color code hides the end of column ${index + 1}`;
         fields.set(index, STRING, start, at);
       }
       if (at < end) continue;
       return index + 1 === keys.length ? undefined : `the line has ${index + 1} of ${keys.length} columns`;
     }
   };
+}
+
+/** Whether the delimiter at `stop` is inside a color code, or inside quotes that open after a code. */
+function isSplitByColor({ bytes, end }: Text, start: number, stop: number, quoteByte: number): boolean {
+  let lastCode = stop - 1;
+  while (lastCode >= start && bytes[lastCode] !== ESC) lastCode -= 1;
+  if (lastCode < start) return false;
+  if (lastCode + codeLength(bytes, lastCode, end) > stop) return true;
+  const plain = uncolored({ bytes, start, end: stop });
+  const column = plain?.bytes.subarray(0, plain.end);
+  if (column?.find((byte) => byte !== SPACE) !== quoteByte) return false;
+  return column.filter((byte) => byte === quoteByte).length % 2 === 1;
 }
 
 /** Sets the last field to the column whose quote is at `open`. Returns the index after its closing quote, or -1. */

@@ -52,6 +52,21 @@ suite("color codes", () => {
     assert.equal(recordOf({ parse: { pattern: "^\\x1b\\[(?P<color>[\\d;]+)m" } }, LINE).color, "1;31");
   });
 
+  test("a code does not shift a secret into another column", () => {
+    const columns = ["a", "password", "message"];
+    const redact = [{ fields: ["password"] }];
+    for (const [delimiter, line] of [
+      [",", `1,${red('"my pin, is 4711"')}`],
+      [",", `1, ${red('"x"",4711"')}`],
+      [",", `${red('"a b,c d"')},4711`],
+      [",", `1,${red('"my pin,"",4711"')},ok`],
+      [";", `1;my ${red("pin 4711")}`],
+    ] as const)
+      for (const format of ["json", "raw"])
+        assert.doesNotMatch(shipped({ parse: { columns, delimiter }, redact, format }, line).join(), /4711/);
+    assert.equal(recordOf({ parse: { columns } }, `${red('"a" b')},2,3`).a, red('"a" b'));
+  });
+
   test("a redact pattern that names the codes also masks the fields", () => {
     const redact = [{ pattern: "pin \\x1b\\[1;31m\\d+" }];
     assert.equal(recordOf({ parse: JAVA, redact }, `${LINE} pin ${red("4711")}`).message, "stuck ***");
