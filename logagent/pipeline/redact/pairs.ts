@@ -1,5 +1,5 @@
 // Finds a name and a value that are printed as two items: `('Cookie', 'a')`, Node's `['Host', 'a', 'Cookie', 'b']`,
-// the arguments `['login', '--password', 'a']`, and `{name: 'Cookie', value: 'a'}`.
+// the arguments `['login', '--password', 'a']`, `{name: 'Cookie', value: 'a'}`, and Erlang's `{<<"cookie">>,<<"a">>}`.
 import { closingQuote } from "../parse/escapes.ts";
 import type { JsonNode } from "../parse/json-scanner.ts";
 import { valueSpan } from "../parse/json-tree.ts";
@@ -9,8 +9,9 @@ import { lastParts, namesPattern } from "./field-names.ts";
 export const PAIR_NAME_BYTES_MAX = 128;
 /** Only this much on each side of a pair is inspected, which keeps the cost linear. If it isn't enough, the value is masked. */
 const CONTEXT_BYTES = 256;
+const LESS_THAN = 0x3c;
 const QUOTES = "\"'`";
-const ITEM = String.raw`\s*[bu]?(?:'[^'\\]*'|"[^"\\]*")`;
+const ITEM = String.raw`\s*[bu]?(?:'[^'\\]*'|"[^"\\]*"|<<"[^"\\]*">>)`;
 
 // The text before a name
 const endsWithNameKey = endsWith(String.raw`\b(?:name|key)["']?\s*(?:=>|[:=])\s*`);
@@ -22,14 +23,15 @@ const LIST_START = /[[({]|\s\s/;
 const endsWithOddItems = endsWith(String.raw`[\[({]${ITEM},(?:${ITEM},${ITEM},)*\s*`);
 
 // The text after a name and its comma
-const VALUE_KEY = /^\s*["']?value["']?\s*(?:=>|[:=])\s*/i;
+const VALUE_KEY = /^\s*["']?values?["']?\s*(?:=>|[:=])\s*/i;
 /** A string, a list, a number, or a wrapper such as `Some("a")`. */
-const VALUE_START = /^\s*(?=[bu]?["'`]|[[{]|-?\d|[\w.]*\()/;
+const VALUE_START = /^\s*(?=[bu]?["'`]|<<|[[{]|-?\d|[\w.]*\()/;
 const EVEN_ITEMS_AFTER = new RegExp(String.raw`^${ITEM},${ITEM}(?:,${ITEM},${ITEM})*\s*[\])}]`);
 
-/** Matches a quoted name and the comma after it. As in a key, `cookie` covers `Set-Cookie`. */
+/** Matches a quoted name and the comma after it, or the arrow of an Erlang map. As in a key, `cookie` covers `Set-Cookie`. */
 export function pairPattern(names: readonly string[]): string {
-  return String.raw`[bu]?["'](?:[\w.-]*[.-])?${namesPattern(lastParts(names))}["'],`;
+  const name = String.raw`(?:[\w.-]*[.-])?${namesPattern(lastParts(names))}`;
+  return `(?:[bu]|<<)?["']${name}["'](?:,|>>,|>> ?=>)`;
 }
 
 /** The value for the match of {@link pairPattern} at [nameStart, nameEnd), or undefined if the name starts no pair. */
@@ -46,10 +48,11 @@ export function pairedValue(
   if (!hasNameKey && !startsPair(before, textAt(span, nameStart, nameEnd), after)) return undefined;
   const start = nameEnd + gap.length;
   const end = itemEnd(span, start);
-  const [opening = ""] = /^[bu]?["'`]/.exec(after.slice(gap.length)) ?? [];
-  const isClosed = textAt(span, end - 1, end) === opening.at(-1);
+  const [opening = ""] = /^(?:[bu]|<<)?["'`]/.exec(after.slice(gap.length)) ?? [];
+  const closing = opening === '<<"' ? '">>' : opening.slice(-1);
+  const isClosed = textAt(span, end - closing.length, end) === closing;
   const from = start + opening.length;
-  return [from, Math.max(from, isClosed ? end - 1 : end)];
+  return [from, Math.max(from, isClosed ? end - closing.length : end)];
 }
 
 /** The pairs among the children of a JSON array or object. */
@@ -67,7 +70,7 @@ export function jsonPairs(json: Span, { kind, children }: JsonNode): { name: str
       return isAtNamePosition || word.startsWith("--") ? pairAt(index, index + 1) : [];
     });
   const nameKey = memberIndex(/^(?:name|key)$/i);
-  const valueKey = memberIndex(/^value$/i);
+  const valueKey = memberIndex(/^values?$/i);
   return nameKey === -1 || valueKey === -1 ? [] : pairAt(nameKey + 1, valueKey + 1);
 }
 
@@ -79,6 +82,7 @@ function wordOf(json: Span, node: JsonNode): string {
 }
 
 function startsPair(before: string, quotedName: string, after: string): boolean {
+  if (quotedName.endsWith("=>")) return true;
   if (!endsAtItemStart(before)) return false;
   // A row of CSV, or a sentence
   if (before.length < CONTEXT_BYTES && !LIST_START.test(before)) return false;
@@ -92,11 +96,13 @@ function startsPair(before: string, quotedName: string, after: string): boolean 
 function itemEnd({ bytes, end }: Span, start: number): number {
   let last = start;
   let depth = 0;
+  // Erlang prints a binary that is not text as `<<1,2>>`.
+  const [openers, closers] = bytes[start] === LESS_THAN ? ["<", ">"] : ["[({", "])}"];
   for (let at = start; at < end; at++) {
     const character = String.fromCharCode(bytes[at]!);
     if (depth === 0 && ",])}".includes(character)) break;
-    if ("[({".includes(character)) depth += 1;
-    else if ("])}".includes(character)) depth -= 1;
+    if (openers.includes(character)) depth += 1;
+    else if (closers.includes(character)) depth -= 1;
     else if (QUOTES.includes(character)) at = closingQuote(bytes, at + 1, end, bytes[at]);
     if (at === -1) return end;
     if (character > " ") last = at + 1;

@@ -21,6 +21,9 @@ test("a fields rule masks the value of a pair, and nothing else", () => {
     // Rust and Perl
     '[\n    (\n        "authorization",\n        "***",\n    ),\n]',
     "$VAR1 = [\n          'Authorization',\n          '***'\n        ];",
+    // Erlang
+    '[{<<"cookie">>,<<"***">>},{<<"host">>,<<"a">>}]',
+    '#{<<"cookie">> => <<"***">>,<<"host">> => <<"a">>}',
     // A row of a long list, and a truncated line
     "  'Cookie',        '***',",
     "[('Cookie', '***",
@@ -59,6 +62,9 @@ test("a fields rule masks all of a pair's value", () => {
   for (const text of [
     "[('Authorization',\n  'Basic '\n  'YW5u')]",
     "[(b'cookie', bytearray(b'YW5u'))]",
+    '{"Name":"Cookie","Values":["a","YW5u"]}',
+    'got {"Name":"Cookie","Values":["a","YW5u"]}',
+    '{<<"cookie">>,<<1,"YW5u"/utf8>>}',
     '("cookie", Some("YW5u"))',
     "[('Cookie', ['a]', 'YW5u'])]",
     inspect(["cookie", `a'", YW5u`]),
