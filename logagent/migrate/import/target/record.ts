@@ -7,7 +7,7 @@ import { ENVELOPE_FIELDS, stringsIn } from "../../../../conf/collect/static-fiel
 import { isSection } from "../../../../conf/schema/coerce.ts";
 import { startsWith } from "../../../pipeline/rules/schemas/layout.ts";
 import { type Scope, Unsupported } from "../source/options.ts";
-import { isSecretName, isSecretValue } from "../source/secrets.ts";
+import { isMask, isSecretName, isSecretValue } from "../source/secrets.ts";
 
 /** The keys from the top level down to a field. A key may contain dots. */
 export type Path = readonly string[];
@@ -171,6 +171,8 @@ export class RecordModel {
       case "set":
       case "overwrite":
         if (step.kind === "overwrite") this.#split(step.path);
+        if (step.kind === "overwrite" && hidesValue(step))
+          this.#discardsParsed ||= this.candidates(step.path).some(({ kind }) => kind === "parsed");
         this.#set(step.path, step.value);
         if (step.isReplaceable) this.#allowOverwrite(step.path);
         break;
@@ -688,8 +690,14 @@ export type Move<Name = string> = Readonly<Record<"from" | "to", Name>>;
 
 /** Fields and headers have no references to secrets, and the collect config is no place for a copy. */
 export function refuseSecret(path: Path, value: unknown): void {
+  if (isMask(value)) return;
   if (path.some(isSecretName) || stringsIn(value).some(isSecretValue))
     throw new Unsupported(`${path.join(".")} looks like a secret, so it is not copied`);
+}
+
+/** Whether an assignment seems meant to keep the field's own value out of the records. */
+export function hidesValue({ path, value }: { readonly path: Path; readonly value: unknown }): boolean {
+  return path.some(isSecretName) || stringsIn(value).some(isMask);
 }
 
 function setAt(object: Record<string, unknown>, [key = "", ...rest]: Path, value: unknown): void {

@@ -5,7 +5,7 @@ import { startsWith } from "../../../pipeline/rules/schemas/layout.ts";
 import { REASONS, type Scope, Unsupported } from "../source/options.ts";
 import type { Draft } from "../target/draft.ts";
 import { NOT_JSON } from "../target/parsing.ts";
-import type { Path } from "../target/record.ts";
+import { hidesValue, type Path } from "../target/record.ts";
 import { parseVrl, type Statement } from "./vrl.ts";
 
 type Transform = (transform: Scope, draft: Draft, line: Path) => void;
@@ -107,8 +107,15 @@ function refusalOfRemap(transform: Scope): string | undefined {
 }
 
 function remap(transform: Scope, draft: Draft): void {
-  for (const statement of parseVrl(transform.text("source") ?? ""))
-    applyStatement(statement, transform, draft);
+  for (const [index, statement] of parseVrl(transform.text("source") ?? "").entries()) {
+    try {
+      applyStatement(statement, transform, draft);
+    } catch (error) {
+      if (!(error instanceof Unsupported)) throw error;
+      reportPartial(transform, `statement ${index + 1} is left out (${error.message})`);
+      draft.record.apply({ kind: "addUnknown" });
+    }
+  }
   transform.markRest(
     "unnecessary",
     "it does not affect these statements",
@@ -123,7 +130,7 @@ function applyStatement(statement: Statement, transform: Scope, draft: Draft): v
       const { path, value } = statement;
       // VRL replaces an object, whereas `overwrite` merges.
       reportParsedParent(path, transform, draft);
-      clearField(path, draft);
+      clearField(path, draft, hidesValue(statement) ? "discard" : "remove");
       if (hasEmptyObject(value)) transform.at("source").mark("differs", "an empty object is omitted");
       record.apply({ kind: "overwrite", path, value });
       return;
@@ -169,12 +176,12 @@ function reportParsedParent(path: Path, transform: Scope, { record }: Draft): vo
 }
 
 /** Removes what an assignment replaces: the field, and any scalar in place of one of its parents. */
-function clearField(path: Path, { record }: Draft): void {
+function clearField(path: Path, { record }: Draft, kind: "remove" | "discard" = "remove"): void {
   const scalar = record.fields.find(
     ({ path: own, origin }) => startsWith(path, own) && !("isOpen" in origin && origin.isOpen),
   );
   const replaced = scalar?.path ?? path;
-  if (record.candidates(replaced).length > 0) record.apply({ kind: "remove", path: replaced });
+  if (record.candidates(replaced).length > 0) record.apply({ kind, path: replaced });
 }
 
 function assignJson({ from, to }: Readonly<Record<"from" | "to", Path>>, draft: Draft): void {

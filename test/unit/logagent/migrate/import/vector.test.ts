@@ -89,6 +89,33 @@ test("importVector() reports VRL that it can't match for every line, and still a
   }
 });
 
+test("importVector() converts a mask, which also covers a line that fails to parse", () => {
+  for (const password of ["REDACTED", "[Filtered]", "***"])
+    for (const transforms of [
+      [{ type: "remap", source: `${PARSE}.password = "${password}"` }],
+      [{ type: "json_parser" }, { type: "add_fields", fields: { password } }],
+    ]) {
+      const [entry] = whole(vector(FILE, ...transforms));
+      assert.equal(recordOf(entry, { password: "hunter2" }).password, password);
+      assert.doesNotMatch(
+        shippedTexts(entry, '{"password":"hunter2"}', '{"password":"hunter2",').join(),
+        /hunter2/,
+      );
+    }
+});
+
+test("importVector() names the statements that it leaves out, and converts the others", () => {
+  const source = `${PARSE}.password = "hunter2"; del(.user); .token = "hunter2"; .env = "a"`;
+  const { entries, everything } = vector(FILE, { type: "remap", source });
+  assert.match(everything, /statement 2 is left out.*statement 4 is left out/);
+  assert.doesNotMatch(everything, /hunter2/);
+  assert.deepEqual(recordOf(entries[0], { ...LINE, password: "b" }), {
+    message: "hi",
+    host: "own",
+    env: "a",
+  });
+});
+
 test("importVector() ships a line that parse_json! rejects, unless drop_on_error is set", () => {
   const shipped = (drop_on_error: boolean) =>
     shippedTexts(whole(vector(FILE, { type: "remap", source: PARSE, drop_on_error }))[0], "plain");
