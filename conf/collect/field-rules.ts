@@ -21,7 +21,13 @@ import {
   relatedKinds,
   relatedLabels,
 } from "./metadata-fields.ts";
-import { CORE_NAMES, coreSources, droppedWithSources } from "./normalized-names.ts";
+import {
+  CORE_FIELDS,
+  CORE_NAMES,
+  coreSources,
+  droppedWithSources,
+  OTEL_CORE_FIELDS,
+} from "./normalized-names.ts";
 import {
   FIELD_NAME_EXPECTED,
   fieldNameField,
@@ -38,6 +44,7 @@ const CONDITIONS_MAX = 32;
 const NAMES_MAX = 256;
 /** Shorter names, such as `host` and `vhost`, often differ by one letter on purpose. */
 const TYPO_LENGTH_MIN = 5;
+const LEVEL_PARSER = '"parse" to be set, such as {"preset": "json"}, because only a parsed line has a level';
 
 /** The attributes of journal and syslog messages that conditions can test. */
 const MESSAGE_ATTRIBUTES = {
@@ -77,8 +84,10 @@ const SCHEMA_FIELDS: Readonly<Record<string, string>> = {
   otel: "log.file.path log.file.name log.file.record_offset log.record.uid log.iostream logagent.part logagent.parse_error",
   vector: "timestamp file host source_type stream part parse_error",
 };
-/** What the schemas call the line. */
-const LINE_NAMES = ["line", "message", "log"];
+/** What the schemas call the line, if not `message`. */
+const LINE_NAMES: Readonly<Record<string, string>> = { logagent: "line", "fluent-bit": "log", otel: "body" };
+/** Entries drop these parsed fields because the record has its own, and not to hide them. */
+const HARMLESS_FIELD = /(?:^|\.)(?:@metadata|@?timestamp|time)$/;
 /** The objects in which the schemas put the metadata of a container. */
 const METADATA_OBJECT = /^(?:kubernetes|docker|container|orchestrator|k8s)(?:\.|$)/;
 
@@ -140,7 +149,7 @@ export const fieldRules = {
   ),
   excludeWhen: conditionsField.describe("Conditions on fields. Records that match any of them are dropped."),
   keepFields: namesField.describe(
-    "Remove all fields from the JSON record except these and the renamed ones. Requires the `json` format.",
+    "Remove all fields from the JSON record except these and the renamed ones. With `otel` and `normalize`, name `body` to keep the message. Requires the `json` format.",
   ),
   dropFields: namesField.describe(
     "Remove these fields from the JSON record. A name covers an object's members, but doesn't reach into lists. `a` also covers `_a`, unless that is renamed. With `otel`, names refer to the log record's attributes. Requires the `json` format.",
@@ -283,12 +292,15 @@ export function checkFieldRules(entry: Checked, context: z.RefinementCtx): void 
       objects.some((object) => name.startsWith(`${object}.`))
     )
       continue;
-    const fix =
-      name === LEVEL_FIELD
-        ? ', or "atLeast" or "below"'
-        : parse === undefined
-          ? ', or "parse" to be set'
-          : "";
+    if (name === LEVEL_FIELD) {
+      const needsParser = parse === undefined && !others.includes("priority");
+      refuse(
+        path,
+        `a test such as {"atLeast": "error"} or {"below": "warn"}${needsParser ? `, and ${LEVEL_PARSER}` : ""}`,
+      );
+      continue;
+    }
+    const fix = parse === undefined ? ', or "parse" to be set' : "";
     refuse(path, `a field that the records have${hint(name, [...parsed, ...others])}${fix}`);
   }
 }
@@ -315,7 +327,12 @@ function checkNormalize(entry: Checked, refuse: (path: (string | number)[], mess
       refuse([option], `"normalize": true or a condition on "${LEVEL_FIELD}" to be set with it`);
   if (sourceFields(entry).includes("priority") || coreSources(entry, "level").some(isParsed)) return;
   for (const { path } of levelTests)
-    refuse(path, 'records with a level: a "parse" that produces "level", or "levelField"');
+    refuse(
+      path,
+      parse === undefined
+        ? LEVEL_PARSER
+        : 'records with a level: a "parse" that produces "level", or "levelField"',
+    );
 }
 
 /** Advice for `logagent check`. These entries may be just as intended, so they get no warning. */
@@ -332,7 +349,7 @@ export function fieldHints(entry: Checked): readonly string[] {
     hints.push(
       '"body" in "dropFields" or "redact" also means the message: for only a parsed field, set "parse.target" and write "TARGET.body"',
     );
-  if (testedFields(entry).some(({ name, isLevel }) => name === LEVEL_FIELD && !isLevel))
+  if (!normalize && testedFields(entry).some(({ name, isLevel }) => name === LEVEL_FIELD && !isLevel))
     hints.push(
       `"${LEVEL_FIELD}" is looked up in the parsed line here: to test the level of any format, write {"atLeast": "warn"} or {"below": "warn"}`,
     );
@@ -372,7 +389,19 @@ export function fieldWarnings(entry: Checked): readonly string[] {
     if (meant === undefined || known.includes(name.replace(/^_/, ""))) return [];
     return `field "${path[0]}" has "${name}", which "parse" does not produce: did you mean "${meant}"?`;
   });
-  return [...tested, ...reshaped, ...unparsedWarnings(entry, parse)];
+  return [...tested, ...reshaped, ...levelWarnings(entry, parse), ...unparsedWarnings(entry, parse)];
+}
+
+/** Conditions run before `normalize`, so they don't see the level under the schema's name. */
+function levelWarnings(entry: Checked, parse: Parse): readonly string[] {
+  if (!entry.normalize || parsedNames(parse) !== undefined) return [];
+  const names = [LEVEL_FIELD, ...(entry.schema === "ecs" ? [CORE_FIELDS.level] : OTEL_CORE_FIELDS.level)];
+  return testedFields(entry)
+    .filter(({ name, isLevel }) => !isLevel && names.includes(name) && name !== entry.levelField)
+    .map(
+      ({ name, path }) =>
+        `field "${path[0]}" tests "${name}", which matches only lines that have a key of that name: write {"${LEVEL_FIELD}": {"atLeast": "error"}} to test the normalized level, or set "levelField" to "${name}" if the lines have that key`,
+    );
 }
 
 /** The parsed fields that an entry removes, by their names in the record. */
@@ -395,14 +424,13 @@ export function removedFields(entry: Checked, parse: Parse): RemovedFields | und
 }
 
 function unparsedWarnings(entry: Checked, parse: Parse): readonly string[] {
-  const { keepFields, dropFields = [] } = entry;
   const removed = removedFields(entry, parse);
   if (removed === undefined) return [];
   const [dropped] = removed.dropped;
-  const hasLine = keepFields === undefined && !dropFields.some((name) => LINE_NAMES.includes(name));
-  if (parse.keepLine && parse.omitUnparsed && hasLine)
+  const exposed = removed.dropped.find((name) => !HARMLESS_FIELD.test(name));
+  if (parse.keepLine && exposed !== undefined && keepsLineField(entry))
     return [
-      `field "dropFields" removes "${dropped}", but "parse.keepLine" ships the line that has it: use "redact" instead`,
+      `field "dropFields" removes "${exposed}", but "parse.keepLine" ships the line that has it: use "redact" instead`,
     ];
   if (parse.omitUnparsed !== undefined) return [];
   const rule =
@@ -410,6 +438,13 @@ function unparsedWarnings(entry: Checked, parse: Parse): readonly string[] {
   return [
     `field ${rule}, so a line that fails to parse is masked, or shipped whole by agents before 0.5.0: set "parse.omitUnparsed" to true to omit its text, or to false to keep it`,
   ];
+}
+
+function keepsLineField({ schema = "logagent", normalize, keepFields, dropFields = [] }: Checked): boolean {
+  const original = schema === "ecs" ? "event.original" : "log.record.original";
+  const line = normalize ? original : (LINE_NAMES[schema] ?? "message");
+  const coversLine = (name: string) => `${line}.`.startsWith(`${name}.`);
+  return !dropFields.some(coversLine) && (keepFields?.some(coversLine) ?? true);
 }
 
 /** Whether a name in the record covers a parsed field. If those depend on the line, it does unless the agent adds that field. */

@@ -79,9 +79,10 @@ export class LevelCandidates implements Candidates {
       const level = reader.read(fields, index);
       if (level === undefined) continue;
       if (level.number === 0 && (found !== -1 || message?.attributes.priority !== undefined)) continue;
+      if (level.isGuess && found !== -1 && this.level.isGuess) continue;
       this.level = level;
       found = i;
-      if (level.number > 0) break;
+      if (level.number > 0 && !level.isGuess) break;
     }
     return found;
   }

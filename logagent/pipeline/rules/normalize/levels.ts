@@ -13,6 +13,8 @@ export interface Level {
   readonly text: string;
   /** The text, for `ByteWriter.words`. */
   readonly words: readonly number[];
+  /** The line has a number between pino's levels, which may belong to another scale. */
+  readonly isGuess: boolean;
 }
 
 const NUMBER_MAX = 24;
@@ -50,7 +52,7 @@ const SCALES = {
 export type Scale = keyof typeof SCALES;
 
 export function levelOf(number: number, text = Object.keys(LEVELS)[(number - 1) >> 2] ?? ""): Level {
-  return { number, text, words: wordsOf(Buffer.from(text)) };
+  return { number, text, words: wordsOf(Buffer.from(text)), isGuess: false };
 }
 
 /** A log has few distinct levels, so they are cached by their bytes, and reading one allocates nothing. */
@@ -91,7 +93,9 @@ export class LevelReader {
   #parse(text: string): Level | undefined {
     const number = this.#numberOf(text);
     if (WORD.test(text) && text !== "null") return levelOf(number ?? 0, text);
-    return number === undefined ? undefined : levelOf(number);
+    if (number === undefined) return undefined;
+    const isGuess = this.#scale === "pino" && !this.#custom.has(text) && Number(text) % 10 > 0;
+    return { ...levelOf(number), isGuess };
   }
 
   #numberOf(text: string): number | undefined {

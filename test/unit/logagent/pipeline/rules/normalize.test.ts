@@ -294,6 +294,18 @@ suite("a condition on @level", () => {
     });
   });
 
+  test("prefers another field to a number that is not one of pino's levels", () => {
+    assert.equal(ecs({ level: 12, severity: "ERROR" }).log.level, "ERROR");
+    assert.equal(ecs({ level: 30, severity: "ERROR" }).log.level, "info");
+    assert.equal(ecs({ level: 35, severity: "odd" }).log.level, "info");
+    assert.equal(ecs({ level: 12, severity: "ERROR" }, { levelValues: { 12: "warn" } }).log.level, "warn");
+  });
+
+  test("asks for a parser if the entry has none", () => {
+    for (const level of ["error", { atLeast: "error" }])
+      assert.throws(() => entryOf({ includeWhen: [{ "@level": level }] }), /only a parsed line has a level/);
+  });
+
   test("still means hclog's field with any other test", () => {
     const rules = { ...raw, includeWhen: [{ "@level": "warn" }] };
     assert.deepEqual(shippedTexts(rules, '{"@level":"warn"}', '{"level":"warn"}'), ['{"@level":"warn"}']);
