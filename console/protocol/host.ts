@@ -46,6 +46,8 @@ export interface HostAgent {
   /** Since the agent started, as of its last status. */
   readonly linesDelivered: number;
   readonly bytesLost: number;
+  /** The number of losses of unknown size. */
+  readonly lossesUnknown: number;
   readonly files: number;
 }
 

@@ -79,7 +79,7 @@ function agentOf(
   poll: TaskPoll,
 ): HostAgent {
   const { version, startedAt, totals } = status;
-  const { bytesBehind, oldestUnackedAgeMs, bytesLost, files } = totals;
+  const { bytesBehind, oldestUnackedAgeMs, bytesLost, lossesUnknown = 0, files } = totals;
   const agent = {
     hostname: machineNameOf(status),
     version,
@@ -87,6 +87,7 @@ function agentOf(
     bytesBehind,
     oldestUnackedAgeMs,
     bytesLost,
+    lossesUnknown,
     files,
     linesDelivered: totals.linesAcked,
   };

@@ -52,6 +52,7 @@ export function CellPage({ hour, topic }: { readonly hour: string; readonly topi
             )}
             <AcknowledgeForm
               agents={cell.agentsWithLoss}
+              gapsOf={(id) => cell.hosts.find(({ agent }) => agent === id)?.gaps}
               topic={topic}
               sinceMs={sinceMs}
               untilMs={sinceMs + HOUR_MS}

@@ -42,6 +42,7 @@ export function Gaps({ gaps }: { readonly gaps: readonly ShownGap[] }) {
 }
 
 function Gap({
+  verdict,
   topic,
   fromMs,
   toMs,
@@ -52,15 +53,20 @@ function Gap({
   bytes,
   acknowledged,
 }: ShownGap) {
+  const fateText =
+    fate === undefined ? "recorded by an older agent, so it may be only a possible loss" : FATES[fate];
+  // The badge shows the verdict, and each file has a row with its path and size.
+  const pathSuffix = files.map(({ path }) => `: ${path}`).find((suffix) => reason.endsWith(suffix));
+  const cause = pathSuffix === undefined ? reason : reason.slice(0, -pathSuffix.length);
   const facts = [
     topicText(topic),
     `${fromMs === 0 ? "up" : dateText(fromMs)} to ${dateText(toMs)}`,
-    fate === undefined ? "recorded by an older agent, so it may be only a possible loss" : FATES[fate],
-    sizeText(bytes),
+    ...(fate === verdict ? [] : [fateText]),
+    ...(fileCount === 1 && files.length === 1 ? [] : [sizeText(bytes)]),
   ];
   return (
     <li>
-      <p>{printable(sentence(reason))}</p>
+      <p>{printable(sentence(cause))}</p>
       <p class="muted small">{facts.join(" · ")}</p>
       {files.map((file) => (
         <p key={file.path}>
@@ -84,22 +90,33 @@ function sizeText(bytes: number | undefined): string {
   return bytes ? bytesText(bytes) : "size unknown";
 }
 
+interface AcknowledgeProps extends Omit<AcknowledgeRequest, "reason"> {
+  /** Undefined for a host that the page doesn't list. */
+  readonly gapsOf: (agent: string) => readonly ShownGap[] | undefined;
+}
+
 /** `agents` are the hosts with an open loss in the range. Without any, only the last result remains. */
-export function AcknowledgeForm({ agents, ...range }: Omit<AcknowledgeRequest, "reason">) {
+export function AcknowledgeForm({ agents: reported, gapsOf, ...range }: AcknowledgeProps) {
   const { run, isBusy, problem } = useAction<AcknowledgeRequest, AcknowledgeResult>(ACKNOWLEDGE_ACTION);
   const [reason, setReason] = useState("");
   const [chosen, choose] = useState("");
   const [result, setResult] = useState<AcknowledgeResult>();
   const container = useRef<HTMLDivElement>(null);
+  // The feed lags behind the response, so an acknowledged host is left out until its losses change.
+  const [acknowledged, setAcknowledged] = useState<ReadonlySet<string>>(new Set());
+  const lossesKey = (agent: string) => JSON.stringify([agent, gapsOf(agent) ?? reported.length]);
+  const agents = reported.filter((agent) => !acknowledged.has(lossesKey(agent)));
   if (agents.length === 0 && result === undefined && !isBusy) return null;
   // The choice must not widen to all hosts when someone else acknowledges the chosen one.
   const choices = chosen === "" || agents.includes(chosen) ? agents : [chosen, ...agents];
   const submit = async (event: Event) => {
     event.preventDefault();
     if (isBusy) return;
-    const done = await run({ ...range, agents: chosen === "" ? agents : [chosen], reason });
+    const requested = chosen === "" ? agents : [chosen];
+    const done = await run({ ...range, agents: requested, reason });
     setResult(done);
     if (done?.failures.length !== 0) return;
+    if (done.gapCount > 0) setAcknowledged(new Set([...acknowledged, ...requested.map(lossesKey)]));
     setReason("");
     choose("");
     // The focused form is about to disappear.

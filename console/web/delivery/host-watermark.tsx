@@ -33,7 +33,12 @@ export function HostWatermark({ id, topics, note, gaps }: HostDelivery & { reado
           </p>
         )}
         <Gaps gaps={gaps} />
-        <AcknowledgeForm agents={open.length > 0 ? [id] : []} sinceMs={0} untilMs={untilMs} />
+        <AcknowledgeForm
+          agents={open.length > 0 ? [id] : []}
+          gapsOf={() => gaps}
+          sinceMs={0}
+          untilMs={untilMs}
+        />
       </div>
     </Card>
   );

@@ -147,6 +147,7 @@ function Finding({ id, finding }: { readonly id: string; readonly finding: HostF
 
 function AgentStats({ agent, hasOpenLoss }: { readonly agent: HostAgent; readonly hasOpenLoss: boolean }) {
   const { linesPerSecond, bytesBehind, oldestUnackedAgeMs, files, linesDelivered, bytesLost, ageMs } = agent;
+  const unknown = agent.lossesUnknown > 0 ? ` + ${countText(agent.lossesUnknown)} unknown` : "";
   return (
     <section class="card host-stats" aria-label="Stats">
       <Stats>
@@ -170,7 +171,7 @@ function AgentStats({ agent, hasOpenLoss }: { readonly agent: HostAgent; readonl
         </Stat>
         <Stat
           label="Lost"
-          value={bytesText(bytesLost)}
+          value={bytesText(bytesLost) + unknown}
           tone={bytesLost > 0 && hasOpenLoss ? "bad" : undefined}
         >
           since start

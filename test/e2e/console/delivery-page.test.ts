@@ -36,9 +36,14 @@ test("an operator follows a real loss to its file and acknowledges it, and logct
     .last()
     .click();
   await page.getByRole("list", { name: "Lost", exact: true }).getByText(`${file} 1.8 MB`).waitFor();
+  const possible = page.getByRole("list", { name: "Possibly lost" });
+  assert.equal(await possible.getByText(file).count(), 1);
+  assert.equal(await possible.getByText("possible loss").count(), 1);
   await acknowledge(page, "  ");
   await page.getByRole("alert").getByText("Invalid request").waitFor();
   await acknowledge(page, MARKUP);
+  await page.getByText(/^Acknowledged \d+ loss/).waitFor();
+  assert.equal(await page.getByRole("form", { name: "Acknowledge losses" }).count(), 0);
   await page
     .getByText(/^Acknowledged by console@.* on \d.*: <img/)
     .first()
@@ -46,6 +51,7 @@ test("an operator follows a real loss to its file and acknowledges it, and logct
   assert.equal((await logctl(harness, "watermark", "--topic=app", "--wait=45s")).code, 0);
 
   await page.getByRole("link", { name: "web-7" }).click();
+  await page.getByRole("region", { name: "Stats" }).getByText("1.8 MB + 1 unknown").waitFor();
   const card = page.getByRole("region", { name: "Watermark" });
   await card.getByRole("list", { name: "Acknowledged" }).waitFor();
   await card.getByRole("link", { name: "web", exact: true }).waitFor();
