@@ -72,6 +72,15 @@ suite("logagent explain and audit", () => {
     assert.deepEqual(checkpoints(), before);
   });
 
+  test("say that an archive is skipped, and name the option that ships it", async () => {
+    const { fixture, run } = await rotatedLog(
+      (fixture) => writeFileSync(fixture.path("cdn.zst"), zstdCompressSync("a\n")),
+      "*.zst",
+    );
+    await using _ = fixture;
+    assert.match((await run("explain", fixture.path("cdn.zst"))).stdout, /but is skipped.*"archives": true/s);
+  });
+
   test("report a file that may be another program's log", async () => {
     const { fixture, run } = await rotatedLog((fixture) =>
       writeFileSync(fixture.path("app.log.31337"), "secret\n"),

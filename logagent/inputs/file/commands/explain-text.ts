@@ -91,20 +91,20 @@ export function pathLines(
   rows: readonly ExplainedFile[],
 ): readonly string[] {
   const nameOf = (path: string | undefined) => (path === undefined ? "-" : relative(dirname(logPath), path));
-  const cells = rows
-    .filter((row) => row.logPath === logPath)
-    .map(({ path, kind, shipped, action, why }) => [
-      printable(nameOf(path)),
-      STATE_LABELS[kind],
-      shipped,
-      ACTION_LABELS[action],
-      why,
-    ]);
+  const own = rows.filter((row) => row.logPath === logPath);
+  const isSkipped = own.length > 0 && own.every(({ action }) => action === "leave");
+  const verdict = isSkipped
+    ? `matches entry ${entry.path}, but is skipped`
+    : `is shipped to topic ${topicOfFile(entry, logPath)} by entry ${entry.path}`;
+  const cells = own.map(({ path, kind, shipped, action, why }) => [
+    printable(nameOf(path)),
+    STATE_LABELS[kind],
+    shipped,
+    ACTION_LABELS[action],
+    why,
+  ]);
   const lines = alignedRows([["FILE", "STATE", "BYTES SHIPPED", "ACTION", "REASON"], ...cells]);
-  return [
-    `${logPath} is shipped to topic ${topicOfFile(entry, logPath)} by entry ${entry.path}. Its files, oldest first:`,
-    ...lines,
-  ];
+  return [`${logPath} ${verdict}. Its files, oldest first:`, ...lines];
 }
 
 /** For each stream with unshipped bytes, the older file that it would wait for. */
@@ -182,7 +182,10 @@ function onOpening(
   if (refusal !== undefined) return { action: "leave", why: refusal.message };
   return peek(path, limits, ({ fd, stats }): Decision | undefined => {
     if (isCompressed(fd))
-      return { action: "leave", why: "compressed, and not a rotated file that the agent missed" };
+      return {
+        action: "leave",
+        why: 'compressed, and not a rotated file that the agent missed; "archives": true ships .gz, .zst and .br files',
+      };
     if (checkpoint === undefined || continues(knownAtOpen(checkpoint), contentOf(fd, Number(stats.size))))
       return undefined;
     return {
