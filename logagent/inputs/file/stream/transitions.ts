@@ -567,7 +567,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "disallowed":
       raiseSeen(changes, event.size);
-      loseRest(next, changes.offset, "renamed to a path outside allow");
+      loseRest(next, before, changes.offset, "renamed to a path outside allow");
       changes.presence = "missing";
       return;
 
