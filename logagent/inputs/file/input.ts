@@ -128,9 +128,9 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
 
   /** The first scan may wait long for its turn, and a log may be rotated meanwhile. */
   startWatching(): void {
-    const { entry, patterns, deps } = this.#context;
+    const { startsAtEnd, patterns, deps } = this.#context;
     // Such an entry begins with its first scan.
-    if (entry.from === "end" && !deps.checkpoints.wasApplied(entry.path)) return;
+    if (startsAtEnd) return;
     for (const { isLiteral, literalPrefix } of deps.owners.globsOf(patterns.path)) {
       const folder = isLiteral ? dirname(literalPrefix) : literalPrefix;
       if (deps.scans.mounts.refusalBehind(folder) === undefined) this.#scheduler.watcher?.enter(this, folder);

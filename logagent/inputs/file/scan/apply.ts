@@ -249,7 +249,7 @@ export async function applyLocations(
   streams: Streams,
   coverage: Coverage,
 ): Promise<ReadonlyMap<Stream, ScanResult>> {
-  const { entry, deps, timing } = streams.context;
+  const { deps, timing } = streams.context;
   const slice = new TimeSlice(deps.clock);
   // Known streams come first, so that new ones are placed among current ages.
   for (const stream of coverage.covered ?? [...streams.all]) {
@@ -267,7 +267,7 @@ export async function applyLocations(
 
   const closed = new Map<Stream, ScanResult>();
   const taken = new Set<string>();
-  const startsAtEnd = entry.from === "end" && !deps.checkpoints.wasApplied(entry.path);
+  const { startsAtEnd } = streams.context;
   // Archives have no true creation time, so they are placed last.
   const { plain = [], archives = [] } = Object.groupBy(scanResults.values(), ({ place }) =>
     place.kind === "compressed" ? "archives" : "plain",

@@ -76,9 +76,7 @@ export class ScanPlanner {
 
   /** Whether only a scan after an inotify event can find something new. Closed files have no watch, so scans poll them. */
   get waitsForEvents(): boolean {
-    const { deps, problems } = this.#context;
-    if (!this.isWatched || this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0)
-      return false;
+    if (!this.isWatched || this.#needsFullScan) return false;
     return (this.archives?.atRest ?? 0) === 0 && this.#streams.all.every(needsNoScan);
   }
 
@@ -138,10 +136,8 @@ export class ScanPlanner {
    */
   async planWithin(within: Subtrees, options: Abortable): Promise<ScanPlan | undefined> {
     const streams = this.#streams;
-    const { deps, problems } = this.#context;
-    if (this.archives !== undefined) return undefined;
-    // Only a full scan can tell that a problem is gone.
-    if (this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0) return undefined;
+    const { deps } = this.#context;
+    if (this.archives !== undefined || this.#needsFullScan) return undefined;
     const { inside = [], outside = [] } = Object.groupBy(this.#matchedPaths, (path) =>
       within.has(path) ? "inside" : "outside",
     );
@@ -221,6 +217,12 @@ export class ScanPlanner {
     timing.nextSearchMs = beganAtMs + SEARCH_MS - SCAN_MS / 2;
     this.#searchedAtMs = atMs;
     return true;
+  }
+
+  /** Whatever the events say. Only a full scan can tell that a problem is gone. */
+  get #needsFullScan(): boolean {
+    const { deps, problems } = this.#context;
+    return this.#isSearchDue || deps.volumes !== undefined || problems.list().length > 0;
   }
 
   get #isSearchDue(): boolean {

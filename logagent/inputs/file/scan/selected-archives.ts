@@ -197,7 +197,7 @@ export class SelectedArchives {
     if (own === undefined) {
       const age = { mtimeMs: msOf(archive.stats.mtimeNs), nowMs: deps.clock.wallMs(), isKnown: false };
       if (isIgnoredByAge(entry, age)) return SKIP;
-      if (entry.from === "end" && !deps.checkpoints.wasApplied(entry.path)) return this.#passOver(archive);
+      if (streams.context.startsAtEnd) return this.#passOver(archive);
     } else if (streams.isInFlight(own)) return WAIT;
 
     const opened = openAgain({ ...archive, logPath: archive.path }, openLimits);

@@ -148,6 +148,11 @@ export class SourceContext {
     this.settings = new FileSettingsTable(entry, this.metadata);
   }
 
+  /** Whether `from: end` skips what a scan finds now, because the entry is new. */
+  get startsAtEnd(): boolean {
+    return this.entry.from === "end" && !this.deps.checkpoints.wasApplied(this.entry.path);
+  }
+
   get openLimits(): OpenLimits {
     const { allow, own, scans } = this.deps;
     return { allow, own, mounts: scans.mounts, confine: this.confine };
