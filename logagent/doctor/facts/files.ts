@@ -11,12 +11,11 @@ import { variablesIn } from "../../../conf/collect/variables.ts";
 import { problem } from "../../../conf/diagnostics/problems.ts";
 import { isCompressed } from "../../files/decompress.ts";
 import { fileAt, findFiles, literalNameProblem } from "../../files/glob-walk.ts";
-import type { MountTable } from "../../files/mounts.ts";
 import { withoutOldFiles } from "../../files/old-files.ts";
 import { openLogFile } from "../../files/open.ts";
 import { binaryFileNotes, isSystemBinary } from "../../files/system-binaries.ts";
 import { fileKeyOf } from "../../files/times.ts";
-import { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../../inputs/file/public.ts";
+import { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX, whyPolled } from "../../inputs/file/public.ts";
 import { textsOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { Denial, FileFacts } from "../checks/files.ts";
@@ -50,7 +49,7 @@ export async function collectFileFacts(
   const binaries: string[] = [];
   const topics = new Set(variablesIn(entry.topic).length === 0 ? [entry.topic] : []);
   const slice = new TimeSlice(systemClock);
-  let hasLinks = !found.isListed;
+  let hasNoLinks = found.isListed;
   let readable = 0;
   let compressed = 0;
   for (const path of found.paths) {
@@ -60,6 +59,7 @@ export async function collectFileFacts(
       binaries.push(path);
       continue;
     }
+    if (there.kind === "file") hasNoLinks &&= there.stats.hasOneName;
     const opened = there.kind === "file" ? openLogFile(path, limits) : there;
     if (opened.kind === "refused") {
       if (opened.problem.code === "file-permission-denied") denied.push(path);
@@ -67,7 +67,6 @@ export async function collectFileFacts(
     }
     if (opened.kind !== "open") continue;
     readable += 1;
-    hasLinks ||= opened.stats.nlink > 1n;
     if (entry.archives !== true && unlessSystemError(() => isCompressed(opened.fd)) === true) compressed += 1;
     closeSync(opened.fd);
     seen.add(fileKeyOf(opened.stats));
@@ -109,19 +108,8 @@ export async function collectFileFacts(
     notes: binaryFileNotes(binaries),
     folders: [...watchedFolders].slice(0, WATCHED_FOLDERS_MAX + COPY_FOLDERS_MAX),
     topics: [...topics],
-    whyPolled: hasLinks
-      ? "a file has a symlink or a second hard link"
-      : whyPolled(found.folders, limits.mounts),
+    whyPolled: whyPolled({ ...found, hasNoLinks }, (folder) => limits.mounts.whyUnwatchable(folder)),
   };
-}
-
-function whyPolled(folders: readonly string[], mounts: MountTable): string | undefined {
-  if (folders.length > WATCHED_FOLDERS_MAX) return `it has more than ${WATCHED_FOLDERS_MAX} directories`;
-  for (const folder of folders) {
-    const why = mounts.whyUnwatchable(folder);
-    if (why !== undefined) return `${folder} ${why}`;
-  }
-  return undefined;
 }
 
 /** Groups the paths by directory and owning group, since those share a fix. */

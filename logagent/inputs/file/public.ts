@@ -4,6 +4,7 @@
 export { watchedFilesMax } from "./discovery/file-watches.ts";
 export { EXCLUDED, PathOwners } from "./discovery/owners.ts";
 export { ScanQueue } from "./discovery/scan-schedule.ts";
+export { whyPolled } from "./discovery/watch-mode.ts";
 export { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "./discovery/watcher.ts";
 export { followPaths } from "./follow-paths.ts";
 export { deliveryOf } from "./reader/ship.ts";

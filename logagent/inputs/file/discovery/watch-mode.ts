@@ -1,0 +1,18 @@
+import { WATCHED_FOLDERS_MAX } from "./watcher.ts";
+
+/**
+ * Why an entry is polled, as a clause. Undefined if it is watched. See ADR 16.
+ * `whyUnwatched` says why events would miss a change in a directory.
+ */
+export function whyPolled(
+  { folders, hasNoLinks }: { readonly folders: readonly string[]; readonly hasNoLinks: boolean },
+  whyUnwatched: (folder: string) => string | undefined,
+): string | undefined {
+  if (!hasNoLinks) return "a file has a symlink or a second hard link";
+  if (folders.length > WATCHED_FOLDERS_MAX) return `it has more than ${WATCHED_FOLDERS_MAX} directories`;
+  for (const folder of folders) {
+    const why = whyUnwatched(folder);
+    if (why !== undefined) return `${folder} ${why}`;
+  }
+  return undefined;
+}
