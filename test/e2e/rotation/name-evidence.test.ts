@@ -43,6 +43,7 @@ async function start(t: TestContext, globs: readonly string[], before = ":", dep
   await run(before);
   return {
     run,
+    fixture,
     tasks,
     linesByEntry: () => tasks.map(({ status }) => status.linesAcked),
     lost: () => fixture.checkpoints.newestLosses.map(({ path }) => basename(path)),
@@ -56,6 +57,31 @@ suite("the end of a log keeps its entry's rules, although a catch-all entry matc
       await agent.run(`echo secret >> a.log; mv a.log ${name}`);
       assert.deepEqual([agent.linesByEntry(), agent.lost()], [[2, 0], []]);
     });
+});
+
+suite("each line of a renamed log is shipped once, whichever entry scans first", () => {
+  for (const other of ["*.txt", "*"])
+    for (const before of [":", ": > a.log"])
+      for (const isReversed of [false, true])
+        test(`${other} after "${before}"${isReversed ? ", reversed" : ""}`, async (t) => {
+          const agent = await start(t, ["*.log", other], before);
+          if (isReversed) agent.tasks.reverse();
+          await agent.run("echo 1 >> a.log; mv a.log x.txt; echo 2 >> x.txt");
+          for (const line of [3, 4]) {
+            agent.fixture.clock.advance(70_000);
+            await agent.run(":");
+            await agent.run(`echo ${line} >> x.txt`);
+          }
+          assert.deepEqual([agent.fixture.sink.lines(), agent.lost()], [["1", "2", "3", "4"], []]);
+        });
+});
+
+test("a watched entry is not idle while a deleted file waits for a task", async (t) => {
+  const { fixture, tasks } = await start(t, ["*.log", "d/*.log"], "mkdir d; echo 1 > d/a.log");
+  const wasIdle = tasks[0]?.isIdle();
+  execSync("echo 2 >> a.log; rm a.log", { cwd: fixture.path("d") });
+  await tasks[1]?.stop({ drain: false, signal: t.signal });
+  assert.deepEqual([wasIdle, tasks[0]?.isIdle()], [true, false]);
 });
 
 suite("there is no possible loss for", () => {

@@ -163,6 +163,11 @@ export class FileRegistry {
     void this.#expire(file, timeout.signal);
   }
 
+  /** No event reports an orphan, so watched tasks keep scanning while there is one. */
+  get hasOrphans(): boolean {
+    return this.#orphans.size > 0;
+  }
+
   /** The orphans that belong to an entry, oldest first. The caller must add them again. */
   takeOrphans(entryPath: string): readonly Orphan[] {
     return [...this.#orphans.keys()].flatMap((file) => {

@@ -4,6 +4,7 @@ import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
+import { whyPolled } from "../discovery/watch-mode.ts";
 import type {
   BlindWindowRule,
   Findings,
@@ -76,7 +77,7 @@ export class ScanPlanner {
 
   /** Whether only a scan after an inotify event can find something new. Closed files have no watch, so scans poll them. */
   get waitsForEvents(): boolean {
-    if (!this.isWatched || this.#needsFullScan) return false;
+    if (!this.isWatched || this.#needsFullScan || this.#context.deps.registry.hasOrphans) return false;
     return (this.archives?.atRest ?? 0) === 0 && this.#streams.all.every(needsNoScan);
   }
 
@@ -202,7 +203,10 @@ export class ScanPlanner {
 
   #setWatched(mayBeWatched: boolean, folders: readonly string[]): void {
     const { watches, watched, quiet } = this.#streams;
-    this.isWatched = mayBeWatched && watches?.covers(folders) === true;
+    const whyUnwatched = (folder: string) =>
+      watches?.covers([folder]) ? undefined : "has no complete watch";
+    this.isWatched =
+      watches !== undefined && whyPolled({ folders, hasNoLinks: mayBeWatched }, whyUnwatched) === undefined;
     watched.isTrusted = this.isWatched || this.trustsFolders;
     if (!watched.isTrusted) quiet.unwatchAll();
   }
