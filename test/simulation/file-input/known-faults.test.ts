@@ -164,32 +164,6 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
 
 suite("not yet true: there is no false alarm", () => {
   knownFault(
-    "if another log is moved unseen to a subdirectory without a watch, just before three rotations",
-    "a possible loss is reported only if one was possible",
-    "No event leads to the moved file, and its times also fit the path of the rotated log.",
-    {
-      barriers: "periodic",
-      ops: [
-        append,
-        poll,
-        { op: "append", log: "app-job13x.log" },
-        { op: "rename", log: "app-job13x.log", to: "old/done-13x" },
-        {
-          op: "poll",
-          during: [
-            { op: "rotate", log: "a.log" },
-            { op: "append", log: "a.log", lines: 4, width: 0.41 },
-            { op: "rotate", log: "a.log" },
-            { op: "append", log: "a.log", lines: 3, width: 0.93 },
-            { op: "rotate", log: "a.log" },
-            { op: "append", log: "a.log", lines: 2, width: 0.68 },
-          ],
-        },
-      ],
-      inotify: { wakes: "after the poll", queueMax: 5 },
-    },
-  );
-  knownFault(
     "if another log is created and moved away just before a rotation and a late write, while no agent runs",
     "a possible loss is reported only if one was possible",
     "The write hides when the log left its path, so the moved file may have been there.",

@@ -138,12 +138,11 @@ export function watchedScenarioOf(seed: number, delivery: Settings["delivery"]):
     const log = `app-job${index}x.log`;
     const end = rng.pick<FileOperation[]>([
       [{ op: "delete", log }],
-      [{ op: "rename", log, to: `${rng.pick(["", "", "", "far/away/"])}done-${index}x` }],
+      [{ op: "rename", log, to: `${rng.pick(["", "", "old/", "far/away/"])}done-${index}x` }],
       [{ op: "rotate", log, noCreate: true }, { op: "compress" }],
     ]);
     const race: Operation = { op: "poll", afterCalls: rng.below(CALLS_PER_POLL), during: end };
-    // A file that stays near other logs, with no event that leads to it, may meet a known fault. So an agent runs.
-    return [{ op: "start" }, { op: "append", log }, ...(rng.chance(0.3) ? [race] : end), op];
+    return [{ op: "append", log }, ...(rng.chance(0.3) ? [race] : end), op];
   });
   return withinSupportedConditions({ ...scenario, inotify, ops });
 }

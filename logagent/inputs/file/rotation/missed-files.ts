@@ -23,6 +23,8 @@ import {
   wasRenamed,
 } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import type { TrackedFile } from "../discovery/name-log.ts";
+import { SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle } from "../stream/idle-rule.ts";
 import type { CandidateSearch } from "./candidates.ts";
@@ -78,9 +80,13 @@ export class MissedFiles {
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
+  readonly #tracked: () => Iterable<TrackedFile>;
+  /** The paths of the suspects that are taken for other logs' files. */
+  #explained: ReadonlySet<string> = new Set();
 
-  /** Create it after all other searches. */
-  constructor(search: CandidateSearch) {
+  /** Create it after all other searches. `tracked` returns the unopened files that events have shown until now. */
+  constructor(search: CandidateSearch, tracked: () => Iterable<TrackedFile>) {
+    this.#tracked = tracked;
     this.#search = search;
     this.#candidates = Map.groupBy(search.findings.candidates, ({ logPath }) => logPath);
   }
@@ -104,7 +110,8 @@ export class MissedFiles {
     const doubtful = candidates
       .filter((file) => isUntraceable(file) || (isInWindow(file) && mayBeRepeated(file, facts)))
       .filter((file) => isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs);
-    const files = [...doubtful, ...suspects.filter(isUnreported)];
+    const newSuspects = suspects.filter(isUnreported);
+    const files = [...doubtful, ...newSuspects];
     for (const file of files)
       findings.candidates.push({
         ...file,
@@ -112,7 +119,10 @@ export class MissedFiles {
         origin: NEW,
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
-    const mayHaveMissed = files.length > 0 || this.#wasOverrun(checkpoints, candidates);
+    const mayHaveMissed =
+      doubtful.length > 0 ||
+      !this.#explainByMoves(newSuspects, history) ||
+      this.#wasOverrun(checkpoints, candidates);
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
@@ -121,6 +131,41 @@ export class MissedFiles {
     const isCovered = getsLossRecord && isMissing && !hasSuccessor;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
+  }
+
+  /**
+   * An unopened file that events show to have left another log's path gets its own possible loss, and explains one suspect.
+   * Returns false if a suspect is left.
+   */
+  #explainByMoves(suspects: readonly NamedFile[], history: History): boolean {
+    if (suspects.length === 0) return true;
+    // No event shows the targets of a symlink.
+    if (history.target !== undefined || suspects.some((file) => isNamedAlike(file, history))) return false;
+    const vacated = this.#search.options.isFirst ? this.#reportedByLastTask(suspects) : this.#vacatedPaths();
+    const moved = vacated.filter(
+      (path) => path !== history.path && !this.#candidates.get(path)?.some(isRotated),
+    );
+    const explained = this.#explained.union(new Set(suspects.map(({ path }) => path)));
+    if (explained.size > moved.length) return false;
+    this.#explained = explained;
+    return true;
+  }
+
+  #vacatedPaths(): readonly string[] {
+    return [...this.#tracked()]
+      .filter(({ state, arrival }) => state === "moved" && arrival !== "earlier")
+      .map(({ logPath }) => logPath)
+      .filter((path) => !this.#search.isRotatedName(path));
+  }
+
+  /** The paths of the unopened files that were reported right after these files were created. */
+  #reportedByLastTask(files: readonly NamedFile[]): readonly string[] {
+    const { entry, deps } = this.#search.context;
+    const createdMs = files.map(({ stats }) => msOf(stats.birthtimeNs));
+    return deps.checkpoints.newestLosses
+      .filter((loss) => loss.entry === entry.path && loss.reason === "gone before it was opened")
+      .filter(({ noticedAtMs }) => createdMs.every((ms) => ms <= noticedAtMs && noticedAtMs - ms < SEARCH_MS))
+      .map(({ path }) => path);
   }
 
   #historyOf(facts: PathFacts, last: Checkpoint, candidates: readonly Candidate[]): History {

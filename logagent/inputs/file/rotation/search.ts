@@ -102,7 +102,10 @@ export async function search(findings: Findings, streams: Streams, options: Sear
     await learnedNames.find(facts, isInWindow);
     await datedTargets.find(facts, isInWindow);
   }
-  const missedFiles = new MissedFiles(candidates);
+  const missedFiles = new MissedFiles(candidates, () => {
+    streams.watches?.drain();
+    return streams.names.files;
+  });
   for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);
     if (isInWindow !== undefined) await missedFiles.find(facts, isInWindow);
