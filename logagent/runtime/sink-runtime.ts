@@ -243,6 +243,8 @@ export function openSupervisor(
       platform.scheduleBufferPasses(registry.buffer);
       parts.own.setEntries(entries);
       exactlyOnce.setEntries(selected, () => supervisor.settled());
+      // The queued events are about files that the old config has selected.
+      scheduler.watcher?.drain();
       void followPaths(entries.filter(isFileEntry), deps);
     },
     onClosed: () => registry.shutDown(),

@@ -28,6 +28,8 @@ import type { TaskWatches } from "./task/watch-list.ts";
 
 /** The task of a changed or removed entry waits this long for its last reads. */
 const LAST_READ_MS = 500;
+/** A stopping task waits this long for its last search. */
+const LAST_SEARCH_MS = 2_000;
 
 /**
  * Finds the files of one entry, holds them open, and ships their new lines. Only `poll()` starts work, and it never waits for a sink.
@@ -46,6 +48,7 @@ export class TailSource {
   #searchedBarrier: Barrier | undefined;
   #withoutFilesSinceMs: number | undefined;
   #pollDuringScan: Promise<void> | undefined;
+  #lastSearch: Promise<void> | undefined;
   /** Set when the files are closed. */
   #remainder: Backlog | undefined;
   /** The files without a backlog when the task stopped. */
@@ -235,15 +238,22 @@ export class TailSource {
    * blocked sink delays this only briefly.
    */
   async readWaitingLines({ signal }: Abortable): Promise<void> {
-    const { pacing, deps } = this.#context;
-    if (pacing.everyMs === undefined || this.#tailer.catchUp !== undefined) return;
+    if (this.#context.pacing.everyMs === undefined || this.#tailer.catchUp !== undefined) return;
     await this.#pollChanged();
-    const done = new AbortController();
-    const limit = sleepUnlessAborted(deps.clock, LAST_READ_MS, {
-      signal: AbortSignal.any([signal, done.signal]),
-    });
-    await Promise.race([this.idle(), limit]);
-    done.abort(null);
+    await this.#waitAtMost(LAST_READ_MS, this.idle(), { signal });
+  }
+
+  /** Whether `close()` would report an unopened file that a search may still find. */
+  get awaitsSearch(): boolean {
+    return this.#scanner.evidence.awaitsSearch;
+  }
+
+  /** Searches once more, after `lastPoll`. If that takes too long, `stop()` aborts it. */
+  async searchBeforeStop(lastPoll: Promise<unknown> | undefined, options: Abortable): Promise<void> {
+    this.#lastSearch = Promise.resolve(lastPoll)
+      .then(() => this.#scan())
+      .catch((error: unknown) => this.#context.scanFailed("task", error));
+    await this.#waitAtMost(LAST_SEARCH_MS, this.#lastSearch, options);
   }
 
   /** Saves what inotify has revealed since the last scan. Call this before the task gives up its watches. */
@@ -260,6 +270,7 @@ export class TailSource {
     this.#stopping.abort(reason);
     for (const { shipment } of this.streams.all) shipment?.abort.abort(reason);
     await this.idle();
+    await this.#lastSearch;
   }
 
   /** Resolves when everything delivered is acknowledged; rejects with the signal's reason. */
@@ -274,6 +285,7 @@ export class TailSource {
   /** Closes every file. Call this after `stop()`. Later acknowledgements move no checkpoint. */
   close(): void {
     for (const file of [...this.streams.files.values()]) closeFile(file, this.streams);
+    this.#scanner.evidence.afterStop();
     this.#reportUnselectedEnds();
     this.streams.settle();
     this.#remainder ??= this.#tailer.catchUp?.remainder();
@@ -290,6 +302,15 @@ export class TailSource {
       files: inFlight.filter(({ checkpoint }) => !isKept(checkpoint)),
     });
     this.streams.clear();
+  }
+
+  async #waitAtMost(ms: number, work: Promise<void>, { signal }: Abortable): Promise<void> {
+    const done = new AbortController();
+    const limit = sleepUnlessAborted(this.#context.deps.clock, ms, {
+      signal: AbortSignal.any([signal, done.signal]),
+    });
+    await Promise.race([work, limit]);
+    done.abort(null);
   }
 
   /** A removed entry owes neither an unfinished line, nor what was written after its last read. */

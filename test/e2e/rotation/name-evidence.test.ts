@@ -44,6 +44,7 @@ async function start(t: TestContext, globs: readonly string[], before = ":", dep
   return {
     run,
     fixture,
+    watcher,
     tasks,
     linesByEntry: () => tasks.map(({ status }) => status.linesAcked),
     lost: () => fixture.checkpoints.newestLosses.map(({ path }) => basename(path)),
@@ -82,6 +83,42 @@ test("a watched entry is not idle while a deleted file waits for a task", async 
   execSync("echo 2 >> a.log; rm a.log", { cwd: fixture.path("d") });
   await tasks[1]?.stop({ drain: false, signal: t.signal });
   assert.deepEqual([wasIdle, tasks[0]?.isIdle()], [true, false]);
+});
+
+test("a catch-all entry that scans first leaves the backlog of a closed log to the log's entry", async (t) => {
+  const { fixture, run, tasks } = await start(t, ["*.log", "*"], "echo 1 > a.log");
+  await tasks.shift()?.stop({ drain: true, signal: t.signal });
+  await run("echo secret >> a.log; mv a.log saved");
+  assert.deepEqual(fixture.sink.lines(), ["1"]);
+  const next = fixture.start({ path: fixture.path("*.log") });
+  await fixture.run(next, 2_000);
+  await fixture.stop(next);
+  assert.deepEqual(fixture.sink.lines(), ["1", "secret"]);
+});
+
+suite("an unopened file is shipped or reported if its task stops right after", () => {
+  const REPORTED = [[], ["a.log"]];
+  const SHIPPED = [["1"], []];
+  for (const [command, nextGlob, expected] of [
+    ["mv a.log ..", "*.log", REPORTED],
+    ["mv a.log x; rm x", "*.log", REPORTED],
+    ["gzip a.log", "*.log", SHIPPED],
+    ["mkdir old; mv a.log old/a.log.1", "*.log", SHIPPED],
+    ["mv a.log ..", "a*.log", REPORTED],
+    ["rm a.log", "a*.log", REPORTED],
+    ["mv a.log done", "a*.log", SHIPPED],
+  ] as const)
+    test(`${command}, and ${nextGlob} follows`, async (t) => {
+      const { fixture, tasks, lost, watcher } = await start(t, ["*.log"]);
+      execSync(`echo 1 > a.log; ${command}`, { cwd: fixture.path("") });
+      watcher.drain();
+      fixture.owners.setOrder([fixture.path(nextGlob)]);
+      await tasks[0]?.stop({ drain: true, signal: t.signal });
+      const next = fixture.start({ path: fixture.path(nextGlob) });
+      await fixture.run(next, 2_000);
+      await fixture.stop(next);
+      assert.deepEqual([fixture.sink.lines(), lost()], expected);
+    });
 });
 
 suite("there is no possible loss for", () => {

@@ -353,6 +353,7 @@ export class History implements FsWatcher {
 
   /** The agent has died, or could not write its last checkpoints. */
   crashed(): void {
+    this.revealed.interrupted();
     this.#restore(this.#memories[0] ?? NO_MEMORY);
   }
 

@@ -57,9 +57,8 @@ export class ModelInotify implements Inotify {
     return hasEvents;
   }
 
-  /** The events that a task has not handled end with it. */
   taskEnded(): void {
-    this.#revealed.interrupted();
+    this.#revealed.taskEnded();
   }
 
   readonly #onChange = ({ inode, from, to, isFolder = false }: DiskChange): void => {

@@ -42,12 +42,15 @@ export class RevealedFiles {
     for (const file of this.#files.values()) file.polledMs += elapsedMs;
   }
 
-  /** The task has ended, or the queue has overflowed. */
+  /** A task that stops must account for its events, but gets no later ones. */
+  taskEnded(): void {
+    for (const file of this.#files.values()) file.isFollowed = false;
+  }
+
+  /** The agent has crashed, or the queue has overflowed. */
   interrupted(): void {
-    for (const [inode, file] of this.#files) {
-      file.isFollowed = false;
-      if (file.polledMs < HANDLED_AFTER_MS) this.#files.delete(inode);
-    }
+    this.taskEnded();
+    for (const [inode, file] of this.#files) if (file.polledMs < HANDLED_AFTER_MS) this.#files.delete(inode);
   }
 
   /** The agent has lost what it had saved. */

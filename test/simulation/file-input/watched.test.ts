@@ -100,3 +100,50 @@ test("an empty log that is rotated unseen into a directory without a watch is no
     { inotify: {}, naming: "subfolder", ops: [poll, { op: "create" }, { ...rotate, noCreate: true }] },
     { isLossless: true },
   ));
+
+test("a log that is moved to a directory without a watch is no loss of a neighbor that rotates", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [
+      append,
+      poll,
+      { op: "append", log: "app-job13x.log" },
+      { op: "rename", log: "app-job13x.log", to: "old/done-13x" },
+      { op: "poll", during: [rotate, append, rotate, append, rotate, append] },
+    ],
+    inotify: { wakes: "after the poll", queueMax: 5 },
+  }));
+
+test("a log that is moved to a new directory is no loss of an earlier job", () =>
+  assertHolds({
+    naming: "random",
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "app-job39x.log" },
+      { op: "poll", afterCalls: 15, during: [{ op: "rotate", log: "app-job39x.log", noCreate: true }] },
+      { op: "append", log: "app-job74x.log" },
+      { op: "poll", during: [{ op: "rename", log: "app-job74x.log", to: "old/done-74x" }] },
+    ],
+    inotify: { wakes: "at once", isFlat: true },
+  }));
+
+test("a moved log that a stopping task has reported is no loss of an earlier job", () =>
+  assertHolds({
+    naming: "random",
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "app-job39x.log" },
+      { op: "poll", afterCalls: 15, during: [{ op: "rotate", log: "app-job39x.log", noCreate: true }] },
+      { op: "append", log: "app-job74x.log" },
+      { op: "rename", log: "app-job74x.log", to: "old/done-74x" },
+      { op: "change rules" },
+    ],
+    inotify: { wakes: "at once", isFlat: true },
+  }));
+
+test("an event that is still queued when the config changes is accounted for", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [poll, append, { op: "change rules" }, { op: "delete" }],
+    inotify: { wakes: "after the poll" },
+  }));

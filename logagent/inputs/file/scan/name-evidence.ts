@@ -9,7 +9,7 @@
 //   deleted                                   a possible loss
 
 import { lstatSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
 import {
@@ -25,7 +25,7 @@ import { realPathOf, statOf } from "../../../files/stat.ts";
 import { msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
-import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { NameLog, TrackedFile } from "../discovery/name-log.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
@@ -108,6 +108,18 @@ export class NameEvidence {
     this.#reportMissed(({ state }) => state === "deleted");
   }
 
+  /** Whether only a search can account for some file. */
+  get awaitsSearch(): boolean {
+    return this.#log.files.values().some((file) => file.arrival !== "earlier" && needsSearch(file));
+  }
+
+  /** Call this after the task's last scan. No later task knows of the files that are left. */
+  afterStop(): void {
+    this.#reportMissed(
+      ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
+    );
+  }
+
   /** Saves in a checkpoint where the events have led. */
   #follow(file: TrackedFile): void {
     const { path, lastEvent } = file;
@@ -174,7 +186,15 @@ export class NameEvidence {
       : undefined;
     const fingerprint = head ?? NO_BYTES;
     if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
-    createUnseen(renamed, { fingerprint, seen: fingerprint.length }, context);
+    const newOwner = this.#newOwnerOf(logPath);
+    // That entry's scan finds a file that is still at its path.
+    if (newOwner !== undefined && path === logPath) return true;
+    const checkpoint = createUnseen(renamed, { fingerprint, seen: fingerprint.length }, context);
+    if (newOwner !== undefined)
+      this.#streams.dispatch(checkpoint, {
+        kind: "reassigned",
+        owner: { entry: newOwner, topic: checkpoint.topic },
+      });
     return true;
   }
 
@@ -230,7 +250,14 @@ export class NameEvidence {
   #isOwed({ logPath }: TrackedFile): boolean {
     const isLog = (log: string) =>
       this.#hasCheckpoint(log) || (this.#context.matches(log) && statOf(log) !== undefined);
-    return !this.#context.isForeign(logPath) && !unambiguousActivePaths(logPath).some(isLog);
+    // A new config may have given the path to an entry that never got the events.
+    const isSelected = !this.#context.isForeign(logPath) || this.#newOwnerOf(logPath) !== undefined;
+    return isSelected && !unambiguousActivePaths(logPath).some(isLog);
+  }
+
+  #newOwnerOf(path: string): string | undefined {
+    const { entry, deps } = this.#context;
+    return deps.owners.known(deps.owners.newOwnerOf({ path, entry: entry.path }) ?? EXCLUDED);
   }
 
   #hasCheckpoint(path: string): boolean {
@@ -240,6 +267,22 @@ export class NameEvidence {
   #drain(): void {
     this.#streams.watches?.drain();
   }
+}
+
+/** Whether this is a catch-all entry, and the file is a renamed log that its own entry will find and finish. */
+export function isOwedByEarlierEntry(
+  { path, stats }: NamedFile,
+  { entry, patterns, deps }: SourceContext,
+): boolean {
+  const { owners, registry } = deps;
+  const checkpoint = registry.checkpointsOf(stats).at(-1);
+  if (checkpoint === undefined || checkpoint.entry === entry.path) return false;
+  if (isDone(checkpoint) || checkpoint.presence !== "present") return false;
+  if (![dirname(checkpoint.path), checkpoint.folder].includes(dirname(path))) return false;
+  return (
+    owners.ownerOf(checkpoint.path) === checkpoint.entry &&
+    matchesAny(owners.globsOf(patterns.path), checkpoint.path)
+  );
 }
 
 /** A name that is not UTF-8 is decoded with U+FFFD, so no stat finds it. The scan reports it as a problem. */

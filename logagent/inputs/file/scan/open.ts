@@ -43,6 +43,7 @@ import type { SourceContext } from "../task/context.ts";
 import { createCheckpoint, createSuccessor, createUnseen, firstSample } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { warnIfMirrored } from "./mirrored-logs.ts";
+import { isOwedByEarlierEntry } from "./name-evidence.ts";
 import { reportSkippedArchive } from "./skipped-archives.ts";
 
 /** The prefix of the subject of a problem with a rotated file. The problem ends when a search no longer tries that path. */
@@ -85,7 +86,7 @@ export function openPlain(opening: Opening, streams: Streams): StepResult {
   try {
     if (opening.onlyIfUnchanged === true && !sameStamp(opened.stats, file.stats))
       return { stream, state: "changed" };
-    if (isOpenElsewhere(opening, context)) return result;
+    if (isOpenElsewhere(opening, context) || isOwedByEarlierEntry(file, context)) return result;
     result = resumePlain(opened, opening, streams);
     context.problems.clear(aboutOf(opening.stream, file));
   } catch (error) {
