@@ -4,7 +4,7 @@ import { temporaryFolder } from "../test/support/process.ts";
 import { BUSY_NODE, CHURN, DEFAULT_HOST, IDLE_HOST, type Load, QUIET_HOST } from "./host/loads.ts";
 import { measureLoad, type Result, startRequestLoggingKafka } from "./host/measure.ts";
 import { filebeat, fluentBit, logagent } from "./host/shippers.ts";
-import type { Benchmark, Row } from "./runner/benchmark.ts";
+import { BASELINE, type Benchmark, type Row } from "./runner/benchmark.ts";
 import { median, printResult } from "./runner/interleave.ts";
 import { otherAgentCommand } from "./shipping/our-agent.ts";
 
@@ -106,7 +106,7 @@ export const benchmark: Benchmark = async (context) => {
       [OURS]: logagent(ours, load),
       ...(FLUENT_BIT && { [FLUENT_BIT_NAME]: fluentBit(FLUENT_BIT, load) }),
       ...(FILEBEAT && { Filebeat: filebeat(FILEBEAT, load) }),
-      ...(baseline && { baseline: logagent(baseline, load) }),
+      ...(baseline && { [BASELINE]: logagent(baseline, load) }),
     };
     const rounds: Record<string, Result>[] = [];
     for (let round = 1; round <= context.rounds; round += 1) {

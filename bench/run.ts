@@ -2,11 +2,12 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, cpus } from "node:os";
 import { basename, join } from "node:path";
 import { Command, InvalidArgumentError } from "commander";
+import { packageVersion } from "../base/version.ts";
 import { builtPackage } from "../test/support/built-package.ts";
 import type { BinName } from "../test/support/process.ts";
 import type { BenchContext, Benchmark } from "./runner/benchmark.ts";
 import { cleanUpOnSignals } from "./runner/clean-up.ts";
-import { tableOf } from "./runner/table.ts";
+import { publishedTable, tableOf } from "./runner/table.ts";
 
 const EXIT_USAGE = 2;
 const PAGE = join(import.meta.dirname, "RESULTS.md");
@@ -24,9 +25,9 @@ for (const name of names) {
   console.error(name);
   try {
     const { benchmark } = (await import(`./${name}${ENDING}`)) as { readonly benchmark: Benchmark };
-    const table = tableOf(await benchmark(context));
-    console.log(`\n${table}`);
-    if (!context.isQuick) updatePage(name, table);
+    const rows = await benchmark(context);
+    console.log(`\n${tableOf(rows)}`);
+    if (!context.isQuick) updatePage(name, publishedTable(rows));
   } catch (error) {
     console.error(`${name} has failed:`, error);
     process.exitCode = 1;
@@ -42,7 +43,7 @@ async function builtCommand(program: BinName): Promise<readonly [string, ...stri
 /** Replaces the text between the benchmark's markers in RESULTS.md. */
 function updatePage(name: string, table: string): void {
   const machine = `${availableParallelism()} cores of ${cpus()[0]?.model}, Node ${process.versions.node}`;
-  const block = `<!-- ${name} -->\n${table}\n\`npm run bench -- ${name} --rounds ${context.rounds}\` on ${machine}.\n<!-- end -->`;
+  const block = `<!-- ${name} -->\n${table}\n\`npm run bench -- ${name} --rounds ${context.rounds}\` on ${machine}, logagent ${packageVersion()}.\n<!-- end -->`;
   const page = readFileSync(PAGE, "utf8");
   const place = new RegExp(`<!-- ${name} -->.*?<!-- end -->`, "s");
   writeFileSync(PAGE, place.test(page) ? page.replace(place, () => block) : `${page}\n${block}\n`);

@@ -1,5 +1,8 @@
 import type { BinName } from "../../test/support/process.ts";
 
+/** The name of the peer that is another version of the agent. */
+export const BASELINE = "baseline";
+
 /** One row of a table in bench/RESULTS.md. */
 export interface Row {
   readonly work: string;
@@ -8,7 +11,7 @@ export interface Row {
   readonly ours: number;
   /** Measured in the same run. */
   readonly peer?: { readonly name: string; readonly value: number };
-  /** A ratio to the peer, or an absolute value in `unit`. A row without a goal only explains another row. */
+  /** A ratio to the peer, or an absolute value in `unit`. Only the terminal shows it. */
   readonly goal?: { readonly ratio: number } | { readonly value: number };
   /** The cost of the same work if our code did nothing, in `unit`. Measured in the same run. */
   readonly floor?: { readonly name: string; readonly value: number };
