@@ -232,8 +232,7 @@ const AGENT = {
   "positions-vanished": {
     severity: "warning",
     hidesLines: "no",
-    summary:
-      "The [exactly-once](../guides/consume.md#exactly-once-delivery) positions topic has lost positions.",
+    summary: "The [exactly-once](../guides/exactly-once.md) positions topic has lost positions.",
     message: ({ files }: { files: number }) =>
       `The positions topic has lost the positions of ${files} ${files === 1 ? "file" : "files"}. The agent resumed from its checkpoints`,
     advice:

@@ -74,7 +74,7 @@ export async function metricReference(): Promise<string> {
       metricTable(byName([...ofHost([...health, ...config]), ...ofAgent])),
     ],
     "### Transactions",
-    "These series appear once an [exactly-once](../guides/consume.md#exactly-once-delivery) entry has started.",
+    "These series appear once an [exactly-once](../guides/exactly-once.md) entry has started.",
     metricTable(ofHost(transactions)),
     ...["## Store", STORE_NOTE, metricTable(byName(await storeMetrics()))],
     "## gRPC proxy",
