@@ -64,7 +64,7 @@ function isSupported(version) {
  */
 function wrongNode(command, isClone) {
   const how = isClone
-    ? `Run \`npx ${command}\` in the clone to use the Node that \`npm ci\` installed.`
+    ? `Run \`npx --no-install ${command}\` in the clone to use the Node that \`npm ci\` installed.`
     : "Get it from https://nodejs.org/en/download.";
   return `${command} requires Node ${NODE_VERSIONS}, but this is ${process.version}. ${how} The deb, rpm and tarball packages include their own Node.`;
 }

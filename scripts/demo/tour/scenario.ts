@@ -76,13 +76,13 @@ export async function runUntilStopped({ host, destination, signal }: Demo): Prom
   using _arrivals = showArrivals(destination, "try_log");
   await stay((keys) => {
     heading(`The demo keeps running until you press ${keys}. Try these commands in another terminal:`);
-    const logctl = `npx logctl --endpoints ${endpoint}`;
+    const logctl = `npx --no-install logctl --endpoints ${endpoint}`;
     showLine(`${logctl} agents`);
     showLine(`${logctl} get --prefix /logagent/`);
     showLine(`${logctl} put ${CONFIG_KEY} '${JSON.stringify([entryOf(host, "try")])}'`);
     showLine(`${logctl} watch ${CONFIG_KEY}`);
     showLine(`${logctl} endpoint status -w table`);
-    showLine(`npx logagent preview ${host.log("try")}`);
+    showLine(`npx --no-install logagent preview ${host.log("try")}`);
     showLine(`curl http://${http}/metrics`);
     heading("Open the web console");
     say("The host's page shows its current and rotated files, a note about the kill -9, and a live tail.");

@@ -63,7 +63,7 @@ suite("launch()", () => {
     const args = ["--import", OLD_NODE, path.join(root, COMMANDS.logctl), "--version"];
     assert.match(
       (await run(process.execPath, args)).stderr,
-      /\. Run `npx logctl` in the clone .*include their own Node\.\n$/,
+      /\. Run `npx --no-install logctl` in the clone .*include their own Node\.\n$/,
     );
   });
 

@@ -41,6 +41,15 @@ test("pathsIn() finds links, code spans and folder listings", () => {
   ]);
 });
 
+test("no documented command fetches a package with one of our programs' names from npm", () => {
+  const fetches =
+    /\b(?:npx|npm (?:exec|install|i)) (?:(?!--no-install)-\S+ )*log(?:agent|store|ctl)(?![\w/-])/;
+  assert.deepEqual(
+    filesEndingIn("md").filter((file) => fetches.test(read(file))),
+    [],
+  );
+});
+
 test("no file marks unfinished work", () => {
   const marked = filesEndingIn("ts|tsx|js|md").filter((file) => /\b(?:TO[D]O|FIX[M]E)\b/.test(read(file)));
   assert.deepEqual(marked, []);
