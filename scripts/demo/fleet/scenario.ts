@@ -70,7 +70,7 @@ export function printNextSteps({ fleet, hosts }: Demo): void {
     ["plan", "-f", file],
     ["apply", "-f", file, "--steps", STEPS, "--bake", BAKE.bad],
   ])
-    showCommand(["npx", "logctl", ...words]);
+    showCommand(["npx", "--no-install", "logctl", ...words]);
   showConsole("The console is at", fleet.url);
 }
 
