@@ -1164,7 +1164,7 @@ const SINK = {
     summary: "Transactions time out or are fenced, or the cluster does not support them.",
     message: sinkError,
     advice:
-      "if this persists, run logagent doctor on the host; docs/guides/consume.md lists the cluster requirements",
+      "if this persists, run logagent doctor on the host; docs/guides/exactly-once.md lists the cluster requirements",
   },
   "positions-topic-unusable": {
     severity: "error",
