@@ -22,6 +22,7 @@ export default defineConfig({
   sitemap: false,
   route: { cleanUrls: false },
   globalStyles: path.join(import.meta.dirname, "style.css"),
+  search: { searchHooks: path.join(import.meta.dirname, "search.ts") },
   markdown: {
     remarkPlugins: [() => showHtmlAsText],
     link: { checkDeadLinks: { excludes: (url) => url.endsWith(".txt") }, checkAnchors: true },
