@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { Command, Option } from "commander";
-import { DependencyError } from "../../../scripts/build/dependency-cache.js";
+import { DependencyError, root } from "../../../scripts/build/dependency-cache.js";
 import { builtPackage } from "../../../test/support/built-package.ts";
 import { ensureKafka, ensureLogrotate } from "../../../test/support/deps/programs.js";
 import { startLogstore } from "../../../test/support/harness.ts";
@@ -11,10 +11,17 @@ import { fromDebian } from "../../shipping/peers.ts";
 import { FAULTS } from "./faults.ts";
 import { runTrials } from "./run-trials.ts";
 import { agents, fromScript, PEERS } from "./shippers.ts";
-import { countTable, differences, type Outcome, verdictTable, withCells, withTable } from "./table.ts";
+import {
+  countTable,
+  differences,
+  type Outcome,
+  publishedTables,
+  verdictTable,
+  withCells,
+  withTable,
+} from "./table.ts";
 
 const RESULT = join(import.meta.dirname, "../result.json");
-const README = join(import.meta.dirname, "../../../README.md");
 
 const command = new Command("node bench/faults/run.ts")
   .description("Runs the same faults against each shipper, and counts what arrives in Kafka.")
@@ -26,7 +33,7 @@ const command = new Command("node bench/faults/run.ts")
   )
   .option("--keep <folder>", "keep logs, configs and each shipper's output in this directory")
   .addOption(
-    new Option("--record", "write the measured cells to result.json and the README").conflicts("also"),
+    new Option("--record", "write the measured cells to result.json and the docs").conflicts("also"),
   );
 const options = command
   .parse()
@@ -71,7 +78,10 @@ function report(outcomes: readonly Outcome[]): void {
       FAULTS.map(({ title }) => title),
     );
     writeFileSync(RESULT, `${JSON.stringify(all, undefined, 2)}\n`);
-    writeFileSync(README, withTable(readFileSync(README, "utf8"), verdictTable(all)));
+    for (const [page, table] of publishedTables(all)) {
+      const file = join(root, page);
+      writeFileSync(file, withTable(readFileSync(file, "utf8"), table));
+    }
   }
   for (const difference of differences(outcomes, JSON.parse(readFileSync(RESULT, "utf8")))) {
     console.error(difference);

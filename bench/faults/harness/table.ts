@@ -1,4 +1,5 @@
 import { type Counts, verdictOf } from "./count.ts";
+import { FAULTS } from "./faults.ts";
 
 export interface Outcome extends Counts {
   readonly fault: string;
@@ -8,7 +9,23 @@ export interface Outcome extends Counts {
   readonly peakMiB: number;
 }
 
-/** Formats the README's table: one row per fault and one column per shipper. */
+const README_FAULTS = FAULTS.filter(({ name }) =>
+  ["down", "copytruncate-gap", "kill", "outage"].includes(name),
+).map(({ title }) => title);
+const README_SHIPPERS = ["logagent, exactly once", "logagent", "Fluent Bit", "Filebeat", "Vector"];
+
+/** The published tables by page. The reference has every verdict, and the README an excerpt. */
+export function publishedTables(outcomes: readonly Outcome[]): ReadonlyMap<string, string> {
+  const excerpt = outcomes.filter(
+    ({ fault, shipper }) => README_FAULTS.includes(fault) && README_SHIPPERS.includes(shipper),
+  );
+  return new Map([
+    ["docs/reference/loss-comparison.md", verdictTable(outcomes)],
+    ["README.md", verdictTable(excerpt)],
+  ]);
+}
+
+/** Formats the verdicts: one row per fault and one column per shipper. */
 export function verdictTable(outcomes: readonly Outcome[]): string {
   const shippers = [...new Set(outcomes.map(({ shipper }) => shipper))];
   const rows = [...Map.groupBy(outcomes, ({ fault }) => fault)];

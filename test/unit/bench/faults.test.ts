@@ -7,6 +7,7 @@ import { FAULTS } from "../../../bench/faults/harness/faults.ts";
 import {
   differences,
   type Outcome,
+  publishedTables,
   verdictTable,
   withCells,
   withTable,
@@ -16,8 +17,9 @@ const read = (file: string) => readFileSync(path.join(import.meta.dirname, "../.
 const recorded: readonly Outcome[] = JSON.parse(read("bench/faults/result.json"));
 
 suite("the no-loss table", () => {
-  test("is the same in the README as in the recorded result", () => {
-    assert.equal(withTable(read("README.md"), verdictTable(recorded)), read("README.md"));
+  test("is the same in the README and the reference as in the recorded result", () => {
+    for (const [page, table] of publishedTables(recorded))
+      assert.equal(withTable(read(page), table), read(page));
   });
 
   test("covers every fault for every shipper, except the outage for Vector", () => {
