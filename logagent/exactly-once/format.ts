@@ -90,7 +90,7 @@ export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {
 /** Equal results mean that no write is needed. Timestamps are excluded, or an idle agent would keep writing. */
 export function changeKeyOf(checkpoint: SharedCheckpoint): string {
   const fields = Object.entries(toStored(checkpoint)).filter(
-    ([name]) => name !== "seenAtMs" && name !== "writtenAtMs",
+    ([name, value]) => value !== undefined && name !== "seenAtMs" && name !== "writtenAtMs",
   );
   return JSON.stringify(fields.sort(([a], [b]) => (a < b ? -1 : 1)));
 }

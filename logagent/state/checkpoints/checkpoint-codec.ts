@@ -125,10 +125,9 @@ function linesOf(lines: readonly string[], allocate: (size: number) => Buffer = 
 function encodeCheckpoint(checkpoint: Checkpoint): string {
   const { seen, doubted } = verifiableSize(checkpoint);
   // Bytes that no hash covers are counted by the next run, when it sees them.
-  const account = shortAccount({
-    ...checkpoint.account,
-    seen: checkpoint.account.seen - (checkpoint.seen - seen),
-  });
+  const unverified = checkpoint.seen - seen;
+  const full = checkpoint.account;
+  const account = shortAccount(unverified === 0 ? full : { ...full, seen: full.seen - unverified });
   return JSON.stringify(Object.assign(toStored(checkpoint), { seen, doubted, account }));
 }
 
@@ -151,14 +150,18 @@ interface StoredFields {
 }
 
 /** A checkpoint as the checkpoint file and the positions topic hold it. */
-export type StoredCheckpoint = StoredFields &
-  Omit<SharedCheckpoint, keyof FileIdentity | keyof Lifecycle | "isCompressed" | "archiveKey" | "reusedAtMs">;
+export type StoredCheckpoint = StoredFields & Omit<SharedCheckpoint, RenamedField>;
+
+type RenamedField = keyof FileIdentity | keyof Lifecycle | "isCompressed" | "archiveKey" | "reusedAtMs";
 
 /** Other fields pass through in both directions, so those of a later version survive a rollback. */
 export function toStored(checkpoint: SharedCheckpoint): StoredCheckpoint {
-  const { writes, presence, truncatedBy, isCompressed, archiveKey, reusedAtMs, ...others } = checkpoint;
-  // A spread would copy all fields a second time.
-  return Object.assign(others as Omit<typeof others, keyof FileIdentity>, {
+  const { writes, presence, truncatedBy, isCompressed, archiveKey, reusedAtMs } = checkpoint;
+  // JSON omits undefined fields. A whole copy is much faster than one that leaves fields out.
+  const copy: Omit<SharedCheckpoint, RenamedField> = { ...checkpoint };
+  return Object.assign(copy, {
+    writes: undefined,
+    presence: undefined,
     dev: `${checkpoint.dev}`,
     ino: `${checkpoint.ino}`,
     birthtimeNs: `${checkpoint.birthtimeNs}`,
@@ -166,10 +169,10 @@ export function toStored(checkpoint: SharedCheckpoint): StoredCheckpoint {
     ...(writes === "cycled" && { mayComeRound: true }),
     ...(presence !== "present" && { isGone: true }),
     ...(presence === "missing" && { isMissing: true }),
-    ...(truncatedBy !== undefined && { cutBy: truncatedBy }),
-    ...(isCompressed !== undefined && { isPacked: isCompressed }),
-    ...(archiveKey !== undefined && { packedAs: archiveKey }),
-    ...(reusedAtMs !== undefined && { cameRoundAtMs: reusedAtMs }),
+    ...(truncatedBy !== undefined && { truncatedBy: undefined, cutBy: truncatedBy }),
+    ...(isCompressed !== undefined && { isCompressed: undefined, isPacked: isCompressed }),
+    ...(archiveKey !== undefined && { archiveKey: undefined, packedAs: archiveKey }),
+    ...(reusedAtMs !== undefined && { reusedAtMs: undefined, cameRoundAtMs: reusedAtMs }),
   });
 }
 

@@ -16,6 +16,7 @@ import {
   NEW_STREAM,
   type NewCheckpoint,
   newFileId,
+  withCommonLayout,
 } from "./checkpoint.ts";
 import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
@@ -85,7 +86,7 @@ export class CheckpointStore implements AsyncDisposable {
     this.#unshippedArchives = new Set(content.unshippedArchives);
     this.#applied = new AppliedEntries(content.entries);
     for (const checkpoint of content.files)
-      this.#index.add(content.isClosed ? checkpoint : { ...checkpoint, isUnsure: true });
+      this.#index.add(withCommonLayout(content.isClosed ? checkpoint : { ...checkpoint, isUnsure: true }));
     this.#writer = new CheckpointWriter({
       path: join(options.folder, CURRENT_FILE),
       clock: options.clock,
@@ -181,13 +182,13 @@ export class CheckpointStore implements AsyncDisposable {
    */
   create(fields: NewCheckpoint): Checkpoint {
     const account = newAccount(fields.seen, fields.offset);
-    const checkpoint = {
+    const checkpoint = withCommonLayout({
       id: newFileId(this.#options.random),
       ...NEW_STREAM,
       ...fields,
       account,
       foundAtMs: fields.foundAtMs ?? this.#options.clock.wallMs(),
-    };
+    });
     this.#index.add(checkpoint);
     this.touch(checkpoint);
     this.#pending.add(checkpoint, this.#writer.version);

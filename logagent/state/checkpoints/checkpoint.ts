@@ -164,7 +164,7 @@ export interface IdRange {
   readonly to: number;
 }
 
-/** New values for fields of a checkpoint. Undefined removes a field. */
+/** New values for fields of a checkpoint. Undefined clears a field. */
 export type CheckpointChanges = {
   readonly [Field in keyof Checkpoint]?:
     | Checkpoint[Field]
@@ -209,6 +209,41 @@ export function earliestWithheld(a: WithheldFrom, b: WithheldFrom): WithheldFrom
       [cause, Math.min(a[cause] ?? Number.POSITIVE_INFINITY, b[cause] ?? Number.POSITIVE_INFINITY)] as const,
   );
   return Object.fromEntries(offsets.filter(([, offset]) => Number.isFinite(offset)));
+}
+
+/**
+ * Copies a checkpoint into an object that has all common fields from the start, so that checkpoints share one hidden class.
+ * V8 turns an object into a hash table if it gains many fields or loses one. That is larger, and slows down every poll.
+ */
+export function withCommonLayout(checkpoint: Checkpoint): Checkpoint {
+  const layout: Partial<Record<keyof Checkpoint, unknown>> = {
+    id: undefined,
+    dev: undefined,
+    ino: undefined,
+    birthtimeNs: undefined,
+    path: undefined,
+    entry: undefined,
+    topic: undefined,
+    writes: undefined,
+    presence: undefined,
+    fingerprint: undefined,
+    offset: undefined,
+    tail: undefined,
+    position: undefined,
+    seen: undefined,
+    doubted: undefined,
+    furthest: undefined,
+    seenAtMs: undefined,
+    leftAtMs: undefined,
+    writtenAtMs: undefined,
+    statSize: undefined,
+    startedAtMs: undefined,
+    foundAtMs: undefined,
+    isUnsure: undefined,
+    mayHaveWriter: undefined,
+    account: undefined,
+  };
+  return Object.assign(layout, checkpoint);
 }
 
 /** Drops the other fields of a stat result or a checkpoint. */
@@ -315,8 +350,7 @@ export function applyChanges(checkpoint: Checkpoint, changes: CheckpointChanges)
   for (const field in changes) {
     const value = changes[field as keyof Checkpoint];
     if (fields[field] === value) continue;
-    if (value === undefined) delete fields[field];
-    else fields[field] = value;
+    fields[field] = value;
     needsWrite ||= field !== "account" && field !== "seenAtMs" && field !== "writtenAtMs";
   }
   return needsWrite;
