@@ -29,12 +29,23 @@ const BURST_HEAP_FLAGS = [
 /** Unlike `--turbofan`, a filter can't enable a compiler that the operator disabled, for example with `--jitless`. */
 const COMPILER_FILTERS = ["--sparkplug-filter", "--maglev-filter", "--turbo-filter"];
 
+/**
+ * Most of the agent's code runs a few times a second. With V8's defaults, Maglev would reach it only after minutes, and
+ * TurboFan would then spend more CPU on compiling it than it saves.
+ */
+const TIERING_FLAGS = [
+  "--invocation-count-for-maglev=200",
+  "--minimum-invocations-after-ic-update=30",
+  "--invocation-count-for-turbofan=20000",
+];
+
 let areCompilersAllowed = true;
 
 /** V8's JIT compilers cost 10 MB once they have run and don't help an idle agent. Without them V8 interprets. */
 export function allowCompilers(isAllowed: boolean): void {
   if (isAllowed === areCompilersAllowed) return;
   areCompilersAllowed = isAllowed;
+  for (const flag of TIERING_FLAGS) setFlagsFromString(flag);
   for (const filter of COMPILER_FILTERS) setFlagsFromString(`${filter}=${isAllowed ? "*" : "~"}`);
 }
 
