@@ -95,15 +95,15 @@ export function merged<First extends Segment>(first: First, second: Segment): Fi
     lastMs: Math.max(first.lastMs, second.lastMs),
     records: first.records + second.records,
     checksum: (first.checksum + second.checksum) >>> 0,
+    filtered: first.filtered + second.filtered,
+    rejected: first.rejected + second.rejected,
     ...(first.byTopic && {
       byTopic: second.byTopic?.map(([records, checksum], index) => {
         const [moreRecords = 0, otherChecksum = 0] = first.byTopic?.[index] ?? [];
         return [records + moreRecords, (checksum + otherChecksum) >>> 0];
       }),
     }),
-    filtered: first.filtered + second.filtered,
     ...((first.sampled ?? second.sampled) && { sampled: (first.sampled ?? 0) + (second.sampled ?? 0) }),
     ...((first.skipped ?? second.skipped) && { skipped: (first.skipped ?? 0) + (second.skipped ?? 0) }),
-    rejected: first.rejected + second.rejected,
   };
 }

@@ -39,7 +39,7 @@ export interface SealableBatch {
   seal(producer: ProducerState): readonly [header: Buffer, records: Buffer];
 }
 
-interface Waiting extends PromiseWithResolvers<PartitionResult> {
+interface Waiting extends Omit<PromiseWithResolvers<PartitionResult>, "promise"> {
   readonly address: PartitionAddress;
   readonly batch: SealableBatch;
   readonly producer: ProducerState;
@@ -100,10 +100,10 @@ export class ProduceRequests {
         remedy: "too-large",
         mayBeWritten: false,
       });
-    const waiting = { ...Promise.withResolvers<PartitionResult>(), address, batch, producer, bytes };
-    this.#waiting.push(waiting);
-    void this.#sendWaiting();
-    return await waiting.promise;
+    return await new Promise((resolve, reject) => {
+      this.#waiting.push({ address, batch, producer, bytes, resolve, reject });
+      void this.#sendWaiting();
+    });
   }
 
   get #bytesMax(): number {
@@ -195,7 +195,12 @@ export class ProduceRequests {
       timeoutMs: this.#replicaWaitMs,
       // A transactional producer has its own connections, so all batches here belong to the same transaction.
       transaction: batches[0]?.producer.transaction,
-      batches: batches.map(({ address, batch, producer }) => ({ ...address, parts: batch.seal(producer) })),
+      batches: batches.map(({ address: { topic, topicId, partition }, batch, producer }) => ({
+        topic,
+        topicId,
+        partition,
+        parts: batch.seal(producer),
+      })),
     };
   }
 

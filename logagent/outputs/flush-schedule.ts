@@ -19,6 +19,7 @@ export class FlushSchedule {
   #deliveredAtMs = Number.NEGATIVE_INFINITY;
   #hurriedAtMs = Number.NEGATIVE_INFINITY;
   #readers = 0;
+  readonly #endOfRead: Disposable = { [Symbol.dispose]: () => (this.#readers -= 1) };
   #timer: { readonly abort: AbortController; readonly ended: Promise<void> } | undefined;
 
   constructor(clock: Clock, intervalMs = 0) {
@@ -38,7 +39,7 @@ export class FlushSchedule {
   /** Call this before an input reads its files, and dispose of the result afterwards. */
   reading(): Disposable {
     this.#readers += 1;
-    return { [Symbol.dispose]: () => (this.#readers -= 1) };
+    return this.#endOfRead;
   }
 
   /** Call this when the sink has accepted lines. `writtenAfterMs` is the earliest time at which they could be read. */

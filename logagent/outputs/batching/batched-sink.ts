@@ -15,7 +15,7 @@ import {
 } from "../output.ts";
 import type { Destination } from "./destination.ts";
 import { FailureLog } from "./failure-log.ts";
-import { MemoryBudget } from "./memory-budget.ts";
+import { type Claim, MemoryBudget } from "./memory-budget.ts";
 import { chargeOf, type PartitionSlice, splitByPartition } from "./partitioner.ts";
 import { TopicQueues } from "./topic-queues.ts";
 
@@ -118,6 +118,7 @@ export class BatchedSink implements Sink {
     return { budget: this.#budget, leave };
   }
 
+  /** Waits until the target partitions accept lines and memory is available. All topics then get their lines at once. */
   async deliver(delivery: Delivery, options: { readonly signal: AbortSignal }): Promise<void> {
     const { signal } = options;
     signal.throwIfAborted();
@@ -127,13 +128,31 @@ export class BatchedSink implements Sink {
       if (spans.to > spans.from) file.acked(spans.from, spans.to, 0);
       return;
     }
-    const slices = splitByPartition(delivery, this.#destination, this.deps.rack);
-    const names = topicsOf(delivery);
-    const shares = names.map((name) => ({
-      topic: getOrCompute(this.#topics, name, () => this.#newQueues(name)),
-      slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
-    }));
-    await this.#accept(delivery, shares, options);
+    const shares = this.#sharesOf(delivery);
+    // An entry's topics share its checkpoints. Lines shipped while one topic fails would be sent again after a restart.
+    const isPaused = () =>
+      shares.some(({ topic, slices }) => !topic.hasRoomFor(slices) || (shares.length > 1 && topic.isFailing));
+    const claims: Claim[] = [];
+    for (const { topic, slices } of shares) {
+      if (slices.length > 0) claims.push({ account: topic.account, bytes: chargeOf(slices) });
+      topic.beginDelivery(delivery);
+    }
+    try {
+      for (const { topic } of shares) if (!topic.admission.isOpen) await topic.admission.wait({ signal });
+      while (!this.#budget.tryAcquire(claims, isPaused)) {
+        this.deps.flush?.hurry();
+        await this.#budget.acquire(claims, { signal, isPaused });
+        // A partition may have filled up or failed since the memory was granted.
+        if (!isPaused()) break;
+        for (const { account, bytes } of claims) this.#budget.release(account, bytes);
+      }
+      this.#closing.signal.throwIfAborted();
+      // The append may start to linger, which must not take these lines for a sign of more.
+      this.#deliveries += 1;
+      for (const { topic, slices } of shares) topic.append(slices);
+    } finally {
+      for (const { topic } of shares) topic.endDelivery();
+    }
     this.#inFlightBytes += spans.to - spans.from;
   }
 
@@ -166,33 +185,13 @@ export class BatchedSink implements Sink {
     await this.close();
   }
 
-  /** Waits until the target partitions accept lines and memory is available. All topics then get their lines at once. */
-  async #accept(
-    delivery: Delivery,
-    shares: readonly TopicShare[],
-    { signal }: { readonly signal: AbortSignal },
-  ): Promise<void> {
-    const budget = this.#budget;
-    const claims = shares.flatMap(({ topic, slices }) =>
-      slices.length === 0 ? [] : { account: topic.account, bytes: chargeOf(slices) },
-    );
-    // An entry's topics share its checkpoints. Lines shipped while one topic fails would be sent again after a restart.
-    const isPaused = () =>
-      shares.some(({ topic, slices }) => !topic.hasRoomFor(slices) || (shares.length > 1 && topic.isFailing));
-    using waiting = new DisposableStack();
-    for (const { topic } of shares) waiting.use(topic.expectDelivery(delivery));
-    for (const { topic } of shares) if (!topic.admission.isOpen) await topic.admission.wait({ signal });
-    while (!budget.tryAcquire(claims, isPaused)) {
-      this.deps.flush?.hurry();
-      await budget.acquire(claims, { signal, isPaused });
-      // A partition may have filled up or failed since the memory was granted.
-      if (!isPaused()) break;
-      for (const { account, bytes } of claims) budget.release(account, bytes);
-    }
-    this.#closing.signal.throwIfAborted();
-    // The append may start to linger, which must not take these lines for a sign of more.
-    this.#deliveries += 1;
-    for (const { topic, slices } of shares) topic.append(slices);
+  #sharesOf(delivery: Delivery): readonly TopicShare[] {
+    const slices = splitByPartition(delivery, this.#destination, this.deps.rack);
+    const names = topicsOf(delivery);
+    return names.map((name) => ({
+      topic: getOrCompute(this.#topics, name, () => this.#newQueues(name)),
+      slices: names.length === 1 ? slices : slices.filter((slice) => slice.delivery.topic === name),
+    }));
   }
 
   async #close(): Promise<void> {

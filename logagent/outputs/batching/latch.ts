@@ -6,7 +6,7 @@ interface Waiter {
 /** A manual-reset event: any number of callers can wait until it is open. Starts closed. */
 export class Latch {
   #isOpen = false;
-  readonly #waiters = new Set<Waiter>();
+  #waiters: Waiter[] = [];
 
   get isOpen(): boolean {
     return this.#isOpen;
@@ -15,7 +15,7 @@ export class Latch {
   open(): void {
     this.#isOpen = true;
     for (const waiter of this.#waiters) waiter.resolve();
-    this.#waiters.clear();
+    this.#waiters = [];
   }
 
   close(): void {
@@ -25,11 +25,12 @@ export class Latch {
   /** Resolves once the latch is open. Rejects when the signal aborts or `fail()` is called. */
   wait({ signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
     if (this.#isOpen) return Promise.resolve();
-    if (signal === undefined) return new Promise((resolve, reject) => this.#waiters.add({ resolve, reject }));
+    if (signal === undefined)
+      return new Promise((resolve, reject) => this.#waiters.push({ resolve, reject }));
     if (signal.aborted) return Promise.reject(signal.reason);
     return new Promise((resolve, reject) => {
       const onAbort = () => {
-        this.#waiters.delete(waiter);
+        this.#waiters = this.#waiters.filter((other) => other !== waiter);
         reject(signal.reason);
       };
       const done = () => signal.removeEventListener("abort", onAbort);
@@ -44,13 +45,13 @@ export class Latch {
         },
       };
       signal.addEventListener("abort", onAbort, { once: true });
-      this.#waiters.add(waiter);
+      this.#waiters.push(waiter);
     });
   }
 
   /** Rejects all waiters with `reason`. */
   fail(reason: unknown): void {
     for (const waiter of this.#waiters) waiter.reject(reason);
-    this.#waiters.clear();
+    this.#waiters = [];
   }
 }

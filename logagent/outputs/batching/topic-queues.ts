@@ -83,18 +83,17 @@ export class TopicQueues implements QueueHost {
     return this.#health.isFailing;
   }
 
-  /** Call when a delivery starts to wait for this topic, and dispose of the result when it stops. */
-  expectDelivery({ file, isRackAware }: Delivery): Disposable {
+  /** Call when a delivery starts to wait for this topic, and call {@link endDelivery} when it stops. */
+  beginDelivery({ file, isRackAware }: Delivery): void {
     if (isRackAware) this.#rackAware.add(file.entry);
     else if (this.#rackAware.size > 0) this.#rackAware.delete(file.entry);
     this.#isLetGo = false;
     this.#waitingDeliveries += 1;
     if (this.#health.isStale || this.#health.isExpired) void this.#health.refresh();
-    return {
-      [Symbol.dispose]: () => {
-        this.#waitingDeliveries -= 1;
-      },
-    };
+  }
+
+  endDelivery(): void {
+    this.#waitingDeliveries -= 1;
   }
 
   /** Whether the target partitions accept these lines now. */

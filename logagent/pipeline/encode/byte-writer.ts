@@ -11,6 +11,8 @@ const ESCAPE_BYTES_MAX = 6;
 const LF = 0x0a;
 const CR = 0x0d;
 const SPACE = 0x20;
+const QUOTE = 0x22;
+const ESCAPED_QUOTE = 0x5c22;
 /** The high bit of each byte of an int32. */
 const HIGH_BITS = 0x8080_8080 | 0;
 const REPLACEMENT = Buffer.from("\ufffd");
@@ -175,7 +177,13 @@ export class ByteWriter implements ByteSource {
         break;
       }
       this.length = i > end ? at - (i - end) : at;
-      if (i < end) i = this.#escapeCharacter(bytes, i, end);
+      if (i >= end) return;
+      // JSON lines have a quote every few bytes.
+      if (bytes[i] === QUOTE) {
+        target.setUint16(at, ESCAPED_QUOTE);
+        this.length += 2;
+        i += 1;
+      } else i = this.#escapeCharacter(bytes, i, end);
     }
   }
 

@@ -100,7 +100,7 @@ export class ContainerPipeline {
     const { bytes, starts, ends, positions, stamps } = records;
     const found = { bytes, base, count: records.count, starts, ends, positions, stamps };
     const result = rules?.apply(found, {
-      truncated: new Set(records.truncated.keys()),
+      truncated: records.truncated,
       parts: records.parts,
       origin,
       bomBytes: 0,

@@ -58,7 +58,7 @@ export interface RunFilter {
 }
 
 interface ApplyOptions {
-  readonly truncated: ReadonlySet<number>;
+  readonly truncated: Pick<ReadonlySet<number>, "size" | "has">;
   readonly parts: readonly PartMark[];
   readonly origin: RecordOrigin;
   /** The length of a BOM at the start of the first record. It is not part of the value. */
@@ -99,7 +99,7 @@ export class RecordRules {
     const { bytes, base, count, starts, ends, stamps } = records;
     const pipeline = this.#pipeline;
     const budget = this.#budget;
-    const marks = new Map(parts.map((mark) => [mark.record, mark]));
+    const marks = parts.length === 0 ? undefined : new Map(parts.map((mark) => [mark.record, mark]));
     const mayRejoin = filtering !== undefined && parts.length > 0;
     // The buffer lives as long as the contents of `starts`: until the next run with the same arrays.
     const out =
@@ -137,7 +137,7 @@ export class RecordRules {
       if (!isSkipped) budget.spend(this.#cost(end - start));
       record.moveTo(bytes, start, end);
       record.mayHaveColors = mayHaveColors;
-      const part = marks.size === 0 ? undefined : marks.get(taken);
+      const part = marks?.get(taken);
       const isTruncated = truncated.size > 0 && truncated.has(taken);
       record.offset = base + position;
       record.part = part?.isPresumedWhole ? undefined : part;
@@ -222,8 +222,16 @@ export class RecordRules {
       ...(keys === undefined ? keyOfAll(pipeline.keys, origin) : { keys }),
     };
     const redactions = pipeline.redactor?.takeCounts();
-    const dropped = { droppedBytes, sampledRecords, skippedRecords };
-    return { values, taken, outputIndexes, ...dropped, parseFailures, redactions };
+    return {
+      values,
+      taken,
+      outputIndexes,
+      droppedBytes,
+      sampledRecords,
+      skippedRecords,
+      parseFailures,
+      redactions,
+    };
   }
 
   /** Puts the dropped start of a line in front of its rest. Returns false if that start is not all there, or doesn't fit. */

@@ -4,7 +4,6 @@ import { errorCode, errorMessage, ignoreMissing } from "../../../base/errors.ts"
 import { withFile, writeFileAtomically } from "../../../base/fs/atomic-file.ts";
 import type { Disk } from "../../../base/fs/disk.ts";
 import type { Logger } from "../../../base/log/logger.ts";
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { canMerge, merged, withheldOf } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
@@ -59,6 +58,15 @@ export interface DeliveryLogOptions {
   readonly fileBytesMax?: number;
 }
 
+/** A segment that can still grow. */
+interface OpenSegment {
+  readonly segment: FileSegment;
+  /** The entry whose rules made it. */
+  readonly entry: FileEntry | undefined;
+  /** Its encoding. Segments of finished files are written again and again until they close. */
+  line: string | undefined;
+}
+
 /** The log at one instant. The log is not rotated until the reader is disposed. */
 export interface DeliveryLogReader extends Disposable {
   /** The log lacks what was read before this time. */
@@ -74,12 +82,8 @@ export interface DeliveryLogReader extends Disposable {
 export class DeliveryLog {
   readonly selections: SelectionLog;
   readonly #options: DeliveryLogOptions;
-  /** By file ID: the segment that can still grow. */
-  readonly #open = new Map<string, FileSegment>();
-  /** The entry whose rules made each open segment. */
-  readonly #entries = new WeakMap<FileSegment, FileEntry | undefined>();
-  /** The encodings of open segments. Segments of finished files are written again and again until they close. */
-  readonly #lines = new WeakMap<FileSegment, string>();
+  /** By file ID. */
+  readonly #open = new Map<string, OpenSegment>();
   #closed: FileSegment[] = [];
   readonly #sent: SentSegments;
   /** By file ID: where the log ends, if a crash has left it ahead of the checkpoint. */
@@ -140,12 +144,12 @@ export class DeliveryLog {
    */
   prepare(
     delivery: Delivery,
-    { rules, writer, ...withheld }: Withheld & Pick<FileSegment, "writer"> & { readonly rules?: FileEntry },
+    details: Withheld & Pick<FileSegment, "writer"> & { readonly rules?: FileEntry },
   ): FileSegment | undefined {
+    const { rules, writer } = details;
     const loggedTo = this.#aheadTo.get(delivery.file.id) ?? 0;
     if (loggedTo > 0 && delivery.spans.to <= loggedTo) return undefined;
-    const segment = segmentOf(delivery, {
-      ...withheld,
+    const segment = segmentOf(delivery, details, {
       selection: rules && this.selections.idOf(rules),
       loggedTo,
     });
@@ -164,11 +168,10 @@ export class DeliveryLog {
     this.#isDirty = true;
     this.#addCommitted(this.#sent.acknowledged(segment));
     const last = this.#open.get(segment.file);
-    const extendsLast = last !== undefined && this.#entries.get(last) === entry && fitsInto(last, segment);
-    if (last !== undefined && !extendsLast) this.#closed.push(last);
-    const open = extendsLast ? merged(last, segment) : segment;
-    this.#open.set(segment.file, open);
-    this.#entries.set(open, entry);
+    const extendsLast = last !== undefined && last.entry === entry && fitsInto(last.segment, segment);
+    if (last !== undefined && !extendsLast) this.#closed.push(last.segment);
+    const open = extendsLast ? merged(last.segment, segment) : segment;
+    this.#open.set(segment.file, { segment: open, entry, line: undefined });
   }
 
   /** Resolves when the segments that were prepared for a transaction would survive a kill. Never rejects. */
@@ -184,7 +187,7 @@ export class DeliveryLog {
     const { folder, disk, clock, logger } = this.#options;
     const closesAll = this.#open.size > OPEN_MAX;
     const oldestMs = clock.wallMs() - SEGMENT.msMax;
-    for (const segment of this.#open.values()) {
+    for (const { segment } of this.#open.values()) {
       if (!closesAll && segment.firstMs > oldestMs) continue;
       this.#open.delete(segment.file);
       this.#closed.push(segment);
@@ -196,7 +199,7 @@ export class DeliveryLog {
       const closed = this.#closed.length;
       await this.selections.flush();
       await this.#append(closed);
-      const text = recent.map((segment) => getOrCompute(this.#lines, segment, encodeSegment)).join("");
+      const text = recent.map(lineOf).join("");
       await writeFileAtomically(disk, join(folder, RECENT), Buffer.from(text));
       this.#isFailing = false;
     } catch (error) {
@@ -219,7 +222,7 @@ export class DeliveryLog {
 
   /** Call this before withheld records are replayed. `logctl verify` tells them from a segment's own by their later timestamps. */
   closeSegments(): void {
-    for (const segment of this.#open.values()) this.#closed.push(segment);
+    for (const { segment } of this.#open.values()) this.#closed.push(segment);
     this.#isDirty ||= this.#open.size > 0;
     this.#open.clear();
   }
@@ -236,7 +239,7 @@ export class DeliveryLog {
       ...(this.#previousSinceMs === undefined ? [] : [{ name: PREVIOUS, bytes: Number.POSITIVE_INFINITY }]),
       ...(this.#bytes === 0 ? [] : [{ name: CURRENT, bytes: this.#bytes }]),
     ];
-    const inMemory = [...this.#closed, ...this.#open.values()];
+    const inMemory = [...this.#closed, ...this.#open.values().map(({ segment }) => segment)];
     return {
       coveredSinceMs: this.#previousSinceMs ?? this.#sinceMs,
       async *segments(isWanted = () => true) {
@@ -288,7 +291,7 @@ export class DeliveryLog {
       // The other session may have sent these bytes under other rules, so they stay a gap.
       if (writer !== undefined && this.#options.hasOtherWriter?.(segment.file, writer)) continue;
       const open = this.#open.get(segment.file);
-      if (open !== undefined) this.#closed.push(open);
+      if (open !== undefined) this.#closed.push(open.segment);
       this.#open.delete(segment.file);
       this.#closed.push(segment);
     }
@@ -353,6 +356,11 @@ async function inspect(disk: Disk, path: string, tailBytes = 0): Promise<Generat
   } catch (error) {
     return ignoreMissing(error);
   }
+}
+
+function lineOf(open: OpenSegment): string {
+  open.line ??= encodeSegment(open.segment);
+  return open.line;
 }
 
 function fitsInto(last: FileSegment, next: FileSegment): boolean {

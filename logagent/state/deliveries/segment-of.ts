@@ -11,14 +11,8 @@ export type Withheld = Pick<FileSegment, "filtered" | "sampled" | "skipped" | "w
 /** Summarizes a delivery for the delivery log. Records before `loggedTo` are left out. */
 export function segmentOf(
   delivery: Delivery,
-  {
-    filtered,
-    sampled,
-    skipped,
-    writtenSinceMs = delivery.readAtMs,
-    selection,
-    loggedTo,
-  }: Withheld & Pick<FileSegment, "selection"> & { readonly loggedTo: number },
+  { filtered, sampled, skipped, writtenSinceMs = delivery.readAtMs }: Withheld,
+  { selection, loggedTo }: Pick<FileSegment, "selection"> & { readonly loggedTo: number },
 ): FileSegment {
   const { file, spans, readAtMs, headers } = delivery;
   const { base, count, starts, positions = starts, routes, from, to } = spans;
@@ -27,8 +21,8 @@ export function segmentOf(
   const topics = topicsOf(delivery);
   const indexOfRoute = delivery.topics?.map((topic) => topics.indexOf(topic)) ?? [];
   const byTopic = topics.length > 1 ? topics.map((): [number, number] => [0, 0]) : undefined;
-  const isOneTopic = routes === undefined && byTopic === undefined;
-  let checksum = isOneTopic ? simdChecksum(base, positions.subarray(first, count)) : undefined;
+  const suitsSimd = routes === undefined && byTopic === undefined && count - first >= SIMD_RECORDS_MIN;
+  let checksum = suitsSimd ? simdChecksum(base, positions.subarray(first, count)) : undefined;
   if (checksum === undefined) {
     checksum = 0;
     for (let record = first; record < count; record++) {
@@ -51,14 +45,14 @@ export function segmentOf(
     lastMs: Math.floor(readAtMs),
     records: count - first,
     checksum,
-    ...(byTopic && { byTopic }),
     filtered,
+    rejected: 0,
+    unknown: headers ? undefined : "no-headers",
+    ...(byTopic && { byTopic }),
     ...(sampled && { sampled }),
     ...(skipped && { skipped }),
     ...(selection && { selection }),
     ...(writtenSinceMs < readAtMs - LAG_MS && { writtenSinceMs: Math.floor(writtenSinceMs) }),
-    rejected: 0,
-    unknown: headers ? undefined : "no-headers",
   };
 }
 
@@ -67,7 +61,7 @@ export function segmentOf(
  * runs for each line, and V8 only interprets during the agent's first second.
  */
 function simdChecksum(base: number, positions: Uint32Array): number | undefined {
-  const simd = positions.length < SIMD_RECORDS_MIN ? undefined : simdModule();
+  const simd = simdModule();
   if (simd === undefined) return undefined;
   let sum = 0;
   for (let first = 0; first < positions.length; first += simd.positions.length) {

@@ -116,8 +116,9 @@ export class KafkaBatch implements TimedBatch {
 
   /** The header and records for a Produce request. The batch still owns the memory. */
   seal(producer: ProducerState): readonly [header: Buffer, records: Buffer] {
-    const { bytes, ...rest } = this.#records();
-    return [sealBatchHeader({ records: bytes, ...rest, producer }), bytes];
+    const { bytes, count, compression, baseTimestampMs, maxTimestampMs } = this.#records();
+    const fields = { records: bytes, count, compression, baseTimestampMs, maxTimestampMs, producer };
+    return [sealBatchHeader(fields), bytes];
   }
 
   select(lines: readonly number[]): Promise<Batch> {

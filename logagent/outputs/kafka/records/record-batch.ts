@@ -1,3 +1,4 @@
+import { memoize } from "../../../../base/memoize.ts";
 import { simdModule } from "../../../../base/simd/module.ts";
 import { varintBytes, varlong, writeVarint } from "../../../../kafka/protocol/varint.ts";
 import { RECORD_OVERHEAD_BYTES_MAX } from "../../../../kafka/records/decoded-records.ts";
@@ -25,7 +26,6 @@ export class RecordBatchEncoder {
   #count = 0;
   #baseTimestampMs = 0;
   #maxTimestampMs = 0;
-  #lastDelta = NO_DELTA;
 
   /** The buffer grows up to `recordsBytesMax`, or beyond that for a single oversized record. */
   constructor(options: { readonly recordsBytesMax: number; readonly buffers: RecordBuffers }) {
@@ -155,9 +155,7 @@ export class RecordBatchEncoder {
       this.#baseTimestampMs = timestampMs;
       this.#maxTimestampMs = timestampMs;
     } else if (timestampMs > this.#maxTimestampMs) this.#maxTimestampMs = timestampMs;
-    const ms = timestampMs - this.#baseTimestampMs;
-    if (ms !== this.#lastDelta.ms) this.#lastDelta = { ms, bytes: Buffer.from(varlong(ms)) };
-    return this.#lastDelta.bytes;
+    return encodedDelta(timestampMs - this.#baseTimestampMs);
   }
 
   /** Grows to at least `needed`, and to `wanted` if the batch limit allows. */
@@ -176,7 +174,10 @@ export class RecordBatchEncoder {
 const RUN_LINES_MIN = 16;
 /** The initial buffer size. More lines usually follow the first ones. */
 const FIRST_BYTES = 16 * 1024;
-const NO_DELTA = { ms: 0, bytes: Buffer.alloc(1) };
+/** The reads of one flush are a few milliseconds apart, so the same deltas recur. */
+const DELTAS_KEPT_MAX = 256;
+/** A slice of Node's buffer pool would keep the whole pool alive. */
+const encodedDelta = memoize((ms: number) => Buffer.from(varlong(ms).buffer), DELTAS_KEPT_MAX);
 const NO_ATTRIBUTES = Buffer.alloc(1);
 const EMPTY = Buffer.alloc(0);
 /** -1 as a zigzag varint. */

@@ -27,7 +27,7 @@ test("a segment's checksum is that of its records' offsets, for any number of re
           (one) => one >= loggedTo,
         );
         assert.equal(
-          segmentOf({ topic: "t", file, spans, readAtMs: 0, headers: true }, { filtered: 0, loggedTo })
+          segmentOf({ topic: "t", file, spans, readAtMs: 0, headers: true }, { filtered: 0 }, { loggedTo })
             .checksum,
           offsets.reduce((sum, offset) => addToChecksum(sum, offset, 0), 0),
         );
