@@ -94,10 +94,14 @@ export function startAfter(
     else if (within === "line" && part > 1) streams[name] = { part, within };
   }
   if (Object.keys(streams).length === 0) return undefined;
+  const { groups = {}, ...rest } = end;
+  // The verdict on a multiline group would otherwise apply to an unrelated line at the same offset.
+  const continued = Object.entries(groups).filter(([name]) => name in streams);
   // Only a line that was shipped in parts has left a verdict.
   return RUNTIME_STREAMS.filter((name) => streams[name] === SECOND_PART).reduce(withUnknownVerdict, {
-    ...end,
-    log: { streams, ...(end.log.unsure && { unsure: { ...end.log.unsure, to: FOLLOWING_BYTES } }) },
+    ...rest,
+    ...(continued.length > 0 && { groups: Object.fromEntries(continued) }),
+    log: { streams, ...(end.log.afterLoss && { afterLoss: end.log.afterLoss }) },
   });
 }
 

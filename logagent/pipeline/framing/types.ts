@@ -122,8 +122,8 @@ export interface LogPosition {
   readonly row?: { readonly stream: StreamName; readonly isFull: boolean };
   /** Set once a line at the end of a rotated file was completed with rows of the next file. */
   readonly joined?: JoinedRows;
-  /** These streams have had no row since rows were lost. A row before the file offset `to` may be the rest of a line. */
-  readonly unsure?: { readonly streams: readonly StreamName[]; readonly to: number };
+  /** The streams that have had no row since rows were lost. */
+  readonly afterLoss?: readonly StreamName[];
 }
 
 export interface JoinedRows {

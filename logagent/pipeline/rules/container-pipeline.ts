@@ -5,7 +5,7 @@ import {
 } from "../../../conf/collect/containers.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import type { RowFormat } from "../container/find-rows.ts";
-import { resolveUnsure } from "../container/lost-rows.ts";
+import { silentStreams } from "../container/lost-rows.ts";
 import { type LogRules, readLog } from "../container/read-log.ts";
 import { endInFile, withRestOfLines } from "../container/rotated-lines.ts";
 import type { FramingRules } from "../framing/line-framing.ts";
@@ -68,13 +68,16 @@ export class ContainerPipeline {
     return format === "none" ? undefined : (stream) => streamTextIn(rows, stream, format, this.#log);
   }
 
-  /** Undefined unless rows were lost shortly before the input. */
-  resolveUnsure(input: PipelineInput): ReturnType<typeof resolveUnsure> | undefined {
-    if (input.position?.log?.unsure === undefined) return undefined;
+  /** Keeps in the output's position which streams have had no row since a loss. */
+  withSilentStreams(input: PipelineInput, output: PipelineOutput): PipelineOutput {
+    const before = input.position?.log?.afterLoss ?? [];
     const format = this.formatOf(input.origin.path);
-    if (format === "none") return undefined;
-    const textIn = (rows: Buffer, stream: number) => streamTextIn(rows, stream, format, this.#log);
-    return resolveUnsure(input.position, { ...input, format, textIn });
+    if (format === "none") return output;
+    const { position, spans } = output;
+    const afterLoss = silentStreams(before, input.bytes.subarray(input.from, spans.to - input.base), format);
+    return afterLoss.length === 0
+      ? output
+      : { ...output, position: { ...position, log: { ...position.log, afterLoss } } };
   }
 
   /** `input.from` is already past a BOM of `bomBytes` bytes. */

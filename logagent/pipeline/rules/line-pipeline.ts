@@ -116,10 +116,9 @@ export class LinePipeline {
   }
 
   run(input: PipelineInput): PipelineOutput {
-    const unsure = this.#containers?.resolveUnsure(input);
-    if (unsure === undefined) return this.#runWithFilter(input);
-    const output = this.#runWithFilter({ ...input, position: unsure.start });
-    return { ...output, position: unsure.endOf(output.position, output.spans.to) };
+    if (input.position?.log?.afterLoss === undefined) return this.#runWithFilter(input);
+    const output = this.#runWithFilter(input);
+    return this.#containers?.withSilentStreams(input, output) ?? output;
   }
 
   #runWithFilter(input: PipelineInput): PipelineOutput {

@@ -95,8 +95,7 @@ export function inContainerLog(
     };
     const { mayContinue, interrupted } = besideCuts(found, rules.framing);
     const isStartLost =
-      input.preceding === "lost" ||
-      input.position?.log?.unsure?.streams.includes(STREAM_NAMES[stream]!) === true;
+      input.preceding === "lost" || input.position?.log?.afterLoss?.includes(STREAM_NAMES[stream]!) === true;
     return {
       bytes,
       end: to,

@@ -21,6 +21,10 @@ const wait = { op: "wait", ms: 100 } as const;
 const write = (text: string) => ({ op: "append", text: `${text}\n` }) as const;
 const shipped = [write("one"), poll, { op: "ack all" }, poll] as const;
 const stopped = [...shipped, { op: "stop" }] as const;
+const lost = [{ op: "rotate" }, { op: "delete rotated" }] as const;
+const CONTAINER = { format: "text", isContainer: true, rules: { redact: true } } as const;
+/** The time after the first poll. */
+const TIME = "2027-01-15T08:00:01.000Z";
 
 const PAIRS: Record<Name, Pair> = {
   "a file that came and went unseen": {
@@ -91,6 +95,17 @@ const PAIRS: Record<Name, Pair> = {
     ordinary: [write("one"), { op: "rename", to: "a.log.6380" }],
     excused: [{ op: "delete" }, { op: "append to foreign", name: "a.log.6380", text: "one\n" }],
   },
+  "a container's first line after a lost file": {
+    ...CONTAINER,
+    before: [{ op: "create" }, poll, { op: "stop" }],
+    // The same row is the rest of a line that has a password.
+    ordinary: [
+      write(`${TIME} stdout P password=`),
+      ...lost,
+      write(`${TIME} stdout F ${TIME} debug password=hunter1z c1 line 1 `),
+    ],
+    excused: [write(`${TIME} stdout F password=`), ...lost, { op: "append", width: 0 }],
+  },
   "two unseen files whose times don't show their order": {
     // b.log reserves an inode number, so that each file gets the same one in both histories.
     before: [poll],
@@ -127,4 +142,20 @@ suite("an exception covers a history that the agent cannot tell from an ordinary
       assert.ok(excused.exceptionsUsed.includes(name), `the agent does not need it\n${report(excused)}`);
     });
   }
+});
+
+test("nothing shows that a row is the rest of a line, if the file with its start came and went unseen", async () => {
+  const diskAfter = async (tag: "P" | "F") => {
+    const unseen = [write(`${TIME} stderr ${tag} password=`), { op: "delete" }] as const;
+    const ops = [
+      ...stopped,
+      { op: "rotate", noCreate: true } as const,
+      ...unseen,
+      write(`${TIME} stderr F text`),
+    ];
+    return (await simulate({ ...CONTAINER, pauseMs: 0, ops }, { takesSnapshots: true })).snapshots;
+  };
+  const cut = await diskAfter("P");
+  assert.notDeepEqual(cut, []);
+  assert.deepEqual(cut, await diskAfter("F"));
 });

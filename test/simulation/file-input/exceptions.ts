@@ -1,4 +1,4 @@
-// The only cases in which an invariant of oracle.ts may be broken. In each, the disk looks exactly as it does after an ordinary history
+// The only cases in which an invariant of the oracles may be broken. In each, the disk looks exactly as it does after an ordinary history
 // in which the agent's behaviour is right, and exceptions.test.ts proves that by building both. Never add one to make a seed pass.
 import type { Content } from "./content.ts";
 import type { History } from "./history.ts";
@@ -103,6 +103,14 @@ export const EXCEPTIONS = {
         ),
   },
 
+  /** Rules that hide text mask a whole line. */
+  mask: {
+    "a container's first line after a lost file": ({ original }, history, offset) =>
+      history.settings.isContainer &&
+      offset === original.events[0]?.offset &&
+      (followsLostFile(original, history) || history.logsWithMissedFiles.has(original.log)),
+  },
+
   /** A file arrives after a newer one of its log. */
   order: {
     "two unseen files whose times don't show their order": (older, history, _, newer = older) =>
@@ -152,4 +160,16 @@ function looksLikeGrowth(content: Content, history: History): boolean {
     isReplaced = true;
   }
   return isReplaced;
+}
+
+/** The file with its log's previous line, or one after that, is gone and has no archive. */
+function followsLostFile({ log, number }: Content, history: History): boolean {
+  const older = history.world.contents
+    .slice(0, number)
+    .filter((one) => one.log === log && one.copyOf === undefined);
+  const last = older.findLastIndex(({ events }) => events.length > 0);
+  const isGone = (one: Content) => history.of(one).unreachableAt !== undefined;
+  const hasArchive = (one: Content) =>
+    history.copiesOf(one).some((copy) => copy.source?.kind === "compressed" && !isGone(copy));
+  return older.slice(Math.max(0, last)).some((one) => isGone(one) && !hasArchive(one));
 }

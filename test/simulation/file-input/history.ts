@@ -81,6 +81,8 @@ export interface Trace {
  * crashed. Nothing here comes from the agent's state or from its checkpoints.
  */
 export class History implements FsWatcher {
+  /** The logs with a loss record for a file that may have come and gone. The oracle checks that it may have. */
+  readonly logsWithMissedFiles = new Set<string>();
   readonly world: World;
   readonly settings: Settings;
   readonly unobserved: UnobservedChanges;

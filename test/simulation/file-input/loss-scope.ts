@@ -21,7 +21,7 @@ export interface LossScope {
   readonly window: ReadonlySet<Content>;
 }
 
-const MISSED_FILE: LossRecord["reason"] = "another file may have been at the path";
+export const MISSED_FILE: LossRecord["reason"] = "another file may have been at the path";
 
 let listener: Listener | undefined;
 const { update } = CheckpointStore.prototype;

@@ -6,7 +6,7 @@ import { ByteSet } from "./byte-set.ts";
 import type { Content } from "./content.ts";
 import { type ExceptionKind, findException, OPENED_WITHIN_MS } from "./exceptions.ts";
 import type { History } from "./history.ts";
-import { type LossScope, scopeOf, watchLosses } from "./loss-scope.ts";
+import { type LossScope, MISSED_FILE, scopeOf, watchLosses } from "./loss-scope.ts";
 import { ENOUGH } from "./scenario.ts";
 
 const LF = 10;
@@ -66,7 +66,10 @@ export class Oracle {
   constructor(history: History) {
     this.#history = history;
     history.onRelease = (content) => this.#checkRelease(content);
-    watchLosses((loss, stream) => this.#scopes.set(keyOf(loss), scopeOf(loss, stream, history)));
+    watchLosses((loss, stream) => {
+      this.#scopes.set(keyOf(loss), scopeOf(loss, stream, history));
+      if (loss.reason === MISSED_FILE) history.logsWithMissedFiles.add(loss.path);
+    });
   }
 
   get #contents(): readonly Content[] {

@@ -124,7 +124,7 @@ class Simulation {
         transcript,
         snapshots: this.#snapshots ?? [],
       },
-      exceptionsUsed: [...this.#oracle.exceptionsUsed],
+      exceptionsUsed: [...this.#oracle.exceptionsUsed, ...this.#agents.records.exceptionsUsed],
       contents: world.contents.length,
       deliveries: this.#agents.sink.deliveryCount,
       losses: this.#oracle.losses.length,

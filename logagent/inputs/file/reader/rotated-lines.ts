@@ -9,7 +9,7 @@ import { findHole } from "../../../files/holes.ts";
 import { type OpenLimits, openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { msOf, type NamedFile } from "../../../files/times.ts";
-import { afterLostRows } from "../../../pipeline/container/lost-rows.ts";
+import { afterLostRows, ignoringLoss } from "../../../pipeline/container/lost-rows.ts";
 import {
   FOLLOWING_BYTES,
   startAfter,
@@ -104,14 +104,21 @@ export class RotatedLines {
       if (startPosition !== undefined && isAtEnd)
         this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
     }
-    if (this.#mayFollowLoss(shipment, previous)) this.#beginAfterLoss(checkpoint);
+    const followsLoss = this.#followsLoss(shipment, previous);
+    if (followsLoss === undefined) return false;
+    if (followsLoss) this.#beginAfterLoss(checkpoint);
+    else if (checkpoint.startPosition?.log?.afterLoss !== undefined && !this.#protectsRows(shipment))
+      this.#streams.dispatch(checkpoint, {
+        kind: "lineContinued",
+        startPosition: ignoringLoss(checkpoint.startPosition),
+      });
     cursor.position = checkpoint.startPosition ?? LINE_START;
     return true;
   }
 
-  /** The position at which reading resumes after damaged bytes that end at `offset`. */
-  afterDamage(shipment: Shipment, offset: number): LinePosition {
-    return this.#protectsRows(shipment) ? afterLostRows(offset) : LINE_START;
+  /** The position at which reading resumes after damaged bytes. */
+  afterDamage(shipment: Shipment): LinePosition {
+    return this.#protectsRows(shipment) ? afterLostRows() : LINE_START;
   }
 
   /** Up to `count` bytes before the next chunk. They reach into the previous file if a line began there. */
@@ -155,33 +162,34 @@ export class RotatedLines {
 
   #beginAfterLoss(checkpoint: Checkpoint): void {
     const { path, id, startPosition } = checkpoint;
-    if (startPosition?.log?.unsure === undefined)
+    if (startPosition?.log?.afterLoss === undefined)
       this.#streams.context.logger.warn(
         { path, file: id },
-        "file follows a loss; its first lines are masked if they may be incomplete",
+        "file follows a loss; the next line of each stream is masked, because it may be incomplete",
       );
     this.#streams.dispatch(checkpoint, {
       kind: "lineContinued",
-      startPosition: afterLostRows(0, startPosition),
+      startPosition: afterLostRows(startPosition),
     });
   }
 
-  /** Whether the rules must assume that rows are missing between `previous` and this file. */
-  #mayFollowLoss(shipment: Shipment, previous: Checkpoint | undefined): boolean {
+  /** Whether the rules must assume that rows are missing between `previous` and this file. Undefined until a search has told. */
+  #followsLoss(shipment: Shipment, previous: Checkpoint | undefined): boolean | undefined {
     const { checkpoint, stream } = shipment;
     if (!this.#protectsRows(shipment)) return false;
-    if (checkpoint.followsLoss === true || hasLoss(checkpoint)) return true;
+    if (checkpoint.followsLoss === true) return true;
     // A file that was empty when last seen has no place in the order.
     const unordered = [...this.#streams.context.deps.checkpoints.ofPath(stream.logPath)].filter(
       ({ startedAtMs, foundAtMs = 0 }) =>
-        startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0),
+        startedAtMs === undefined &&
+        foundAtMs >= (previous?.foundAtMs ?? 0) &&
+        foundAtMs < (checkpoint.foundAtMs ?? Number.POSITIVE_INFINITY),
     );
-    // A loss record waits for the acknowledgments of its stream.
     const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
     const isEmptyAfterLoss = (one: Checkpoint) => one.followsLoss === true && one.seen === 0;
-    return unordered
-      .concat(previous ?? [])
-      .some((one) => hasLoss(one) || isMissing(one) || isEmptyAfterLoss(one));
+    const older = unordered.concat(previous ?? []);
+    if (older.some((one) => hasLoss(one) || isEmptyAfterLoss(one))) return true;
+    return older.some(isMissing) ? undefined : false;
   }
 
   #protectsRows(shipment: Shipment): boolean {

@@ -308,7 +308,7 @@ function deliverHole(shipment: Shipment, shipping: Shipping, to: number, tail: B
     shipping.streams.dispatch(shipment.checkpoint, { kind: "bufferDamaged", from, to: "unknown" });
   const spans = { ...NO_RECORDS, base: from, from, to };
   const readAtMs = shipping.context.deps.clock.wallMs();
-  const position = shipment.file.isBuffered ? shipping.rotatedLines.afterDamage(shipment, to) : LINE_START;
+  const position = shipment.file.isBuffered ? shipping.rotatedLines.afterDamage(shipment) : LINE_START;
   return deliver(shipment, shipping, { spans, position, droppedRecords: 0 }, { tail, readAtMs });
 }
 

@@ -228,6 +228,7 @@ export class NameEvidence {
       .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
+    for (const path of new Set(paths)) this.#streams.noteMissedFile(path);
     for (const [topic, [path = ""]] of Map.groupBy(paths, (one) => topicOfFile(entry, one))) {
       const cause = `possible loss (${describeLossReason(REASON)})`;
       // Without a loss record, the watermark still needs a gap.

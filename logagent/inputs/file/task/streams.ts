@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
+import { statOf } from "../../../files/stat.ts";
 import { fileKeyOf, msOf } from "../../../files/times.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, type FileIdentity, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -157,6 +158,9 @@ export class Streams {
     // The idle rule spares an alarm, but must not expose the rest of a secret whose start may be lost.
     if (losses.length > 0 || (event.kind === "searchEnded" && event.wasIdle === true))
       for (const next of this.#successorsOf(checkpoint)) this.dispatch(next, { kind: "predecessorLost" });
+    // A missed file is reported on the stream before it. If none is known, it is on the file at the path.
+    if (losses.length > 0 && !isRemoved && (event.kind !== "streamsMissed" || isAtItsPath(checkpoint)))
+      this.dispatch(checkpoint, { kind: "predecessorLost" });
     if (stream === undefined) return;
     if (location !== stream.location) this.#move(stream, location);
     if (event.kind === "searched" && checkpoint.writes === "expected" && isIdle(checkpoint, event.atMs))
@@ -176,11 +180,21 @@ export class Streams {
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
+  /** A file of this path is gone unread. Any stream that has not started may follow it. */
+  noteMissedFile(name: string): void {
+    for (const { checkpoint, sentTo } of this.#paths.get(name)?.streams ?? [])
+      if (checkpoint !== undefined && sentTo === 0) this.dispatch(checkpoint, { kind: "predecessorLost" });
+  }
+
   /** The next stream of its path, and the stream that has replaced it in its file. */
   #successorsOf(checkpoint: Checkpoint): readonly Checkpoint[] {
     const ofPath = this.of(checkpoint)?.path.streams.map((stream) => stream.checkpoint) ?? [];
     const inFile = this.context.deps.checkpoints.find(checkpoint).filter((other) => other !== checkpoint);
-    return inFile.concat(ofPath[ofPath.indexOf(checkpoint) + 1] ?? []);
+    // A file that was empty when last seen has no place in the order.
+    const { startedAtMs, foundAtMs = 0 } = checkpoint;
+    const mayBeLater = (other: Checkpoint | undefined) =>
+      startedAtMs !== undefined || (other?.foundAtMs ?? Number.POSITIVE_INFINITY) > foundAtMs;
+    return inFile.concat(ofPath.slice(ofPath.indexOf(checkpoint) + 1).find(mayBeLater) ?? []);
   }
 
   /** Lines that are no longer at their path may be in no file after a crash, so they don't wait for the flush interval. */
@@ -405,6 +419,10 @@ export class Streams {
     this.#draining.delete(stream);
     if (checkpoint !== undefined) this.context.deps.registry.removeInFlight(checkpoint, this.context);
   }
+}
+
+function isAtItsPath({ path, ino }: Checkpoint): boolean {
+  return statOf(path)?.ino === ino;
 }
 
 /** The glob comes first, so that unrelated names don't fill the cache of owners. */

@@ -107,19 +107,28 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
 
     for (const [name, ops] of Object.entries(FIRST_HALF_LOST))
       test(`is masked if the file with its unread first half is ${name}`, async () => {
+        // The next line of stdout is masked too.
+        const expected = ops.lastIndexOf(append) > ops.indexOf(begin) ? ["***", "***"] : ["***"];
         for (const rules of [{ redact: true }, { filter: "exclude" }] as const)
-          assert.deepEqual(await stderrOf({ ...settings, rules, ops }), ["***"]);
+          assert.deepEqual(await stderrOf({ ...settings, rules, ops }), expected);
       });
+
+    test("is masked if only events show the file with its first half", async () => {
+      const lost = [rotate, begin, { op: "delete" }, end, ...polls, ...polls, ackAll] as const;
+      // The second loss in a minute gets no loss record of its own.
+      const ops = [...shipped, ...lost, ...lost];
+      assert.deepEqual(await stderrOf({ ...settings, inotify: {}, ops }), ["***", "***"]);
+    });
 
     test("is masked after each of two lost files, while the other stream is silent", async () => {
       const lost = [stop, ...cut, deleteRotated, start, poll, ackAll];
       assert.deepEqual(await stderrOf({ ...settings, ops: [...shipped, ...lost, ...lost] }), ["***", "***"]);
     });
 
-    test("is whole if it begins after a lost file", async () => {
-      const ops = [...shipped, stop, append, rotate, deleteRotated, begin, end];
+    test("is whole if another line has followed a lost file", async () => {
+      const ops = [...shipped, stop, append, rotate, deleteRotated, begin, end, begin, end];
       for (const format of ["json", "text"] as const)
-        assert.match(`${await stderrOf({ ...settings, format, ops })}`, /head 0;.*tail 0;/);
+        assert.match(`${await stderrOf({ ...settings, format, ops })}`, /^\*\*\*,.*head 1;.*tail 1;/);
     });
 
     test("is masked for exclude if its first file is lost with the joined record in flight", async () => {
@@ -164,5 +173,95 @@ test("the late rest of a rotated file's last row is masked", () =>
       poll,
       poll,
       { op: "poll", during: [{ op: "append to rotated", file: 1, lines: 1, width: 0.15 }] },
+    ],
+  }));
+
+async function assertUnmasked(scenario: Scenario): Promise<void> {
+  const { violation, exceptionsUsed } = await simulate(scenario);
+  assert.deepEqual([violation, exceptionsUsed], [undefined, []]);
+}
+
+suite("a whole line is not masked", () => {
+  test("while the archive before it has a new name", () =>
+    assertUnmasked({
+      format: "text",
+      isContainer: true,
+      rules: { redact: true },
+      openFilesMax: 2,
+      ops: [
+        { op: "poll" },
+        { op: "begin line" },
+        { op: "rotate" },
+        { op: "compress" },
+        { op: "append" },
+        { op: "end line" },
+        { op: "rotate" },
+      ],
+    }));
+  test("or split once the rules hide no text", () =>
+    assertHolds({
+      format: "multiline",
+      isContainer: true,
+      rules: { limit: true, redact: true },
+      barriers: "urgent",
+      ops: [
+        { op: "append", log: "b.log", lines: 2 },
+        { op: "append", lines: 2 },
+        { op: "poll" },
+        { op: "stop" },
+        { op: "start" },
+        { op: "truncate", repeat: true },
+        { op: "poll" },
+        { op: "change rules" },
+      ],
+    }));
+  test("for a missed file that came after it", () =>
+    assertUnmasked({
+      glob: "current",
+      format: "json",
+      isContainer: true,
+      rules: { redact: true },
+      barriers: "periodic",
+      ending: "final",
+      ops: [
+        { op: "brokers down" },
+        { op: "append", log: "current" },
+        { op: "poll" },
+        { op: "rotate", log: "current" },
+        { op: "rotate", log: "current" },
+      ],
+    }));
+  test("for the loss of a newer file that was empty", () =>
+    assertUnmasked({
+      glob: "**/*.log",
+      format: "text",
+      isContainer: true,
+      rules: { redact: true },
+      barriers: "periodic",
+      ops: [
+        { op: "poll" },
+        { op: "append", log: "sub/c.log" },
+        { op: "copytruncate", log: "sub/c.log" },
+        { op: "poll" },
+        { op: "stop" },
+        { op: "delete", log: "sub/c.log" },
+      ],
+      inotify: { wakes: "at once", isFlat: true },
+    }));
+});
+
+test("an excluded line does not drop the first line after the next loss", () =>
+  assertHolds({
+    glob: "current",
+    format: "multiline",
+    isContainer: true,
+    rules: { filter: "exclude" },
+    ops: [
+      { op: "create", log: "current" },
+      poll,
+      ...(["rotate", "rotate", "append", "rotate", "rotate", "append"] as const).map((op) => ({
+        op,
+        log: "current",
+      })),
     ],
   }));

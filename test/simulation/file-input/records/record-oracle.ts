@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { fileVerdict, type HostReport } from "../../../../ctl/fleet/verify/report.ts";
 import { Violation } from "../../../support/simulation/violation.ts";
+import { findException } from "../exceptions.ts";
 import type { History } from "../history.ts";
 import type { ModelDelivery } from "../model-sink.ts";
 import { isFiltered, type ModelEntry, mayBeSampled, topicOf } from "./entry.ts";
@@ -27,6 +28,7 @@ type Disposition = "shipped" | "filtered" | "withheld";
 export class RecordOracle {
   /** The first one. */
   violation: Violation | undefined;
+  readonly exceptionsUsed = new Set<string>();
   /** What the brokers have, in order of arrival. */
   readonly records: KafkaRecord[] = [];
   /** How many withheld events replays have sent. */
@@ -66,7 +68,7 @@ export class RecordOracle {
     const events = this.#wholeEvents(delivery);
     for (const event of this.#eventsTouchedBy(delivery)) {
       const paths = getOrCompute(this.#paths, event, () => new Set()).add(delivery.file.path);
-      if (!events.includes(event)) this.#torn.add(event);
+      if (!events.includes(event) || this.#isSplitByMask(event, delivery, entry)) this.#torn.add(event);
       if (this.#torn.has(event) || this.#reads.has(event))
         for (const path of paths) this.#doubtfulPaths.add(path);
     }
@@ -131,12 +133,35 @@ export class RecordOracle {
     const recordOf = this.#recordsByEvent(delivery.records);
     return this.#wholeEvents(delivery).map((event) => {
       const record = recordOf.get(event);
+      if (record === undefined && this.#isMaskedWithCause(event, delivery.records))
+        return { event, disposition: "shipped" };
       if (record === undefined)
         return { event, disposition: isFiltered(event, entry) ? "filtered" : "withheld" };
       this.#check("a filtered line stays on the host", !isFiltered(event, entry), () => show(event));
       this.#checkRecord(record, { event, entry });
       return { event, disposition: "shipped" };
     });
+  }
+
+  /** Call this for an event that no record mentions. */
+  #isMaskedWithCause(event: LogEvent, records: readonly KafkaRecord[]): boolean {
+    if (!records.some(({ offset, value }) => offset === event.offset && value.includes("***"))) return false;
+    return this.#mayBeMasked(event);
+  }
+
+  /** A line that counts as the rest of another is not joined with its stack trace. */
+  #isSplitByMask(event: LogEvent, { records }: ModelDelivery, { rules }: ModelEntry): boolean {
+    const [first = "", ...frames] = event.markers;
+    if (frames.length === 0 || (rules?.redact !== true && rules?.filter !== "exclude")) return false;
+    return !records.some(({ value }) => value.includes(first)) && this.#mayBeMasked(event);
+  }
+
+  #mayBeMasked(event: LogEvent): boolean {
+    const [name] = this.#history.world.contents
+      .filter((content) => content.has(event.bytes, event.offset))
+      .flatMap((content) => findException("mask", content, this.#history, event.offset) ?? []);
+    if (name !== undefined) this.exceptionsUsed.add(name);
+    return name !== undefined;
   }
 
   #checkRecord(record: KafkaRecord, { event, entry }: { event: LogEvent; entry: ModelEntry }): void {
@@ -184,7 +209,7 @@ export class RecordOracle {
     };
     for (const settled of this.#settled.filter(({ knownAt }) => knownAt !== undefined))
       for (const { event } of settled.events.filter(isOwed)) {
-        if (recordOf.has(event)) this.replayedEvents += 1;
+        if (recordOf.has(event) || this.#isMaskedWithCause(event, records)) this.replayedEvents += 1;
         else this.#checkLeftOut(event, { settled, problems });
       }
     for (const note of inexact)

@@ -56,9 +56,9 @@ for (const container of ["cri", "docker"] as const)
       assert.deepEqual(await shippedAfterTruncation(container, REDACT, row("ter2"), 86_400_000), ["***"]);
     });
 
-    test("a line that is evidently whole is shipped", async () => {
+    test("a rest that looks like a whole line is masked", async () => {
       for (const line of WHOLE_LINES)
-        assert.deepEqual(await shippedAfterTruncation(container, REDACT, row(line)), [line]);
+        assert.deepEqual(await shippedAfterTruncation(container, REDACT, row(line)), ["***"]);
     });
 
     test("the rest of a line has no field that the rules remove", async () => {
@@ -68,10 +68,13 @@ for (const container of ["cri", "docker"] as const)
       assert.doesNotMatch(`${shipped}`, /ter2/);
     });
 
-    test("nothing is masked without rules, or far behind the loss", async () => {
+    test("nothing is masked without rules", async () => {
       assert.deepEqual(await shippedAfterTruncation(container, {}, row("text")), ["text"]);
+    });
+
+    test("a rest is masked however late it comes", async () => {
       const others = row(`${TIME} ${"x".repeat(8_192)}`, "stdout").repeat(FOLLOWING_BYTES / 8_192);
-      assert.equal((await shippedAfterTruncation(container, REDACT, others + row("text"))).at(-1), "text");
+      assert.equal((await shippedAfterTruncation(container, REDACT, others + row("text"))).at(-1), "***");
     });
   });
 
@@ -99,7 +102,7 @@ test("the rest of a line is masked if its first row is damaged in the disk buffe
   await fixture.stop(second);
   assert.deepEqual(
     fixture.sink.lines().filter((line) => !line.startsWith(TIME)),
-    ["***"],
+    ["***", "***"],
   );
 });
 
