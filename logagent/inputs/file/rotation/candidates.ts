@@ -25,7 +25,7 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { byAge, wasRotatedBefore } from "../stream/age.ts";
 import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
-import { continues } from "../stream/compare.ts";
+import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import { type Classification, classify, mayBeUnrelated, type PlacedName } from "./classify.ts";
 import type { DirectoryView, NameMatch } from "./directory-view.ts";
@@ -42,7 +42,6 @@ import {
 import { needsArchive, type PlaceOrFd, readPlace } from "./match-copy.ts";
 import {
   CHANGING,
-  COPY_WAIT_MS,
   DUPLICATE,
   isCopyOfActive,
   NEW,
@@ -50,7 +49,10 @@ import {
   Origins,
   originOfActiveCopy,
 } from "./origins.ts";
-import { isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+import { COPY_TAKES_MS, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+
+/** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
+const COPY_WAIT_MS = 60_000;
 
 const NO_BTIME: Classification = {
   kind: "ambiguous",
@@ -327,11 +329,13 @@ export class CandidateSearch {
     if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
     if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
-    const appearedAtMs = msOf(file.name.isAppended ? file.stats.ctimeNs : createdNs(file.stats));
-    const isRecent = context.deps.clock.wallMs() - appearedAtMs < COPY_WAIT_MS;
-    const mayWait = findings.scanResults.has(fileKeyOf(file.stats)) ? isRecent : mayBeNew;
-    const source = logs.find((log) => mayWait && isCopyOfActive(file, log, context));
+    const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
+    const mayWaitFor = (log: NamedFile) =>
+      isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
+    const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context));
     if (source === undefined) return origin;
+    // Outside a blind window, the log was not truncated unseen.
+    if (!mayBeNew && mayBeSlowCopy(file, source)) return DUPLICATE;
     // `cp -p` sets an mtime from before the copy.
     const { size, mtimeNs, birthtimeNs } = file.stats;
     const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
@@ -454,4 +458,18 @@ export class CandidateSearch {
       dirname(folder) === dirname(logPath) && join(folder, name.original) !== this.#linkTarget(logPath);
     return { ...name, subfolder: isBelow ? basename(folder) : undefined };
   }
+}
+
+/** When a matched copy of a log stops waiting for the log's truncation, and is shipped as a file of its own. */
+function truncationDeadlineMs(copy: Unknown, log: NamedFile): number {
+  const appearedAtMs = msOf(copy.name.isAppended ? copy.stats.ctimeNs : createdNs(copy.stats));
+  return appearedAtMs + (mayBeSlowCopy(copy, log) ? COPY_TAKES_MS : COPY_WAIT_MS);
+}
+
+/** Whether `copytruncate` may still be writing or syncing a file that starts like the log. */
+function mayBeSlowCopy({ name, stats }: Unknown, log: NamedFile): boolean {
+  if (log.stats.size <= REPEAT_BYTES_MAX) return false;
+  if (name.isAppended) return true;
+  // `app2.log` may be another log, which has only a header so far, or gets all the same lines.
+  return stats.size > REPEAT_BYTES_MAX && stats.size < log.stats.size;
 }

@@ -51,9 +51,6 @@ import {
 } from "./match-copy.ts";
 import { copiedAtMs } from "./quick-search.ts";
 
-/** A matched copy of the active file is ignored for this long. By then the truncation has followed, or never will. */
-export const COPY_WAIT_MS = 60_000;
-
 /** `copytruncate` truncates a small file this soon after it has copied it. */
 const TRUNCATION_FOLLOWS_MS = 2_000;
 

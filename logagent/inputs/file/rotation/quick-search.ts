@@ -18,7 +18,7 @@ import { isFuture, lastAtPathMs, wasAtPath, withComparableTimes } from "../strea
 import type { SourceContext } from "../task/context.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
-const COPY_TAKES_MS = 600_000;
+export const COPY_TAKES_MS = 600_000;
 
 /** A larger directory is not read here, because thousands of its files may be truncated at once. The next search reads it once. */
 const FOLDER_BYTES_MAX = 8n * 1024n;

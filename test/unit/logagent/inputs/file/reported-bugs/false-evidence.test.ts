@@ -4,6 +4,7 @@ import fs, {
   appendFileSync,
   copyFileSync,
   mkdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   truncateSync,
@@ -214,6 +215,28 @@ for (const [name, rotate] of Object.entries({ create: renameSync, copytruncate: 
       rotate(log.path("app.log"), log.path("app.log.1"));
       await log.write();
     });
+    await log.fixture.run(running, SETTLED_MS);
+    assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+  });
+
+for (const { name, copiedBytes, stallMs } of [
+  { name: "app.log.1", copiedBytes: 0, stallMs: 10_000 },
+  { name: "app.log.1", copiedBytes: 4_096, stallMs: 10_000 },
+  { name: "app.log.1", copiedBytes: 16_384, stallMs: 90_000 },
+  { name: "app.1.log", copiedBytes: 16_384, stallMs: 90_000 },
+])
+  test(`a copytruncate to a matching ${name} that stalls after ${copiedBytes} bytes repeats no line [slow]`, async () => {
+    await using log = await open();
+    await log.write(3_000);
+    const running = await log.start("app*");
+    writeFileSync(log.path(name), readFileSync(log.path("app.log")).subarray(0, copiedBytes));
+    await log.write();
+    await log.fixture.run(running, 1_000);
+    log.fixture.clock.wallMs = () => Date.now() + stallMs;
+    await log.fixture.run(running, stallMs);
+    appendFileSync(log.path(name), readFileSync(log.path("app.log")).subarray(copiedBytes));
+    truncateSync(log.path("app.log"));
+    await log.write();
     await log.fixture.run(running, SETTLED_MS);
     assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
   });
