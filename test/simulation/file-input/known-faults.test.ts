@@ -510,7 +510,7 @@ suite("not yet true: a copytruncate loses no line", () => {
       ],
     },
   );
-  knownFault(
+  faultOfPolling(
     "if there was none, but an older file with the same lines is written at a truncation",
     "repeated lines are shipped or reported",
     "It takes the older file for a copy that was written over it, and reports no possible loss.",
@@ -712,6 +712,26 @@ suite("not yet true: no line arrives behind the watermark", () => {
     },
   );
   knownFault(
+    "if a job's log is renamed while no agent runs, and the next job's rename teaches the agent that name",
+    "the watermark passes only lines that are accounted for",
+    "The first search can't tell the file from another program's. The second ships it, behind the watermark.",
+    {
+      pauseMs: 25,
+      barriers: "periodic",
+      inotify: {},
+      ops: [
+        ...[poll, poll, append, { op: "crash" } as const],
+        { op: "append", log: "app-job30x.log" },
+        { op: "rename", log: "app-job30x.log", to: "done-30x" },
+        ...[start, poll, ackAll],
+        { op: "append", log: "app-job71x.log" },
+        { op: "wait" },
+        { op: "rename", log: "app-job71x.log", to: "done-71x" },
+        ...[poll, stop],
+      ],
+    },
+  );
+  faultOfPolling(
     "if a file from before the first scan is written and rotated again, without creation times",
     "the watermark passes only lines that are accounted for",
     "Nothing shows that the file is still in use.",
