@@ -57,6 +57,14 @@ export class WrittenEnd {
     return this.#to;
   }
 
+  /** Like {@link find}, for a file whose last byte is known to be text. */
+  endsInText(size: number): number {
+    this.#textTo = size;
+    this.#to = size;
+    this.#wasPadded = false;
+    return size;
+  }
+
   #find(
     file: FileBytes,
     size: number,

@@ -66,6 +66,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
     replaceStream(file, reason, streams);
     return;
   }
+  if (poll.appended !== undefined) file.readAhead = poll;
   if (poll.touched)
     for (const from of takeFilledHoles(file)) streams.dispatch(checkpoint, { kind: "holeFilled", from });
   file.usage = usageOf(file, poll.atMs);
@@ -161,7 +162,10 @@ function observePoll(file: OpenFile, poll: Poll, streams: Streams): LossReason |
   try {
     const isShreddedUnseen =
       poll.touched && checkpoint.fingerprint.length === 0 && size > 0 && isShredded(file);
-    if (isShreddedUnseen || (poll.touched && !continues(cursor.known, contentOf(file.fd, size))))
+    if (
+      isShreddedUnseen ||
+      (poll.touched && !continues(cursor.known, poll.appended ?? contentOf(file.fd, size)))
+    )
       return "rewritten in place";
   } catch (error) {
     // The file may have grown again by the time that it is readable.

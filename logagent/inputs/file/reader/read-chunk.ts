@@ -47,6 +47,32 @@ export interface ChunkRead extends ReadBytes {
   readonly endsAtNewHole: boolean;
 }
 
+/** The short path of {@link readChunk}: takes the bytes that the last poll has read and compared. Undefined if there are none. */
+export function takeReadAhead(
+  { file, checkpoint, cursor }: Shipment,
+  buffer: Buffer,
+  streams: Streams,
+): ChunkRead | undefined {
+  const poll = file.readAhead;
+  file.readAhead = undefined;
+  const base = cursor.offset - cursor.tail.length;
+  const end = poll?.appended?.copyTo(buffer, base);
+  if (poll === undefined || end === undefined) return undefined;
+  const { clock } = streams.context.deps;
+  const furthest = { to: base + end, tail: hashOf(buffer.subarray(Math.max(0, end - TAIL_BYTES), end)) };
+  streams.dispatch(checkpoint, { kind: "observed", size: base + end, fingerprint: undefined, furthest });
+  const readAtMs = clock.wallMs() - Math.floor(clock.monotonicMs() - poll.atMs);
+  return {
+    base,
+    end,
+    failure: undefined,
+    readAtMs,
+    modifiedAtMs: file.mtimeMs,
+    hasHole: false,
+    endsAtNewHole: false,
+  };
+}
+
 /**
  * Reads at the file's cursor, and updates the checkpoint. The read starts a little before the cursor, and checks that those bytes are
  * unchanged. So it notices a file that was truncated and has grown again.

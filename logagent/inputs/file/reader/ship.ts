@@ -28,7 +28,7 @@ import { verifyBuffered } from "./buffer-damage.ts";
 import { FileEncodings } from "./encodings.ts";
 import { lateFillsOf } from "./late-fills.ts";
 import { LineReport } from "./line-report.ts";
-import { type ChunkRead, isStillInFile, readChunk, type Shipment } from "./read-chunk.ts";
+import { type ChunkRead, isStillInFile, readChunk, type Shipment, takeReadAhead } from "./read-chunk.ts";
 import { RotatedLines } from "./rotated-lines.ts";
 import { type Permit, Throttle } from "./throttle.ts";
 
@@ -130,7 +130,7 @@ async function shipChunk(
   { chunk, permit }: Pick<ChunkToShip, "chunk" | "permit">,
 ): Promise<ChunkEnd> {
   const { file, stream, checkpoint, cursor, flush } = shipment;
-  const { context, encodings, rotatedLines } = shipping;
+  const { context, encodings, rotatedLines, streams } = shipping;
   if (file.stream !== stream) return "replaced";
   let head: Buffer | undefined;
   let preceding: PipelineInput["preceding"];
@@ -143,7 +143,11 @@ async function shipChunk(
     if (needsHead) head = await encodings.readHead(shipment);
     const precedingBytes = encodings.pipelineOf(shipment).precedingBytes(cursor.position);
     if (precedingBytes > 0) preceding = rotatedLines.preceding(shipment, precedingBytes);
-    read = file.stream === stream ? await readChunk(shipment, chunk.bytes, shipping.streams) : "replaced";
+    if (file.stream !== stream) return "replaced";
+    const mayBeEarlier = !needsHead && precedingBytes === 0;
+    read =
+      (mayBeEarlier && takeReadAhead(shipment, chunk.bytes, streams)) ||
+      (await readChunk(shipment, chunk.bytes, streams));
   } finally {
     file.release();
   }

@@ -105,6 +105,7 @@ export class Tailer {
     let grown = 0;
     for (const file of polls.due(nowMs)) {
       if (this.#signal.aborted) return;
+      if (this.#keepsLingering(file, nowMs)) continue;
       if (polls.isDue(file, nowMs) && evicted?.has(file) !== true) this.#follow(file, nowMs);
       if (file.grownAtMs === nowMs && (pacing.everyMs === undefined || pacing.mayBeTruncated(file, nowMs)))
         grown += 1;
@@ -167,6 +168,15 @@ export class Tailer {
   /** Resolves when no shipment is running. */
   async idle(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running);
+  }
+
+  /** A host with short-lived pods has hundreds of abandoned files. Their poll is one stat. */
+  #keepsLingering(file: OpenFile, nowMs: number): boolean {
+    const { sinceMs } = file.stream;
+    if (!file.isDeleted || nowMs - sinceMs >= LINGER_MS || this.#streams.polls.isDue(file, 0)) return false;
+    if (!file.isAbandoned || file.hasChanged()) return false;
+    file.pollAt(this.#context.pacing.polled(file, nowMs));
+    return true;
   }
 
   /** Handles a file, and then the files of its series that waited for it. */

@@ -1,6 +1,7 @@
 import { closeSync, fstatSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
+import { Appended } from "../../../files/appended.ts";
 import { currentPath } from "../../../files/open.ts";
 import type { FileBytes, Probe } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
@@ -25,6 +26,8 @@ export interface Poll {
   readonly sizeBefore: number;
   /** The mtime or ctime changed, or the last poll came too soon after a change to rule out another. */
   readonly touched: boolean;
+  /** Set if the poll has read the new bytes. */
+  readonly appended: Appended | undefined;
 }
 
 /** A file that was just opened. */
@@ -85,6 +88,8 @@ export class OpenFile implements DescriptorHolder {
   failedReads = 0;
   /** Undefined while no task polls the file. */
   schedule: PollSchedule<OpenFile> | undefined;
+  /** The last poll, if its new bytes continue the stream. The next read takes them. */
+  readAhead: Poll | undefined;
   readonly #writtenEnd = new WrittenEnd();
   /** The size including trailing zeros. */
   #fileSize: number;
@@ -201,6 +206,14 @@ export class OpenFile implements DescriptorHolder {
     return this.showsChanges && this.closeCost.kind === "idle";
   }
 
+  /** Whether it is deleted and shipped, and stays open only for a late write, which its size or times will show. */
+  get isAbandoned(): boolean {
+    const { location, shipment } = this.stream;
+    if (location !== "unlinked" || shipment !== undefined || this.#givesWaySinceMs !== undefined)
+      return false;
+    return this.showsChanges && this.checkpoint.writes !== "expected" && this.closeCost.kind === "lingering";
+  }
+
   /** Which parts of its unfinished end were shipped since it last grew. */
   get flushed(): Flush {
     const { flushed } = this.cursor;
@@ -256,16 +269,18 @@ export class OpenFile implements DescriptorHolder {
     if (isChanged) this.#timesSinceMs = nowMs;
     this.#isStill &&= !isChanged;
     this.#isFresh = touched && nowMs - this.#timesSinceMs < KERNEL_TICK_MS;
+    this.readAhead = undefined;
+    const appended = touched && stats.size > sizeBefore ? this.#readAppended(stats.size) : undefined;
+    if (appended !== undefined) this.size = this.#fileSize = this.#writtenEnd.endsInText(stats.size);
     // New zeros at the end of a copy in the disk buffer are damage, not padding.
-    this.size = this.isBuffered
-      ? Math.min(sizeBefore, stats.size)
-      : this.#writtenSize(this.fd, stats.size, { touched, nowMs });
+    else if (this.isBuffered) this.size = Math.min(sizeBefore, stats.size);
+    else this.size = this.#writtenSize(this.fd, stats.size, { touched, nowMs });
     if (this.size !== sizeBefore) this.grownAtMs = nowMs;
     this.#diskBytes = stats.blocks * BLOCK_BYTES;
     this.#mtimeMs = stats.mtimeMs;
     this.#ctimeMs = stats.ctimeMs;
     this.isDeleted = stats.nlink === 0 && !this.isDecompressed;
-    return { atMs: nowMs, sizeBefore, touched };
+    return { atMs: nowMs, sizeBefore, touched, appended };
   }
 
   /** Call this if the last poll could not compare the content. The next poll then does. */
@@ -316,6 +331,15 @@ export class OpenFile implements DescriptorHolder {
   release(): void {
     this.#references.count -= 1;
     if (this.#references.count === 0) closeSync(this.fd);
+  }
+
+  /** Undefined unless the file was read to its end before it grew. */
+  #readAppended(size: number): Appended | undefined {
+    const { cursor, shipment } = this.stream;
+    if (cursor?.readTo !== this.size || shipment !== undefined || this.checkpoint.fingerprint.length === 0)
+      return undefined;
+    if (this.failedReads > 0 || this.#paddedTo !== undefined || this.isDecompressed) return undefined;
+    return Appended.read(this.fd, cursor.offset - cursor.tail.length, size);
   }
 
   #writtenSize(

@@ -324,7 +324,8 @@ function updateKnown(
     if (atPath !== undefined && fileKeyOf(atPath) === stream.key) return;
     if (stream.isActive) streams.dispatch(file.checkpoint, { kind: "located", at: "rotated" });
     stream.isMatched = false;
-    stream.age = { ...stream.age, writtenMs: msOf(file.stamp().mtimeNs) };
+    const writtenMs = file.isAbandoned ? file.mtimeMs : msOf(file.stamp().mtimeNs);
+    if (writtenMs !== stream.age.writtenMs) stream.age = { ...stream.age, writtenMs };
   } else if (coverage.hasSearched) stream.age = UNKNOWN_AGE;
 }
 
