@@ -5,6 +5,7 @@ import {
   isCompressedName,
   isNamedAfter,
   parseRotatedName,
+  unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { ListedFile } from "../../../files/directory-cache.ts";
@@ -48,6 +49,7 @@ import {
   type Origin,
   Origins,
   originOfActiveCopy,
+  TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
 import { COPY_TAKES_MS, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
@@ -334,6 +336,11 @@ export class CandidateSearch {
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
     const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context));
     if (source === undefined) return origin;
+    // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
+    if (isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0) {
+      const ageMs = context.deps.clock.wallMs() - msOf(createdNs(file.stats));
+      return Math.abs(ageMs) < TRUNCATION_FOLLOWS_MS ? CHANGING : origin;
+    }
     // Outside a blind window, the log was not truncated unseen.
     if (!mayBeNew && mayBeSlowCopy(file, source)) return DUPLICATE;
     // `cp -p` sets an mtime from before the copy.

@@ -52,7 +52,7 @@ import {
 import { copiedAtMs } from "./quick-search.ts";
 
 /** `copytruncate` truncates a small file this soon after it has copied it. */
-const TRUNCATION_FOLLOWS_MS = 2_000;
+export const TRUNCATION_FOLLOWS_MS = 2_000;
 
 /** What an unknown file holds. */
 export type Origin =

@@ -241,6 +241,19 @@ for (const { name, copiedBytes, stallMs } of [
     assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
   });
 
+test("an empty app2.log is not taken for a copy of app.log, so a line just before its deletion is shipped", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start("*.log");
+  writeFileSync(log.path("app2.log"), "");
+  log.fixture.clock.wallMs = () => Date.now() + 3_000;
+  await log.fixture.run(running, 3_000);
+  await log.write(1, "app2.log");
+  rmSync(log.path("app2.log"));
+  await log.fixture.run(running, 5_000);
+  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+});
+
 test("a backup named .bak raises no alarm after a restart", async () => {
   await using log = await open();
   await log.write(1_000);
