@@ -14,7 +14,7 @@ import { wasAtPath } from "../../inputs/file/public.ts";
 import { linesOf, type MissingLines, missingLinesOf } from "../../inputs/missing-lines.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
-import { type Checkpoint, isUnreadCompressed, type StreamId } from "../../state/checkpoints/checkpoint.ts";
+import type { Checkpoint, StreamId } from "../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../state/checkpoints/stream-ids.ts";
 import type { UnsentSkips } from "../../state/checkpoints/unsent-skips.ts";
 import type { Ledger } from "../../state/losses/ledger.ts";
@@ -180,7 +180,7 @@ export class FateRecorder {
       if (!entries.has(entry) || writes !== "expected" || this.#sink.shipperOf(checkpoint) !== undefined)
         continue;
       const stats = statOf(path);
-      const knownSize = isUnreadCompressed(checkpoint) ? 0 : Math.max(statSize ?? offset, seen);
+      const knownSize = Math.max(statSize ?? offset, seen);
       if (stats === undefined || Number(stats.size) === knownSize) continue;
       const cause = "possible loss (it changed unread, and no entry selects it any more)";
       this.record({ ...linesOf(checkpoint), entry, fate: "possibly-lost", closesBy: "return", cause });

@@ -118,6 +118,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly archiveKey?: string;
   /** For an archive that the option `archives` selects: its compressed size and its mtime when it was found to be complete. */
   readonly archiveStamp?: string;
+  /** For such an archive that is still unread: its compressed size when it was found to be damaged. */
+  readonly damagedSize?: number;
   /** The file is a copy of the start of the stream with this ID, which was shipped further before its truncation. */
   readonly copyOf?: string;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */

@@ -332,7 +332,7 @@ export class SelectedArchives {
       });
     const size = Number(archive.stats.size);
     const isDamaged = isUnreadCompressed(checkpoint) && archive.defect === "compressed, and damaged";
-    if (isDamaged && checkpoint.statSize !== size)
+    if (isDamaged && checkpoint.damagedSize !== size)
       streams.dispatch(checkpoint, { kind: "archiveDamaged", size });
     this.#place(checkpoint, { kind: "unknown" }, findings);
   }
@@ -384,10 +384,10 @@ function isUnfinished({ defect, isGrowing }: Archive): boolean {
   return isGrowing || defect !== undefined;
 }
 
-/** The first bytes can't identify a damaged archive: it may have none, or wrong ones. Only `archiveDamaged` sets its `statSize`. */
+/** The first bytes can't identify a damaged archive: it may have none, or wrong ones. */
 function replacesDamaged({ stats }: NamedFile, earlier: Checkpoint): boolean {
-  if (!isUnreadCompressed(earlier) || earlier.statSize === undefined) return false;
-  return earlier.fingerprint.length === 0 || earlier.statSize === Number(stats.size);
+  if (!isUnreadCompressed(earlier) || earlier.damagedSize === undefined) return false;
+  return earlier.fingerprint.length === 0 || earlier.damagedSize === Number(stats.size);
 }
 
 function isSameStream(checkpoint: Checkpoint, archive: NamedFile & { readonly digest: Digest }): boolean {

@@ -370,11 +370,11 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
       return;
 
     case "archiveDamaged":
-      changes.statSize = event.size;
+      changes.damagedSize = event.size;
       return;
 
     case "archiveChecked":
-      changes.statSize = undefined;
+      changes.damagedSize = undefined;
       changes.archiveStamp = event.stamp;
       changes.fingerprint = event.fingerprint;
       changes.presence = "present";
