@@ -1,8 +1,6 @@
 // inotify(7), called through libc. Node's `fs.watch` has no event mask, no rename cookie and no overflow event.
-
 import { constants as fsConstants } from "node:fs";
 import { constants } from "node:os";
-import { CodedError } from "../../base/errors.ts";
 
 export type NameChange = "created" | "deleted" | "moved-from" | "moved-to";
 
@@ -17,11 +15,7 @@ export type InotifyEvent =
       readonly cookie: number;
     }
   /** The watched file has changed, or the watched directory has left its path. */
-  | {
-      readonly kind: "self";
-      readonly watch: number;
-      readonly isWrite?: boolean;
-    }
+  | { readonly kind: "self"; readonly watch: number }
   /** The kernel's queue was full, so events of any watch are missing here. */
   | { readonly kind: "overflow" };
 
@@ -39,11 +33,6 @@ export interface Inotify {
   /** Sets the function to call while events are queued. Without one, they wait in the kernel. */
   listen(onReadable: (() => void) | undefined): void;
   close(): void;
-}
-
-export interface KernelInotify extends Inotify {
-  /** Reports each write to a file, even after `fd` is closed. It ends when the file has no name and no descriptor left. */
-  watchWrites(fd: number): Added;
 }
 
 const IN = {
@@ -76,23 +65,14 @@ const BUFFER_BYTES = 16 * 1024;
 
 /** Rejects if `koffi` doesn't load, or the user has no inotify instance left. */
 export async function openInotify(): Promise<Inotify> {
-  return (await loadInotify())();
-}
-
-/** Rejects if `koffi` doesn't load. The function opens an instance, and throws if the user has none left. */
-export async function loadInotify(): Promise<() => KernelInotify> {
   const { default: koffi } = await import("koffi");
-  return () => newInstance(koffi);
-}
-
-function newInstance(koffi: typeof import("koffi").default): KernelInotify {
   const libc = koffi.load("libc.so.6");
   const addWatch = libc.func("int inotify_add_watch(int, const char *, uint32_t)");
   const removeWatch = libc.func("int inotify_rm_watch(int, int)");
   // `readSync` would throw for an empty queue, which costs more than the call.
   const read = libc.func("long read(int, void *, size_t)");
   const fd: number = libc.func("int inotify_init1(int)")(fsConstants.O_NONBLOCK | O_CLOEXEC);
-  if (fd < 0) throw new CodedError("EINOTIFY", `inotify_init1 failed with errno ${koffi.errno()}`);
+  if (fd < 0) throw new Error(`inotify_init1 failed with errno ${koffi.errno()}`);
   const buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   const poll = koffi.node.poll(fd, { readable: true }, () => undefined);
   poll.stop();
@@ -107,7 +87,6 @@ function newInstance(koffi: typeof import("koffi").default): KernelInotify {
   return {
     watchNames: (folder) => add(folder, NAMES | IN.MOVE_SELF | IN.ONLYDIR),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.ATTRIB | IN.MOVE_SELF | IN.ONESHOT),
-    watchWrites: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY),
     remove: (watch) => void removeWatch(fd, watch),
     read() {
       const events: InotifyEvent[] = [];
@@ -132,7 +111,7 @@ function eventAt(bytes: Buffer, at: number): InotifyEvent {
   const mask = bytes.readUInt32LE(at + 4);
   if ((mask & IN.Q_OVERFLOW) !== 0) return { kind: "overflow" };
   const change = CHANGES.get(mask & NAMES);
-  if (change === undefined) return { kind: "self", watch, isWrite: (mask & IN.MODIFY) !== 0 };
+  if (change === undefined) return { kind: "self", watch };
   const name = bytes.toString("utf8", at + HEADER_BYTES, bytes.indexOf(0, at + HEADER_BYTES));
   return {
     kind: "name",

@@ -148,7 +148,6 @@ export class SourceFixture implements AsyncDisposable {
     const buffer = { folder: join(this.folder, "disk-buffer"), bytesMax, folders: this.scans.folders };
     this.registry = new FileRegistry({ ...this, openFilesMax, deletedBytesMax, buffer });
     this.registry.buffer.copies.load();
-    await this.registry.lateWrites.load();
     startPruning({ ...this, folders: this.scans.folders });
   }
 

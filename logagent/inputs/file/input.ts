@@ -43,7 +43,6 @@ export function openFileInput(shared: InputDeps): Input<FileEntry> {
 
   return {
     start(entry, sender) {
-      void shared.registry.lateWrites.load();
       if (!hasMetadata(entry)) return startTask(entry, sender);
       return startLazyTask(entry, shared, async (options) => {
         const { openMetadataSource, openPodCache } = await import("./metadata/sources.ts");

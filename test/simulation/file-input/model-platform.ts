@@ -1,5 +1,4 @@
 // The agent loads this on demand, which would take longer in the first run than in its replay.
-import { loadInotify } from "../../../logagent/files/inotify.ts";
 import "../../../logagent/exactly-once/exactly-once.ts";
 import assert from "node:assert/strict";
 import type { Clock } from "../../../base/async/clock.ts";
@@ -19,9 +18,6 @@ import type { ModelInotify } from "./model-inotify.ts";
 
 /** Some scenarios have more files. */
 const WATCHED_FILES_MAX = 6;
-
-// Deleted files get real watches. A seed must not depend on how long the library takes to load.
-await loadInotify();
 
 export interface PlatformOptions {
   readonly disk: Disk;

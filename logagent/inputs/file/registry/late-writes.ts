@@ -1,7 +1,8 @@
+import { watch } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
-import { type KernelInotify, loadInotify } from "../../../files/inotify.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import type { StreamEvent } from "../stream/transitions.ts";
@@ -26,30 +27,23 @@ interface Watched extends Pick<Checkpoint, "id" | "entry" | "path"> {
  * Reports the writes to deleted files that the agent has closed, by a program that was never told to reopen its log.
  *
  * Keeping such a file open would keep its disk space forever. An inotify watch keeps none, and outlives the descriptor
- * that it was added through. It reports each write, and ends when the last program closes the file. Until
+ * that it was added through. It reports each write, and `IN_DELETE_SELF` when the last program closes the file. Until
  * then the checkpoint has `mayHaveWriter`, so that the next run knows that it has lost track of the file.
- *
- * These watches have an inotify instance of their own, because they outlive the tasks and their watcher.
+ * It uses `fs.watch`, which needs no rename cookie here, and also works if `koffi` doesn't load.
  */
 export class LateWrites {
   readonly #deps: LateWritesDeps;
-  /** By watch descriptor. */
-  readonly #watched = new Map<number, Watched>();
-  #openInotify: (() => KernelInotify) | undefined;
-  /** Opened for the first deleted file. */
-  #inotify: KernelInotify | undefined;
+  /** By checkpoint id. */
+  readonly #watched = new Map<string, Watched>();
+  /** Resolves when it is known whether the files closed so far have a writer. Undefined until the first is closed. */
+  #writersKnown: Promise<void> | undefined;
 
   constructor(deps: LateWritesDeps) {
     this.#deps = deps;
   }
 
-  /** Call this before files are read. Never rejects: the watcher warns if inotify is unavailable. */
-  async load(): Promise<void> {
-    this.#openInotify ??= await loadInotify().catch(() => undefined);
-  }
-
   isWatching({ id }: Checkpoint): boolean {
-    return this.#watched.values().some((watched) => watched.id === id);
+    return this.#watched.has(id);
   }
 
   /** The paths of an entry whose deleted files have been written to, and are still open in some program. */
@@ -58,50 +52,35 @@ export class LateWrites {
     return [...new Set(written.filter(({ entry }) => entry === entryPath).map(({ path }) => path))];
   }
 
-  /** Releases a deleted file, and watches it unless the host has no inotify watch or instance left. */
-  release(file: OpenFile, { id, entry, path }: Checkpoint): void {
-    this.#inotify ??= this.#open();
-    const watch = this.#inotify?.watchWrites(file.fd);
-    if (typeof watch !== "number") {
-      file.release();
-      return;
-    }
+  /** Call this right before a deleted file is closed. Does nothing if the host has no inotify watches left. */
+  watch(file: OpenFile, { id, entry, path }: Checkpoint = file.checkpoint): void {
+    const watcher = unlessSystemError(() => watch(`/proc/self/fd/${file.fd}`, { persistent: false }));
+    if (watcher === undefined) return;
     const watched: Watched = { id, entry, path };
-    this.#watched.set(watch, watched);
+    const end = () => {
+      watcher.close();
+      this.#watched.delete(id);
+    };
+    watcher.on("error", end).on("change", (event) => {
+      // libuv reports IN_DELETE_SELF as a rename.
+      if (event !== "rename") return this.#report(watched);
+      end();
+      this.#commit(id, { kind: "writerGone" });
+    });
+    this.#watched.set(id, watched);
+    // Most files have no writer left. A stored `mayHaveWriter` would be a false alarm after a crash.
+    if (this.#writersKnown === undefined)
+      this.#deps.checkpoints.beforeWrite.push(async () => this.#writersKnown);
+    this.#writersKnown = this.settled();
     this.#commit(id, { kind: "writerPresent" });
     if (file.hasGrown()) this.#report(watched);
-    file.release();
-    // Most files have no writer left, so `close(2)` has ended the watch. A stored `mayHaveWriter` would be a false alarm after a crash.
-    this.drain();
   }
 
-  /** Handles everything that has happened until now. */
-  drain(): void {
-    for (const event of this.#inotify?.read() ?? []) {
-      if (event.kind === "overflow") for (const watched of this.#watched.values()) this.#report(watched);
-      if (event.kind !== "self") continue;
-      const watched = this.#watched.get(event.watch);
-      if (watched === undefined) continue;
-      if (event.isWrite === true) this.#report(watched);
-      else {
-        this.#watched.delete(event.watch);
-        this.#commit(watched.id, { kind: "writerGone" });
-      }
-    }
-  }
-
-  close(): void {
-    this.drain();
-    this.#inotify?.close();
-    this.#inotify = undefined;
-    this.#openInotify = undefined;
-  }
-
-  #open(): KernelInotify | undefined {
-    const inotify = unlessSystemError(() => this.#openInotify?.());
-    // koffi would swallow an exception.
-    inotify?.listen(() => queueMicrotask(() => this.drain()));
-    return inotify;
+  /** Resolves when the events of the files that were just closed are handled. `close(2)` has queued them already. */
+  async settled(): Promise<void> {
+    // Only the second turn is sure to follow a poll for I/O.
+    await nextTurn();
+    await nextTurn();
   }
 
   #report(watched: Watched): void {

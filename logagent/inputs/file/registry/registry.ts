@@ -114,8 +114,8 @@ export class FileRegistry {
   /** Closes a file that was removed. */
   release(file: OpenFile, checkpoint: Checkpoint = file.checkpoint): void {
     this.buffer.forget(file);
-    if (file.isDeleted) this.lateWrites.release(file, checkpoint);
-    else file.release();
+    if (file.isDeleted) this.lateWrites.watch(file, checkpoint);
+    file.release();
   }
 
   addInFlight({ id }: Checkpoint, task: object): void {
@@ -199,6 +199,7 @@ export class FileRegistry {
   async shutDown(): Promise<void> {
     await this.buffer.flush();
     this.close();
+    await this.lateWrites.settled();
   }
 
   /** Closes the orphans. The next run reports the losses of those that an entry owns, because it may find a copy. */
@@ -209,7 +210,6 @@ export class FileRegistry {
       if (this.#ownerOf(orphan) === undefined) this.#giveUp(orphan);
       else this.#closeOrphan(file, orphan.checkpoint);
     }
-    this.lateWrites.close();
   }
 
   async #expire(file: OpenFile, signal: AbortSignal): Promise<void> {

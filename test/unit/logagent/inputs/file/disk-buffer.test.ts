@@ -703,7 +703,7 @@ suite("a deleted file that the agent has closed", () => {
     assert.deepEqual([host.losses, codes(host)], [[], []]);
     for (const expected of [1, 1, 2]) {
       host.write(1, fd);
-      host.fixture.registry.lateWrites.drain();
+      await host.fixture.registry.lateWrites.settled();
       assert.deepEqual([host.losses.length, codes(host)], [expected, ["deleted-file-in-use"]]);
       host.fixture.clock.advance(LATE_WRITES_REPORT_MS / 2);
     }
@@ -717,7 +717,7 @@ suite("a deleted file that the agent has closed", () => {
     Object.assign(host.running.context.deps, { onMissing });
     const fd = await closedUnderWriter(host);
     host.write(1, fd);
-    host.fixture.registry.lateWrites.drain();
+    await host.fixture.registry.lateWrites.settled();
     for (const expected of [1, 2]) {
       host.running.source.watermark({ wallMs: expected, monotonicMs: expected, isUrgent: true });
       await host.wait(1);
