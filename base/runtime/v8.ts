@@ -30,14 +30,10 @@ const BURST_HEAP_FLAGS = [
 const COMPILER_FILTERS = ["--sparkplug-filter", "--maglev-filter", "--turbo-filter"];
 
 /**
- * Most of the agent's code runs a few times a second. With V8's defaults, Maglev would reach it only after minutes, and
- * TurboFan would then spend more CPU on compiling it than it saves.
+ * Most of the agent's code runs once for each read. At V8's default of 3,000 calls, TurboFan spends more CPU on such code than it
+ * saves. Lowering Maglev's thresholds saves about 2% of the CPU, but costs 5 MB.
  */
-const TIERING_FLAGS = [
-  "--invocation-count-for-maglev=200",
-  "--minimum-invocations-after-ic-update=30",
-  "--invocation-count-for-turbofan=20000",
-];
+const LATE_TURBOFAN_FLAG = "--invocation-count-for-turbofan=20000";
 
 let areCompilersAllowed = true;
 
@@ -45,7 +41,7 @@ let areCompilersAllowed = true;
 export function allowCompilers(isAllowed: boolean): void {
   if (isAllowed === areCompilersAllowed) return;
   areCompilersAllowed = isAllowed;
-  for (const flag of TIERING_FLAGS) setFlagsFromString(flag);
+  setFlagsFromString(LATE_TURBOFAN_FLAG);
   for (const filter of COMPILER_FILTERS) setFlagsFromString(`${filter}=${isAllowed ? "*" : "~"}`);
 }
 
