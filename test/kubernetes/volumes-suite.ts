@@ -36,6 +36,8 @@ export function testVolumes(): void {
   const topic = new Topic();
   before(async () => {
     await topic.open("kubernetes");
+    // An uninstall keeps the data directory, with the loss records that earlier suites have provoked.
+    await shell("rm -rf /var/lib/logagent-kubernetes");
     await shell(namedBlocks(GUIDE, "Install", ["image", "install"]).install);
     const { upgrade } = namedBlocks(VOLUMES_GUIDE, "Enable it", ["upgrade"]);
     const values = /```yaml\n(.*?)```/s.exec(read(VOLUMES_GUIDE))?.[1];
