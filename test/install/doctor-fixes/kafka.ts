@@ -16,7 +16,7 @@ import { eventually, freePort } from "../../support/process.ts";
 const TOOLS = {
   "kafka-topics.sh": "org.apache.kafka.tools.TopicCommand",
   "kafka-acls.sh": "org.apache.kafka.tools.AclCommand",
-  "kafka-configs.sh": "kafka.admin.ConfigCommand",
+  "kafka-configs.sh": "org.apache.kafka.tools.ConfigCommand",
 };
 const PLAIN_LOGIN = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
