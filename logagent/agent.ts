@@ -13,7 +13,7 @@ import type { Notifier } from "../base/systemd/notifier.ts";
 import { packageVersion } from "../base/version.ts";
 import { type AgentConfig, isStandalone } from "../conf/agent/config.ts";
 import type { Acknowledgment } from "../conf/fleet/watermark.ts";
-import { Collector, type StopOptions, type StopSignals } from "./control/collector.ts";
+import { Collector, type CollectorDeps, type StopOptions, type StopSignals } from "./control/collector.ts";
 import { variablesOf } from "./control/config/entry-checks.ts";
 import { lastGoodFile } from "./control/config/last-good.ts";
 import { ConfigWatcher } from "./control/config-watcher.ts";
@@ -35,10 +35,16 @@ import { Taps } from "./runtime/taps.ts";
 import { dataPath } from "./state/data-files.ts";
 import { DataFolder } from "./state/data-folder.ts";
 
+/** What a standby brings: the lock, and what it has kept of files and pods that are gone by now. */
+export interface HandOver extends Pick<CollectorDeps, "heldOf" | "standbyPods"> {
+  readonly folder: DataFolder;
+}
+
 export interface AgentOptions extends Pick<StopOptions, "once"> {
   /** Other agents run in the same process, so this one must not limit the memory or tune the heap. */
   readonly sharesProcess?: boolean;
   readonly systemd?: Notifier;
+  readonly handOver?: HandOver | undefined;
   /** For what earlier runs have left open in the ledger. */
   readonly acknowledgment?: Acknowledgment | undefined;
   /** Subscribes to new versions of the agent config. Only `deletedFiles` takes effect. */
@@ -104,14 +110,14 @@ interface Agent extends OnDemandDeps, AsyncDisposable {
 async function openAgent(
   config: AgentConfig,
   log: Logger,
-  { sharesProcess, onReload, acknowledgment }: AgentOptions,
+  { sharesProcess, onReload, acknowledgment, handOver }: AgentOptions,
 ): Promise<Agent> {
   const { disk, clock, random } = systemPlatform;
   const instance = { id: random.uint64().toString(16).padStart(16, "0"), host: hostname(), pid: process.pid };
   const common = { config, disk, clock, random, log };
   const hashKey = loadHashKey(config);
   await using resources = new AsyncDisposableStack();
-  const folder = resources.use(await DataFolder.take(config.dataDir));
+  const folder = resources.use(handOver?.folder ?? (await DataFolder.take(config.dataDir)));
   if (folder.warning !== undefined) log.warn({ warning: folder.warning }, "config warning");
   await refuseNewer(lastGoodFile(disk, dataPath(config.dataDir, "lastGood")));
 
@@ -125,6 +131,7 @@ async function openAgent(
   const collector = resources.use(
     await Collector.open(config, {
       ...shared,
+      ...handOver,
       platform: systemPlatform,
       instance: instance.id,
       configState: () => watcher.state,

@@ -29,9 +29,9 @@ interface Owner {
 /**
  * Creates `folder` (0700) and locks it with flock(2), which needs no disk space. An abstract Unix socket and an owner
  * file also keep out older versions, and cover systems without flock(1). Throws CodedError "ELOCKED" if another process
- * holds the lock.
+ * holds the lock. With `isStrict`, it throws "EDATADIR" rather than take a lock that would not keep another container out.
  */
-export async function lockFolder(folder: string): Promise<FolderLock> {
+export async function lockFolder(folder: string, { isStrict = false } = {}): Promise<FolderLock> {
   await makeFolders(folder);
   await using guards = new AsyncDisposableStack();
   const ownerPath = join(folder, OWNER_FILE);
@@ -44,6 +44,11 @@ export async function lockFolder(folder: string): Promise<FolderLock> {
   let lock = await tryFlock(fd, "exclusive");
   if (lock.kind === "taken") lock = await sleep(RETRY_DELAY_MS).then(() => tryFlock(fd, "exclusive"));
   if (lock.kind === "taken") throw inUse(folder, { by: "a process in another container" });
+  if (lock.kind === "unavailable" && isStrict)
+    throw new CodedError(
+      "EDATADIR",
+      `Cannot stand by on data directory ${folder}: its lock does not hold across containers (${lock.reason})`,
+    );
 
   await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 }).catch(ignoreDiskFull);
   // Go through the descriptor: by then the path may lead to a different folder with a different owner.

@@ -3,6 +3,7 @@
 import type { AgentConfig } from "../../conf/agent/config.ts";
 import type { FileEntry } from "../../conf/collect/entry.ts";
 import type { JournaledLoss } from "../state/losses/loss-codec.ts";
+import type { StandbyPodsView } from "./file/metadata/pod-cache.ts";
 import type { TaskScheduler } from "./file/scheduler.ts";
 import type { DetachedWork, InputTask, Sender, TailDeps, TaskDeps, TaskStatus } from "./task.ts";
 
@@ -24,6 +25,7 @@ export interface Input<E> {
 /** Shared by all inputs of an agent. */
 export interface InputDeps extends Omit<TaskDeps, keyof Sender> {
   readonly scheduler: TaskScheduler;
+  readonly standbyPods?: StandbyPodsView | undefined;
   /** Loads the code for exactly-once delivery. */
   readonly loadExactlyOnce: () => Promise<StartExactlyOnce>;
   /** The process's file descriptor limit. */

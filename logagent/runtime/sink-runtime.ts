@@ -5,6 +5,7 @@ import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-nam
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import type { Folders } from "../files/directory-cache.ts";
 import { compileAllowList } from "../files/open.ts";
+import { msOf } from "../files/times.ts";
 import {
   FileRegistry,
   followPaths,
@@ -76,9 +77,10 @@ export interface SinkRuntime extends AsyncDisposable {
 
 export interface SinkRuntimeDeps
   extends Pick<SinkDeps, "observer" | "variables">,
-    Pick<TailDeps, "hashKey">,
+    Pick<InputDeps, "hashKey" | "standbyPods">,
     Pick<LazyExactlyOnceDeps, "isAlone"> {
   readonly name: string;
+  readonly heldOf?: ((sink: string) => TailDeps["held"]) | undefined;
   readonly ledger: Ledger;
   readonly platform: Platform;
   readonly taps: Taps;
@@ -134,6 +136,13 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
       deps.ledger.watchResent(
         { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
         checkpoint.offset,
+      ),
+    held: deps.heldOf?.(name),
+    standbyPods: deps.standbyPods,
+    onFound: (checkpoint) =>
+      deps.ledger.found(
+        { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
+        msOf(checkpoint.birthtimeNs),
       ),
     stopGoal: () => stopGoal,
   });
@@ -203,8 +212,18 @@ export function openSupervisor(
     readonly platform: Platform;
     readonly log: Logger;
   } & Pick<
-    TailDeps,
-    "flush" | "deliveries" | "meter" | "scanned" | "hashKey" | "stopGoal" | "onMissing" | "watchResent"
+    InputDeps,
+    | "held"
+    | "standbyPods"
+    | "onFound"
+    | "flush"
+    | "deliveries"
+    | "meter"
+    | "scanned"
+    | "hashKey"
+    | "stopGoal"
+    | "onMissing"
+    | "watchResent"
   >,
 ): Supervisor {
   const { name = DEFAULT_SINK, log: logger, taps, exactlyOnce, platform, ...rest } = parts;
@@ -246,6 +265,7 @@ export function openSupervisor(
       // The queued events are about files that the old config has selected.
       scheduler.watcher?.drain();
       void followPaths(entries.filter(isFileEntry), deps);
+      parts.held?.follow(parts.owners);
     },
     onClosed: () => registry.shutDown(),
     drainMs: config.shutdown.drainMs,

@@ -20,10 +20,10 @@ export class DataFolder implements AsyncDisposable {
   }
 
   /** Throws CodedError "ELOCKED" or "EDATADIR". */
-  static async take(path: string): Promise<DataFolder> {
+  static async take(path: string, options?: { readonly isStrict: boolean }): Promise<DataFolder> {
     const folder = new DataFolder(path);
     try {
-      await folder.#lock().catch(ignoreDiskFull);
+      await folder.#lock(options).catch(ignoreDiskFull);
     } catch (error) {
       if (error instanceof CodedError) throw error;
       const reason = `${errorMessage(error)}. Set dataDir to a directory that this user can write to`;
@@ -63,9 +63,9 @@ export class DataFolder implements AsyncDisposable {
     await lock?.release();
   }
 
-  async #lock(): Promise<void> {
+  async #lock(options?: { readonly isStrict: boolean }): Promise<void> {
     await this[Symbol.asyncDispose]();
-    this.#held = { lock: await lockFolder(this.#path), ino: this.#inode() };
+    this.#held = { lock: await lockFolder(this.#path, options), ino: this.#inode() };
   }
 
   #inode(): string | undefined {

@@ -1,5 +1,5 @@
 import { userInfo } from "node:os";
-import { Command, InvalidArgumentError } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import { errorMessage, unlessSystemError } from "../../../base/errors.ts";
 import { createLogger, type Logger } from "../../../base/log/logger.ts";
 import { onStopRequest, type StopRequest } from "../../../base/stop-requests.ts";
@@ -26,6 +26,12 @@ export function runCommand(): Command {
       "--acknowledge <reason>",
       "accept the losses and skipped lines of earlier runs, and record this reason",
       reasonOption,
+    )
+    .addOption(
+      new Option(
+        "--standby",
+        "if another agent has the data directory, keep the log files open until it stops, and then take over",
+      ).conflicts("once"),
     )
     .allowExcessArguments()
     .action((_, command: Command) => run(command));
@@ -69,6 +75,10 @@ async function run(command: Command): Promise<void> {
   const force = new AbortController();
   const unsubscribe = onStopRequest((request) => stopOrForce(request, { stop, force, log }));
   try {
+    await using standby =
+      command.opts().standby === true ? new (await import("./standby.ts")).Standby(config, log) : undefined;
+    const handOver = await standby?.waitForLock(stop.signal);
+    if (standby !== undefined && handOver === undefined) return;
     const outcome = await runAgent(
       config,
       log,
@@ -76,6 +86,7 @@ async function run(command: Command): Promise<void> {
       {
         systemd,
         once,
+        handOver,
         acknowledgment: newAcknowledgment(command.opts().acknowledge),
         onReload: (listener) => reloadOnHangup(command, listener, log),
       },

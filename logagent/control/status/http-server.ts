@@ -39,8 +39,39 @@ export async function startStatusServer(options: {
   readonly log: Logger;
 }): Promise<StatusServer> {
   const { address, view, metrics, log } = options;
+  return await serve(address, (request) => route(request, view, metrics), log);
+}
+
+/** A standby has only the probes, and no metrics. Undefined if it can't listen, as when the running agent has the same address. */
+export async function startStandbyServer(options: {
+  readonly address: string;
+  readonly whyUnready: () => string | undefined;
+  readonly log: Logger;
+}): Promise<StatusServer | undefined> {
+  const { address, whyUnready, log } = options;
+  const respond = async ({ url = "" }: IncomingMessage): Promise<HttpResult> => {
+    const [path] = url.split("?");
+    if (path === "/metrics") return { code: 200, contentType: `text/plain; version=0.0.4`, body: "" };
+    const reason = path === "/readyz" ? whyUnready() : path === "/healthz" ? undefined : "no task runs";
+    return {
+      code: reason === undefined ? 200 : 503,
+      contentType: TEXT,
+      body: `${reason ?? "ok"}\nstanding by\n`,
+    };
+  };
+  return await serve(address, respond, log).catch((error: unknown) => {
+    log.info({ reason: errorMessage(error) }, "standing by without an http server");
+    return undefined;
+  });
+}
+
+async function serve(
+  address: string,
+  respond: (request: IncomingMessage) => Promise<HttpResult>,
+  log: Logger,
+): Promise<StatusServer> {
   const server = createServer((request, response) => {
-    void route(request, view, metrics)
+    void respond(request)
       .catch((error: unknown): HttpResult => {
         log.warn({ url: request.url, reason: errorMessage(error) }, "http request failed");
         return { code: 500, contentType: TEXT, body: `${errorMessage(error)}\n` };

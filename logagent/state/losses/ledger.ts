@@ -1,6 +1,7 @@
 import { type ByteRange, bytesIn, subtract, union } from "../../../base/byte-ranges.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import { clipped } from "../../../base/text/format.ts";
+import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { acknowledgmentOf, covers } from "../../../conf/fleet/verdict.ts";
 import type { Acknowledgment, Gap } from "../../../conf/fleet/watermark.ts";
 import { type ItemSource, type LedgerItem, merged, mergeItems } from "./ledger-item.ts";
@@ -119,6 +120,24 @@ export class Ledger {
     return (from, to) => {
       if (from < end) for (const item of rejected()) this.settle(item, [[from, to]]);
     };
+  }
+
+  /** A file that was gone before an agent opened it has a stream after all. Its gap closes when that stream is delivered. */
+  found({ sink, path, stream }: Pick<ItemSource, "sink" | "path" | "stream">, createdAtMs: number): void {
+    const cause = describeLossReason("gone before it was opened");
+    const item = [...(this.#items.get(path) ?? [])].find(
+      (one) =>
+        one.source?.sink === sink &&
+        one.closesBy === undefined &&
+        one.firstNoticedMs >= createdAtMs &&
+        one.reason.includes(cause),
+    );
+    if (item?.source === undefined) return;
+    // It has an item for each topic of its routes.
+    for (const one of this.ofStream(item.source).filter(
+      ({ firstNoticedMs }) => firstNoticedMs === item.firstNoticedMs,
+    ))
+      this.replace(one, { ...one, closesBy: "return", source: { ...item.source, stream } });
   }
 
   /** Applies the acknowledgments in the store. An item keeps its acknowledgment even if the store loses it. */

@@ -6,6 +6,7 @@ import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { Collector } from "../../../logagent/control/collector.ts";
 import type { RunOutcome } from "../../../logagent/control/run-outcome.ts";
 import { type ConfigState, NO_CONFIG } from "../../../logagent/control/status/config-state.ts";
+import type { HeldFiles } from "../../../logagent/inputs/file/public.ts";
 import type { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import type { Sender } from "../../../logagent/inputs/task.ts";
@@ -30,6 +31,7 @@ const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 export interface LifeOptions extends PlatformOptions {
   /** Without it, the tasks get no barrier until the agent stops. */
   readonly store?: ModelStore | undefined;
+  readonly held?: HeldFiles | undefined;
   readonly dataDir: string;
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
@@ -88,6 +90,7 @@ export class AgentLife {
       configState: () => host.state,
       isAlone: () => true,
       observerOf: () => ({ onError: () => undefined, onThrottle: () => undefined }),
+      heldOf: () => options.held,
       taps: new Taps(),
       own: WrittenFiles.open(config, { isAgent: false }),
       log,
@@ -189,6 +192,7 @@ export class AgentLife {
     await this.rest();
     this.#force.abort("SIGTERM");
     await this.finish(exited);
+    this.#options.held?.[Symbol.dispose]();
     return await exited;
   }
 
@@ -208,6 +212,7 @@ export class AgentLife {
     await this.rest();
     source?.close();
     registry.close();
+    this.#options.held?.[Symbol.dispose]();
     // A real crash would end the scans too.
     while (this.#parts.platform.scans.running > 0) await nextTurn();
     await this.rest();

@@ -14,6 +14,7 @@ import { copyOfDataDir } from "./data-folder.ts";
 import type { History } from "./history.ts";
 import { ModelInotify } from "./model-inotify.ts";
 import { type ModelDelivery, ModelSink, type SteeredSink } from "./model-sink.ts";
+import { ModelStandby } from "./model-standby.ts";
 import { ModelStore } from "./model-store.ts";
 import { type Batch, type Offsets, type Oracle, show } from "./oracle.ts";
 import { configOf, type ModelEntry } from "./records/entry.ts";
@@ -43,6 +44,7 @@ export abstract class Agents {
   entry: ModelEntry | undefined;
   readonly records: RecordOracle;
   protected dataDisk: DataDisk;
+  #standby: ModelStandby | undefined;
   #disks = 0;
   #topic: "t" | "u" = "t";
   #rules: Rules;
@@ -115,6 +117,25 @@ export abstract class Agents {
     if (powerFailure) this.dataDisk.cutPower(this.options.random);
   }
 
+  async standBy(): Promise<void> {
+    const { history } = this.options;
+    const entry = configOf({
+      path: history.world.path(history.settings.glob),
+      topic: "t",
+      from: history.settings.from,
+    });
+    await this.current?.rest();
+    if (this.#standby?.held.covers(entry.path) !== true) this.#standby = new ModelStandby(entry, history);
+    await this.#standby.scan(this.dataDisk);
+  }
+
+  async killStandby(): Promise<void> {
+    if (this.#standby?.hasLock !== false) return;
+    const { held } = this.#standby;
+    this.#standby = undefined;
+    await this.options.history.asStandby(async () => held[Symbol.dispose]());
+  }
+
   async removeEntry(): Promise<void> {
     await this.ending((life) => life.apply([], this.#sender));
     this.entry = undefined;
@@ -167,8 +188,9 @@ export abstract class Agents {
   }
 
   /** Releases everything at the end of a run. */
-  close(): Promise<void> {
-    return this.crash();
+  async close(): Promise<void> {
+    await this.killStandby();
+    await this.crash();
   }
 
   writtenOffsets(): Promise<Offsets> {
@@ -217,6 +239,7 @@ export abstract class Agents {
   }
 
   protected exited(): void {
+    if (this.#standby?.hasLock === true) this.#standby = undefined;
     this.current = undefined;
     this.entry = undefined;
     this.wasDiskFull = false;
@@ -235,6 +258,7 @@ export abstract class Agents {
     life = await AgentLife.begin({
       ...(inotify && { inotify, isExt4: !hasImage }),
       ...edges,
+      held: this.#standby?.takeOver(),
       disk: this.dataDisk.forProcess(),
       dataDir: this.dataDisk.dataDir,
       logs: history.world.folder,

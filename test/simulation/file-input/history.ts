@@ -108,6 +108,7 @@ export class History implements FsWatcher {
   /** The first poll of the entry that the agent must remember. */
   #entryPoll: number | undefined;
   #fds = new Map<number, Inode>();
+  readonly #standbyFds = new Map<number, Inode>();
   #fdsBeforePoll = new Set<number>();
   /** The results of `fstat` and `read` in the current poll. */
   #served: (View & { readonly fd: number; readonly content: Content })[] = [];
@@ -389,6 +390,22 @@ export class History implements FsWatcher {
     return () => {
       this.#fds = fds;
     };
+  }
+
+  /** What a standby opens and sees, the running agent does not. */
+  async asStandby(work: () => Promise<void>): Promise<void> {
+    const thaw = this.freezeDescriptors();
+    this.#fds = this.#standbyFds;
+    this.isQuerying = true;
+    await work();
+    this.isQuerying = false;
+    thaw();
+  }
+
+  /** The standby is the running agent now. */
+  inheritDescriptors(): void {
+    for (const [fd, inode] of this.#standbyFds) this.#fds.set(fd, inode);
+    this.#standbyFds.clear();
   }
 
   #memory(atMs: number): Memory {

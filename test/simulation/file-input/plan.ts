@@ -250,6 +250,60 @@ export function lostHalvesScenarioOf(seed: number, delivery: Settings["delivery"
 }
 
 /** The item that a number in [0, 1) selects. */
+/** Two upgrades, while short-lived logs come and go. The standby sees each new file, and may be killed before or after it takes over. */
+export function handOverScenarioOf(
+  seed: number,
+  delivery: Settings["delivery"],
+  { killsNewAgent = true } = {},
+): Scenario {
+  const rng = new Rng(seed);
+  const standBy = { op: "stand by" } as const;
+  const logs = ["a.log"];
+  const write = (log: string): Operation[] => [{ op: "append", log }, standBy];
+  const crash = (): Operation =>
+    rng.pick<Operation>([{ op: "crash" }, { op: "crash", afterDiskCalls: rng.below(20) }]);
+  const onDisk: Choice<Operation>[] = [
+    [
+      3,
+      () => write(logs[logs.push(`pod${"abcdefghijklmnopqrstuvwxyz"[logs.length % 26]}.log`) - 1] as string),
+    ],
+    [4, () => write(rng.pick(logs))],
+    [4, () => ({ op: "delete", log: rng.pick(logs) })],
+    [1, () => [{ op: "rotate" }, standBy]],
+    [1, () => ({ op: "delete rotated" })],
+    [killsNewAgent ? 0.5 : 0, () => ({ op: "kill standby" })],
+  ];
+  const running: Choice<Operation>[] = [
+    [8, () => ({ op: "poll", ms: rng.pick([250, 1_000, 3_000, 70_000]) })],
+    [5, () => ({ op: rng.pick(["ack all", "ack"] as const) })],
+  ];
+  const some = (choices: Choice<Operation>[], max: number) =>
+    Array.from({ length: rng.below(max + 1) }, () => choose(rng, choices)).flat();
+  const upgrade = (): Operation[] => [
+    standBy,
+    // A file that the old agent misses gets a loss record, which the next one can only withdraw.
+    ...some([...onDisk, ...running], 14).flatMap((op): Operation[] =>
+      op === standBy && !killsNewAgent ? [op, { op: "poll" }] : [op],
+    ),
+    rng.chance(0.5) ? { op: "stop" } : crash(),
+    ...some(onDisk, 8),
+    { op: "start" },
+    ...some(onDisk, 2),
+    ...(killsNewAgent && rng.chance(0.5) ? [...some(running, 3), crash(), { op: "start" } as const] : []),
+    ...settle(),
+    ...settle(),
+    ...settle(),
+    ...settle(),
+  ];
+  return {
+    delivery,
+    barriers: "periodic",
+    ...(rng.chance(0.5) && { inotify: {} }),
+    randomSeed: seed,
+    ops: [{ op: "append" }, ...settle(), ...upgrade(), ...upgrade()],
+  };
+}
+
 export function pick<T>(items: readonly T[], at: number): T {
   return items[Math.floor(at * items.length)] as T;
 }

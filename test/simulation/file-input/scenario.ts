@@ -211,6 +211,8 @@ type AgentOperation =
   /** Time passes without a poll. */
   | Op<"wait" | "jump clock", { ms: number }>
   | Op<"start" | "stop" | "remove entry" | "change topic" | "fill data disk" | "free data disk">
+  /** The standby, which starts if there is none, scans once. The next start makes it the agent. */
+  | Op<"stand by" | "kill standby">
   /** A part of the agent's state (default: the disk buffer) is unreadable during a start, unless an agent runs, and `polls` polls. */
   | Op<"unreadable state", { part: StatePart; polls: number }>
   | Op<"change rules", { rules: Rules }>

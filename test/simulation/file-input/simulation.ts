@@ -183,6 +183,10 @@ class Simulation {
         return agents.withUnreadable(op.part ?? "disk buffer", async () => {
           for (let polls = op.polls ?? 1; polls > 0; polls -= 1) await this.#step({ op: "poll" });
         });
+      case "stand by":
+        return agents.standBy();
+      case "kill standby":
+        return agents.killStandby();
       case "remove entry":
         return agents.removeEntry();
       case "change topic":

@@ -36,6 +36,8 @@ const STEPS: Readonly<Record<Operation["op"], boolean>> = {
   crash: true,
   "fill data disk": true,
   "free data disk": true,
+  "stand by": true,
+  "kill standby": true,
   "remove entry": true,
   "change topic": true,
   "change rules": true,

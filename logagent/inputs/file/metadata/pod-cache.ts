@@ -5,7 +5,7 @@ import { errorMessage } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { type VersionedFile, versionedFile } from "../../../../base/fs/versioned-file.ts";
 import { RELATED_KINDS, type RelatedKind } from "../../../../conf/collect/metadata-fields.ts";
-import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { type Pod, podOf, podSchema, type Related, relatedOf, relatedSchema } from "./pod.ts";
 import { type PodPath, parsePodPath, splitLogId } from "./pod-path.ts";
 import { storageOf } from "./pod-storage.ts";
@@ -35,12 +35,16 @@ const fileSchema = z.object({
 /** A pod keeps its namespace and node, because its files can outlive them. */
 export type CachedPod = z.output<typeof fileSchema>["pods"][number];
 
+/** The pods that this process has seen as a standby. */
+export type StandbyPodsView = () => Iterable<CachedPod>;
+
 export interface PodCacheOptions extends Omit<SharedWatchOptions<Pod>, "resource" | "store"> {
   readonly nodeName: string;
   readonly keepsStorage?: boolean;
   readonly disk: Disk;
   readonly path: string;
-  readonly checkpoints: Pick<CheckpointStore, "all">;
+  readonly checkpoints: { all(): Iterable<Pick<Checkpoint, "id" | "path" | "offset">> };
+  readonly standbyPods?: StandbyPodsView | undefined;
 }
 
 /** The pods of this node, and the deleted ones whose files may still be shipped. It is saved, for use after a restart. */
@@ -56,9 +60,12 @@ export class PodCache {
   /** By name. */
   readonly #related = { namespace: new Map<string, Related>(), node: new Map<string, Related>() };
   readonly #saves = new PQueue({ concurrency: 1 });
+  /** Until the first list. */
+  #standbyPods: StandbyPodsView | undefined;
 
   private constructor(options: PodCacheOptions) {
     this.#options = options;
+    this.#standbyPods = options.standbyPods;
     this.#file = versionedFile({ ...options, version: FORMAT_VERSION, parse: fileSchema.parse });
     this.relatedWatches = {
       namespace: this.#relatedWatch("namespace", ""),
@@ -86,6 +93,7 @@ export class PodCache {
     } catch (error) {
       options.logger.warn({ reason: errorMessage(error) }, "saved pod metadata is ignored");
     }
+    cache.#addStandbyPods();
     return cache;
   }
 
@@ -136,7 +144,15 @@ export class PodCache {
     };
   }
 
+  /** The standby's labels are newer than the saved ones, but it knows nothing about volumes. */
+  #addStandbyPods(): void {
+    for (const seen of this.#standbyPods?.() ?? [])
+      this.#put({ ...seen, ...this.#pods.get(seen.pod.logId), pod: seen.pod });
+  }
+
   #listed(pods: readonly Pod[]): void {
+    this.#addStandbyPods();
+    this.#standbyPods = undefined;
     const present = new Set(pods.map(({ logId }) => logId));
     for (const [logId, { pod }] of this.#pods) if (!present.has(logId)) this.#set(pod, true);
     for (const pod of pods) this.#set(pod, false);

@@ -7,25 +7,27 @@ import { systemRandom } from "../../../../base/random.ts";
 import { nodeNameOf } from "../../../../conf/agent/cloud-variables.ts";
 import type { AgentConfig } from "../../../../conf/agent/config.ts";
 import { dataPath } from "../../../state/data-files.ts";
-import type { SourceContext, TailDeps } from "../task/context.ts";
+import type { SourceContext } from "../task/context.ts";
 import type { MetadataSource } from "../task/file-settings.ts";
 import { DockerPodSource } from "./docker-pod-source.ts";
 import { DockerSource } from "./docker-source.ts";
-import { PodCache } from "./pod-cache.ts";
+import { PodCache, type PodCacheOptions } from "./pod-cache.ts";
 import { PodSource } from "./pod-source.ts";
 
 /** An agent has one cache for all its entries. */
 export function openPodCache(
-  deps: Pick<TailDeps, "checkpoints" | "clock" | "logger">,
+  deps: Pick<PodCacheOptions, "checkpoints" | "clock" | "logger" | "standbyPods"> &
+    Partial<Pick<PodCacheOptions, "disk">>,
   config: AgentConfig,
 ): Promise<PodCache> {
-  const { checkpoints, clock, logger } = deps;
+  const { checkpoints, clock, logger, standbyPods, disk = nodeDisk } = deps;
   const { kubernetes, dataDir } = config;
   return PodCache.open({
     client: apiClient(kubernetes, process.env),
     nodeName: nodeNameOf(config),
     keepsStorage: kubernetes.kubeletDir !== undefined,
-    disk: nodeDisk,
+    disk,
+    standbyPods,
     path: dataPath(dataDir, "pods"),
     random: systemRandom,
     checkpoints,

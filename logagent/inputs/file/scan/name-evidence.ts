@@ -228,10 +228,11 @@ export class NameEvidence {
       .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
-    for (const path of new Set(paths)) this.#streams.noteMissedFile(path);
-    for (const [topic, [path = ""]] of Map.groupBy(paths, (one) => topicOfFile(entry, one))) {
+    for (const path of new Set(paths)) {
+      this.#streams.noteMissedFile(path);
+      const topic = topicOfFile(entry, path);
       const cause = `possible loss (${describeLossReason(REASON)})`;
-      // Without a loss record, the watermark still needs a gap.
+      // Without a loss record, the watermark still needs a gap. Each file gets its own, which a hand-over may close.
       if (deps.clock.monotonicMs() < this.#nextLossMs)
         deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic, path, cause });
       else this.#recordLoss(path);

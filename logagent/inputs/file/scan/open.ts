@@ -31,6 +31,7 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { observeEnd, sampleHead, truncate } from "../reader/check-content.ts";
 import { checkWriteWhileClosed } from "../reader/same-size-write.ts";
+import type { NewlyOpen } from "../registry/open-file.ts";
 import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
@@ -187,10 +188,22 @@ export function openBuffered(
   }
 }
 
-/** Resumes a nameless file that an earlier task left open. It waits until this scan has searched for older streams. */
+/** Resumes a nameless file that an earlier task left open. */
 export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Streams): void {
-  const { archiveMtimeMs, isDecompressed, buffered } = file;
+  const { archiveMtimeMs, buffered } = file;
   const stats = statOpenFile(file.fd);
+  // The old state of the file belongs to the checkpoint before any merge with the positions topic.
+  const opened = { probe: new Probe(file.fd, stats), archiveMtimeMs, buffered, orphan: file };
+  adoptNameless({ checkpoint, logPath, stats }, opened, streams);
+}
+
+/** Takes over the descriptor of a deleted or decompressed file. It waits until this scan has searched for older streams. */
+export function adoptNameless(
+  { checkpoint, logPath, stats }: Omit<Orphan, "file"> & Pick<NamedFile, "stats">,
+  opened: NewlyOpen,
+  streams: Streams,
+): void {
+  const isDecompressed = opened.archiveMtimeMs !== undefined;
   const known = streams.of(checkpoint);
   if (known !== undefined) streams.remove(known);
   const stream = streams.add({ checkpoint, key: isDecompressed ? checkpoint.id : fileKeyOf(stats), logPath });
@@ -202,13 +215,7 @@ export function adoptOrphan({ file, checkpoint, logPath }: Orphan, streams: Stre
   streams.dispatch(checkpoint, { kind: "located", at: isDecompressed ? "archived" : "rotated" });
   stream.path.insert(stream);
   streams.awaitSearch(stream, { waits: true, fromScan: streams.context.timing.scans });
-  // The old state of the file belongs to the checkpoint before any merge with the positions topic.
-  streams.open(stream, {
-    probe: new Probe(file.fd, stats),
-    archiveMtimeMs,
-    buffered,
-    orphan: file,
-  }).isDeleted = !isDecompressed;
+  streams.open(stream, opened).isDeleted = !isDecompressed;
 }
 
 /** If the file cannot be opened, the reason is among the task's problems. */

@@ -10,6 +10,7 @@ import type { SourceContext } from "../task/context.ts";
 import type { Streams } from "../task/streams.ts";
 import { reportAmbiguous } from "./ambiguous-files.ts";
 import { applySearched, forgetFinished } from "./apply.ts";
+import { releaseHeldFiles, takeHeldFiles } from "./hand-over.ts";
 import { NameEvidence } from "./name-evidence.ts";
 import {
   ABOUT_ROTATED,
@@ -93,6 +94,7 @@ export class Scanner {
     streams.settle();
     const orphans = deps.registry.takeOrphans(entry.path);
     for (const orphan of orphans) adoptOrphan(orphan, streams);
+    if (deps.held !== undefined && takeHeldFiles(deps.held, streams)) timing.nextSearchMs = 0;
     const hasLeftovers = orphans.length + this.#deferred.size + this.#racedScans.size > 0;
     this.#deferred.clear();
     let scanPlan = names && !hasLeftovers ? await this.planner.planWithin(names, options) : undefined;
@@ -112,6 +114,7 @@ export class Scanner {
     streams.series.link();
 
     const { racedPaths } = findings;
+    if (deps.held !== undefined) releaseHeldFiles(deps.held, streams, racedPaths);
     // The next run starts the blind window of each unknown path at this time, so only a sure scan may advance it.
     if (!this.#isMarked && (racedPaths.size === 0 || !deps.checkpoints.wasApplied(entry.path))) {
       deps.checkpoints.markApplied(entry.path, atMs);
@@ -178,8 +181,8 @@ export class Scanner {
         return { stream, state: "closed" };
       case "write off":
         invariant(checkpoint !== undefined, "a stream that is written off has a checkpoint");
-        // An archive that is still being written may have its rest.
-        if (isRaced) return { stream, state: "pending" };
+        // An archive that is still being written may have its rest, and so may the standby.
+        if (isRaced || context.deps.held?.has(checkpoint) === true) return { stream, state: "pending" };
         this.#streams.writeOff(checkpoint);
         return { stream, state: "closed" };
       case "open": {
@@ -213,7 +216,8 @@ export class Scanner {
   /** A program had the stream's deleted file open when the last run ended. Nothing can find that file again. */
   #checkWriter(checkpoint: Checkpoint): void {
     if (this.#context.deps.registry.lateWrites.isWatching(checkpoint)) return;
-    this.#streams.dispatch(checkpoint, { kind: "writesMissed" });
+    if (this.#context.deps.held?.freed.delete(checkpoint.id) !== true)
+      this.#streams.dispatch(checkpoint, { kind: "writesMissed" });
     this.#streams.dispatch(checkpoint, { kind: "writerGone" });
   }
 

@@ -33,6 +33,7 @@ import type { VolumeMeter } from "../../shared/volume-meter.ts";
 import type { StopGoal } from "../../stop-goal.ts";
 import type { PathOwners } from "../discovery/owners.ts";
 import { type ScanQueue, ScanSchedule } from "../discovery/scan-schedule.ts";
+import type { HeldFiles } from "../registry/held-files.ts";
 import type { FileRegistry } from "../registry/registry.ts";
 import { FileSettingsTable, type MetadataSource } from "./file-settings.ts";
 import { Pacing } from "./pacing.ts";
@@ -62,6 +63,10 @@ export interface TailDeps {
   /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */
   readonly owners: PathOwners;
   readonly registry: FileRegistry;
+  /** Set if this process began as a standby. */
+  readonly held?: HeldFiles | undefined;
+  /** The standby has held a file that the last agent never opened, and may have reported as a possible loss. */
+  readonly onFound?: ((checkpoint: Checkpoint) => void) | undefined;
   /** Limits the memory of read buffers. */
   readonly chunks: ChunkPool;
   /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */

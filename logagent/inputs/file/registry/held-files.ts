@@ -1,0 +1,124 @@
+import { closeSync, fstatSync, watch } from "node:fs";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import type { OpenedFile } from "../../../files/open.ts";
+import { fileKeyOf } from "../../../files/times.ts";
+import {
+  type Checkpoint,
+  type FileIdentity,
+  isDone,
+  stableKeyOf,
+} from "../../../state/checkpoints/checkpoint.ts";
+import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
+
+export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
+  readonly logPath: string;
+  /** It has had a checkpoint. If it has none any more, it is finished. */
+  wasKnown: boolean;
+}
+
+type Checkpoints = Pick<CheckpointStore, "get" | "find" | "ofPath">;
+
+/** The files that a standby keeps open for one sink, so that they survive their deletion until a task takes them. See ADR 17. */
+export class HeldFiles implements Disposable {
+  /**
+   * The file IDs of released files that no process has open any more. An agent that closed one just before the standby did takes
+   * the standby for a writer.
+   */
+  readonly freed = new Set<string>();
+  readonly #files = new Map<string, HeldFile>();
+  /** The entries whose task has begun to scan. */
+  readonly #taken = new Set<string>();
+  /** This process's own config, once it has one. */
+  #owners: PathOwners | undefined;
+
+  get all(): IteratorObject<HeldFile> {
+    return this.#files.values();
+  }
+
+  get size(): number {
+    return this.#files.size;
+  }
+
+  has(file: FileIdentity): boolean {
+    return this.#files.has(fileKeyOf(file));
+  }
+
+  /** Whether the standby has to look for the entry's new files, because no task does. */
+  covers(entryPath: string): boolean {
+    return (
+      !this.#taken.has(entryPath) &&
+      (this.#owners === undefined || this.#owners.known(entryPath) !== undefined)
+    );
+  }
+
+  add({ fd, stats }: OpenedFile, logPath: string): void {
+    this.#files.set(fileKeyOf(stats), { fd, stats, logPath, wasKnown: false });
+  }
+
+  /** From now on, the entry's task finds its new files. */
+  handOver(entryPath: string): void {
+    this.#taken.add(entryPath);
+  }
+
+  /** The caller now owns the descriptor. */
+  take(file: HeldFile): void {
+    this.#files.delete(fileKeyOf(file.stats));
+  }
+
+  release(file: HeldFile): void {
+    this.take(file);
+    closeSync(file.fd);
+  }
+
+  /** Closes the deleted files that the running agent has finished, which frees their disk space. */
+  releaseFinished(checkpoints: Checkpoints): void {
+    for (const file of this.#files.values()) {
+      const checkpoint = checkpointOfHeld(file, checkpoints);
+      file.wasKnown ||= checkpoint !== undefined;
+      const stats = file.wasKnown ? unlessSystemError(() => fstatSync(file.fd)) : undefined;
+      if (stats?.nlink !== 0) continue;
+      if (checkpoint !== undefined && (!isDone(checkpoint) || checkpoint.offset !== stats.size)) continue;
+      if (checkpoint !== undefined) this.#watchUntilFreed(file, checkpoint.id);
+      this.release(file);
+    }
+    for (const id of this.freed) if (checkpoints.get(id) === undefined) this.freed.delete(id);
+  }
+
+  /** libuv reports `IN_DELETE_SELF` as a rename. Any other event is a late write. */
+  #watchUntilFreed({ fd }: HeldFile, id: string): void {
+    const watcher = unlessSystemError(() => watch(`/proc/self/fd/${fd}`, { persistent: false }));
+    watcher
+      ?.on("error", () => watcher.close())
+      .on("change", (event) => {
+        watcher.close();
+        if (event === "rename") this.freed.add(id);
+      });
+  }
+
+  /** Closes the files that no entry of a config selects. */
+  releaseUnowned(owners: PathOwners): void {
+    for (const file of this.#files.values())
+      if ((owners.ownerOf(file.logPath) ?? EXCLUDED) === EXCLUDED) this.release(file);
+  }
+
+  /** Call this with each config that this process runs. */
+  follow(owners: PathOwners): void {
+    this.#owners = owners;
+    this.releaseUnowned(owners);
+  }
+
+  [Symbol.dispose](): void {
+    for (const file of this.#files.values()) this.release(file);
+  }
+}
+
+/** The checkpoint of the file's last stream, even if an agent has taken the file for gone. */
+export function checkpointOfHeld(
+  { stats, logPath }: HeldFile,
+  checkpoints: Checkpoints,
+): Checkpoint | undefined {
+  const isOfFile = (one: Checkpoint) =>
+    one.dev === stats.dev && stableKeyOf(one) === stableKeyOf(stats) && one.truncatedBy === undefined;
+  return [...checkpoints.ofPath(logPath), ...checkpoints.find(stats)].findLast(isOfFile);
+}

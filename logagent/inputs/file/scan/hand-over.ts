@@ -1,0 +1,93 @@
+// A task's side of the hand-over. Of the files that the standby holds for its entry:
+//
+//   the file is                       result
+//   at its path, or renamed and known the scan finds it
+//   renamed, without a checkpoint     it gets one, by which the search finds it
+//   deleted                           the task takes the descriptor, and ships from the checkpoint or from the start
+
+import { fstatSync } from "node:fs";
+import { unlessSystemError } from "../../../../base/errors.ts";
+import { statOpenFile } from "../../../../base/fs/file-stats.ts";
+import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
+import { contentOf, hashHead } from "../../../files/hash.ts";
+import { currentPath } from "../../../files/open.ts";
+import { Probe } from "../../../files/probe.ts";
+import { statOf } from "../../../files/stat.ts";
+import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { checkpointOfHeld, type HeldFile, type HeldFiles } from "../registry/held-files.ts";
+import { createUnseen } from "../task/new-checkpoints.ts";
+import type { Streams } from "../task/streams.ts";
+import { adoptNameless } from "./open.ts";
+
+/** Call this before a scan. Returns whether there are held files, for which the scan must search. */
+export function takeHeldFiles(held: HeldFiles, streams: Streams): boolean {
+  const { context } = streams;
+  held.handOver(context.entry.path);
+  const files = heldFor(held, streams);
+  for (const file of files) {
+    const path = currentPath(file.fd);
+    const known = checkpointOfHeld(file, context.deps.checkpoints);
+    if (known !== undefined && (streams.isInFlight(known) || !context.owns(known))) held.release(file);
+    else if (statOf(file.logPath)?.ino !== file.stats.ino) {
+      const checkpoint = known ?? checkpointOfUnseen(file, streams);
+      if (checkpoint === undefined) held.release(file);
+      else if (path !== undefined) streams.noteDirectory(checkpoint, path);
+      else {
+        resumeDeleted(file, checkpoint, streams);
+        held.take(file);
+      }
+    }
+  }
+  return files.length > 0;
+}
+
+/** Call this after a scan. A file that was deleted before the scan could open it waits for the next one. */
+export function releaseHeldFiles(held: HeldFiles, streams: Streams, racedPaths: ReadonlySet<string>): void {
+  for (const file of heldFor(held, streams)) {
+    if (racedPaths.has(file.logPath) || fstatSync(file.fd).nlink === 0) streams.context.timing.searchSoon();
+    else held.release(file);
+  }
+}
+
+function heldFor(held: HeldFiles, { context }: Streams): readonly HeldFile[] {
+  return [...held.all.filter(({ logPath }) => context.matches(logPath))];
+}
+
+/** Undefined if the file's lines are not owed, or are those of another stream. */
+function checkpointOfUnseen(
+  { fd, logPath, wasKnown }: HeldFile,
+  { context }: Streams,
+): Checkpoint | undefined {
+  const { checkpoints, onFound } = context.deps;
+  if (wasKnown || context.startsAtEnd) return undefined;
+  const stats = statOpenFile(fd);
+  // The last agent may have found its archive. Or the file is a copy of a log, and the glob matches copies too.
+  const others = [
+    ...Array.from(checkpoints.ofPath(logPath)).filter(({ isCompressed }) => isCompressed === true),
+    ...unambiguousActivePaths(logPath).flatMap((log) => [...checkpoints.ofPath(log)]),
+  ];
+  const hasSameBytes = ({ fingerprint }: Checkpoint) =>
+    fingerprint.length > 0 && contentOf(fd).matches(fingerprint, fingerprint.length) === true;
+  if (unlessSystemError(() => others.some(hasSameBytes)) === true) return undefined;
+  const fingerprint = unlessSystemError(() => hashHead(fd)) ?? NO_BYTES;
+  const checkpoint = createUnseen(
+    { path: logPath, logPath, stats },
+    { fingerprint, seen: fingerprint.length },
+    context,
+  );
+  onFound?.(checkpoint);
+  return checkpoint;
+}
+
+function resumeDeleted({ fd, logPath }: HeldFile, checkpoint: Checkpoint, streams: Streams): void {
+  const stats = statOpenFile(fd);
+  streams.dispatch(checkpoint, { kind: "renumbered", identity: stats });
+  // The last agent took the standby for a program that still writes.
+  streams.dispatch(checkpoint, { kind: "writerGone" });
+  adoptNameless({ checkpoint, logPath, stats }, { probe: new Probe(fd, stats) }, streams);
+  streams.watches?.drain();
+  const tracked = streams.names.files
+    .values()
+    .find((one) => one.logPath === logPath && one.state === "deleted");
+  if (tracked !== undefined) streams.names.remove(tracked);
+}
