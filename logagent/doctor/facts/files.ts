@@ -23,7 +23,10 @@ import type { EntryProbe } from "../examination.ts";
 import { obstacleAt } from "./obstacles.ts";
 import { refusedRotatedFiles } from "./rotated.ts";
 
-export type FileProbe = Pick<EntryProbe, "limits" | "seen" | "signal">;
+export type FileProbe = Pick<EntryProbe, "limits" | "seen" | "signal"> & {
+  /** A journal entry reads the binary files that a file entry skips. */
+  readonly isJournal?: boolean;
+};
 
 type Pattern = Pick<FileEntry, "path" | "topic" | "fields" | "excludePaths"> & Partial<FileEntry>;
 
@@ -55,7 +58,7 @@ export async function collectFileFacts(
   for (const path of found.paths) {
     if (slice.isOver) await slice.yieldTurn(probe);
     const there = fileAt(path, globs);
-    if (there.kind === "file" && isSystemBinary(path, limits)) {
+    if (there.kind === "file" && probe.isJournal !== true && isSystemBinary(path, limits)) {
       binaries.push(path);
       continue;
     }

@@ -18,7 +18,12 @@ export async function collectJournalFacts(
   const roots = journalRoots(journal.directory);
   // `allow` doesn't apply to the local journal, wherever journald stores it.
   const allow = journal.directory === undefined ? compileAllowList(["/**"]) : probe.limits.allow;
-  const ofJournal = { ...probe, seen: new Set<string>(), limits: { ...probe.limits, allow } };
+  const ofJournal = {
+    ...probe,
+    isJournal: true,
+    seen: new Set<string>(),
+    limits: { ...probe.limits, allow },
+  };
   const ownId = machineIdIn(textOf(MACHINE_ID_FILE) ?? "") ?? "none";
   const files = await Promise.all(
     roots.map(({ folder, isOwnMachineOnly }) =>
