@@ -187,3 +187,14 @@ test("the log of names is bounded", () => {
     log.add({ kind: "name", change: "created", path: `/${file}` });
   assert.equal(log.files.size, TRACKED_FILES_MAX);
 });
+
+test("a new log that waits because it looks like a copy is not deleted silently", async (t) => {
+  const agent = await start(t, { before: "echo header > a.log; echo 1 >> a.log" });
+  await agent.run("sleep 0.02; echo header > a2.log");
+  await agent.run("sleep 2.1");
+  await agent.run("echo 2 >> a2.log; rm a2.log");
+  assert.deepEqual(
+    [agent.lines(), agent.losses()],
+    [["header", "1"], ["a2.log unknown: gone before it was opened"]],
+  );
+});

@@ -201,6 +201,12 @@ export class NameEvidence {
   /** A matching file that a scan does not open is open already, is ignored, or is no regular file. */
   #checkUnopened(file: TrackedFile): void {
     const { path, lastEvent } = file;
+    // `app2.log` waits for a truncation while it looks like a copy of `app.log`. It may still be a log of its own.
+    const mayBeCopy = this.#streams
+      .path(path)
+      ?.streams.some(({ checkpoint, location }) => checkpoint === undefined && location === "rotated");
+    if (mayBeCopy === true && file.state === "named" && file.arrival === "created" && this.#isOwed(file))
+      return;
     const isSkipped = this.#context.matches(path) && mayExist(path);
     this.#drain();
     if (file.lastEvent !== lastEvent) return;
