@@ -9,6 +9,7 @@ import { msOf } from "../files/times.ts";
 import {
   FileRegistry,
   followPaths,
+  HeldFiles,
   PathOwners,
   type ScanQueue,
   type SourceContext,
@@ -137,7 +138,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
         { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
         checkpoint.offset,
       ),
-    held: deps.heldOf?.(name),
+    held: resources.use(deps.heldOf?.(name) ?? new HeldFiles()),
     standbyPods: deps.standbyPods,
     onFound: (checkpoint) =>
       deps.ledger.found(

@@ -11,6 +11,7 @@ import type { Backlog } from "../stop-goal.ts";
 import type { InputTask, Sender, TaskStatus } from "../task.ts";
 import type { Hint, HintTarget, Watcher } from "./discovery/watcher.ts";
 import type { PodCache } from "./metadata/pod-cache.ts";
+import { holdForNextTask } from "./scan/hand-over.ts";
 import { type ScheduledTask, Scheduler, type TaskScheduler, TICK_MIN_MS } from "./scheduler.ts";
 import { progressOf, rotatedOf, tailStatus } from "./status.ts";
 import { TailSource } from "./tail-source.ts";
@@ -219,6 +220,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
       if (!options.signal.aborted) throw error;
       logger.warn("task stopped before everything was acknowledged; unacknowledged lines will be resent");
     }
+    if (options.drain && deps.held !== undefined) holdForNextTask(deps.held, this.source.streams);
     this.source.close();
     this.#leave?.();
     await deps.checkpoints.persisted();

@@ -31,7 +31,7 @@ const AT_ONCE = { drain: false, signal: AbortSignal.abort() };
 export interface LifeOptions extends PlatformOptions {
   /** Without it, the tasks get no barrier until the agent stops. */
   readonly store?: ModelStore | undefined;
-  readonly held?: HeldFiles | undefined;
+  readonly held?: HeldFiles;
   readonly dataDir: string;
   readonly chunkPoolBytes: number;
   readonly openFilesMax: number;
@@ -192,7 +192,6 @@ export class AgentLife {
     await this.rest();
     this.#force.abort("SIGTERM");
     await this.finish(exited);
-    this.#options.held?.[Symbol.dispose]();
     return await exited;
   }
 

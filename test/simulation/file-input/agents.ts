@@ -3,6 +3,7 @@ import { errorCode } from "../../../base/errors.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { Random } from "../../../base/random.ts";
 import type { RunOutcome } from "../../../logagent/control/run-outcome.ts";
+import { HeldFiles } from "../../../logagent/inputs/file/public.ts";
 import type { Sender } from "../../../logagent/inputs/task.ts";
 import { dataPath } from "../../../logagent/state/data-files.ts";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
@@ -141,9 +142,15 @@ export abstract class Agents {
     this.entry = undefined;
   }
 
-  async changeTopic(): Promise<void> {
-    await this.removeEntry();
+  async changeTopic({ inPlace = false }: { readonly inPlace?: boolean } = {}): Promise<void> {
     this.#topic = this.#topic === "t" ? "u" : "t";
+    if (inPlace && this.entry !== undefined) {
+      const entry = { ...this.entry, topic: this.#topic };
+      await this.ending(() => this.addEntry(entry));
+      this.entry = entry;
+      return;
+    }
+    await this.removeEntry();
     await this.start();
   }
 
@@ -258,7 +265,7 @@ export abstract class Agents {
     life = await AgentLife.begin({
       ...(inotify && { inotify, isExt4: !hasImage }),
       ...edges,
-      held: this.#standby?.takeOver(),
+      held: this.#standby?.takeOver() ?? new HeldFiles(),
       disk: this.dataDisk.forProcess(),
       dataDir: this.dataDisk.dataDir,
       logs: history.world.folder,

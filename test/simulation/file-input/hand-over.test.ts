@@ -85,6 +85,11 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
         }
       });
 
+    test("keeps a log that is deleted between two tasks of a changed entry", async () => {
+      const ops = [...shipped, ...settle, { op: "change topic", inPlace: true } as const, append, remove];
+      await assertNothingLost({ delivery, ops });
+    });
+
     test("keeps a log that is deleted at any call of the first scan", async () => {
       for (let afterCalls = 0; afterCalls < 30; afterCalls += 2)
         await assertNothingLost({

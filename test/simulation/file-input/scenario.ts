@@ -210,7 +210,9 @@ type AgentOperation =
   | Op<"poll", { ms: number; during: readonly FileOperation[]; afterCalls: number }>
   /** Time passes without a poll. */
   | Op<"wait" | "jump clock", { ms: number }>
-  | Op<"start" | "stop" | "remove entry" | "change topic" | "fill data disk" | "free data disk">
+  | Op<"start" | "stop" | "remove entry" | "fill data disk" | "free data disk">
+  /** `inPlace` replaces the entry with one config. Otherwise it is removed first. */
+  | Op<"change topic", { inPlace: boolean }>
   /** The standby, which starts if there is none, scans once. The next start makes it the agent. */
   | Op<"stand by" | "kill standby">
   /** A part of the agent's state (default: the disk buffer) is unreadable during a start, unless an agent runs, and `polls` polls. */

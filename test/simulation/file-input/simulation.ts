@@ -190,7 +190,7 @@ class Simulation {
       case "remove entry":
         return agents.removeEntry();
       case "change topic":
-        return agents.changeTopic();
+        return agents.changeTopic(op);
       case "change rules":
         return agents.changeRules(op.rules ?? {});
       case "new agent id":

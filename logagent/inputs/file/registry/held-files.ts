@@ -19,7 +19,7 @@ export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
 
 type Checkpoints = Pick<CheckpointStore, "get" | "find" | "ofPath">;
 
-/** The files that a standby keeps open for one sink, so that they survive their deletion until a task takes them. See ADR 17. */
+/** The files that a standby or a replaced task keeps open for one sink, so that they survive their deletion until a task takes them. See ADR 17. */
 export class HeldFiles implements Disposable {
   /**
    * The file IDs of released files that no process has open any more. An agent that closed one just before the standby did takes
@@ -52,8 +52,8 @@ export class HeldFiles implements Disposable {
     );
   }
 
-  add({ fd, stats }: OpenedFile, logPath: string): void {
-    this.#files.set(fileKeyOf(stats), { fd, stats, logPath, wasKnown: false });
+  add(file: HeldFile): void {
+    this.#files.set(fileKeyOf(file.stats), file);
   }
 
   /** From now on, the entry's task finds its new files. */

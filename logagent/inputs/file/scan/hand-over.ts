@@ -1,11 +1,11 @@
-// A task's side of the hand-over. Of the files that the standby holds for its entry:
+// A task's side of the hand-over. Of the files that a standby or an earlier task has left open for its entry:
 //
 //   the file is                       result
 //   at its path, or renamed and known the scan finds it
 //   renamed, without a checkpoint     it gets one, by which the search finds it
 //   deleted                           the task takes the descriptor, and ships from the checkpoint or from the start
 
-import { fstatSync } from "node:fs";
+import { fstatSync, openSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
@@ -14,6 +14,7 @@ import { currentPath } from "../../../files/open.ts";
 import { Probe } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
+import { EXCLUDED } from "../discovery/owners.ts";
 import { checkpointOfHeld, type HeldFile, type HeldFiles } from "../registry/held-files.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
@@ -47,6 +48,29 @@ export function releaseHeldFiles(held: HeldFiles, streams: Streams, racedPaths: 
     if (racedPaths.has(file.logPath) || fstatSync(file.fd).nlink === 0) streams.context.timing.searchSoon();
     else held.release(file);
   }
+}
+
+/** Call this before a task closes its files. A file may be deleted before the next task has opened it. */
+export function holdForNextTask(held: HeldFiles, { context, files }: Streams): void {
+  const { owners, registry, volumes, stopGoal } = context.deps;
+  if (volumes !== undefined || stopGoal?.() !== undefined) return;
+  const wanted = [...files.values()]
+    .filter(
+      (file) =>
+        !file.isNameless &&
+        !held.has(file.checkpoint) &&
+        (owners.ownerOf(file.stream.logPath) ?? EXCLUDED) !== EXCLUDED,
+    )
+    .sort((a, b) => b.mtimeMs - a.mtimeMs);
+  for (const { fd, stream } of wanted.slice(0, Math.max(0, registry.descriptors.free - held.size)))
+    unlessSystemError(() =>
+      held.add({
+        stats: statOpenFile(fd),
+        fd: openSync(`/proc/self/fd/${fd}`, "r"),
+        logPath: stream.logPath,
+        wasKnown: true,
+      }),
+    );
 }
 
 function heldFor(held: HeldFiles, { context }: Streams): readonly HeldFile[] {

@@ -39,7 +39,7 @@ export async function holdFiles(
     if (held.has(file.stats) || !held.covers(entry.path)) continue;
     const opened = held.size < filesMax ? openAgain(file, context.openLimits) : undefined;
     if (opened === undefined) leftOut += 1;
-    else if (opened.kind === "open") held.add(opened, file.logPath);
+    else if (opened.kind === "open") held.add({ ...opened, logPath: file.logPath, wasKnown: false });
   }
   return leftOut;
 }

@@ -63,7 +63,7 @@ export interface TailDeps {
   /** Decides which entry ships a file. Call `followPaths` with the whole config before its tasks start or stop. */
   readonly owners: PathOwners;
   readonly registry: FileRegistry;
-  /** Set if this process began as a standby. */
+  /** Undefined: no file stays open between two tasks. */
   readonly held?: HeldFiles | undefined;
   /** The standby has held a file that the last agent never opened, and may have reported as a possible loss. */
   readonly onFound?: ((checkpoint: Checkpoint) => void) | undefined;
