@@ -25,6 +25,9 @@ import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
 import { readPreceding, type Shipment } from "./read-chunk.ts";
 
+/** A file waits this long to learn whether rows before it are lost. Then they count as lost. */
+const UNSURE_WAIT_MS = 60_000;
+
 /**
  * Carries a container's unfinished line from a rotated file to the next. The next file skips joined rows only once their
  * record is acknowledged, so a crash loses neither half. Checkpoints hold offsets and a hash for this, and no text.
@@ -178,12 +181,20 @@ export class RotatedLines {
     const { checkpoint, stream } = shipment;
     if (!this.#protectsRows(shipment)) return false;
     if (checkpoint.followsLoss === true) return true;
-    // A file that was empty when last seen has no place in the order.
-    const unordered = [...this.#streams.context.deps.checkpoints.ofPath(stream.logPath)].filter(
-      ({ startedAtMs, foundAtMs = 0 }) =>
-        startedAtMs === undefined &&
-        foundAtMs >= (previous?.foundAtMs ?? 0) &&
-        foundAtMs < (checkpoint.foundAtMs ?? Number.POSITIVE_INFINITY),
+    const { checkpoints, clock } = this.#streams.context.deps;
+    // An archive that seems to be growing may turn out to be damaged.
+    const { unsureSinceMs } = stream.path;
+    if (unsureSinceMs !== undefined)
+      return clock.monotonicMs() - unsureSinceMs >= UNSURE_WAIT_MS || undefined;
+    // Such an archive has no place in the order, nor has a file that was empty when last seen.
+    const mayBeBetween = (one: Checkpoint) => {
+      const { startedAtMs, foundAtMs = 0 } = one;
+      if (foundAtMs >= (checkpoint.foundAtMs ?? Number.POSITIVE_INFINITY))
+        return one.isCompressed === true && hasLoss(one);
+      return startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0);
+    };
+    const unordered = [...checkpoints.ofPath(stream.logPath)].filter(
+      (one) => one !== checkpoint && mayBeBetween(one),
     );
     const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
     const isEmptyAfterLoss = (one: Checkpoint) => one.followsLoss === true && one.seen === 0;

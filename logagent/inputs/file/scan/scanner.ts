@@ -117,6 +117,10 @@ export class Scanner {
       deps.checkpoints.markApplied(entry.path, atMs);
       this.#isMarked = true;
     }
+    for (const name of this.#racedScans.keys()) {
+      const path = racedPaths.has(name) ? undefined : streams.path(name);
+      if (path !== undefined) path.unsureSinceMs = undefined;
+    }
     this.#racedScans = new Map(
       racedPaths.values().map((path) => [path, (this.#racedScans.get(path) ?? 0) + 1]),
     );
@@ -267,6 +271,8 @@ export class Scanner {
 
   /** No search of this path may ever be sure, so its open files proceed without one. */
   #stopWaiting(logPath: string): void {
+    const path = this.#streams.path(logPath);
+    if (path !== undefined) path.unsureSinceMs ??= this.#context.deps.clock.monotonicMs();
     for (const { stream } of this.#streams.filesAt(logPath))
       stream.pendingSearch &&= { ...stream.pendingSearch, waitsUntilMs: undefined };
   }

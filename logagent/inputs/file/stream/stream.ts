@@ -167,6 +167,8 @@ export interface ShipmentState {
 
 /** The streams that were written at one path, oldest first. They are opened and read in this order. */
 export class LogPath {
+  /** Since when its files are read although no search has been sure of them, in monotonic milliseconds. */
+  unsureSinceMs: number | undefined;
   readonly name: string;
   /** Since when another task has had one of its streams open, in monotonic milliseconds. */
   handoverSinceMs: number | undefined;
