@@ -25,6 +25,8 @@ export type Added = number | "exhausted" | "failed";
 export interface Inotify {
   /** Reports each name that is added to or removed from a directory, and no writes. */
   watchNames(folder: string): Added;
+  /** Reports when a directory is renamed, besides what an existing watch of it reports. */
+  watchMove(folder: string): Added;
   /** Reports the next change of an open file, and then ends. */
   watchOnce(fd: number): Added;
   remove(watch: number): void;
@@ -45,6 +47,7 @@ const IN = {
   MOVE_SELF: 0x800,
   Q_OVERFLOW: 0x4000,
   ONLYDIR: 0x1000000,
+  MASK_ADD: 0x20000000,
   ISDIR: 0x40000000,
   ONESHOT: 0x80000000,
 } as const;
@@ -86,6 +89,7 @@ export async function openInotify(): Promise<Inotify> {
 
   return {
     watchNames: (folder) => add(folder, NAMES | IN.MOVE_SELF | IN.ONLYDIR),
+    watchMove: (folder) => add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.ATTRIB | IN.MOVE_SELF | IN.ONESHOT),
     remove: (watch) => void removeWatch(fd, watch),
     read() {

@@ -198,3 +198,39 @@ test("a new log that waits because it looks like a copy is not deleted silently"
     [["header", "1"], ["a2.log unknown: gone before it was opened"]],
   );
 });
+
+test("a dated log beside an undated one is not deleted silently", async (t) => {
+  const agent = await start(t, { before: "echo 1 > a.log" });
+  await agent.run("echo 2 > a-2027-01-01.log; rm a-2027-01-01.log");
+  assert.deepEqual(agent.losses(), ["a-2027-01-01.log unknown: gone before it was opened"]);
+});
+
+test("a log is found at once after a directory above it was replaced", async (t) => {
+  const agent = await start(t, {
+    entries: [{ path: "x/y/*.log" }],
+    before: "mkdir -p x/y; echo 1 > x/y/a.log",
+  });
+  await agent.run("mv x old; mkdir -p x/y; echo 2 > x/y/b.log", { polls: 1 });
+  await agent.run("rm x/y/b.log");
+  assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+});
+
+for (const bytes of [0, 30])
+  test(`the rest of a line is masked after an unseen archive that is cut to ${bytes} bytes`, async (t) => {
+    const row = (text: string) => `echo 2027-01-01T00:00:00Z stdout ${text} >> 0.log`;
+    const rotate = (number: number) => `mv 0.log 0.log.20270101-00000${number}; sleep 0.02`;
+    const entry = {
+      path: "*.log",
+      container: "cri" as const,
+      redact: [{ pattern: "token=\\w+", replacement: "***" }],
+    };
+    const agent = await start(t, { entries: [entry], before: row("F first") });
+    const damage = `gzip *2; truncate -s ${bytes} *.gz`;
+    await agent.run(
+      [rotate(1), row("P token=abc"), rotate(2), damage, row("F def"), row("F last")].join("; "),
+      { polls: 20 },
+    );
+    // Until then, the archive may still be growing.
+    await agent.run("sleep 10.1", { polls: 20 });
+    assert.deepEqual(agent.lines(), ["first", "***", "last"]);
+  });

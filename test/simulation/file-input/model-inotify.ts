@@ -29,6 +29,11 @@ export class ModelInotify implements Inotify {
     return real.existsSync(folder) ? this.#add(folder) : "failed";
   }
 
+  /** No step renames a directory above the logs. */
+  watchMove(): Added {
+    return "failed";
+  }
+
   watchOnce(fd: number): Added {
     const inode = this.#world.byRealIno(real.fstatSync(fd, { bigint: true }).ino);
     return inode === undefined ? "failed" : this.#add(inode);

@@ -1,3 +1,4 @@
+import { dirname } from "node:path";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
@@ -48,6 +49,8 @@ interface Folder {
   readonly path: string;
   readonly targets: Set<HintTarget>;
   watch?: number | undefined;
+  /** The watches of the directories above it. A rename of one takes it from its path. */
+  above?: number[] | undefined;
   /** Whether its watch reports every change of the names at its path, as of that version of the mount table. */
   coverage?: { readonly isComplete: boolean; readonly mounts: number } | undefined;
 }
@@ -70,6 +73,7 @@ export class Watcher {
   readonly #ofTarget = new Map<HintTarget, Set<string>>();
   /** By watch descriptor. Several paths may lead to one directory. */
   readonly #foldersOf = new Map<number, Set<Folder>>();
+  readonly #foldersBelow = new Map<number, Set<Folder>>();
   readonly #filesOf = new Map<number, Set<() => void>>();
   /** The first halves of the latest renames. */
   #renames: readonly { readonly cookie: number; readonly folder: Folder }[] = [];
@@ -184,11 +188,26 @@ export class Watcher {
     if (typeof watch === "string") return false;
     folder.watch = watch;
     getOrCompute(this.#foldersOf, watch, () => new Set()).add(folder);
+    this.#watchAbove(folder);
     if (folder.targets.size > 1) notify(folder, { kind: "names", path: folder.path });
     return true;
   }
 
+  /** Not needed if its targets get the hints about its parent. */
+  #watchAbove(folder: Folder): void {
+    if (this.#folders.get(dirname(folder.path))?.targets.isSupersetOf(folder.targets) === true) return;
+    folder.above = [];
+    for (let path = dirname(folder.path); path !== dirname(path); path = dirname(path)) {
+      const watch = this.#inotify?.watchMove(path);
+      if (typeof watch !== "number") continue;
+      folder.above.push(watch);
+      getOrCompute(this.#foldersBelow, watch, () => new Set()).add(folder);
+    }
+  }
+
   #stop(folder: Folder): void {
+    for (const watch of folder.above ?? []) this.#release(this.#foldersBelow, watch, folder);
+    folder.above = undefined;
     if (folder.watch !== undefined) this.#release(this.#foldersOf, folder.watch, folder);
     folder.watch = undefined;
     folder.coverage = undefined;
@@ -205,7 +224,7 @@ export class Watcher {
     const users = usersOf.get(watch);
     if (users?.delete(user) !== true || users.size > 0) return;
     usersOf.delete(watch);
-    this.#inotify?.remove(watch);
+    if (!this.#foldersOf.has(watch) && !this.#foldersBelow.has(watch)) this.#inotify?.remove(watch);
   }
 
   readonly #onReadable = (): void => {
@@ -238,12 +257,16 @@ export class Watcher {
         const path = `${folder.path === "/" ? "" : folder.path}/${name}`;
         this.#followRename(folder, event);
         notify(folder, { kind: "name", path, change, isFolder, cookie });
-      } else {
-        this.#stop(folder);
-        notify(folder, { kind: "names", path: folder.path });
-      }
+      } else this.#leftPath(folder);
     }
+    if (event.kind === "name") return;
+    for (const folder of this.#foldersBelow.get(event.watch) ?? []) this.#leftPath(folder);
     this.#endFileWatch(event.watch);
+  }
+
+  #leftPath(folder: Folder): void {
+    this.#stop(folder);
+    notify(folder, { kind: "names", path: folder.path });
   }
 
   /** The targets of a file's old directory join its new one, until their next `watch()`. */

@@ -254,9 +254,11 @@ export class NameEvidence {
   }
 
   /** A file that appears under a rotated name of a log is that log's copy or backup. The search compares its bytes. */
-  #isOwed({ logPath }: TrackedFile): boolean {
+  #isOwed({ logPath, state }: TrackedFile): boolean {
+    // `app-2027-01-01.log` may be a log of its own beside `app.log`, and a deleted file can't be compared.
     const isLog = (log: string) =>
-      this.#hasCheckpoint(log) || (this.#context.matches(log) && statOf(log) !== undefined);
+      (state !== "deleted" || logPath.startsWith(log)) &&
+      (this.#hasCheckpoint(log) || (this.#context.matches(log) && statOf(log) !== undefined));
     // A new config may have given the path to an entry that never got the events.
     const isSelected = !this.#context.isForeign(logPath) || this.#newOwnerOf(logPath) !== undefined;
     return isSelected && !unambiguousActivePaths(logPath).some(isLog);
