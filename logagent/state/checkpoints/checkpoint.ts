@@ -132,6 +132,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly followsTruncation?: boolean;
   /** The stream before this one has a loss record. This field outlasts that stream's checkpoint. */
   readonly followsLoss?: boolean;
+  /** A file after this one was gone before it was opened. */
+  readonly precedesLoss?: boolean;
   /** The bytes before `to` were waiting for `topic` while the entry selected their container. Absent once they are acknowledged. */
   readonly selected?: { readonly to: number; readonly topic: string };
   /** The writer reused this name and truncated the file. The content dates from this time, not from the btime. */

@@ -108,7 +108,7 @@ export const EXCEPTIONS = {
     "a container's first line after a lost file": ({ original }, history, offset) =>
       history.settings.isContainer &&
       offset === original.events[0]?.offset &&
-      (followsLostFile(original, history) || history.logsWithMissedFiles.has(original.log)),
+      followsLostFile(original, history),
   },
 
   /** A file arrives after a newer one of its log. */
@@ -162,12 +162,13 @@ function looksLikeGrowth(content: Content, history: History): boolean {
   return isReplaced;
 }
 
-/** The file with its log's previous line, or one after that, is gone and has no archive. */
+/** The file with its log's previous line, or one after that, is gone and has no archive. Or a file may have been missed since. */
 function followsLostFile({ log, number }: Content, history: History): boolean {
   const older = history.world.contents
     .slice(0, number)
     .filter((one) => one.log === log && one.copyOf === undefined);
   const last = older.findLastIndex(({ events }) => events.length > 0);
+  if ((older[last]?.number ?? 0) < (history.contentsAtMissedFile.get(log) ?? 0)) return true;
   const isGone = (one: Content) => history.of(one).unreachableAt !== undefined;
   const hasArchive = (one: Content) =>
     history.copiesOf(one).some((copy) => copy.source?.kind === "compressed" && !isGone(copy));

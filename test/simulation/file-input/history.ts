@@ -81,8 +81,8 @@ export interface Trace {
  * crashed. Nothing here comes from the agent's state or from its checkpoints.
  */
 export class History implements FsWatcher {
-  /** The logs with a loss record for a file that may have come and gone. The oracle checks that it may have. */
-  readonly logsWithMissedFiles = new Set<string>();
+  /** By log: the number of contents at its last loss record for a file that may have come and gone. */
+  readonly contentsAtMissedFile = new Map<string, number>();
   readonly world: World;
   readonly settings: Settings;
   readonly unobserved: UnobservedChanges;

@@ -68,7 +68,7 @@ export class Oracle {
     history.onRelease = (content) => this.#checkRelease(content);
     watchLosses((loss, stream) => {
       this.#scopes.set(keyOf(loss), scopeOf(loss, stream, history));
-      if (loss.reason === MISSED_FILE) history.logsWithMissedFiles.add(loss.path);
+      if (loss.reason === MISSED_FILE) history.contentsAtMissedFile.set(loss.path, this.#contents.length);
     });
   }
 

@@ -180,7 +180,10 @@ export class Watcher {
   /** Returns whether the directory has got a new watch. */
   #start(folder: Folder): boolean {
     const watch = this.#inotify?.watchNames(folder.path) ?? "failed";
-    if (watch === folder.watch) return false;
+    if (watch === folder.watch) {
+      this.#watchAbove(folder);
+      return false;
+    }
     // The queue may still have events of the directory that was at the path.
     if (folder.watch !== undefined) this.drain();
     this.#stop(folder);
@@ -195,6 +198,7 @@ export class Watcher {
 
   /** Not needed if its targets get the hints about its parent. */
   #watchAbove(folder: Folder): void {
+    if (folder.above !== undefined) return;
     if (this.#folders.get(dirname(folder.path))?.targets.isSupersetOf(folder.targets) === true) return;
     folder.above = [];
     for (let path = dirname(folder.path); path !== dirname(path); path = dirname(path)) {

@@ -107,9 +107,9 @@ export class RotatedLines {
       if (startPosition !== undefined && isAtEnd)
         this.#streams.dispatch(checkpoint, { kind: "lineContinued", startPosition });
     }
-    const followsLoss = this.#followsLoss(shipment, previous);
-    if (followsLoss === undefined) return false;
-    if (followsLoss) this.#beginAfterLoss(checkpoint);
+    const rows = this.#rowsBefore(shipment, previous);
+    if (rows === "undecided") return false;
+    if (rows === "lost") this.#beginAfterLoss(checkpoint);
     else if (checkpoint.startPosition?.log?.afterLoss !== undefined && !this.#protectsRows(shipment))
       this.#streams.dispatch(checkpoint, {
         kind: "lineContinued",
@@ -176,31 +176,29 @@ export class RotatedLines {
     });
   }
 
-  /** Whether the rules must assume that rows are missing between `previous` and this file. Undefined until a search has told. */
-  #followsLoss(shipment: Shipment, previous: Checkpoint | undefined): boolean | undefined {
+  /** What the rules must assume about the rows between `previous` and this file. A search ends the state `undecided`. */
+  #rowsBefore(shipment: Shipment, previous: Checkpoint | undefined): "intact" | "lost" | "undecided" {
     const { checkpoint, stream } = shipment;
-    if (!this.#protectsRows(shipment)) return false;
-    if (checkpoint.followsLoss === true) return true;
+    if (!this.#protectsRows(shipment)) return "intact";
     const { checkpoints, clock } = this.#streams.context.deps;
+    const followsMissedFile =
+      previous === undefined
+        ? checkpoints.newestLosses.some(
+            ({ path, reason }) => path === stream.logPath && reason === "gone before it was opened",
+          )
+        : previous.precedesLoss === true;
+    if (checkpoint.followsLoss === true || followsMissedFile) return "lost";
     // An archive that seems to be growing may turn out to be damaged.
     const { unsureSinceMs } = stream.path;
     if (unsureSinceMs !== undefined)
-      return clock.monotonicMs() - unsureSinceMs >= UNSURE_WAIT_MS || undefined;
-    // Such an archive has no place in the order, nor has a file that was empty when last seen.
-    const mayBeBetween = (one: Checkpoint) => {
-      const { startedAtMs, foundAtMs = 0 } = one;
-      if (foundAtMs >= (checkpoint.foundAtMs ?? Number.POSITIVE_INFINITY))
-        return one.isCompressed === true && hasLoss(one);
-      return startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0);
-    };
-    const unordered = [...checkpoints.ofPath(stream.logPath)].filter(
-      (one) => one !== checkpoint && mayBeBetween(one),
-    );
-    const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
+      return clock.monotonicMs() - unsureSinceMs < UNSURE_WAIT_MS ? "undecided" : "lost";
+    const older = [...checkpoints.ofPath(stream.logPath)]
+      .filter((one) => mayBeBetween(one, previous, checkpoint))
+      .concat(previous ?? []);
     const isEmptyAfterLoss = (one: Checkpoint) => one.followsLoss === true && one.seen === 0;
-    const older = unordered.concat(previous ?? []);
-    if (older.some((one) => hasLoss(one) || isEmptyAfterLoss(one))) return true;
-    return older.some(isMissing) ? undefined : false;
+    if (older.some((one) => hasLoss(one) || isEmptyAfterLoss(one))) return "lost";
+    const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
+    return older.some(isMissing) ? "undecided" : "intact";
   }
 
   #protectsRows(shipment: Shipment): boolean {
@@ -239,6 +237,15 @@ async function readTail(file: NamedFile, limits: OpenLimits, abort: Abortable): 
   } finally {
     closeSync(fd);
   }
+}
+
+/** A damaged archive has no place in the order, nor has a file that was empty when last seen. */
+function mayBeBetween(one: Checkpoint, previous: Checkpoint | undefined, next: Checkpoint): boolean {
+  const { startedAtMs, foundAtMs = 0 } = one;
+  if (one === next) return false;
+  if (foundAtMs >= (next.foundAtMs ?? Number.POSITIVE_INFINITY))
+    return one.isCompressed === true && hasLoss(one);
+  return startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0);
 }
 
 function hasLoss({ account }: Checkpoint): boolean {

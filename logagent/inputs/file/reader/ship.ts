@@ -144,9 +144,9 @@ async function shipChunk(
     const precedingBytes = encodings.pipelineOf(shipment).precedingBytes(cursor.position);
     if (precedingBytes > 0) preceding = rotatedLines.preceding(shipment, precedingBytes);
     if (file.stream !== stream) return "replaced";
-    const mayBeEarlier = !needsHead && precedingBytes === 0;
+    const mayUseReadAhead = !needsHead && precedingBytes === 0;
     read =
-      (mayBeEarlier && takeReadAhead(shipment, chunk.bytes, streams)) ||
+      (mayUseReadAhead && takeReadAhead(shipment, chunk.bytes, streams)) ||
       (await readChunk(shipment, chunk.bytes, streams));
   } finally {
     file.release();

@@ -183,6 +183,8 @@ export type StreamEvent =
   | { readonly kind: "predecessorTruncated" }
   /** The stream before it at its path has got a loss record. */
   | { readonly kind: "predecessorLost" }
+  /** The next file of its path was gone before it was opened. */
+  | { readonly kind: "successorMissed" }
   | { readonly kind: "deleted" }
   /** Whether a program may still have the stream's deleted file open. */
   | { readonly kind: "writerPresent" | "writerGone" }
@@ -301,6 +303,10 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
 
     case "predecessorTruncated":
       changes.followsTruncation = true;
+      return;
+
+    case "successorMissed":
+      changes.precedesLoss = true;
       return;
 
     case "predecessorLost":

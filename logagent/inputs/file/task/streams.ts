@@ -180,10 +180,13 @@ export class Streams {
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
-  /** A file of this path is gone unread. Any stream that has not started may follow it. */
+  /** A file of this path is gone unread. Any stream that has not started may follow it, or one that is yet to come. */
   noteMissedFile(name: string): void {
-    for (const { checkpoint, sentTo } of this.#paths.get(name)?.streams ?? [])
-      if (checkpoint !== undefined && sentTo === 0) this.dispatch(checkpoint, { kind: "predecessorLost" });
+    const known = [...this.context.deps.checkpoints.ofPath(name)];
+    const unsent = known.filter((one) => this.sentTo(one) === 0);
+    for (const checkpoint of unsent) this.dispatch(checkpoint, { kind: "predecessorLost" });
+    const [last] = known.sort((a, b) => (b.startedAtMs ?? 0) - (a.startedAtMs ?? 0));
+    if (last !== undefined && !unsent.some(isAtItsPath)) this.dispatch(last, { kind: "successorMissed" });
   }
 
   /** The next stream of its path, and the stream that has replaced it in its file. */

@@ -120,6 +120,15 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
       assert.deepEqual(await stderrOf({ ...settings, inotify: {}, ops }), ["***", "***"]);
     });
 
+    test("is masked if the next file is opened after the report of a missed one", async () => {
+      const later = [
+        [rotate, begin, rotate, deleteRotated, end, stop],
+        [rotate, begin, { op: "delete" } as const, ...polls, end],
+      ];
+      for (const ops of later)
+        assert.deepEqual(await stderrOf({ ...settings, inotify: {}, ops: [...shipped, ...ops] }), ["***"]);
+    });
+
     test("is masked after each of two lost files, while the other stream is silent", async () => {
       const lost = [stop, ...cut, deleteRotated, start, poll, ackAll];
       assert.deepEqual(await stderrOf({ ...settings, ops: [...shipped, ...lost, ...lost] }), ["***", "***"]);
