@@ -4,7 +4,7 @@ import { connect, createServer, type Server } from "node:net";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CodedError, errorCode, ignoreDiskFull } from "../errors.ts";
-import { tryFlock } from "./flock.ts";
+import { type FlockResult, tryFlock } from "./flock.ts";
 
 /** An exclusive lock on a data folder. The kernel releases it when the process dies. */
 export interface FolderLock extends AsyncDisposable {
@@ -44,11 +44,7 @@ export async function lockFolder(folder: string, { isStrict = false } = {}): Pro
   let lock = await tryFlock(fd, "exclusive");
   if (lock.kind === "taken") lock = await sleep(RETRY_DELAY_MS).then(() => tryFlock(fd, "exclusive"));
   if (lock.kind === "taken") throw inUse(folder, { by: "a process in another container" });
-  if (lock.kind === "unavailable" && isStrict)
-    throw new CodedError(
-      "EDATADIR",
-      `Cannot stand by on data directory ${folder}: its lock does not hold across containers (${lock.reason})`,
-    );
+  if (lock.kind === "unavailable" && isStrict) throw weakLock(folder, lock.reason);
 
   await writeFile(ownerPath, JSON.stringify(ownerOf(process.pid)), { mode: 0o600 }).catch(ignoreDiskFull);
   // Go through the descriptor: by then the path may lead to a different folder with a different owner.
@@ -72,12 +68,29 @@ export async function isFolderLocked(folder: string): Promise<boolean> {
   if (await isListening(socketName(await stat(folder, { bigint: true })))) return true;
   const owner = await readOwner(join(folder, OWNER_FILE));
   if (owner !== undefined && isAlive(owner)) return true;
+  return (await probeLock(folder)).kind === "taken";
+}
+
+/** Throws CodedError "EDATADIR" if a lock on the folder would not keep another container out. */
+export async function refuseWeakLock(folder: string): Promise<void> {
+  const lock = await probeLock(folder);
+  if (lock.kind === "unavailable") throw weakLock(folder, lock.reason);
+}
+
+async function probeLock(folder: string): Promise<FlockResult> {
   const fd = openSync(folder, "r");
   try {
-    return (await tryFlock(fd, "shared")).kind === "taken";
+    return await tryFlock(fd, "shared");
   } finally {
     closeSync(fd);
   }
+}
+
+function weakLock(folder: string, reason: string): CodedError {
+  return new CodedError(
+    "EDATADIR",
+    `Cannot stand by on data directory ${folder}: its lock does not hold across containers (${reason})`,
+  );
 }
 
 /** The process that owns the folder, and since when (wall clock). Undefined if no owner is visible from here. */

@@ -5,8 +5,9 @@ import { DEFAULT_SINK, shipsTo, sinksOfEntry } from "../../conf/collect/sink-nam
 import { LazyExactlyOnce, type LazyExactlyOnceDeps } from "../exactly-once/lazy-exactly-once.ts";
 import type { Folders } from "../files/directory-cache.ts";
 import { compileAllowList } from "../files/open.ts";
-import { msOf } from "../files/times.ts";
 import {
+  abandonHeldFiles,
+  EXCLUDED,
   FileRegistry,
   followPaths,
   HeldFiles,
@@ -140,11 +141,8 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
       ),
     held: resources.use(deps.heldOf?.(name) ?? new HeldFiles()),
     standbyPods: deps.standbyPods,
-    onFound: (checkpoint) =>
-      deps.ledger.found(
-        { sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) },
-        msOf(checkpoint.birthtimeNs),
-      ),
+    onFound: (checkpoint, goneAtMs) =>
+      deps.ledger.found({ sink: name, path: checkpoint.path, stream: streamIdOf(checkpoint) }, goneAtMs),
     stopGoal: () => stopGoal,
   });
   const opened = resources.move();
@@ -266,9 +264,13 @@ export function openSupervisor(
       // The queued events are about files that the old config has selected.
       scheduler.watcher?.drain();
       void followPaths(entries.filter(isFileEntry), deps);
+      abandonHeldFiles(deps, ({ logPath }) => (parts.owners.ownerOf(logPath) ?? EXCLUDED) === EXCLUDED);
       parts.held?.follow(parts.owners);
     },
-    onClosed: () => registry.shutDown(),
+    onClosed: () => {
+      abandonHeldFiles(deps, () => true);
+      return registry.shutDown();
+    },
     drainMs: config.shutdown.drainMs,
     clock,
     log: logger,

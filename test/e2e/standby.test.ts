@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
@@ -101,7 +101,14 @@ async function startNode(t: TestContext, delivery: string) {
   };
   node.write("web", "1");
   using client = openClient(endpoint);
-  const entry = { path: logOf("*"), topic, container: "cri", kubernetes: { selector: "app" }, delivery };
+  const entry = {
+    path: logOf("*"),
+    topic,
+    container: "cri",
+    kubernetes: { selector: "app" },
+    ignoreOlderThanSeconds: 3_600,
+    delivery,
+  };
   await client.put(`/logagent/${topic}/collect_config`, JSON.stringify([entry]), t);
   await node.records(1);
   await eventually(
@@ -125,7 +132,10 @@ for (const delivery of ["at-least-once", "exactly-once"])
     process.kill(node.old.pid, "SIGSTOP");
     await eventually(() => assert.match(readFileSync(`/proc/${node.old.pid}/status`, "utf8"), /stopped/));
     const before = state();
+    node.write("ignored", "1");
+    utimesSync(node.logOf("ignored"), 1, 1);
     const standby = await node.standBy();
+    rmSync(node.logOf("ignored"));
     node.write("web", "2");
     node.write("job", "1");
     await eventually(() => assert.ok(holds(standby, node.logOf("job"))), WAIT);

@@ -2,6 +2,7 @@
 
 import { systemClock as clock, sleepUnlessAborted, threadCpuMs } from "../../../base/async/clock.ts";
 import { errorCode, errorMessage } from "../../../base/errors.ts";
+import { refuseWeakLock } from "../../../base/fs/folder-lock.ts";
 import type { Logger } from "../../../base/log/logger.ts";
 import type { AgentConfig } from "../../../conf/agent/config.ts";
 import { configOfSink, sinkNames } from "../../../conf/agent/sinks.ts";
@@ -77,6 +78,7 @@ export class Standby implements AsyncDisposable {
   async #standBy(signal: AbortSignal): Promise<DataFolder | undefined> {
     const { dataDir, http: address } = this.#config;
     const log = this.#log;
+    await refuseWeakLock(dataDir);
     loadHashKey(this.#config);
     await refuseNewerState(this.#config);
     await this.#hold();
@@ -88,7 +90,8 @@ export class Standby implements AsyncDisposable {
     for (;;) {
       await sleepUnlessAborted(clock, PAUSE.ms, { signal });
       if (signal.aborted) return undefined;
-      const folder = await tryLock(dataDir);
+      // One failure to start `flock` must not drop the held files.
+      const folder = await tryLock(dataDir).catch((error: unknown) => this.#fail(error));
       if (folder === undefined) continue;
       log.info({ files: this.#files }, "taking over");
       return folder;
@@ -114,14 +117,20 @@ export class Standby implements AsyncDisposable {
         this.#failure = undefined;
       } catch (error) {
         if (this.#closing.signal.aborted) return;
-        const reason = errorMessage(error);
-        if (reason !== this.#failure) this.#log.error({ reason }, "standby cannot follow the running agent");
-        this.#failure = reason;
+        this.#fail(error);
       }
       tookMs = threadCpuMs() - beganMs;
     }
     for (const sink of this.#sinks.values()) sink.contexts = [];
     await this.#pods.close();
+  }
+
+  /** The standby is unready until its next scan succeeds. */
+  #fail(error: unknown): undefined {
+    const reason = errorMessage(error);
+    const fields = errorCode(error) === undefined ? { err: error } : { reason };
+    if (reason !== this.#failure) this.#log.error(fields, "standby cannot follow the running agent");
+    this.#failure = reason;
   }
 
   async #hold(): Promise<void> {

@@ -3,8 +3,8 @@
 //   gap ──its file and an entry are back──▶ owed again ──the entry's watermark passes the return──▶ removed
 //    │ ◀──────either is gone again────────────┘
 //    └──its checkpoint is removed──▶ final: only an acknowledgment closes it
-import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
-import type { LedgerItem } from "../../state/losses/ledger-item.ts";
+import { type Checkpoint, isDone } from "../../state/checkpoints/checkpoint.ts";
+import { isOfUnopened, type LedgerItem } from "../../state/losses/ledger-item.ts";
 
 interface Facts {
   readonly checkpoint: Checkpoint | undefined;
@@ -24,6 +24,14 @@ export function nextStep(item: LedgerItem, { checkpoint, throughMs, nowMs }: Fac
     if (isForgotten) return "make-final";
     return returnedAtMs === undefined ? "keep" : "reopen";
   }
+  // A deleted file that a standby has kept may be forgotten before the entry's watermark moves.
+  if (
+    checkpoint !== undefined &&
+    isDone(checkpoint) &&
+    checkpoint.account.lost + checkpoint.account.lossesUnknown === 0 &&
+    isOfUnopened(item)
+  )
+    return "remove";
   // A time in the future is from before the clock was set back.
   if (returnedAtMs === undefined || returnedAtMs > nowMs) return "owe-again";
   return throughMs >= returnedAtMs ? "remove" : "keep";

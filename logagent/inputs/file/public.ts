@@ -14,6 +14,7 @@ export { HeldFiles } from "./registry/held-files.ts";
 export { startPruning } from "./registry/pruner.ts";
 export { FileRegistry } from "./registry/registry.ts";
 export { ambiguousProblem, howToShip } from "./scan/ambiguous-files.ts";
+export { abandonHeldFiles } from "./scan/hand-over.ts";
 export { holdFiles } from "./scan/hold.ts";
 export { Scheduler, type TaskScheduler } from "./scheduler.ts";
 export { AckTracker } from "./stream/acks.ts";

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { counted } from "../../../base/text/format.ts";
+import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { GAP_FATES, gapSchema } from "../../../conf/fleet/watermark.ts";
 
 const FILES_LISTED_MAX = 3;
@@ -114,4 +115,9 @@ export function describeItem({
 }: Pick<LedgerItem, "topic" | "reason" | "bytes" | "fileCount">): string {
   const others = fileCount > 1 ? `, and ${counted(fileCount - 1, "more file")}` : "";
   return `topic ${topic}${bytes > 0 ? `, ${counted(bytes, "byte")}` : ""}: ${reason}${others}`;
+}
+
+/** Whether it is about a file that was gone before it was opened. If another version has worded that differently, the gap stays. */
+export function isOfUnopened({ reason }: LedgerItem): boolean {
+  return reason.startsWith(`possible loss (${describeLossReason("gone before it was opened")})`);
 }

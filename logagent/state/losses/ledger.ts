@@ -1,10 +1,9 @@
 import { type ByteRange, bytesIn, subtract, union } from "../../../base/byte-ranges.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import { clipped } from "../../../base/text/format.ts";
-import { describeLossReason } from "../../../conf/diagnostics/loss-reasons.ts";
 import { acknowledgmentOf, covers } from "../../../conf/fleet/verdict.ts";
 import type { Acknowledgment, Gap } from "../../../conf/fleet/watermark.ts";
-import { type ItemSource, type LedgerItem, merged, mergeItems } from "./ledger-item.ts";
+import { type ItemSource, isOfUnopened, type LedgerItem, merged, mergeItems } from "./ledger-item.ts";
 
 /** Beyond these limits items are merged, and only an acknowledgment closes a merged item. */
 export const ITEMS_MAX = { closable: 20_000, final: 256 } as const;
@@ -123,14 +122,13 @@ export class Ledger {
   }
 
   /** A file that was gone before an agent opened it has a stream after all. Its gap closes when that stream is delivered. */
-  found({ sink, path, stream }: Pick<ItemSource, "sink" | "path" | "stream">, createdAtMs: number): void {
-    const cause = describeLossReason("gone before it was opened");
+  found({ sink, path, stream }: Pick<ItemSource, "sink" | "path" | "stream">, goneAtMs: number): void {
     const item = [...(this.#items.get(path) ?? [])].find(
       (one) =>
         one.source?.sink === sink &&
         one.closesBy === undefined &&
-        one.firstNoticedMs >= createdAtMs &&
-        one.reason.includes(cause),
+        one.firstNoticedMs >= goneAtMs &&
+        isOfUnopened(one),
     );
     if (item?.source === undefined) return;
     // It has an item for each topic of its routes.

@@ -40,6 +40,7 @@ export abstract class Agents {
   current: AgentLife | undefined;
   /** What the agent reported at the last clean stop. */
   outcome: RunOutcome | undefined;
+  gapsAtStop = 0;
   protected readonly options: AgentsOptions;
   /** The entry that the running agent has. */
   entry: ModelEntry | undefined;
@@ -100,6 +101,7 @@ export abstract class Agents {
     if (!this.#isDiskFull) this.options.history.stopping();
     await this.ending(async (life) => {
       this.outcome = await life.stop();
+      this.gapsAtStop = life.runtime.ledger.gaps.length;
     });
     if (this.#isDiskFull) this.#crashed();
     else this.options.history.stopped();

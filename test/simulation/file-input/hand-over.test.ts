@@ -85,6 +85,41 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
         }
       });
 
+    test("holds the watermark for a new log that is deleted during the first scan", async () => {
+      const [write, , , removal] = shortPod;
+      for (let afterCalls = 0; afterCalls < 14; afterCalls += 2) {
+        const ops = [
+          ...shipped,
+          ...settle,
+          standBy,
+          stop,
+          write,
+          standBy,
+          { op: "wait", ms: 5_000 } as const,
+          start,
+          { op: "poll" as const, during: [removal], afterCalls },
+        ];
+        await assertNothingLost({ delivery, barriers: "urgent", ops });
+      }
+    });
+
+    test("closes only the gaps of the files that it delivers", async () => {
+      const gapsAfter = async (...ops: readonly Operation[]) =>
+        (
+          await simulate({
+            delivery,
+            inotify: {},
+            barriers: "periodic",
+            ops: [...shipped, ...settle, standBy, ...ops],
+          })
+        ).gaps;
+      const unheld = shortPod.slice(2);
+      assert.equal(await gapsAfter(...shortPod, poll, poll, stop), 0);
+      assert.equal(await gapsAfter(...unheld, ...shortPod, poll, poll, stop), 1);
+      assert.equal(await gapsAfter(...unheld, ...shortPod.slice(0, 2), stop, ...unheld), 1);
+      assert.equal(await gapsAfter(stop, ...shortPod, start, stop), 1);
+    });
+
     test("keeps a log that is deleted between two tasks of a changed entry", async () => {
       const ops = [...shipped, ...settle, { op: "change topic", inPlace: true } as const, append, remove];
       await assertNothingLost({ delivery, ops });

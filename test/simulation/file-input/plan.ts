@@ -249,7 +249,6 @@ export function lostHalvesScenarioOf(seed: number, delivery: Settings["delivery"
   return { ...scenario, ops };
 }
 
-/** The item that a number in [0, 1) selects. */
 /** Two upgrades, while short-lived logs come and go. The standby sees each new file, and may be killed before or after it takes over. */
 export function handOverScenarioOf(
   seed: number,
@@ -304,6 +303,7 @@ export function handOverScenarioOf(
   };
 }
 
+/** The item that a number in [0, 1) selects. */
 export function pick<T>(items: readonly T[], at: number): T {
   return items[Math.floor(at * items.length)] as T;
 }

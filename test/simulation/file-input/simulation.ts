@@ -45,6 +45,8 @@ export interface Outcome {
   /** What happened, a line each. */
   readonly transcript: readonly string[];
   readonly exceptionsUsed: readonly string[];
+  /** The gaps in the ledger at the last clean stop. */
+  readonly gaps: number;
   /** The disk at each point where an agent could look at it. Empty unless requested. */
   readonly snapshots: readonly object[];
   readonly contents: number;
@@ -125,6 +127,7 @@ class Simulation {
         snapshots: this.#snapshots ?? [],
       },
       exceptionsUsed: [...this.#oracle.exceptionsUsed, ...this.#agents.records.exceptionsUsed],
+      gaps: this.#agents.gapsAtStop,
       contents: world.contents.length,
       deliveries: this.#agents.sink.deliveryCount,
       losses: this.#oracle.losses.length,

@@ -13,6 +13,7 @@ import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
 
 export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
   readonly logPath: string;
+  readonly owner: Pick<Checkpoint, "entry" | "topic">;
   /** It has had a checkpoint. If it has none any more, it is finished. */
   wasKnown: boolean;
 }
@@ -105,7 +106,6 @@ export class HeldFiles implements Disposable {
   /** Call this with each config that this process runs. */
   follow(owners: PathOwners): void {
     this.#owners = owners;
-    this.releaseUnowned(owners);
   }
 
   [Symbol.dispose](): void {

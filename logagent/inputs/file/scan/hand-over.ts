@@ -13,40 +13,62 @@ import { contentOf, hashHead } from "../../../files/hash.ts";
 import { currentPath } from "../../../files/open.ts";
 import { Probe } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
+import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import { checkpointOfHeld, type HeldFile, type HeldFiles } from "../registry/held-files.ts";
+import type { TailDeps } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { adoptNameless } from "./open.ts";
 
-/** Call this before a scan. Returns whether there are held files, for which the scan must search. */
-export function takeHeldFiles(held: HeldFiles, streams: Streams): boolean {
+/** Call this before a scan. */
+export function takeHeldFiles(held: HeldFiles, streams: Streams): void {
   const { context } = streams;
   held.handOver(context.entry.path);
-  const files = heldFor(held, streams);
-  for (const file of files) {
+  for (const file of heldFor(held, streams)) {
     const path = currentPath(file.fd);
     const known = checkpointOfHeld(file, context.deps.checkpoints);
     if (known !== undefined && (streams.isInFlight(known) || !context.owns(known))) held.release(file);
     else if (statOf(file.logPath)?.ino !== file.stats.ino) {
+      context.timing.nextSearchMs = 0;
       const checkpoint = known ?? checkpointOfUnseen(file, streams);
       if (checkpoint === undefined) held.release(file);
       else if (path !== undefined) streams.noteDirectory(checkpoint, path);
       else {
-        resumeDeleted(file, checkpoint, streams);
         held.take(file);
+        resumeDeleted(file, checkpoint, streams);
       }
     }
   }
-  return files.length > 0;
 }
 
-/** Call this after a scan. A file that was deleted before the scan could open it waits for the next one. */
-export function releaseHeldFiles(held: HeldFiles, streams: Streams, racedPaths: ReadonlySet<string>): void {
+/** Call this after a scan. A file that has left its path before the scan could open it counts as a race, and waits for the next one. */
+export function releaseHeldFiles(held: HeldFiles, streams: Streams, racedPaths: Set<string>): void {
   for (const file of heldFor(held, streams)) {
-    if (racedPaths.has(file.logPath) || fstatSync(file.fd).nlink === 0) streams.context.timing.searchSoon();
-    else held.release(file);
+    const checkpoint = checkpointOfHeld(file, streams.context.deps.checkpoints);
+    const stream = checkpoint && streams.of(checkpoint);
+    const hasLeft =
+      checkpoint === undefined
+        ? statOf(file.logPath)?.ino !== file.stats.ino
+        : fstatSync(file.fd).nlink === 0;
+    if (stream?.isOpen === true) held.release(file);
+    else if (hasLeft) racedPaths.add(file.logPath);
+    else if (stream?.state !== "queued" && !racedPaths.has(file.logPath)) held.release(file);
+  }
+}
+
+/** Closes files that no task will take. A deleted one without a checkpoint would leave no trace, so it gets a gap. */
+export function abandonHeldFiles(
+  { held, checkpoints, onMissing }: Pick<TailDeps, "held" | "checkpoints" | "onMissing">,
+  isAbandoned: (file: HeldFile) => boolean,
+): void {
+  for (const file of held?.all.filter(isAbandoned) ?? []) {
+    const { nlink, size } = fstatSync(file.fd);
+    const cause = "possible loss (deleted during a hand-over, and no task has taken it)";
+    if (nlink === 0 && size > 0 && !file.wasKnown && checkpointOfHeld(file, checkpoints) === undefined)
+      onMissing?.({ ...file.owner, fate: "possibly-lost", path: file.logPath, cause });
+    held?.release(file);
   }
 }
 
@@ -68,6 +90,7 @@ export function holdForNextTask(held: HeldFiles, { context, files }: Streams): v
         stats: statOpenFile(fd),
         fd: openSync(`/proc/self/fd/${fd}`, "r"),
         logPath: stream.logPath,
+        owner: context.ownerFor({ path: stream.logPath }),
         wasKnown: true,
       }),
     );
@@ -99,7 +122,7 @@ function checkpointOfUnseen(
     { fingerprint, seen: fingerprint.length },
     context,
   );
-  onFound?.(checkpoint);
+  onFound?.(checkpoint, Math.floor(msOf(stats.ctimeNs)));
   return checkpoint;
 }
 

@@ -4,9 +4,12 @@ import type { Abortable } from "../../../../base/async/abort.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { foldersOf } from "../../../files/directory-cache.ts";
 import { openAgain } from "../../../files/open.ts";
+import { msOf } from "../../../files/times.ts";
+import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { type FileIdentity, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { isTemporaryName } from "../discovery/name-log.ts";
 import type { HeldFiles } from "../registry/held-files.ts";
+import type { MatchedFile } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 import { GlobMatcher } from "./matches.ts";
 
@@ -25,10 +28,17 @@ export async function holdFiles(
   held: HeldFiles,
   { signal, filesMax }: Abortable & { readonly filesMax: number },
 ): Promise<number> {
-  const { entry, patterns } = context;
+  const { entry, patterns, deps } = context;
+  const isIgnored = ({ stats }: MatchedFile) =>
+    isIgnoredByAge(entry, {
+      mtimeMs: msOf(stats.mtimeNs),
+      nowMs: deps.clock.wallMs(),
+      isKnown: deps.checkpoints.find(stats).length > 0,
+    });
   const { present } = await new GlobMatcher(context).match({ signal });
   // If they don't all fit, the most recently written are the most likely to have new lines.
   const logs = [...present.values()]
+    .filter((file) => !isIgnored(file))
     .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs))
     .map(({ paths: [path = ""], stats }) => ({ path, logPath: path, stats }))
     .filter(
@@ -39,7 +49,13 @@ export async function holdFiles(
     if (held.has(file.stats) || !held.covers(entry.path)) continue;
     const opened = held.size < filesMax ? openAgain(file, context.openLimits) : undefined;
     if (opened === undefined) leftOut += 1;
-    else if (opened.kind === "open") held.add({ ...opened, logPath: file.logPath, wasKnown: false });
+    else if (opened.kind === "open")
+      held.add({
+        ...opened,
+        logPath: file.logPath,
+        owner: context.ownerFor({ path: file.logPath }),
+        wasKnown: false,
+      });
   }
   return leftOut;
 }

@@ -48,6 +48,7 @@ export class NameEvidence {
   #scannedEvents = 0;
   /** The new rotated files of this scan that no event has led to. */
   #foundBySearch: readonly FoundFile[] = [];
+  #missedFiles = 0;
   /** Monotonic. */
   #nextLossMs = Number.NEGATIVE_INFINITY;
 
@@ -234,13 +235,14 @@ export class NameEvidence {
       .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
-    for (const path of new Set(paths)) {
+    for (const path of paths) {
       this.#streams.noteMissedFile(path);
       const topic = topicOfFile(entry, path);
       const cause = `possible loss (${describeLossReason(REASON)})`;
       // Without a loss record, the watermark still needs a gap. Each file gets its own, which a hand-over may close.
+      const file = `unopened ${deps.clock.wallMs()} ${this.#missedFiles++}`;
       if (deps.clock.monotonicMs() < this.#nextLossMs)
-        deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic, path, cause });
+        deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic, path, file, cause });
       else this.#recordLoss(path);
     }
   }

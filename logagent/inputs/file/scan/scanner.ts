@@ -94,7 +94,7 @@ export class Scanner {
     streams.settle();
     const orphans = deps.registry.takeOrphans(entry.path);
     for (const orphan of orphans) adoptOrphan(orphan, streams);
-    if (deps.held !== undefined && takeHeldFiles(deps.held, streams)) timing.nextSearchMs = 0;
+    if (deps.held !== undefined) takeHeldFiles(deps.held, streams);
     const hasLeftovers = orphans.length + this.#deferred.size + this.#racedScans.size > 0;
     this.#deferred.clear();
     let scanPlan = names && !hasLeftovers ? await this.planner.planWithin(names, options) : undefined;

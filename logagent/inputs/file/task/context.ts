@@ -66,7 +66,7 @@ export interface TailDeps {
   /** Undefined: no file stays open between two tasks. */
   readonly held?: HeldFiles | undefined;
   /** The standby has held a file that the last agent never opened, and may have reported as a possible loss. */
-  readonly onFound?: ((checkpoint: Checkpoint) => void) | undefined;
+  readonly onFound?: ((checkpoint: Checkpoint, goneAtMs: number) => void) | undefined;
   /** Limits the memory of read buffers. */
   readonly chunks: ChunkPool;
   /** Runs rules that are too expensive for the event loop. Undefined: all rules run on this thread. */
@@ -197,7 +197,7 @@ export class SourceContext {
   }
 
   /** The fields of a checkpoint that this task resumes. */
-  ownerFor({ path }: Checkpoint): Pick<Checkpoint, "entry" | "topic"> {
+  ownerFor({ path }: Pick<Checkpoint, "path">): Pick<Checkpoint, "entry" | "topic"> {
     return { entry: this.entry.path, topic: topicOfFile(this.entry, path) };
   }
 }
