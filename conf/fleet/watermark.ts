@@ -73,6 +73,8 @@ const storedSchema = hostWatermarksSchema.extend({
   entryDigests: z.array(z.string()).readonly().optional(),
   /** Whether its stop has left lines behind. `none` while it runs, and so after a crash. */
   stop: z.enum(["none", "pending", "drained"]).optional().catch("none"),
+  /** The topics that have a backlog, or an input that may still grow. Only a host that ships pod logs lists them. Absent: all. */
+  liveTopics: z.array(z.string()).readonly().optional(),
 });
 
 const querySchema = z.object({

@@ -14,7 +14,7 @@ import { wasAtPath } from "../../inputs/file/public.ts";
 import { linesOf, type MissingLines, missingLinesOf } from "../../inputs/missing-lines.ts";
 import { NO_TOPIC } from "../../outputs/output.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
-import type { Checkpoint, StreamId } from "../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, type StreamId } from "../../state/checkpoints/checkpoint.ts";
 import { streamIdOf } from "../../state/checkpoints/stream-ids.ts";
 import type { UnsentSkips } from "../../state/checkpoints/unsent-skips.ts";
 import type { Ledger } from "../../state/losses/ledger.ts";
@@ -127,7 +127,12 @@ export class FateRecorder {
   }
 
   /** The topics that the lines were meant for, or may have been. */
-  topicsOf({ entry: entryPath, topic, fate, file = "" }: MissingLines): readonly string[] {
+  topicsOf({
+    entry: entryPath,
+    topic,
+    fate,
+    file = "",
+  }: Pick<MissingLines, "entry" | "topic"> & Partial<MissingLines>): readonly string[] {
     const { name, checkpoints, scanned } = this.#sink;
     const entry = this.#deps.entryAt(entryPath);
     if (entry === undefined || fate === "rejected") return [qualifiedPattern(name, topic)];
@@ -137,6 +142,17 @@ export class FateRecorder {
     const own = isFileEntry(entry) && hasMetadata(entry) ? byMetadata() : topic;
     const topics = own === NO_TOPIC ? [] : topicsOfEntry({ ...entry, topic: own });
     return [...new Set(topics.map((one) => qualifiedPattern(name, one)))];
+  }
+
+  /** The topics of the files that may grow or have a backlog. */
+  topicsOfUnfinishedFiles(): readonly string[] {
+    const { checkpoints, shipperOf } = this.#sink;
+    return [...checkpoints.all()].flatMap((checkpoint) => {
+      const entry = isDone(checkpoint) ? undefined : shipperOf(checkpoint);
+      return entry === undefined
+        ? []
+        : this.topicsOf({ entry, topic: checkpoint.topic, file: checkpoint.id });
+    });
   }
 
   /** The backlogs that no entry ships, and that the ledger lacks. Those in the disk buffer stay owed. */

@@ -9,7 +9,7 @@ import {
 import { type GapItem, isOpen } from "../../state/losses/ledger.ts";
 import { type LedgerItem, mergeItems } from "../../state/losses/ledger-item.ts";
 
-const TOPICS_MAX = 64;
+export const TOPICS_MAX = 64;
 /** Unless more topics have one. */
 const GAPS_MAX = 48;
 /** Readers accept 64 KiB, with the topics. */

@@ -84,6 +84,7 @@ export class WatermarkWriter {
     | {
         readonly value: string;
         readonly digest: string | undefined;
+        readonly liveTopics: string | undefined;
         readonly linesAcked: number;
         readonly wasBehind: boolean;
         readonly atMs: number;
@@ -161,6 +162,9 @@ export class WatermarkWriter {
       // A config change reaches many hosts at once.
       if (this.#isKeyOutdated)
         this.#keyDueMs = Math.min(this.#keyDueMs, clock.monotonicMs() + MEASURE_MS * random.next());
+      // A node's machine can end at any time, and the key then decides which topics have a possible loss.
+      if (this.#written !== undefined && this.#written.liveTopics !== this.watermarks.liveTopics?.join())
+        this.#keyDueMs = 0;
       if (clock.monotonicMs() >= this.#fileDueMs) await this.#writeFile();
       const isDue = clock.monotonicMs() >= this.#keyDueMs;
       const hasFailed =
@@ -298,7 +302,7 @@ export class WatermarkWriter {
     invariant(this.#host !== undefined, "the key is due only after the host's keys were read");
     const { key, hasSettings } = this.#host;
     const { groups = [], applied } = config();
-    const { summary } = this.watermarks;
+    const { summary, liveTopics } = this.watermarks;
     const digest = applied?.digest;
     const stored: StoredWatermarks = {
       state,
@@ -307,12 +311,14 @@ export class WatermarkWriter {
       digest,
       entryDigests: applied?.entryDigests ?? [],
       stop: this.#stop,
+      liveTopics,
       ...summary,
     };
     this.#keyDueMs = Number.POSITIVE_INFINITY;
     const written = {
       value: JSON.stringify(stored),
       digest,
+      liveTopics: liveTopics?.join(),
       wasBehind: this.#isBehind,
       linesAcked: linesAcked(),
       atMs: clock.monotonicMs(),

@@ -15,10 +15,10 @@ import type { MissingLines } from "../../inputs/missing-lines.ts";
 import type { Shipper, TaskStatus } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
-import type { Ledger } from "../../state/losses/ledger.ts";
+import { isOpen, type Ledger } from "../../state/losses/ledger.ts";
 import type { ConfigState } from "../status/config-state.ts";
 import { FateRecorder, qualifiedPattern, type RecordedSink } from "./fate-recorder.ts";
-import { byTopic, limitedTopics, publishedGaps } from "./summary.ts";
+import { byTopic, limitedTopics, publishedGaps, TOPICS_MAX } from "./summary.ts";
 import type { SavedWatermarks } from "./watermark-file.ts";
 
 /** Each barrier costs one `fstat` for each open file. */
@@ -28,6 +28,8 @@ const CLOCK_JITTER_MS = 1_000;
 const REMOVED_ENTRIES_MAX = 100;
 /** The watermark of an entry that keeps up is newer than this. */
 export const BEHIND_MS = 120_000;
+/** The kubelet removes these logs with their pods, so a drained node has only those of its DaemonSets and static pods. */
+const POD_LOGS = /\/var\/log\/(?:pods|containers)\//;
 
 interface Sink extends RecordedSink {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
@@ -66,6 +68,7 @@ export class Watermarks {
    * its topic won't do, because a new config can move a backlog to another topic.
    */
   readonly #entries: Map<string, number>;
+  #liveTopics: readonly string[] | undefined;
   #lastUrgent: Barrier | undefined;
   /** By {@link entryKey}: the entries of the last measurement. */
   readonly #running = new Map<string, Shipper>();
@@ -91,6 +94,11 @@ export class Watermarks {
   /** As of the last measurement. */
   get topics(): readonly TopicWatermark[] {
     return this.#topics;
+  }
+
+  /** As of the last measurement, and sorted. See `StoredWatermarks`. */
+  get liveTopics(): readonly string[] | undefined {
+    return this.#liveTopics;
   }
 
   /** Small enough to store. */
@@ -142,6 +150,7 @@ export class Watermarks {
     for (const [, recorder] of recorders) recorder.followReturns();
     const all = [...ofHost, ...undecided, ...ofSinks, ...this.#ofReturnedFiles()];
     this.#topics = byTopic(all);
+    this.#liveTopics = this.#findLiveTopics(all);
     const excess = ofHost.length > 0 ? 0 : Math.max(0, this.#entries.size - all.length - REMOVED_ENTRIES_MAX);
     for (const key of this.#entries.keys().take(excess)) {
       this.#entries.delete(key);
@@ -158,6 +167,22 @@ export class Watermarks {
   /** Call this before the tasks stop. A host without tasks would look complete. */
   freeze(): void {
     this.#frozen = this.measure();
+  }
+
+  /** An entry for pod logs counts only through its files, unless it has not scanned lately. Any other source may always grow. */
+  #findLiveTopics(all: readonly SourceWatermark[]): readonly string[] | undefined {
+    const { clock, ledger } = this.#deps;
+    const sinceMs = clock.wallMs() - BEHIND_MS;
+    const knowsItsPods = ({ source, throughMs }: SourceWatermark) =>
+      source?.kind === "glob" && POD_LOGS.test(source.path) && throughMs >= sinceMs;
+    if (!all.some(knowsItsPods)) return undefined;
+    const others = all.filter((one) => !knowsItsPods(one));
+    const skipped = ledger.items.filter((item) => item.fate === "skipped" && isOpen(item));
+    const topics = new Set([
+      ...[...others, ...skipped].map(({ topic }) => topic),
+      ...this.#recorders.values().flatMap((recorder) => recorder.topicsOfUnfinishedFiles()),
+    ]);
+    return topics.size > TOPICS_MAX ? undefined : [...topics].sort();
   }
 
   #newRecorder(sink: Sink, saved: SavedWatermarks | undefined): FateRecorder {

@@ -111,6 +111,20 @@ test("an idle host advances without writing to the store, and stores what it rep
   assert.deepEqual(JSON.parse(host.puts[1]!).topics, [earliest]);
 });
 
+test("an entry for pod logs has live topics while it has a backlog, and all are live while the agent is unsure", async (t) => {
+  const host = hostFixture(t, { path: "/var/log/pods/*/*/*.log", topic: `app-\${name}` });
+  await host.start();
+  const liveTopics = async () => {
+    await host.clock.advance(MINUTE);
+    return JSON.parse(host.puts.at(-1)!).liveTopics;
+  };
+  assert.deepEqual([await liveTopics(), host.puts.length], [[], 1]);
+  host.lags = [{ passed: undefined, path: "/var/log/pods/a/b/0.log", topic: "app-a" }];
+  assert.deepEqual(await liveTopics(), ["app-a"]);
+  host.config = { ...host.config, failed: { revision: 2, reason: "bad" } };
+  assert.ok((await liveTopics()).includes("*"));
+});
+
 test("after a crash, a backlog keeps the watermark where it was", async (t) => {
   const host = hostFixture(t);
   const first = await host.start();
