@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { addFlagRules } from "../../base/flag-rules.ts";
-import { addNegations, addPrefixOption, countOption } from "../cli/flags.ts";
+import { addNegations, addPrefixOption, countOption, durationOption } from "../cli/flags.ts";
 import type { Session } from "../cli/session.ts";
 
 /** `kubernetes controller` */
@@ -47,6 +47,11 @@ export function addKubernetes(program: Command, session: Session): void {
       "directory with the controller's own token and ca.crt",
       "/var/run/secrets/kubernetes.io/serviceaccount",
     )
+    .option(
+      "--deleted-node-grace <duration>",
+      "how long an agent that is still online keeps its login after its Node is deleted, so that it can record a clean stop (default: 0s)",
+      durationOption,
+    )
     .option("--client-ca <file>", "CA bundle that verifies the agents' shared certificate")
     .option("--agents-max <n>", "maximum number of agent IDs with a login", countOption, 5_000);
   addNegations(command);
@@ -64,7 +69,13 @@ export function addKubernetes(program: Command, session: Session): void {
       flags: ["--manage-auth", "--agent-cn", "--listen", "--listen-cert", "--listen-key", "--cluster-id"],
       requires: "--logins",
     },
-    inMode("node", ["--service-account", "--audience", "--api-server", "--service-account-dir"]),
+    inMode("node", [
+      "--service-account",
+      "--audience",
+      "--api-server",
+      "--service-account-dir",
+      "--deleted-node-grace",
+    ]),
     inMode("shared", ["--client-ca", "--agents-max"]),
   );
   addPrefixOption(command).action(async (flags) =>

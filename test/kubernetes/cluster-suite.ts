@@ -110,13 +110,29 @@ export function testCluster(): void {
     await newLinesHave("moved");
   });
 
-  test("a deleted node loses its access", async () => {
+  test("a deleted node loses its access, and leaves a possible loss instead of holding the watermark", async () => {
     await asAgent(offlineLogin, `get ${GROUP_CONFIG}`);
+    // No agent runs on this Node, so it gets the key that the real node's agent would leave in a crash.
+    const keyOf = (node: string) => `/logagent/${node}/questions/watermark`;
+    const stored = await eventually(async () => {
+      const value = JSON.parse(await asOperator(`get ${keyOf(NODE_NAME)} --print-value-only`));
+      assert.deepEqual(value.liveTopics, ["kubernetes"]);
+      return value;
+    }, WAIT);
+    await asOperator(`put ${keyOf(OFFLINE)}`, JSON.stringify({ ...stored, gaps: [] }));
+    const hasVerdict = (verdict: string, flags: string) =>
+      eventually(async () => {
+        const output = await asOperator(`watermark --topic kubernetes -w json ${flags} || true`);
+        assert.equal(JSON.parse(output).verdict, verdict, output);
+      }, WAIT);
+    await hasVerdict("late", `--host ${OFFLINE}`);
     await shell(`kubectl delete node ${OFFLINE}`);
     await eventually(
       () => assert.rejects(asAgent(offlineLogin, `get ${GROUP_CONFIG}`), /authentication failed/),
       WAIT,
     );
+    await hasVerdict("possibly-lost", `--host ${OFFLINE}`);
+    await hasVerdict("complete", `--since ${new Date().toISOString()}`);
     await rolledOut();
   });
 

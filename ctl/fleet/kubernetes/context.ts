@@ -27,7 +27,7 @@ export interface Job {
   /** For the log and `/readyz`: "write the collect config". */
   readonly action: string;
   readonly run: () => Promise<void>;
-  /** The pause after a success. Without it, the job ends with its first success. */
+  /** The pause after a success, read after each run. Without it, the job ends with its first success. */
   readonly everyMs?: number;
   /** Ends that pause early. */
   readonly wakeable?: Wakeable;
@@ -37,7 +37,7 @@ export interface Job {
 
 /** Runs a job, and retries it with backoff. Each new reason for a failure is logged once. Rejects only on a bug. */
 export async function runJob(job: Job, { clock, random, log, signal }: ControllerContext): Promise<void> {
-  const { action, everyMs, wakeable } = job;
+  const { action, wakeable } = job;
   let logged: string | undefined;
   for (let failures = 0; !signal.aborted; ) {
     const reason = await job.run().then(
@@ -52,6 +52,7 @@ export async function runJob(job: Job, { clock, random, log, signal }: Controlle
     if (reason !== undefined && reason !== logged) log.warn({ action, reason }, "action failed, retrying");
     logged = reason;
     failures = reason === undefined ? 0 : failures + 1;
+    const { everyMs } = job;
     if (failures > 0) await sleepUnlessAborted(clock, backoffMs(failures - 1, RETRY, random), { signal });
     else if (everyMs === undefined) return;
     else await (wakeable?.pause(everyMs, signal) ?? sleepUnlessAborted(clock, everyMs, { signal }));

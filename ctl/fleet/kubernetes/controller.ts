@@ -1,6 +1,6 @@
 /**
  * `logctl kubernetes controller`. Its jobs are independent, so that a failure of the Kubernetes API or of the logins
- * never delays the collect config. It keeps no state of its own, and uses only etcd's v3 API.
+ * never delays the collect config. It stores no state of its own, and uses only etcd's v3 API.
  */
 import { createServer } from "node:http";
 import { systemClock as clock } from "../../../base/async/clock.ts";
@@ -125,7 +125,7 @@ function loginParts(
   const { mode, prefix, clusterId } = options;
   const authenticator =
     mode.kind === "node"
-      ? nodeAuthenticator(mode, environment, context)
+      ? nodeAuthenticator(mode, { prefix, environment }, context)
       : sharedAuthenticator(mode, prefix, context);
   const logins = new Logins(
     {

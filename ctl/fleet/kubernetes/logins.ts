@@ -93,14 +93,19 @@ export class Logins {
     return new Set(own.map((name) => name.slice(prefix.length)).filter((id) => NODE_NAME.test(id)));
   }
 
-  /** Deletes the user and the role, if `isUnused` confirms it. No login is issued between the two. */
-  async remove(agentId: string, isUnused: () => Promise<boolean>): Promise<void> {
+  /** Deletes the user and the role, if `isUnused` confirms it. If `afterUser` fails, the role stays. No login is issued meanwhile. */
+  async remove(
+    agentId: string,
+    isUnused: () => Promise<boolean>,
+    afterUser?: () => Promise<void>,
+  ): Promise<void> {
     const { client, log } = this.#context;
     const user = (await this.#namePrefix()) + agentId;
     if (this.#busy.has(agentId)) return;
     using _ = this.#lock(agentId);
     if (!(await isUnused())) return;
     await client.auth.userDelete(user, this.#context).catch(ignoreNotFound);
+    await afterUser?.();
     await client.auth.roleDelete(user, this.#context).catch(ignoreNotFound);
     log.info({ agentId, user }, "login deleted");
   }

@@ -6,12 +6,11 @@ import { type ApiClient, ApiError, type ApiRequest, apiClient } from "../../../b
 import { watchResource } from "../../../base/kubernetes/watch.ts";
 import type { LoginRequest } from "../../../conf/fleet/login.ts";
 import { type ControllerContext, runJob } from "./context.ts";
-import { type Authenticator, LoginRefused, type Logins } from "./logins.ts";
+import { DeletedNodes } from "./deleted-nodes.ts";
+import { type Authenticator, LoginRefused } from "./logins.ts";
 import type { NodeMode } from "./options.ts";
 
 const REQUEST_MS_MAX = 10_000;
-/** Finds the login that was being issued when its Node was deleted, and the users in a restored backup. */
-const SWEEP_EVERY_MS = 60_000;
 const EXTRA = "authentication.kubernetes.io/";
 
 const reviewSchema = z.object({
@@ -39,17 +38,23 @@ interface Cluster {
 
 export function nodeAuthenticator(
   mode: NodeMode,
-  environment: NodeJS.ProcessEnv,
+  { prefix, environment }: { readonly prefix: string; readonly environment: NodeJS.ProcessEnv },
   context: ControllerContext,
 ): Authenticator {
   const cluster = { api: apiClient(mode, environment), signal: context.signal };
   const clusterId = new SharedPromise(
     async () => objectSchema.parse(await call(cluster, "namespaces/kube-system")).metadata.uid,
   );
+  const exists = async (name: string) => (await find(cluster, `nodes/${name}`)) !== undefined;
   return {
     authenticate: (request) => authenticate(request, mode, cluster),
     clusterId: () => clusterId.get(),
-    removeUnused: (logins) => removeDeletedNodes(logins, cluster, context),
+    removeUnused: (logins) =>
+      removeDeletedNodes(
+        new DeletedNodes({ prefix, graceMs: mode.graceMs, logins, exists }, context),
+        cluster,
+        context,
+      ),
   };
 }
 
@@ -105,7 +110,7 @@ async function nodeOfPod(claim: Claims, { namespace }: NodeMode, cluster: Cluste
 }
 
 async function removeDeletedNodes(
-  logins: Logins,
+  deleted: DeletedNodes,
   cluster: Cluster,
   context: ControllerContext,
 ): Promise<void> {
@@ -113,14 +118,6 @@ async function removeDeletedNodes(
   const wakeable = new Wakeable(clock);
   /** Undefined until the first complete list. */
   let nodes: Set<string> | undefined;
-  const sweep = async () => {
-    if (nodes === undefined) return;
-    for (const name of await logins.list()) {
-      // The watch may lag behind a new Node, so a deletion needs a consistent read too.
-      if (!nodes.has(name))
-        await logins.remove(name, async () => (await find(cluster, `nodes/${name}`)) === undefined);
-    }
-  };
   const watching = watchResource({
     client: pagedMetadata(cluster.api),
     resource: { name: "nodes", parse: (object) => objectSchema.parse(object).metadata.name },
@@ -139,7 +136,14 @@ async function removeDeletedNodes(
     },
     ...{ clock, random, signal },
   });
-  const job = { action: "delete the logins of removed nodes", run: sweep, everyMs: SWEEP_EVERY_MS, wakeable };
+  const job = {
+    action: "remove deleted nodes",
+    run: async () => nodes && (await deleted.sweep(nodes)),
+    get everyMs() {
+      return deleted.pauseMs;
+    },
+    wakeable,
+  };
   await Promise.all([watching, runJob(job, context)]);
 }
 

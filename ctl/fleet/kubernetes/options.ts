@@ -29,6 +29,7 @@ export interface ControllerFlags {
   readonly audience: string;
   readonly apiServer?: string;
   readonly serviceAccountDir: string;
+  readonly deletedNodeGrace?: number;
   readonly clientCa?: string;
   readonly agentsMax: number;
 }
@@ -63,6 +64,8 @@ export interface NodeMode extends ApiAddress {
   readonly namespace: string;
   readonly serviceAccount: string;
   readonly audience: string;
+  /** How long an online agent keeps its login after its Node is deleted. */
+  readonly graceMs: number;
 }
 
 export interface SharedMode {
@@ -136,7 +139,8 @@ function nodeMode({ audience, apiServer, serviceAccountDir, ...flags }: Controll
   if (audience === "") throw invalid("--audience", audience, "the audience of the agents' projected token");
   if (apiServer !== undefined && !/^https?:\/\/[^\s/@]+\/?$/.test(apiServer))
     throw new UsageError("--api-server is invalid, expected a URL such as https://10.0.0.1:6443");
-  return { kind: "node", namespace, serviceAccount, audience, apiServer, serviceAccountDir };
+  const graceMs = flags.deletedNodeGrace ?? 0;
+  return { kind: "node", namespace, serviceAccount, audience, apiServer, serviceAccountDir, graceMs };
 }
 
 function addressOf(text: string, flag: string): HostPort {

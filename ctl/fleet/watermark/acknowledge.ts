@@ -16,6 +16,7 @@ import type { FleetStore } from "../fleet-keys.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
 import type { TargetFlags } from "../queries/targets.ts";
 import { awaitWatermark } from "./await-watermark.ts";
+import { expireAcknowledgments } from "./dismiss.ts";
 import { readKnownHosts } from "./known-hosts.ts";
 
 /** Each failed compare means that another operator's write has succeeded. */
@@ -91,7 +92,9 @@ async function append(
       const value = acknowledgedValue(earlier, added);
       if (value === undefined) return "it has too many gaps to acknowledge at once, so select fewer";
       const write = { compare: [unchanged(key, kv?.modRevision ?? 0)], success: [setKey(key, value)] };
-      if ((await client.txn(write, { signal })).succeeded) return undefined;
+      if (!(await client.txn(write, { signal })).succeeded) continue;
+      await expireAcknowledgments({ client, prefix, signal }, agent);
+      return undefined;
     }
     return `${key} keeps changing, so try again`;
   } catch (error) {

@@ -1,25 +1,31 @@
-import { epochsKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { acknowledgedKey, epochsKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
+import { allGaps, verdictOfGap } from "../../../conf/fleet/verdict.ts";
 import {
-  type Acknowledgment,
   ANY_TOPIC,
   earliestOf,
   type Gap,
+  readAcknowledged,
   readStoredWatermarks,
   type StoredWatermarks,
   type TopicWatermark,
 } from "../../../conf/fleet/watermark.ts";
 import { ignoreRefusal, isDenied } from "../../../store/client/client-error.ts";
 import { CommandFailed } from "../../errors.ts";
+import { readHostKeys } from "../agents/read-fleet.ts";
 import { setKey, unchanged } from "../batches.ts";
 import type { FleetContext } from "../context.ts";
+import type { FleetStore } from "../fleet-keys.ts";
 import { statusKeyOf } from "../key-names.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
-import { type KnownHost, type OfflineHost, storedTopics } from "./known-hosts.ts";
+import { type NodeDeletion, owedAtDeletion } from "./deleted-node.ts";
+import { type KnownHost, type OfflineHost, offlineHost, storedTopics } from "./known-hosts.ts";
 
 /** A dismissed host may still be restored from a snapshot. */
 const KEYS_TTL_SECONDS = 30 * 86_400;
 /** If a drained agent stopped longer ago, the programs of its host may have written more. */
 const UNWATCHED_MAX_MS = 120_000;
+
+type Store = Pick<AskContext, "client" | "prefix" | "signal">;
 
 export interface Dismissal {
   readonly agent: string;
@@ -64,16 +70,60 @@ export async function dismissHosts(
     lease ??= (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
     const isLongAgo = ({ throughMs }: TopicWatermark) => throughMs < clock.wallMs() - UNWATCHED_MAX_MS;
     const wasUnwatched = stored?.state === "active" && stored.topics.some(isLongAgo);
+    const atMs = clock.wallMs();
     const marker = markerOf(stored, wasUnwatched ? storedTopics(host) : debt.owed, {
-      by: user,
-      atMs: clock.wallMs(),
-      reason: "dismissed",
+      toMs: atMs,
+      reason: "possible loss: the host was dismissed, and may have had lines left",
+      acknowledged: { by: user, atMs, reason: "dismissed" },
     });
     const isWritten = await writeMarker(context, host, { marker, lease });
-    if (isWritten) await expireEpochs(context, agent, lease);
+    if (isWritten) await expireKey(context, epochsKey(hostKeys(context.prefix, agent)), lease);
     dismissals.push({ agent, result: isWritten ? "dismissed" : "changed", ...debt });
   }
   return dismissals;
+}
+
+/**
+ * Stops waiting for a deleted Kubernetes node, whose agent can no longer write. Returns what it owes, which is recorded as an open
+ * possible loss. Throws ClientError, or CommandFailed if its key was written meanwhile.
+ */
+export async function dismissDeletedNode(
+  store: Store & FleetStore,
+  agent: string,
+  deletion: NodeDeletion,
+): Promise<readonly TopicWatermark[]> {
+  const { client, prefix, signal } = store;
+  const keys = hostKeys(prefix, agent);
+  const fleet = await readHostKeys(store, agent);
+  const host = offlineHost(agent, fleet);
+  // Nothing shows what such a host owes, so it stays unknown.
+  if (host.stored === undefined) return [];
+  const owed = owedAtDeletion(host, deletion);
+  const marker = markerOf(host.stored, owed, {
+    toMs: Math.max(deletion.deletedAtMs, deletion.onlineAtMs),
+    reason: "possible loss: the node was deleted, and may have had lines left",
+  });
+  const gaps = allGaps(marker, readAcknowledged(fleet.keys.get(acknowledgedKey(keys))?.value));
+  // An autoscaler leaves possible losses every day, so only a certain loss outlasts the lease.
+  const isPermanent = host.hasSettings || gaps.some((gap) => verdictOfGap(gap) === "lost");
+  const lease = (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
+  const key = watermarkKey(keys);
+  const put = { kind: "put", key, value: JSON.stringify(marker), lease: isPermanent ? 0n : lease } as const;
+  await expireKey(store, epochsKey(keys), lease);
+  if (!isPermanent) await expireKey(store, acknowledgedKey(keys), lease);
+  const success = [isPermanent || gaps.length > 0 ? put : setKey(key, null)];
+  const { succeeded } = await client.txn({ compare: [unchanged(key, host.revision)], success }, { signal });
+  if (!succeeded) throw new CommandFailed(`cannot dismiss ${agent}: ${key} has just changed`);
+  return owed;
+}
+
+/** If the host was dismissed and its watermark key expires, its acknowledgments expire with that key. */
+export async function expireAcknowledgments(store: Store & FleetStore, agent: string): Promise<void> {
+  const { client, prefix, signal } = store;
+  const keys = hostKeys(prefix, agent);
+  const kv = (await client.range(watermarkKey(keys), { signal }).catch(ignoreRefusal))?.kvs[0];
+  if (kv?.lease && readStoredWatermarks(kv.value)?.state === "dismissed")
+    await expireKey(store, acknowledgedKey(keys), kv.lease);
 }
 
 function debtOf(host: OfflineHost): Pick<Dismissal, "stop" | "owed"> {
@@ -90,30 +140,33 @@ function debtOf(host: OfflineHost): Pick<Dismissal, "stop" | "owed"> {
 function markerOf(
   stored: StoredWatermarks | undefined,
   owed: readonly TopicWatermark[],
-  acknowledged: Acknowledgment,
+  loss: Pick<Gap, "toMs" | "reason" | "acknowledged">,
 ): StoredWatermarks {
-  const {
-    instance = "",
-    savedInstance,
-    groups = [],
-    gaps = [],
-    acknowledged: earlier = [],
-    stop,
-  } = stored ?? {};
+  const { instance = "", savedInstance, groups = [], gaps = [], acknowledged = [], stop } = stored ?? {};
   const gapAfter = ({ topic, throughMs }: TopicWatermark): Gap => ({
     topic,
-    fromMs: Math.min(throughMs, acknowledged.atMs),
-    toMs: acknowledged.atMs,
-    reason: "possible loss: the host was dismissed, and may have had lines left",
+    fromMs: Math.min(throughMs, loss.toMs),
     fate: "possibly-lost",
-    acknowledged,
+    ...loss,
   });
-  const kept = { state: "dismissed" as const, instance, savedInstance, groups, stop, topics: [], gaps };
-  const marker = { ...kept, acknowledged: [...earlier, ...owed.map(gapAfter)] };
+  const kept = {
+    state: "dismissed" as const,
+    instance,
+    savedInstance,
+    groups,
+    stop,
+    topics: [],
+    gaps,
+    acknowledged,
+  };
+  const list = loss.acknowledged === undefined ? "gaps" : "acknowledged";
+  const withGaps = (added: readonly TopicWatermark[]) => ({
+    ...kept,
+    [list]: [...kept[list], ...added.map(gapAfter)],
+  });
+  const marker = withGaps(owed);
   const fits = readStoredWatermarks(Buffer.from(JSON.stringify(marker))) !== undefined;
-  if (fits) return marker;
-  const throughMs = earliestOf(owed)?.throughMs ?? 0;
-  return { ...kept, acknowledged: [...earlier, gapAfter({ topic: ANY_TOPIC, throughMs })] };
+  return fits ? marker : withGaps([{ topic: ANY_TOPIC, throughMs: earliestOf(owed)?.throughMs ?? 0 }]);
 }
 
 /** Returns false if the host's keys have changed. */
@@ -140,13 +193,8 @@ async function writeMarker(
   }
 }
 
-/** A host has no such key until it has shipped a line. */
-async function expireEpochs(
-  { client, prefix, signal }: AskContext,
-  agent: string,
-  lease: bigint,
-): Promise<void> {
-  const key = epochsKey(hostKeys(prefix, agent));
+/** Does nothing if the key doesn't exist. */
+async function expireKey({ client, signal }: Store, key: string, lease: bigint): Promise<void> {
   const exists = { key, target: "mod", result: ">", operand: 0 } as const;
   const put = { kind: "put", key, value: "", ignoreValue: true, lease } as const;
   await client.txn({ compare: [exists], success: [put] }, { signal }).catch(ignoreRefusal);

@@ -121,7 +121,8 @@ function whyNotAsked(status: AgentStatus | undefined): string | undefined {
   return status.features?.includes(WATERMARK_FEATURE) ? undefined : UNAVAILABLE["too old"];
 }
 
-function offlineHost(agent: string, fleet: KnownKeys): KnownHost & OfflineHost {
+/** What the keys say, whether or not the host has a status. */
+export function offlineHost(agent: string, fleet: KnownKeys): KnownHost & OfflineHost {
   const keys = hostKeys(fleet.prefix, agent);
   const kv = fleet.keys.get(watermarkKey(keys));
   const stored = kv && readStoredWatermarks(kv.value);

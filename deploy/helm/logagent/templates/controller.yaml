@@ -99,6 +99,8 @@ spec:
             {{- end }}
             {{- if eq $logins "node" }}
             - --service-account={{ .Release.Namespace }}:{{ include "logagent.serviceAccount" . }}
+            # Kubernetes removes a deleted Node's pods after about a minute. The agent needs its login to record that stop.
+            - --deleted-node-grace=2m
             {{- else if eq $logins "shared" }}
             - --client-ca=/etc/logagent/tls/ca.crt
             {{- end }}
@@ -165,7 +167,7 @@ metadata:
   labels: {{- $labels | nindent 4 }}
 rules:
   - { apiGroups: [authentication.k8s.io], resources: [tokenreviews], verbs: [create] }
-  # To delete the login of a removed node.
+  # To delete the login of a deleted node, and take the node out of the watermark.
   - { apiGroups: [""], resources: [nodes], verbs: [get, list, watch] }
   # This namespace's UID identifies the cluster.
   - { apiGroups: [""], resources: [namespaces], resourceNames: [kube-system], verbs: [get] }
