@@ -90,3 +90,11 @@ test("a file that is created together with the rotated file of an empty path rai
     { pauseMs: 0, ops: [...applied, { op: "append to foreign" }, append, noCreate] },
     { isLossless: true },
   ));
+
+test("the watermark waits for a rotated file whose path gets a new file during the search", async () => {
+  for (let afterCalls = 0; afterCalls < 10; afterCalls += 1)
+    await assertHolds({
+      barriers: "urgent",
+      ops: [poll, append, { op: "rotate", noCreate: true }, { op: "poll", afterCalls, during: [append] }],
+    });
+});

@@ -53,7 +53,10 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   // Events show that a file has left these paths, even if its times don't.
   const left = [...streams.names.files].filter(({ state }) => state === "moved" || state === "archived");
   const postponedPaths = new Set([...options.postponedPaths, ...left.map(({ logPath }) => logPath)]);
-  for (const path of await findVacantPaths({ view, context, known: paths }, { ...options, postponedPaths }))
+  for (const path of await findVacantPaths(
+    { view, context, known: paths, matched: findings.scanResults },
+    { ...options, postponedPaths },
+  ))
     paths.set(path, { path, checkpoints: [], active: undefined });
   const candidates = new CandidateSearch({ findings, view, places, paths, context }, options);
   const newNames = places.size === 0 ? new Set<string>() : logsOfNewFiles(paths);

@@ -1,12 +1,20 @@
 // With logrotate's `nocreate`, or a library that opens its log at the next line, a path stays empty after a rotation. If the agent
 // never saw the file there, or a crash has lost its checkpoint, only the rotated file shows that the log exists.
 
+import type { BigIntStats } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { isCompressedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import { foldersToSearch, hasChangedSince } from "../../../files/directory-cache.ts";
 import { statOf } from "../../../files/stat.ts";
-import { KERNEL_TICK_MS, keepsMtime, msOf, type NamedFile, wasRenamed } from "../../../files/times.ts";
+import {
+  fileKeyOf,
+  KERNEL_TICK_MS,
+  keepsMtime,
+  msOf,
+  type NamedFile,
+  wasRenamed,
+} from "../../../files/times.ts";
 import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
 import { ARCHIVE_FOLDER, mayBeUnrelated } from "./classify.ts";
@@ -19,10 +27,13 @@ export async function findVacantPaths(
     view,
     context,
     known,
+    matched,
   }: {
     readonly view: DirectoryView;
     readonly context: SourceContext;
     readonly known: ReadonlySetLike<string>;
+    /** The keys of the files that the scan has matched. */
+    readonly matched: ReadonlySetLike<string>;
   },
   options: SearchOptions,
 ): Promise<ReadonlySet<string>> {
@@ -37,9 +48,11 @@ export async function findVacantPaths(
     (name.isAppended || literalPaths.length > 0) &&
     !mayBeUnrelated({ name, isCompressed: false }, []) &&
     !context.matches(uncompressedPath(path));
-  // The file at a path may be another log's, which was renamed.
-  const isUnknownLog = (path: string) =>
-    !known.has(path) && context.matches(path) && statOf(path) === undefined;
+  // The file at a path may be another log's, which was renamed. One that came after the scan does not count.
+  const wasVacant = (stats: BigIntStats | undefined) =>
+    stats === undefined ||
+    (stats.isFile() && msOf(stats.birthtimeNs) >= searchedAtMs && !matched.has(fileKeyOf(stats)));
+  const isUnknownLog = (path: string) => !known.has(path) && context.matches(path) && wasVacant(statOf(path));
   const vacant = new Set(postponedPaths.values().filter(isUnknownLog));
   // Thousands of entries without wildcards may share a directory, so each looks up only its own name.
   const literals = Map.groupBy(literalPaths.filter(isUnknownLog), dirname);

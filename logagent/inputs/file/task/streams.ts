@@ -158,8 +158,13 @@ export class Streams {
     // The idle rule spares an alarm, but must not expose the rest of a secret whose start may be lost.
     if (losses.length > 0 || (event.kind === "searchEnded" && event.wasIdle === true))
       for (const next of this.#successorsOf(checkpoint)) this.dispatch(next, { kind: "predecessorLost" });
-    // A missed file is reported on the stream before it. If none is known, it is on the file at the path.
-    if (losses.length > 0 && !isRemoved && (event.kind !== "streamsMissed" || isAtItsPath(checkpoint)))
+    // A missed file is reported on the stream before it. If none is known, it is on the file at the path. A file that
+    // shrank may have been emptied, and written again.
+    if (
+      losses.length > 0 &&
+      !isRemoved &&
+      (event.kind === "streamsMissed" ? isAtItsPath(checkpoint) : event.kind === "shrank")
+    )
       this.dispatch(checkpoint, { kind: "predecessorLost" });
     if (stream === undefined) return;
     if (location !== stream.location) this.#move(stream, location);

@@ -224,6 +224,13 @@ suite("a whole line is not masked", () => {
         { op: "change rules" },
       ],
     }));
+  test("for a loss at the end of its own file", () =>
+    assertUnmasked({
+      format: "json",
+      isContainer: true,
+      rules: { redact: true },
+      ops: [append, poll, { op: "delete", staysOpen: true }, stop],
+    }));
   test("for a missed file that came after it", () =>
     assertUnmasked({
       glob: "current",
