@@ -255,6 +255,18 @@ export function testValues(): void {
     assert.match(yaml, /\[::\]:2381/);
   });
 
+  test("agent.standby surges at the pace of maxUnavailable, and leaves the ConfigMap as it is", async () => {
+    const off = await render("--set agent.maxUnavailable=3");
+    const on = await validated("--set agent.maxUnavailable=3,agent.standby=true");
+    const rollout = (yaml: string) => {
+      const { updateStrategy, template } = resource(yaml, "DaemonSet", "logagent-logs").spec;
+      return { ...updateStrategy.rollingUpdate, command: template.spec.containers[0].command.join(" ") };
+    };
+    assert.deepEqual(rollout(off), { maxSurge: 0, maxUnavailable: 3, command: "logagent run" });
+    assert.deepEqual(rollout(on), { maxSurge: 3, maxUnavailable: 0, command: "logagent run --standby" });
+    assert.deepEqual(resource(on, "ConfigMap", "logagent-logs"), resource(off, "ConfigMap", "logagent-logs"));
+  });
+
   test("a numeric namespace stays a string", async () => {
     assert.doesNotMatch(await render("--namespace 123 --set podMonitor.enabled=true"), /namespace: 123/);
   });
@@ -268,6 +280,11 @@ export function testValues(): void {
     for (const [value, error] of [
       ["kafka.brokers=null", /missing property 'brokers'|brokers is required/],
       ["agent.resorces=1", /dditional propert.*resorces/],
+      ["agent.standby=true,agent.hostNetwork=true", /dditional propert.*hostNetwork/],
+      [
+        "agent.standby=true,collectConfig.entries[0].topic=t,collectConfig.entries[0].syslog.listen=udp://0.0.0.0:5514",
+        /requires agent.standby=false/,
+      ],
       ["store.replicas=2", /must be one of/],
       ["store.tls.existingSecret=a", /Set both/],
       ["kafka.sasl.mechanism=plain", /requires kafka.sasl.existingSecret/],

@@ -122,6 +122,10 @@ agent:
     capabilities: { drop: [ALL] }
   # By default, the chart creates a PriorityClass that lets the agent preempt ordinary pods on a full node.
   priorityClassName: ""
+  # Starts a node's new pod before the old one stops, so that logs that are deleted during an upgrade are not lost.
+  # Recommended, but read docs/guides/kubernetes.md#upgrade first: it can evict pods, and a bad release may not halt.
+  standby: false
+  # How many nodes are upgraded at a time. With `standby`, this is the DaemonSet's maxSurge.
   maxUnavailable: 10%
   # Must exceed the agent's shutdown.drainMs.
   terminationGracePeriodSeconds: 30

@@ -43,8 +43,12 @@ spec:
   minReadySeconds: 10
   updateStrategy:
     type: RollingUpdate
+    {{- if $agent.standby }}
+    rollingUpdate: { maxSurge: {{ $agent.maxUnavailable }}, maxUnavailable: 0 }
+    {{- else }}
     # No surge: the running agent locks the node's data directory, so a second one could not start.
     rollingUpdate: { maxSurge: 0, maxUnavailable: {{ $agent.maxUnavailable }} }
+    {{- end }}
   template:
     metadata:
       labels: {{- include "logagent.podLabels" (list . "logagent" $agent) | nindent 8 }}
@@ -67,7 +71,22 @@ spec:
         # The kubelet creates hostPath directories owned by root, and fsGroup does not apply to them.
         - name: own-data
           {{- include "logagent.image" . | nindent 10 }}
-          command: [chown, -R, "{{ $uid }}:{{ $gid }}", /var/lib/logagent]
+          # While an agent holds the lock, chown would race with its temporary files, and another owner would lock it out.
+          command:
+            - sh
+            - -c
+            - |
+              exec 9</var/lib/logagent
+              flock --shared --nonblock --conflict-exit-code 75 9
+              [ $? = 75 ] || exec chown -R "$1" /var/lib/logagent
+              owner=`stat --format %u /var/lib/logagent`
+              [ "$owner" != {{ $uid }} ] || exit 0
+              echo "Cannot give the data directory to user {{ $uid }}: an agent is running in it as user $owner." \
+                "To change the user, upgrade once with agent.standby=false." >&2
+              exit 1
+            - sh
+            - "{{ $uid }}:{{ $gid }}"
+          terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
             runAsUser: 0
             runAsNonRoot: false
@@ -85,7 +104,8 @@ spec:
       containers:
         - name: logagent
           {{- include "logagent.image" . | nindent 10 }}
-          command: [logagent, run]
+          # Standby is a flag, because the pods of an older version share the ConfigMap and would reject an unknown option.
+          command: [logagent, run{{ if $agent.standby }}, --standby{{ end }}]
           env: {{- include "logagent.agentEnv" . | nindent 12 }}
           ports:
             - { name: http, containerPort: 2381 }

@@ -79,6 +79,12 @@ spec:
             - sh
             - -ec
             - |
+              {{- if $agent.standby }}
+              if ! logagent run --help | grep -e --standby >/dev/null; then
+                echo "agent.standby requires an image of 0.6.0 or later. To downgrade, also set agent.standby=false." >&2
+                exit 1
+              fi
+              {{- end }}
               logagent check --collect /etc/logagent/config/entries.json
               for group; do
                 key=/logagent/groups/$group/collect_config

@@ -12,6 +12,9 @@
     {{- if and (hasKey . "kubernetes") (not $.Values.rbac.create) }}
       {{- fail "Pod metadata requires rbac.create=true. Enable it, or set collectConfig.entries without `kubernetes`." }}
     {{- end }}
+    {{- if and (hasKey . "syslog") $.Values.agent.standby }}
+      {{- fail "A syslog entry requires agent.standby=false: a Service would send messages to standbys, which don't listen." }}
+    {{- end }}
   {{- end }}
 {{- end }}
 
