@@ -4,7 +4,8 @@ import { packageVersion } from "../../base/version.ts";
 import { namedBlocks } from "../install/packages/doc-blocks.ts";
 import { read } from "../packaging/deploy/deployed-files.ts";
 import { eventually } from "../support/process.ts";
-import { NODE_NAME, shell, WAIT } from "./node.ts";
+import { checkOut } from "../support/release.ts";
+import { NODE_NAME, NODE_SCRIPT, replaced, shell, succeed, WAIT } from "./node.ts";
 
 export const GUIDE = "docs/guides/kubernetes.md";
 export const CHART_PAGE = "docs/reference/helm-chart.md";
@@ -139,6 +140,15 @@ export async function restore(backup: string): Promise<void> {
   };
   await Promise.all([0, 1, 2].map((index) => restoreMember(`logagent-store-${index}`)));
   await shell(`${KUBECTL} scale statefulset/logagent-store --replicas 3`);
+}
+
+/** Installs the chart and image of an earlier commit, with an empty data directory. */
+export async function installRelease(commit: string): Promise<void> {
+  const folder = await checkOut(commit);
+  for (const step of ["images", "load"]) await succeed(NODE_SCRIPT, [step, folder]);
+  const { install } = namedBlocks(GUIDE, "Install", ["image", "install"]);
+  await shell("rm -rf /var/lib/logagent-kubernetes");
+  await shell(replaced(install, { "deploy/helm/logagent": `${folder}/deploy/helm/logagent --wait` }));
 }
 
 export async function uninstall(): Promise<void> {

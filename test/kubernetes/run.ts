@@ -13,6 +13,7 @@ import { testJob } from "./job-suite.ts";
 import { testManifests } from "./manifests-suite.ts";
 import { NODE_SCRIPT, succeed } from "./node.ts";
 import { testPodman } from "./podman-suite.ts";
+import { testStandby } from "./standby-suite.ts";
 import { testUpgrade } from "./upgrade-suite.ts";
 import { testValues } from "./values-suite.ts";
 import { testVolumes } from "./volumes-suite.ts";
@@ -25,6 +26,7 @@ const SUITES = {
   cluster: testCluster,
   volumes: testVolumes,
   job: testJob,
+  standby: testStandby,
   upgrade: testUpgrade,
 };
 

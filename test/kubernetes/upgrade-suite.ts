@@ -3,16 +3,15 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { namedBlocks } from "../install/packages/doc-blocks.ts";
 import { eventually } from "../support/process.ts";
-import { checkOut } from "../support/release.ts";
-import { NODE_NAME, NODE_SCRIPT, replaced, shell, succeed, Topic, WAIT } from "./node.ts";
+import { NODE_NAME, replaced, shell, Topic, WAIT } from "./node.ts";
 import {
   asAgent,
   asOperator,
   assertConfined,
   CHART_PAGE,
   GROUP_CONFIG,
-  GUIDE,
   inAgent,
+  installRelease,
   KUBECTL,
   logctlFunction,
   lossRecords,
@@ -46,11 +45,7 @@ export function testUpgrade(): void {
   before(async () => {
     await topic.open("kubernetes");
     current = (await shell("node -p 'require(\"./package.json\").version'")).trim();
-    const folder = await checkOut(RELEASE_0_3_0);
-    for (const step of ["images", "load"]) await succeed(NODE_SCRIPT, [step, folder]);
-    const { install } = namedBlocks(GUIDE, "Install", ["image", "install"]);
-    await shell("rm -rf /var/lib/logagent-kubernetes");
-    await shell(replaced(install, { "deploy/helm/logagent": `${folder}/deploy/helm/logagent --wait` }));
+    await installRelease(RELEASE_0_3_0);
   });
   after(() => topic.close());
 
