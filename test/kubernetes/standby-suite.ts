@@ -18,13 +18,14 @@ import {
   savedLogin,
   uninstall,
 } from "./release.ts";
-import { allLines, assertMetadata, create, startWriter, type Workload } from "./workloads.ts";
+import { allLines, assertMetadata, create, logFolder, startWriter, type Workload } from "./workloads.ts";
 
 const RELEASE_0_5_0 = "c2aeb5a59";
 const SHORT_PODS_AT_ONCE = 3;
 const SHORT_POD_LINES = 40;
 /** The last lines are written just before the kubelet deletes the log. */
 const SHORT_POD_SCRIPT = `trap 'lines 21 ${SHORT_POD_LINES}; exit' TERM; lines 1 20; idle`;
+const RESTART = `${KUBECTL} rollout restart daemonset/logagent`;
 const POD_VOLUMES = "--set 'agent.podVolumes.enabled=true,agent.podVolumes.allow={/app/logs/**}'";
 
 export function testStandby(): void {
@@ -45,9 +46,8 @@ export function testStandby(): void {
   test("five rollouts beside short pods ship every line once, and report no loss", async (context) => {
     const login = await savedLogin();
     const writer = await startWriter(topic, "steady");
-    const restart = `${KUBECTL} rollout restart daemonset/logagent`;
     const pods: Workload[] = [];
-    for (const [index, command] of [upgrade, restart, restart, upgradeWith(POD_VOLUMES), restart].entries()) {
+    for (const [index, command] of [upgrade, RESTART, RESTART, upgradeWith(POD_VOLUMES), RESTART].entries()) {
       pods.push(...(await besideShortPods(`short-${index}`, replaceAgent(command))));
       assert.match(await shell(`${KUBECTL} logs ${await agentPod()}`), /standing by.*taking over/s);
       assert.ok((await inAgent("logagent --version")).includes(packageVersion()));
@@ -58,6 +58,30 @@ export function testStandby(): void {
     assert.deepEqual(await lossRecords(), []);
     assert.match(await asOperator("watermark --wait 2m"), /\bcomplete\b/i);
     assert.deepEqual(await savedLogin(), login);
+  });
+
+  test("a pod that only the standby has seen is shipped with its metadata", async () => {
+    const pod: Workload = { name: "unseen", kind: "Pod", script: SHORT_POD_SCRIPT };
+    const id = await shell(
+      `${KUBECTL} get ${await agentPod()} --output 'jsonpath={.status.containerStatuses[0].containerID}'`,
+    );
+    const signalOldAgent = (signal: string) =>
+      shell(`ctr --namespace k8s.io tasks kill --signal ${signal} ${id.replace("containerd://", "")}`);
+    const whileOldAgentHangs = async () => {
+      await eventually(async () => {
+        assert.match(
+          await shell(`${KUBECTL} logs --selector app.kubernetes.io/name=logagent --tail 1`),
+          /standing by/,
+        );
+      }, WAIT);
+      await signalOldAgent("SIGSTOP");
+      await createAndDelete(pod);
+      await eventually(() => shell(`! ls ${logFolder(pod)}/*.log`), WAIT);
+      await signalOldAgent("SIGCONT");
+    };
+    await Promise.all([replaceAgent(RESTART), whileOldAgentHangs()]);
+    assertMetadata(await allLines(topic, pod, SHORT_POD_LINES), pod);
+    assert.match(await asOperator("watermark --wait 2m"), /\bcomplete\b/i);
   });
 
   test("an image without --standby fails the release", async () => {
@@ -113,9 +137,7 @@ async function besideShortPods(prefix: string, rollout: Promise<void>): Promise<
     while (!hasEnded) {
       const pod: Workload = { name: `${prefix}-${pods.length}`, kind: "Pod", script: SHORT_POD_SCRIPT };
       pods.push(pod);
-      await create(pod);
-      await shell(`kubectl wait --for condition=Ready pod/${pod.name} --timeout 2m
-        kubectl delete pod/${pod.name} --timeout 2m`);
+      await createAndDelete(pod);
     }
   };
   const ended = rollout.finally(() => {
@@ -123,4 +145,10 @@ async function besideShortPods(prefix: string, rollout: Promise<void>): Promise<
   });
   await Promise.all([ended, ...Array.from({ length: SHORT_PODS_AT_ONCE }, churn)]);
   return pods;
+}
+
+async function createAndDelete(pod: Workload): Promise<void> {
+  await create(pod);
+  await shell(`kubectl wait --for condition=Ready pod/${pod.name} --timeout 2m
+    kubectl delete pod/${pod.name} --timeout 2m`);
 }
