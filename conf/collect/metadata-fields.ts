@@ -4,7 +4,7 @@ import { compileSelector } from "./label-selector.ts";
 import { parseField } from "./parse/parse-field.ts";
 
 const PARSERS_MAX = 64;
-const POD_LOG_FOLDER = "/var/log/pods/";
+export const POD_LOG_FOLDER = "/var/log/pods/";
 /** `${labels.app}` is the label `app` of the file's pod or container. */
 export const LABEL_VARIABLE_PREFIX = "labels.";
 /** The other variables of an entry with `docker`. */

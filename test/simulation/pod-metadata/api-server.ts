@@ -12,7 +12,7 @@ const CONNECT_TIMEOUT_MS = 3_000;
 /** Serves lists and watches of pods. The resource version is the number of events. */
 export class ApiServer {
   readonly #clock: Clock;
-  readonly #pods = new Map<string, object>();
+  readonly #pods = new Map<string, { readonly metadata: object }>();
   readonly #events: object[] = [];
   #state: ApiState = "healthy";
   #changed = Promise.withResolvers<void>();
@@ -26,8 +26,9 @@ export class ApiServer {
     this.#wakeWatches();
   }
 
-  add(name: string, metadata: object): void {
-    this.#pods.set(name, metadata);
+  /** `parts` replace the pod's `spec` or `status`. */
+  add(name: string, metadata: object, parts: object = {}): void {
+    this.#pods.set(name, { ...apiPod(name, metadata), ...parts });
     this.#publish("ADDED", name);
   }
 
@@ -43,7 +44,7 @@ export class ApiServer {
     }
     this.#throwIfFailing();
     if (query.watch === undefined) {
-      const items = [...this.#pods].map(([name, metadata]) => apiPod(name, metadata));
+      const items = [...this.#pods.values()];
       yield { metadata: { resourceVersion: String(this.#events.length) }, items };
       return;
     }
@@ -67,7 +68,8 @@ export class ApiServer {
 
   #publish(type: string, name: string): void {
     const resourceVersion = String(this.#events.length + 1);
-    this.#events.push({ type, object: apiPod(name, { ...this.#pods.get(name), resourceVersion }) });
+    const pod = this.#pods.get(name);
+    this.#events.push({ type, object: { ...pod, metadata: { ...pod?.metadata, resourceVersion } } });
     this.#wakeWatches();
   }
 

@@ -60,6 +60,7 @@ export async function startNode(fields: object, options: FixtureOptions = {}) {
   return {
     api,
     fixture,
+    logOf,
     write(pod: string, line: string): void {
       mkdirSync(dirname(logOf(pod)), { recursive: true });
       appendFileSync(logOf(pod), criLines(line));
@@ -82,9 +83,10 @@ export async function startNode(fields: object, options: FixtureOptions = {}) {
         await fixture.step(running);
       }
     },
-    async restart(changes: object = {}): Promise<void> {
+    async restart(changes: object = {}, whileStopped?: () => unknown): Promise<void> {
       await stop();
       await fixture.checkpoints.close();
+      await whileStopped?.();
       await fixture.openCheckpoints();
       running = await start(changes);
     },

@@ -5,7 +5,8 @@ import { errorMessage } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { type VersionedFile, versionedFile } from "../../../../base/fs/versioned-file.ts";
 import { RELATED_KINDS, type RelatedKind } from "../../../../conf/collect/metadata-fields.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { statOf } from "../../../files/stat.ts";
+import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { type Pod, podOf, podSchema, type Related, relatedOf, relatedSchema } from "./pod.ts";
 import { type PodPath, parsePodPath, splitLogId } from "./pod-path.ts";
 import { storageOf } from "./pod-storage.ts";
@@ -28,6 +29,8 @@ const fileSchema = z.object({
       isRead: z.boolean().optional(),
       /** By checkpoint ID, the size of each file in a persistent volume that had unshipped bytes when the pod exited. */
       ends: z.record(z.string(), z.number()).optional(),
+      /** By `PodPath.instance`, the log of each container that has exited: its `stableKeyOf`, and its size after the exit. */
+      finalLogs: z.record(z.string(), z.object({ file: z.string(), size: z.number() })).optional(),
     }),
   ),
 });
@@ -156,12 +159,40 @@ export class PodCache {
     const present = new Set(pods.map(({ logId }) => logId));
     for (const [logId, { pod }] of this.#pods) if (!present.has(logId)) this.#set(pod, true);
     for (const pod of pods) this.#set(pod, false);
+    for (const pod of pods) this.#noteFinalLogs(pod);
     this.#prune();
   }
 
   #changed(pod: Pod, isDeleted: boolean): void {
     this.#set(pod, isDeleted);
+    this.#noteFinalLogs(pod);
     if (isDeleted) this.#prune();
+  }
+
+  /** Lets the next run tell that a log which was deleted in between had no more lines. */
+  #noteFinalLogs({ logId, statuses = {} }: Pod): void {
+    const cached = this.#pods.get(logId);
+    const hasExits = Object.values(statuses).some((one) => one.isFinished === true || one.restartCount > 0);
+    if (cached === undefined || !hasExits) return;
+    const logs = [...this.#options.checkpoints.all()].flatMap(({ path }) => {
+      const where = path.includes(logId) ? parsePodPath(path) : undefined;
+      return where?.logId === logId && path.endsWith(".log") ? { ...where, path } : [];
+    });
+    const finalLogs: NonNullable<CachedPod["finalLogs"]> = {};
+    for (const { path, container, restartCount, instance } of logs) {
+      // While a container may restart, the possible loss of its newest known log also stands for later logs.
+      const hasSuccessor = logs.some(
+        (one) => one.container === container && one.restartCount === restartCount + 1,
+      );
+      const status = statuses[container];
+      const isLast = status?.isFinished === true && status.restartCount === restartCount;
+      const stats = hasSuccessor || isLast ? statOf(path) : undefined;
+      const log = stats
+        ? { file: stableKeyOf(stats), size: Number(stats.size) }
+        : cached.finalLogs?.[instance];
+      if (log !== undefined) finalLogs[instance] = log;
+    }
+    if (!isDeepStrictEqual(finalLogs, cached.finalLogs ?? {})) this.#put({ ...cached, finalLogs });
   }
 
   #relatedWatch(kind: RelatedKind, fieldSelector: string): SharedWatch<Related> {
@@ -189,6 +220,7 @@ export class PodCache {
     if (known?.claims) cached.claims = known.claims;
     if (known?.isRead) cached.isRead = true;
     if (known?.ends) cached.ends = known.ends;
+    if (known?.finalLogs) cached.finalLogs = known.finalLogs;
     if (isDeleted) cached.deletedAtMs = known?.deletedAtMs ?? this.#options.clock.wallMs();
     const names = { namespace: splitLogId(pod.logId).namespace, node: this.nodeName };
     for (const kind of RELATED_KINDS) {

@@ -10,6 +10,7 @@ import {
 } from "../../../../conf/collect/metadata-fields.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
+import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
 import { decidingMetadata, isFromApiServer, type MetadataPart } from "./deciding-metadata.ts";
 import { instanceOf, type Pod } from "./pod.ts";
@@ -118,6 +119,22 @@ export class PodSource implements MetadataSource {
       ...this.#kinds.map((kind) => this.#awaits(kind, cached, where)),
     ];
     return mayWait && waits.includes(true) ? "waiting" : found;
+  }
+
+  selectionOf(path: string): "selected" | "excluded" | "waiting" {
+    const where = this.#parsePath(path);
+    if (where === undefined) return "selected";
+    if (this.#options.namespaces?.includes(where.namespace) === false) return "excluded";
+    if (this.#cache === undefined || !this.#decides.pod) return "selected";
+    if (!this.#cache.podWatch.hasListed && this.#isWithinTimeout(where.logId)) return "waiting";
+    const cached = this.#cache.get(where.logId);
+    return cached !== undefined && this.#describe(cached, where) === "excluded" ? "excluded" : "selected";
+  }
+
+  finalSizeOf(checkpoint: Checkpoint): number | undefined {
+    const where = this.#parsePath(checkpoint.path);
+    const log = where && this.#cache?.get(where.logId)?.finalLogs?.[where.instance];
+    return log?.file === stableKeyOf(checkpoint) ? log.size : undefined;
   }
 
   async close(): Promise<void> {

@@ -17,6 +17,8 @@ const containerStatusSchema = z.object({
   /** The ID of the instance before the last restart. */
   previousId: z.string().optional(),
   imageId: z.string(),
+  /** It has exited, and will not be restarted. */
+  isFinished: z.boolean().optional(),
 });
 
 export const podSchema = z.object({
@@ -65,7 +67,9 @@ const apiRelatedSchema = z.object({
     .prefault({}),
 });
 
-const containers = z.array(z.object({ name: z.string(), image: z.string().default("") })).default([]);
+const containers = z
+  .array(z.object({ name: z.string(), image: z.string().default(""), restartPolicy: z.string().optional() }))
+  .default([]);
 
 const withId = z.object({ containerID: z.string().optional() });
 const containerStatuses = z
@@ -74,6 +78,7 @@ const containerStatuses = z
       name: z.string(),
       restartCount: z.number().default(0),
       imageID: z.string().default(""),
+      state: z.object({ terminated: z.object({ exitCode: z.number().optional() }).optional() }).optional(),
       lastState: z.object({ terminated: withId.optional() }).optional(),
     }),
   )
@@ -82,13 +87,20 @@ const containerStatuses = z
 const apiPodSchema = z.object({
   metadata: objectMeta.extend({
     namespace: z.string(),
+    deletionTimestamp: z.string().nullish(),
     ownerReferences: z
       .array(z.object({ kind: z.string(), name: z.string(), controller: z.boolean().optional() }))
       .default([]),
   }),
-  spec: z.object({ containers, initContainers: containers, ephemeralContainers: containers }),
+  spec: z.object({
+    containers,
+    initContainers: containers,
+    ephemeralContainers: containers,
+    restartPolicy: z.string().optional(),
+  }),
   status: z
     .object({
+      phase: z.string().optional(),
       podIP: z.string().optional(),
       podIPs: z.array(z.object({ ip: z.string() })).optional(),
       containerStatuses,
@@ -100,7 +112,8 @@ const apiPodSchema = z.object({
 
 /** Throws if the value is not a Pod of the API. */
 export function podOf(value: unknown): Pod {
-  const { metadata, spec, status } = apiPodSchema.parse(value);
+  const pod = apiPodSchema.parse(value);
+  const { metadata, spec, status } = pod;
   const { uid, labels, annotations, ownerReferences } = metadata;
   const controller = ownerReferences.find((one) => one.controller && one.kind !== "Node");
   const all = [...spec.containers, ...spec.initContainers, ...spec.ephemeralContainers];
@@ -108,11 +121,23 @@ export function podOf(value: unknown): Pod {
     ...status.containerStatuses,
     ...status.initContainerStatuses,
     ...status.ephemeralContainerStatuses,
-  ].flatMap(({ name, restartCount, containerID: id, imageID: imageId, lastState }) => {
+  ].flatMap(({ name, restartCount, containerID: id, imageID: imageId, state, lastState }) => {
     if (!id) return [];
     // While a container waits for its restart, its last state is that of the current instance.
     const previousId = lastState?.terminated?.containerID ?? id;
-    return [[name, { restartCount, id, imageId, ...(previousId !== id && { previousId }) }] as const];
+    const isFinished = state?.terminated !== undefined && !mayRestart(pod, name, state.terminated.exitCode);
+    return [
+      [
+        name,
+        {
+          restartCount,
+          id,
+          imageId,
+          ...(previousId !== id && { previousId }),
+          ...(isFinished && { isFinished }),
+        },
+      ] as const,
+    ];
   });
   return {
     logId: [metadata.namespace, metadata.name, annotations["kubernetes.io/config.mirror"] ?? uid].join("_"),
@@ -145,6 +170,22 @@ export function instanceOf(
     return { containerId: status.id, imageId: status.imageId || undefined };
   // The API has no image ID for the previous instance, and nothing about earlier ones.
   return status.restartCount === restartCount + 1 ? { containerId: status.previousId } : {};
+}
+
+/** Whether the kubelet may start a container again that has exited. */
+function mayRestart(
+  { metadata, spec, status }: z.output<typeof apiPodSchema>,
+  container: string,
+  exitCode: number | undefined,
+): boolean {
+  if (metadata.deletionTimestamp || status.phase === "Succeeded" || status.phase === "Failed") return false;
+  const isNamed = ({ name }: { readonly name: string }) => name === container;
+  if (spec.ephemeralContainers.some(isNamed)) return false;
+  // A sidecar has a policy of its own, and so has a container with restart rules.
+  if ([...spec.containers, ...spec.initContainers].find(isNamed)?.restartPolicy !== undefined) return true;
+  if (spec.restartPolicy === "Never") return false;
+  const runsToCompletion = spec.restartPolicy === "OnFailure" || spec.initContainers.some(isNamed);
+  return !runsToCompletion || exitCode !== 0;
 }
 
 /** A Deployment names its ReplicaSets after itself and the template's hash, so this needs no access to them. */

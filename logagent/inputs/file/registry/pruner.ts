@@ -5,6 +5,7 @@ import type { Folders } from "../../../files/directory-cache.ts";
 import { streamLocator } from "../../../files/locate.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
+import { isInEmptyContainerFolder } from "../metadata/container-folder.ts";
 import { commitWithoutTask } from "./commit.ts";
 
 /** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */
@@ -38,7 +39,8 @@ export function startPruning(deps: PrunerDeps): void {
     const locate = streamLocator(deps.folders);
     const gone: Checkpoint[] = [];
     for (const checkpoint of [...checkpoints.all()].filter(isStale))
-      if ((await locate(checkpoint)).kind === "gone") gone.push(checkpoint);
+      if ((await locate(checkpoint)).kind === "gone" && !isInEmptyContainerFolder(checkpoint.path))
+        gone.push(checkpoint);
     // Some may have been seen again while the directories were listed.
     for (const checkpoint of gone.filter(isStale)) {
       commitWithoutTask(deps, checkpoint, { kind: "expired" });

@@ -17,6 +17,7 @@ import {
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { pastOf } from "../../../state/checkpoints/stream-ids.ts";
+import { isInEmptyContainerFolder } from "../metadata/container-folder.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";
@@ -453,5 +454,6 @@ export function forgetFinished(findings: Findings, steps: readonly Step[], strea
       (!isNeeded && archiveKey === undefined && checkpoint.mayHaveWriter !== true)
     );
   });
-  for (const checkpoint of obsolete) streams.dispatch(checkpoint, { kind: "forgotten" });
+  for (const checkpoint of obsolete)
+    if (!isInEmptyContainerFolder(checkpoint.path)) streams.dispatch(checkpoint, { kind: "forgotten" });
 }

@@ -32,8 +32,9 @@ import type { Candidate, Findings } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
+import { MissedContainers } from "./missed-containers.ts";
 
-/** An entry gets at most one loss record for missed files in this time. */
+/** An entry gets at most one loss record in this time for the files that inotify has reported. */
 const LOSS_EVERY_MS = 60_000;
 const REASON = "gone before it was opened";
 const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctimeNs: 0n } as const;
@@ -44,6 +45,7 @@ export class NameEvidence {
   readonly #streams: Streams;
   readonly #context: SourceContext;
   readonly #log: NameLog;
+  readonly #containers: MissedContainers;
   /** The number of the last event before the current or last scan. */
   #scannedEvents = 0;
   /** The new rotated files of this scan that no event has led to. */
@@ -56,10 +58,12 @@ export class NameEvidence {
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
+    this.#containers = new MissedContainers(streams);
   }
 
   /** Whether a file from before the last scan is not accounted for. */
   get isBehind(): boolean {
+    if (this.#containers.isWaiting) return true;
     const [oldest] = this.#log.files;
     return oldest !== undefined && oldest.firstEvent <= this.#scannedEvents;
   }
@@ -75,7 +79,10 @@ export class NameEvidence {
   }
 
   /** Call this after the scan's last stat, and before it opens a file. */
-  planned({ candidates, scanResults }: Findings): void {
+  planned({ candidates, scanResults }: Findings, folders: readonly string[]): void {
+    this.#containers.examine(folders);
+    for (const path of this.#containers.take({ mayWait: true })) this.#recordLoss(path);
+    if (this.#containers.isWaiting) this.#context.timing.searchSoon();
     this.#drain();
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
@@ -116,6 +123,7 @@ export class NameEvidence {
 
   /** Call this after the task's last scan. No later task knows of the files that are left. */
   afterStop(): void {
+    for (const path of this.#containers.take({ mayWait: false })) this.#recordLoss(path);
     this.#reportMissed(
       ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
     );
@@ -237,6 +245,7 @@ export class NameEvidence {
       .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
     for (const path of paths) {
       this.#streams.noteMissedFile(path);
+      this.#containers.noteReported(path);
       const topic = topicOfFile(entry, path);
       const cause = `possible loss (${describeLossReason(REASON)})`;
       // Without a loss record, the watermark still needs a gap. Each file gets its own, which a hand-over may close.

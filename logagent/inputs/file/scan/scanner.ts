@@ -104,7 +104,7 @@ export class Scanner {
     } else timing.isPartial = true;
     const { findings, steps, atMs } = scanPlan;
     this.#plannedAtMs = deps.clock.monotonicMs();
-    this.evidence.planned(findings);
+    this.evidence.planned(findings, this.planner.folders);
     try {
       await this.#act(scanPlan, options);
       this.evidence.afterScan(findings, scanPlan);

@@ -137,7 +137,7 @@ export type StreamEvent =
     }
   /** The stream is an unread archive of its own, whose `size` compressed bytes are incomplete or damaged. */
   | { readonly kind: "archiveDamaged"; readonly size: number }
-  /** No file with its bytes was found, or can be. For `wasIdle`, see idle-rule.ts. */
+  /** No file with its bytes was found, or can be. `wasIdle`: idle-rule.ts holds, or its container had exited and was shipped. */
   | { readonly kind: "searchEnded"; readonly sentTo: number; readonly wasIdle?: boolean }
   /** Streams that the agent never saw may have been at its path, and will not be shipped. */
   | { readonly kind: "streamsMissed"; readonly reason: LossReason }

@@ -181,7 +181,11 @@ export class Streams {
 
   /** Ends a stream whose bytes are in no file, and reports what may be lost. */
   writeOff(checkpoint: Checkpoint): void {
-    const wasIdle = isIdle(checkpoint, this.context.deps.clock.wallMs());
+    const { metadata, deps } = this.context;
+    const { offset, seen, doubted = seen } = checkpoint;
+    const isShippedToExit =
+      metadata?.finalSizeOf?.(checkpoint) === offset && Math.max(seen, doubted) <= offset;
+    const wasIdle = isShippedToExit || isIdle(checkpoint, deps.clock.wallMs());
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
