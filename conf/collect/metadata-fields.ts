@@ -4,6 +4,7 @@ import { compileSelector } from "./label-selector.ts";
 import { parseField } from "./parse/parse-field.ts";
 
 const PARSERS_MAX = 64;
+const UNKNOWN_PODS_MAX = 256;
 export const POD_LOG_FOLDER = "/var/log/pods/";
 /** `${labels.app}` is the label `app` of the file's pod or container. */
 export const LABEL_VARIABLE_PREFIX = "labels.";
@@ -30,6 +31,19 @@ const annotationsField = z
     "The annotations to add to each record, or `*` for all. Annotations above 1,024 characters are ignored, and `*` omits kubectl's `last-applied-configuration`.",
   );
 const relatedField = z.strictObject({ annotations: annotationsField }).optional();
+
+const podFolders = z
+  .array(
+    z
+      .string()
+      .max(512)
+      .regex(
+        /^[a-z0-9-]+_[a-z0-9.-]+_[a-zA-Z0-9-]+$/,
+        "the name of a directory in /var/log/pods: NAMESPACE_POD_UID",
+      ),
+  )
+  .max(UNKNOWN_PODS_MAX)
+  .optional();
 
 const kubernetesField = z.strictObject({
   namespaces: z
@@ -81,6 +95,12 @@ const kubernetesField = z.strictObject({
     .describe(
       "Let a pod exclude itself or choose its presets, with annotations such as `logagent/multiline: java`.",
     ),
+  shipUnknown: podFolders.describe(
+    "Pods whose lines don't wait for unknown metadata, and are shipped without the rules that need it. Name each by its directory in `/var/log/pods`, which is `NAMESPACE_POD_UID`. This has no effect on a pod that the agent knows.",
+  ),
+  discardUnknown: podFolders.describe(
+    "Like `shipUnknown`, but the waiting lines get a loss record as soon as their log is deleted, instead of a day later.",
+  ),
   timeoutMs: z
     .int()
     .min(0)
@@ -153,7 +173,14 @@ export function checkMetadataFields(
   if (entry.kubernetes === undefined) return;
   if (entry.kubernetes.parsers !== undefined && entry.parse === undefined)
     refuse("parse", 'a parser for the other pods, because "kubernetes.parsers" is set');
+  const { shipUnknown = [], discardUnknown = [] } = entry.kubernetes;
+  if (discardUnknown.some((pod) => shipUnknown.includes(pod)))
+    refuse("kubernetes", 'each pod in only one of "shipUnknown" and "discardUnknown"');
+  if (discardUnknown.length > 0 && entry.missingMetadata === "ship")
+    refuse("missingMetadata", '"wait", because "kubernetes.discardUnknown" is set');
   if (entry.kubernetes.volumes === true) {
+    if (shipUnknown.length + discardUnknown.length > 0)
+      refuse("kubernetes", 'neither "shipUnknown" nor "discardUnknown", because "volumes" is set');
     if (entry.docker === true) refuse("docker", 'it to be omitted, because "kubernetes.volumes" is set');
     if (entry.rotated?.startsWith("/"))
       refuse("rotated", 'a glob that is relative to the log, because "kubernetes.volumes" is set');

@@ -742,17 +742,17 @@ const FILES = {
     message: ({ pod, node }: { pod: string; node: string }) =>
       `The API server lists no pod ${pod} on node ${node}, so it has no metadata`,
     advice:
-      "for a static pod, check that the kubelet can create its mirror pod; if this affects all pods, set kubernetes.nodeName in the agent config",
+      "a pod that came and went while the API server was unreachable stays unknown, so list it in kubernetes.shipUnknown or kubernetes.discardUnknown if its lines wait; for a static pod, check that the kubelet can create its mirror pod; if this affects all pods, set kubernetes.nodeName in the agent config",
   },
   "waiting-for-metadata": {
     severity: "error",
     hidesLines: "until-fixed",
     summary:
       "Lines stay on the host, because the entry's rules need pod or container metadata that is unknown. They are lost a day after their log is deleted.",
-    message: ({ path, files, bytes }: AtPath & { files: number; bytes: number }) =>
+    message: ({ path, files, bytes }: AtPath & { files: number; bytes: number; pod?: string }) =>
       `${bytes} bytes of ${path}${files > 1 ? ` and ${files - 1} more` : ""} wait for the metadata that the entry's rules need`,
     advice:
-      'fix the cause that the entry\'s other problems name, or set "missingMetadata": "ship" to send the lines without those rules',
+      'if the pod is deleted, add its directory\'s name (NAMESPACE_POD_UID) to the entry\'s kubernetes.shipUnknown or kubernetes.discardUnknown; otherwise fix the cause that the entry\'s other problems name, or set "missingMetadata": "ship" to send all waiting lines without those rules',
   },
   "volume-not-mounted": {
     severity: "error",

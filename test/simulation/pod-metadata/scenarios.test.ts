@@ -95,3 +95,27 @@ for (const kind of ["once", "restart", "final"] as const)
       [4 * criLines("one").length, kind === "final", ["waiting-for-metadata"], []],
     );
   });
+
+for (const [option, lines, reasons] of [
+  ["shipUnknown", ["a"], []],
+  ["discardUnknown", [], ["deleted, and its metadata stayed unknown"]],
+] as const)
+  test(`${option} settles one deleted pod, and affects neither another nor a known one`, async () => {
+    await using node = await startNode(ENTRY);
+    node.api.add("known", { annotations: { "logagent/exclude": "true" } });
+    for (const pod of ["a", "b"]) node.write(pod, pod);
+    await node.run(3_000);
+    for (const pod of ["a", "b"]) node.deletePod(pod);
+    await node.restart({ kubernetes: { hints: true, [option]: ["shop_a_uid-a", "shop_known_uid-known"] } });
+    node.write("known", "secret");
+    await node.run(30_000);
+    assert.deepEqual(
+      node.records().map((record) => JSON.parse(record).line),
+      lines,
+    );
+    assert.deepEqual(
+      node.losses().map(({ reason }) => reason),
+      reasons,
+    );
+    assert.partialDeepStrictEqual(node.problems().at(-1)?.params, { files: 1, pod: "shop_b_uid-b" });
+  });

@@ -101,12 +101,19 @@ export class PodSource implements MetadataSource {
     const cached = cache?.get(logId);
     if (cache?.isCurrent(logId) === false && this.#isWithinTimeout(logId) && mayWait) return "waiting";
     if (cached === undefined) {
+      const action = this.#actionForUnknown(logId);
       if (cache !== undefined) {
         cache.podWatch.expectEventSince(this.#askedAtMs.get(logId) ?? 0);
-        this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${name}`, node: cache.nodeName }));
+        if (action === "wait")
+          this.#warn(logId, problem("pod-not-found", { pod: `${namespace}/${name}`, node: cache.nodeName }));
       }
       const metadata = { kubernetes: { namespace, pod: name, container } };
-      return { rules: this.#unfiltered, metadata, isUnfiltered: this.#decides.pod };
+      return {
+        rules: this.#unfiltered,
+        metadata,
+        isUnfiltered: this.#decides.pod,
+        unknownPod: { logId, action },
+      };
     }
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
     const byInstance = getOrCompute(this.#known, cached, () => new Map());
@@ -139,6 +146,11 @@ export class PodSource implements MetadataSource {
 
   async close(): Promise<void> {
     await this.#release?.();
+  }
+
+  #actionForUnknown(logId: string): "wait" | "ship" | "discard" {
+    if (this.#options.shipUnknown?.includes(logId)) return "ship";
+    return this.#options.discardUnknown?.includes(logId) ? "discard" : "wait";
   }
 
   /** Whether a pod is unknown although the API server has had the chance to report it. */

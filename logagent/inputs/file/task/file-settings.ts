@@ -13,6 +13,8 @@ export interface FileMetadata {
   readonly metadata?: ContainerMetadata;
   /** The metadata is unknown, and the entry might drop, route or mask these lines otherwise if it were known. */
   readonly isUnfiltered?: boolean;
+  /** Set if the pod itself is unknown: the name of its directory, and what the entry does with its unfiltered lines. */
+  readonly unknownPod?: { readonly logId: string; readonly action: "wait" | "ship" | "discard" };
   /** Another container wrote the bytes from this offset on. */
   readonly until?: number;
 }
@@ -94,9 +96,14 @@ export class FileSettingsTable {
 
   /** Whether the file's lines stay on the host because metadata that decides about them is overdue. It may never arrive. */
   lacksMetadata(checkpoint: Checkpoint): boolean {
-    if (!this.#requiresMetadata) return false;
+    return this.incompleteMetadataOf(checkpoint) !== undefined;
+  }
+
+  /** What is known about a file that {@link lacksMetadata}. */
+  incompleteMetadataOf(checkpoint: Checkpoint): FileMetadata | undefined {
+    if (!this.#requiresMetadata) return undefined;
     const found = this.#source?.lookUp(checkpoint.path, true, checkpoint);
-    return typeof found === "object" && "rules" in found && found.isUnfiltered === true;
+    return typeof found === "object" && "rules" in found && staysOnHost(found) ? found : undefined;
   }
 
   /** The current settings of any file of the entry, without waiting for metadata. The caller must check `isUnfiltered`. */
@@ -160,7 +167,7 @@ export class FileSettingsTable {
   #findForShipment(path: string, mayWait: boolean, at: StreamOffset): FileSettings {
     if (!this.#requiresMetadata) return this.#find(path, mayWait, at);
     const found = this.#find(path, true, at);
-    return found.kind === "ready" && found.isUnfiltered ? WAITING : found;
+    return found.kind === "ready" && staysOnHost(found) ? WAITING : found;
   }
 
   #find(path: string, mayWait: boolean, at?: StreamOffset): FileSettings {
@@ -171,4 +178,8 @@ export class FileSettingsTable {
     const expanded = textsOfFile(this.#entry, path, found.metadata);
     return "texts" in expanded ? { kind: "ready", ...expanded, ...found } : { kind: "invalid", ...expanded };
   }
+}
+
+function staysOnHost({ isUnfiltered, unknownPod }: FileMetadata): boolean {
+  return isUnfiltered === true && unknownPod?.action !== "ship";
 }

@@ -17,19 +17,29 @@ export function metadataWaitProblems({ all, context }: Streams): readonly Proble
   const [first] = waiting;
   if (first === undefined) return [];
   const bytes = waiting.reduce((sum, { seen, offset }) => sum + seen - offset, 0);
-  return [problem("waiting-for-metadata", { path: first.path, files: waiting.length, bytes })];
+  const pod = context.settings.incompleteMetadataOf(first)?.unknownPod?.logId;
+  return [
+    problem("waiting-for-metadata", {
+      path: first.path,
+      files: waiting.length,
+      bytes,
+      ...(pod !== undefined && { pod }),
+    }),
+  ];
 }
 
 /** Whether a file that lacks its metadata has waited long enough. While its log exists, the pod may still be listed. */
 export function hasMetadataWaitExpired(
-  { stream, cursor }: OpenFile,
+  { stream, cursor, checkpoint }: OpenFile,
   streams: Streams,
   nowMs: number,
 ): boolean {
   if (!cursor.acks.isSettled || stream.path.streams.some(({ isActive }) => isActive)) return false;
+  const isDiscarded =
+    streams.context.settings.incompleteMetadataOf(checkpoint)?.unknownPod?.action === "discard";
   return streams.filesAt(stream.logPath).every((file) => {
     const sinceMs = Math.max(file.openedAtMs, file.stream.movedAtMs ?? nowMs);
-    return file.isNameless && nowMs - sinceMs >= METADATA_WAIT_MS;
+    return file.isNameless && (isDiscarded || nowMs - sinceMs >= METADATA_WAIT_MS);
   });
 }
 

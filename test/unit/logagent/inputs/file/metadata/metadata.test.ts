@@ -608,6 +608,18 @@ test("a removed Docker container keeps its pod's metadata after the cache has fo
   );
 });
 
+test("an unknown pod is named by its directory, and gets one action", () => {
+  const path = "/var/log/pods/*/*/*.log";
+  const pods = ["shop_a_uid-a"];
+  for (const [fields, message] of [
+    [{ kubernetes: { shipUnknown: ["shop/a"] } }, /NAMESPACE_POD_UID/],
+    [{ kubernetes: { shipUnknown: pods, discardUnknown: pods } }, /only one/],
+    [{ kubernetes: { discardUnknown: pods }, missingMetadata: "ship" }, /"wait"/],
+    [{ kubernetes: { shipUnknown: pods, volumes: true } }, /neither/],
+  ] as const)
+    assert.throws(() => entriesOf({ path, ...fields }), message);
+});
+
 test("missingMetadata needs metadata, and is absent from an entry that doesn't set it", () => {
   const path = "/var/log/pods/*/*/*.log";
   assert.throws(() => entriesOf({ path, missingMetadata: "ship" }), /"kubernetes" or "docker"/);
