@@ -798,6 +798,20 @@ const FILES = {
     advice:
       "correct the pod's logagent/multiline or logagent/parser annotation, or add the parser to kubernetes.parsers",
   },
+  "pod-hint-ignored": {
+    severity: "warning",
+    hidesLines: "no",
+    summary:
+      "A pod has an annotation such as `logagent/exclude`, but its lines are shipped as if it had none. Usually `kubernetes.hints` is off.",
+    message: ({
+      pod,
+      pods,
+      annotation,
+      reason,
+    }: Reason & { pod: string; pods: number; annotation: string }) =>
+      `The annotation ${annotation} of pod ${pod} is ignored, because ${reason}${pods > 1 ? ` (${pods} pods have ignored annotations)` : ""}`,
+    advice: 'set "kubernetes": {"hints": true} in the entry, or correct or remove the annotation',
+  },
   "docker-config-unreadable": {
     severity: "warning",
     hidesLines: "no",

@@ -119,3 +119,25 @@ for (const [option, lines, reasons] of [
     );
     assert.partialDeepStrictEqual(node.problems().at(-1)?.params, { files: 1, pod: "shop_b_uid-b" });
   });
+
+for (const [kubernetes, annotations, reason] of [
+  [{}, { "logagent/exclude": "true" }, /hints is off/],
+  [{ hints: true }, { "logagent/exclude": "yes" }, /its value/],
+  [{ hints: true }, { "logagent/exclude.ap": "true" }, /no such container/],
+  [{ hints: true }, { "logagent/exclude": "true" }, /^$/],
+  [{ selector: "app" }, { "logagent/exclude": "true" }, /^$/],
+  [{}, { "logagent/exclude": "true", "logagent/exclude.app": "false" }, /^$/],
+] as const)
+  test(`the status matches ${reason} while a pod has ${JSON.stringify(annotations)}, with ${JSON.stringify(kubernetes)}`, async () => {
+    await using node = await startNode({ kubernetes });
+    for (const pod of ["a", "b"]) {
+      node.api.add(pod, { annotations });
+      node.write(pod, "one");
+    }
+    await node.run(3 * HOUR_MS, HOUR_MS);
+    assert.match(node.problems()[0]?.message ?? "", reason);
+    node.api.add("a", {});
+    node.deletePod("b");
+    await node.run(3 * HOUR_MS, HOUR_MS);
+    assert.deepEqual(node.problems(), []);
+  });

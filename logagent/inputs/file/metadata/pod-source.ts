@@ -15,13 +15,14 @@ import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
 import { decidingMetadata, isFromApiServer, type MetadataPart } from "./deciding-metadata.ts";
 import { instanceOf, type Pod } from "./pod.ts";
 import type { CachedPod, PodCache } from "./pod-cache.ts";
+import { hintOf, ignoredHint } from "./pod-hints.ts";
 import { type PodPath, parsePodPath } from "./pod-path.ts";
 
 /** Pods without current metadata. The table is cleared when it is full. */
 const UNKNOWN_PODS_MAX = 10_000;
 const PARSED_PATHS_MAX = 4_096;
-const HINT_PREFIX = "logagent/";
 const LISTED_PODS_MAX = 3;
+const IGNORED_HINTS_MAX = 1_000;
 const WARNING_SHOWN_MS = 600_000;
 
 type Options = NonNullable<FileEntry["kubernetes"]>;
@@ -52,6 +53,8 @@ export class PodSource implements MetadataSource {
   readonly #askedAtMs = new Map<string, number>();
   /** The latest pods that lack metadata, or have an invalid hint. By `logId`. */
   readonly #warnings = new Map<string, { readonly problem: Problem; readonly atMs: number }>();
+  /** The shipped pods that have had an ignored annotation, by `logId`. */
+  readonly #ignoredHints = new Map<string, { readonly where: PodPath; readonly atMs: number }>();
 
   constructor(
     entry: FileEntry,
@@ -86,6 +89,7 @@ export class PodSource implements MetadataSource {
         const isConfirmed = problem.code !== "pod-not-found" || this.#isUnlisted(logId);
         return atMs > sinceMs && isConfirmed ? problem : [];
       }),
+      ...this.#ignoredHintProblems(sinceMs),
     ];
   }
 
@@ -148,6 +152,19 @@ export class PodSource implements MetadataSource {
     await this.#release?.();
   }
 
+  /** One problem for all pods. A deleted pod counts only if it was noticed after `sinceMs`. */
+  #ignoredHintProblems(sinceMs: number): readonly Problem[] {
+    const ignored = [...this.#ignoredHints.values()].flatMap(({ where, atMs }) => {
+      const cached = this.#cache?.get(where.logId);
+      if (cached === undefined || (cached.deletedAtMs !== undefined && atMs <= sinceMs)) return [];
+      const hint = ignoredHint(cached.pod, where.container, this.#entry);
+      return hint === undefined ? [] : { ...hint, pod: `${where.namespace}/${where.pod}` };
+    });
+    return ignored
+      .slice(0, 1)
+      .map((first) => problem("pod-hint-ignored", { ...first, pods: ignored.length }));
+  }
+
   #actionForUnknown(logId: string): "wait" | "ship" | "discard" {
     if (this.#options.shipUnknown?.includes(logId)) return "ship";
     return this.#options.discardUnknown?.includes(logId) ? "discard" : "wait";
@@ -190,11 +207,15 @@ export class PodSource implements MetadataSource {
     const { pod } = cached;
     const { namespace, pod: name, container } = where;
     const { uid, labels, owner, images } = pod;
-    const hint = (option: string) =>
-      this.#options.hints
-        ? (pod.annotations[`${HINT_PREFIX}${option}.${container}`] ?? pod.annotations[HINT_PREFIX + option])
-        : undefined;
+    const hint = (option: string) => (this.#options.hints ? hintOf(pod, option, container) : undefined);
     if (!this.#isSelected(labels) || hint("exclude")?.toLowerCase() === "true") return "excluded";
+    if (ignoredHint(pod, container, this.#entry) !== undefined)
+      setNewest(
+        this.#ignoredHints,
+        where.logId,
+        { where, atMs: this.#clock.monotonicMs() },
+        IGNORED_HINTS_MAX,
+      );
     const image = Object.hasOwn(images, container) ? images[container] : undefined;
     const ids = instanceOf(pod, where);
     const hinted = this.#withPresets({ multiline: hint("multiline"), parse: hint("parser") }, where);

@@ -435,7 +435,9 @@ suite("pod metadata", () => {
       const traces = node.records().flatMap(({ stack_trace }) => stack_trace ?? []);
       assert.deepEqual(
         [node.records().length, traces, node.problems()],
-        hints ? [2, ["java.lang.Error: x\n\tat a.B.c(B.java:1)"], ["invalid-pod-hint"]] : [4, [], []],
+        hints
+          ? [2, ["java.lang.Error: x\n\tat a.B.c(B.java:1)"], ["invalid-pod-hint"]]
+          : [4, [], ["pod-hint-ignored"]],
       );
     });
 
