@@ -1,7 +1,7 @@
 // The entries of a collect config, derived from the table of input kinds. `parseEntry` picks the right schema.
 
 import { z } from "zod";
-import { VOLUME_FEATURE } from "../diagnostics/agent-status.ts";
+import { LEDGER_FEATURE, VOLUME_FEATURE } from "../diagnostics/agent-status.ts";
 import { isSection } from "../schema/coerce.ts";
 import { replayTimeOptions } from "./common-fields.ts";
 import type { EntryFields } from "./inputs/file.ts";
@@ -123,6 +123,10 @@ export function unsupportedValue(
   if (limitOption !== undefined && !features?.includes(VOLUME_FEATURE)) return `"rateLimit.${limitOption}"`;
   if (isSection(kubernetes) && "volumes" in kubernetes && !features?.includes(POD_VOLUMES_FEATURE))
     return '"kubernetes.volumes"';
+  const podList = ["shipUnknown", "discardUnknown"].find(
+    (name) => isSection(kubernetes) && name in kubernetes,
+  );
+  if (podList !== undefined && !features?.includes(LEDGER_FEATURE)) return `"kubernetes.${podList}"`;
   if ("journal" in written && "multiline" in written && !features?.includes(JOURNAL_MULTILINE_FEATURE))
     return '"multiline" for the journal';
   if (written.partitioner === "rack-aware" && !features?.includes(VOLUME_FEATURE))

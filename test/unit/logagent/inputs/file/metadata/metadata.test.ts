@@ -5,7 +5,7 @@ import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { rejectWhenAborted } from "../../../../../../base/async/abort.ts";
 import { systemRandom } from "../../../../../../base/random.ts";
-import { isFileEntry } from "../../../../../../conf/collect/entry.ts";
+import { isFileEntry, unsupportedValue } from "../../../../../../conf/collect/entry.ts";
 import { interpolateEntry } from "../../../../../../conf/collect/interpolate.ts";
 import { compileSelector } from "../../../../../../conf/collect/label-selector.ts";
 import { parseCollectConfig } from "../../../../../../conf/collect/parse-config.ts";
@@ -613,6 +613,10 @@ test("a removed Docker container keeps its pod's metadata after the cache has fo
 test("an unknown pod is named by its directory, and gets one action", () => {
   const path = "/var/log/pods/*/*/*.log";
   const pods = ["shop_a_uid-a"];
+  assert.equal(
+    unsupportedValue({ kubernetes: { shipUnknown: pods } }, { knownFields: [] }),
+    '"kubernetes.shipUnknown"',
+  );
   for (const [fields, message] of [
     [{ kubernetes: { shipUnknown: ["shop/a"] } }, /NAMESPACE_POD_UID/],
     [{ kubernetes: { shipUnknown: pods, discardUnknown: pods } }, /only one/],
