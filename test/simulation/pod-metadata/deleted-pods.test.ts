@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
-import { mkdirSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, openSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { suite, test } from "node:test";
+import { statOpenFile } from "../../../base/fs/file-stats.ts";
 import { criLines } from "../../support/fakes/api-pod.ts";
 import { startNode } from "./node.ts";
 
@@ -113,6 +114,19 @@ suite("an empty directory is no loss if its container", () => {
       assert.deepEqual(lostPaths(node), []);
     });
 
+  test("has a log that a standby hands over", async () => {
+    await using node = await startNode({});
+    await node.run(2_000);
+    await node.restart({}, () => {
+      node.write("a", "one");
+      const fd = openSync(node.logOf("a"), "r");
+      node.held.add({ fd, stats: statOpenFile(fd) } as Parameters<Node["held"]["add"]>[0], node.logOf("a"));
+      removeContainer(node, "a");
+    });
+    await node.run(120_000, 5_000);
+    assert.deepEqual([node.records().length, lostPaths(node)], [1, []]);
+  });
+
   test("was shipped long ago, and the checkpoint goes with the directory", async () => {
     await using node = await startNode({});
     node.write("a", "one");
@@ -177,6 +191,16 @@ suite("a shipped log that is deleted while no agent runs", () => {
       await node.run(3_000);
       assert.deepEqual([node.records().length, node.losses().length], [1, losses]);
     });
+
+  test("is no loss if the container had exited before its log was found", async () => {
+    await using node = await startNode(ENTRY);
+    node.write("a", "one");
+    node.api.add("a", {}, { spec: policy("Never"), status: exited(0) });
+    await node.run(3_000);
+    await node.restart({}, () => node.deletePod("a"));
+    await node.run(3_000);
+    assert.deepEqual([node.records().length, lostPaths(node)], [1, []]);
+  });
 
   test("is a possible loss if the container exits in the meantime", async () => {
     await using node = await startShipped();

@@ -7,6 +7,7 @@ import { interpolateEntry } from "../../../conf/collect/interpolate.ts";
 import { POD_PLACEHOLDERS } from "../../../conf/collect/pod-variables.ts";
 import { PodCache } from "../../../logagent/inputs/file/metadata/pod-cache.ts";
 import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sources.ts";
+import { HeldFiles } from "../../../logagent/inputs/file/registry/held-files.ts";
 import { tailStatus } from "../../../logagent/inputs/file/status.ts";
 import { TailSource } from "../../../logagent/inputs/file/tail-source.ts";
 import { SourceContext } from "../../../logagent/inputs/file/task/context.ts";
@@ -24,6 +25,7 @@ export async function startNode(fields: object, options: FixtureOptions = {}) {
   const random = seededRandom(options.seed ?? 1);
   const path = fixture.path("var/log/pods/*/*/*.log");
   const logOf = (pod: string) => fixture.path(podLog(pod));
+  const held = new HeldFiles();
   let goal: StopGoal | undefined;
   let rotations = 0;
   fixture.clock.wallOffsetMs = Date.now();
@@ -43,6 +45,7 @@ export async function startNode(fields: object, options: FixtureOptions = {}) {
     });
     const context = new SourceContext(entry, {
       ...fixture.deps,
+      held: held.size > 0 ? held : undefined,
       stopGoal: () => goal,
       openMetadata: (one) => openMetadataSource(one, cache),
     });
@@ -61,6 +64,8 @@ export async function startNode(fields: object, options: FixtureOptions = {}) {
     api,
     fixture,
     logOf,
+    /** What a standby hands to the next agent. */
+    held,
     write(pod: string, line: string): void {
       mkdirSync(dirname(logOf(pod)), { recursive: true });
       appendFileSync(logOf(pod), criLines(line));

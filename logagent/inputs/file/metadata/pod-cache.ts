@@ -159,18 +159,18 @@ export class PodCache {
     const present = new Set(pods.map(({ logId }) => logId));
     for (const [logId, { pod }] of this.#pods) if (!present.has(logId)) this.#set(pod, true);
     for (const pod of pods) this.#set(pod, false);
-    for (const pod of pods) this.#noteFinalLogs(pod);
+    for (const pod of pods) this.noteFinalLogs(pod);
     this.#prune();
   }
 
   #changed(pod: Pod, isDeleted: boolean): void {
     this.#set(pod, isDeleted);
-    this.#noteFinalLogs(pod);
+    this.noteFinalLogs(pod);
     if (isDeleted) this.#prune();
   }
 
   /** Lets the next run tell that a log which was deleted in between had no more lines. */
-  #noteFinalLogs({ logId, statuses = {} }: Pod): void {
+  noteFinalLogs({ logId, statuses = {} }: Pod): void {
     const cached = this.#pods.get(logId);
     const hasExits = Object.values(statuses).some((one) => one.isFinished === true || one.restartCount > 0);
     if (cached === undefined || !hasExits) return;

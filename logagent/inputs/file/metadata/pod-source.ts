@@ -121,6 +121,8 @@ export class PodSource implements MetadataSource {
     }
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
     const byInstance = getOrCompute(this.#known, cached, () => new Map());
+    // The container may have exited before a scan found its log.
+    if (!byInstance.has(instance) && this.#options.volumes !== true) cache?.noteFinalLogs(cached.pod);
     const found = getOrCompute(byInstance, instance, () => this.#describe(cached, where));
     if (found === "excluded") return found;
     const lacksStatus = this.#options.status && instanceOf(cached.pod, where) === "pending";
