@@ -5,10 +5,10 @@ import { errorMessage } from "../../../../base/errors.ts";
 import type { Disk } from "../../../../base/fs/disk.ts";
 import { type VersionedFile, versionedFile } from "../../../../base/fs/versioned-file.ts";
 import { RELATED_KINDS, type RelatedKind } from "../../../../conf/collect/metadata-fields.ts";
+import { type PodPath, parsePodPath, splitLogId } from "../../../files/pod-path.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { type Pod, podOf, podSchema, type Related, relatedOf, relatedSchema } from "./pod.ts";
-import { type PodPath, parsePodPath, splitLogId } from "./pod-path.ts";
 import { storageOf } from "./pod-storage.ts";
 import { SharedWatch, type SharedWatchOptions } from "./shared-watch.ts";
 

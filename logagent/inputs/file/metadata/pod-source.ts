@@ -9,6 +9,7 @@ import {
   relatedLabels,
 } from "../../../../conf/collect/metadata-fields.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { type PodPath, parsePodPath } from "../../../files/pod-path.ts";
 import { withoutMetadataFilters } from "../../../pipeline/rules/container-metadata.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { FileMetadata, MetadataSource } from "../task/file-settings.ts";
@@ -16,7 +17,6 @@ import { decidingMetadata, isFromApiServer, type MetadataPart } from "./deciding
 import { instanceOf, type Pod } from "./pod.ts";
 import type { CachedPod, PodCache } from "./pod-cache.ts";
 import { hintOf, ignoredHint } from "./pod-hints.ts";
-import { type PodPath, parsePodPath } from "./pod-path.ts";
 
 /** Pods without current metadata. The table is cleared when it is full. */
 const UNKNOWN_PODS_MAX = 10_000;

@@ -1,7 +1,7 @@
 // The parts of a Kubernetes Pod, Namespace and Node that the agent keeps.
 
 import { z } from "zod";
-import type { PodPath } from "./pod-path.ts";
+import type { PodPath } from "../../../files/pod-path.ts";
 import { storageSchema } from "./pod-storage.ts";
 
 /** Longer values are not kept. They are documents, such as the whole manifest that `kubectl apply` stores. */

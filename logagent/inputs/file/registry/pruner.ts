@@ -1,11 +1,11 @@
 import type { Clock } from "../../../../base/async/clock.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
 import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
+import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
 import type { Folders } from "../../../files/directory-cache.ts";
 import { streamLocator } from "../../../files/locate.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { isInEmptyContainerFolder } from "../metadata/container-folder.ts";
 import { commitWithoutTask } from "./commit.ts";
 
 /** A checkpoint is removed once its file has not been seen for this long and is confirmed gone. */

@@ -5,6 +5,7 @@ import { invariant } from "../../../../base/invariant.ts";
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
+import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
 import { hashOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -17,7 +18,6 @@ import {
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { pastOf } from "../../../state/checkpoints/stream-ids.ts";
-import { isInEmptyContainerFolder } from "../metadata/container-folder.ts";
 import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";

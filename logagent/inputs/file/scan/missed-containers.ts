@@ -2,10 +2,10 @@
 
 import { dirname, join } from "node:path";
 import { POD_LOG_FOLDER } from "../../../../conf/collect/metadata-fields.ts";
+import { type ContainerFolder, readContainerFolder } from "../../../files/container-folder.ts";
+import { parsePodPath } from "../../../files/pod-path.ts";
 import { KERNEL_TICK_MS } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
-import { type ContainerFolder, readContainerFolder } from "../metadata/container-folder.ts";
-import { parsePodPath } from "../metadata/pod-path.ts";
 import type { Streams } from "../task/streams.ts";
 
 const FIRST_LOG = "0.log";

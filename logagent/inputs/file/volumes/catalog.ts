@@ -3,9 +3,9 @@ import { hash } from "node:crypto";
 import { compileGlob, mayMatchBelow } from "../../../../base/patterns/glob.ts";
 import { compileSelector } from "../../../../conf/collect/label-selector.ts";
 import { PERSISTENT_PREFIX } from "../../../../conf/collect/pod-volumes.ts";
+import { type PodPath, splitLogId } from "../../../files/pod-path.ts";
 import type { OwnerConfig } from "../discovery/owners.ts";
 import type { CachedPod } from "../metadata/pod-cache.ts";
-import { type PodPath, splitLogId } from "../metadata/pod-path.ts";
 import type { Mount } from "../metadata/pod-storage.ts";
 import type { StreamOffset } from "../task/file-settings.ts";
 

@@ -5,9 +5,9 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { invariant } from "../../../../base/invariant.ts";
 import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
+import { splitLogId } from "../../../files/pod-path.ts";
 import type { InputDeps } from "../../input.ts";
 import type { PodCache } from "../metadata/pod-cache.ts";
-import { splitLogId } from "../metadata/pod-path.ts";
 import { findVolume } from "./kubelet-folder.ts";
 
 /** How long a result is reused. A container needs longer to start once its volumes are mounted. */

@@ -4,10 +4,10 @@
 
 import { readdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { unlessSystemError } from "../../../../base/errors.ts";
-import { statOf } from "../../../files/stat.ts";
-import { msOf } from "../../../files/times.ts";
+import { unlessSystemError } from "../../base/errors.ts";
 import { parsePodPath } from "./pod-path.ts";
+import { statOf } from "./stat.ts";
+import { msOf } from "./times.ts";
 
 /** Times are milliseconds since the Unix epoch. */
 export interface ContainerFolder {
