@@ -120,7 +120,8 @@ suite("an empty directory is no loss if its container", () => {
     await node.restart({}, () => {
       node.write("a", "one");
       const fd = openSync(node.logOf("a"), "r");
-      node.held.add({ fd, stats: statOpenFile(fd) } as Parameters<Node["held"]["add"]>[0], node.logOf("a"));
+      const owner = { entry: node.fixture.path("var/log/pods/*/*/*.log"), topic: "t" };
+      node.held.add({ fd, stats: statOpenFile(fd), logPath: node.logOf("a"), owner, wasKnown: false });
       removeContainer(node, "a");
     });
     await node.run(120_000, 5_000);
