@@ -802,7 +802,7 @@ const FILES = {
     severity: "warning",
     hidesLines: "no",
     summary:
-      "A pod has an annotation such as `logagent/exclude`, but its lines are shipped as if it had none. Usually `kubernetes.hints` is off.",
+      "A pod has an annotation such as `logagent/multiline: java`, but its lines are shipped as if it had none. Usually `kubernetes.hints` is off.",
     message: ({
       pod,
       pods,
