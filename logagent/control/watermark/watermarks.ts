@@ -2,7 +2,7 @@ import type { Clock } from "../../../base/async/clock.ts";
 import { counted } from "../../../base/text/format.ts";
 import { type Entry, isFileEntry } from "../../../conf/collect/entry.ts";
 import { topicsOfEntry } from "../../../conf/collect/topic.ts";
-import { definitionOf, mayHideLines, type Problem } from "../../../conf/diagnostics/problems.ts";
+import { definitionOf, type Problem } from "../../../conf/diagnostics/problems.ts";
 import {
   ANY_TOPIC,
   earliestOf,
@@ -12,7 +12,7 @@ import {
 import { type Barrier, type Lag, NO_WATERMARK } from "../../inputs/barrier.ts";
 import { EXCLUDED } from "../../inputs/file/public.ts";
 import type { MissingLines } from "../../inputs/missing-lines.ts";
-import type { Shipper, TaskStatus } from "../../inputs/task.ts";
+import type { Shipper } from "../../inputs/task.ts";
 import type { SinkRuntime } from "../../runtime/sink-runtime.ts";
 import type { Supervisor } from "../../runtime/supervisor.ts";
 import { isOpen, type Ledger } from "../../state/losses/ledger.ts";
@@ -20,6 +20,7 @@ import type { ConfigState } from "../status/config-state.ts";
 import { FateRecorder, qualifiedPattern, type RecordedSink } from "./fate-recorder.ts";
 import { byTopic, limitedTopics, publishedGaps, TOPICS_MAX } from "./summary.ts";
 import type { SavedWatermarks } from "./watermark-file.ts";
+import { whyBehind } from "./why-behind.ts";
 
 /** Each barrier costs one `fstat` for each open file. */
 const BARRIER_EVERY_MS = 30_000;
@@ -370,12 +371,4 @@ function owedFile(
   cause: string,
 ): SourceWatermark {
   return { topic, throughMs, source: { sink, path, kind: "file" }, cause: () => `${path}: ${cause}` };
-}
-
-function whyBehind({ state, problems, heldBy, bytesBehind }: TaskStatus): string | undefined {
-  const blocking = state === "waiting" ? problems[0] : problems.find(mayHideLines);
-  if (blocking !== undefined) return blocking.message;
-  if (heldBy !== undefined)
-    return `the rate limit of ${heldBy.limit} holds back ${counted(bytesBehind, "byte")}`;
-  return problems[0]?.message;
 }

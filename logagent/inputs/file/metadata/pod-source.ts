@@ -116,7 +116,8 @@ export class PodSource implements MetadataSource {
         rules: this.#unfiltered,
         metadata,
         isUnfiltered: this.#decides.pod,
-        unknownPod: { logId, action },
+        // An entry for volumes can neither ship nor discard one pod.
+        ...(this.#options.volumes !== true && { unknownPod: { logId, action } }),
       };
     }
     if (cache?.isCurrent(logId) && this.#askedAtMs.delete(logId)) this.#warnings.delete(logId);
