@@ -75,6 +75,8 @@ const storedSchema = hostWatermarksSchema.extend({
   stop: z.enum(["none", "pending", "drained"]).optional().catch("none"),
   /** The topics that have a backlog, or an input that may still grow. Only a host that ships pod logs lists them. Absent: all. */
   liveTopics: z.array(z.string()).readonly().optional(),
+  /** The Kubernetes controller has dismissed it. */
+  isNodeDeleted: z.boolean().optional(),
 });
 
 const querySchema = z.object({

@@ -61,6 +61,18 @@ for (const delivery of ["at-least-once", "exactly-once"])
     await put({});
     await eventually(async () => assert.match(await agent.tasks(), /and 1 more wait/), WAIT);
     for (const pod of ["released", "discarded"]) rmSync(logOf(pod));
+    for (const flags of [["--since", since, "--until", new Date().toISOString()], ["--dismiss"]]) {
+      await using ctl = await spawnBin("logctl", [
+        "--endpoints",
+        endpoint,
+        "watermark",
+        "--host",
+        topic,
+        ...flags,
+      ]);
+      await ctl.exited;
+      assert.match(ctl.output(), /add "shop_(released|discarded)_uid-\1" to .*shipUnknown/);
+    }
     await put({
       shipUnknown: ["shop_released_uid-released"],
       discardUnknown: ["shop_discarded_uid-discarded"],

@@ -8,7 +8,7 @@ import {
   REASON_CHARACTERS_MAX,
   readAcknowledged,
 } from "../../../conf/fleet/watermark.ts";
-import { isDenied } from "../../../store/client/client-error.ts";
+import { ignoreRefusal, isDenied } from "../../../store/client/client-error.ts";
 import { UsageError } from "../../errors.ts";
 import { setKey, unchanged } from "../batches.ts";
 import type { FleetContext } from "../context.ts";
@@ -16,7 +16,7 @@ import type { FleetStore } from "../fleet-keys.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
 import type { TargetFlags } from "../queries/targets.ts";
 import { awaitWatermark } from "./await-watermark.ts";
-import { expireAcknowledgments } from "./dismiss.ts";
+import { expireDeletedNode } from "./dismiss.ts";
 import { readKnownHosts } from "./known-hosts.ts";
 
 /** Each failed compare means that another operator's write has succeeded. */
@@ -54,10 +54,11 @@ export async function acknowledgeGaps(context: Context, request: Request): Promi
   // Such a gap would also cover the losses of topics that the operator has not selected.
   const isTooWide = ({ topic }: Gap) => topic === ANY_TOPIC && (range.topic ?? ANY_TOPIC) !== ANY_TOPIC;
   const results: Acknowledged[] = [];
-  for (const { agent, verdict, cause, gaps: all } of hosts) {
+  for (const { agent, verdict, cause, isOffline, gaps: all } of hosts) {
     const open = all.filter((gap) => gap.acknowledged === undefined);
     const gaps = open.filter((gap) => !isTooWide(gap)).map((gap) => ({ ...gap, acknowledged }));
     const failure = gaps.length === 0 ? undefined : await append(context, agent, gaps);
+    if (isOffline && gaps.length > 0) await expireDeletedNode(context, agent).catch(ignoreRefusal);
     if (failure !== undefined) results.push({ agent, gaps: [], failure });
     else if (verdict === "unknown") results.push({ agent, gaps, failure: cause });
     else if (open.some(isTooWide))
@@ -92,9 +93,7 @@ async function append(
       const value = acknowledgedValue(earlier, added);
       if (value === undefined) return "it has too many gaps to acknowledge at once, so select fewer";
       const write = { compare: [unchanged(key, kv?.modRevision ?? 0)], success: [setKey(key, value)] };
-      if (!(await client.txn(write, { signal })).succeeded) continue;
-      await expireAcknowledgments({ client, prefix, signal }, agent);
-      return undefined;
+      if ((await client.txn(write, { signal })).succeeded) return undefined;
     }
     return `${key} keeps changing, so try again`;
   } catch (error) {

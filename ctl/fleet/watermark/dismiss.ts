@@ -1,5 +1,6 @@
+import { printable } from "../../../base/text/printable.ts";
 import { acknowledgedKey, epochsKey, hostKeys, watermarkKey } from "../../../conf/fleet/keys.ts";
-import { allGaps, verdictOfGap } from "../../../conf/fleet/verdict.ts";
+import { allGaps } from "../../../conf/fleet/verdict.ts";
 import {
   ANY_TOPIC,
   earliestOf,
@@ -17,6 +18,7 @@ import type { FleetContext } from "../context.ts";
 import type { FleetStore } from "../fleet-keys.ts";
 import { statusKeyOf } from "../key-names.ts";
 import type { AskContext } from "../queries/ask-hosts.ts";
+import { awaitWatermark } from "./await-watermark.ts";
 import { type NodeDeletion, owedAtDeletion } from "./deleted-node.ts";
 import { type KnownHost, type OfflineHost, offlineHost, storedTopics } from "./known-hosts.ts";
 
@@ -46,10 +48,7 @@ export async function dismissHosts(
   named: readonly string[],
 ): Promise<readonly Dismissal[]> {
   for (const host of hosts.filter(({ agent }) => named.includes(agent))) {
-    if (host.state !== "offline")
-      throw new CommandFailed(
-        `cannot dismiss ${host.agent}: its agent is online, or its lease has not expired yet`,
-      );
+    if (host.state !== "offline") throw await refusalForOnline(context, host);
     if (host.revision === 0 && !host.hasSettings)
       throw new CommandFailed(`cannot dismiss ${host.agent}: the store has no such host`);
   }
@@ -62,6 +61,11 @@ export async function dismissHosts(
     const isNamed = named.includes(agent);
     if ((stored?.state ?? "active") !== "active" && !isNamed) continue;
     const debt = debtOf(host);
+    // Another write would detach its gaps from the lease of their acknowledgments.
+    if (stored?.isNodeDeleted === true) {
+      dismissals.push({ agent, result: "dismissed", ...debt });
+      continue;
+    }
     // Every stop of 0.5.0 is unknown, and scripts rely on the dismissal of those hosts.
     if (!isNamed && debt.owed.length > 0 && debt.stop !== "unknown") {
       dismissals.push({ agent, result: "kept", ...debt });
@@ -94,36 +98,56 @@ export async function dismissDeletedNode(
 ): Promise<readonly TopicWatermark[]> {
   const { client, prefix, signal } = store;
   const keys = hostKeys(prefix, agent);
-  const fleet = await readHostKeys(store, agent);
-  const host = offlineHost(agent, fleet);
+  const host = offlineHost(agent, await readHostKeys(store, agent));
   // Nothing shows what such a host owes, so it stays unknown.
   if (host.stored === undefined) return [];
   const owed = owedAtDeletion(host, deletion);
-  const marker = markerOf(host.stored, owed, {
+  const marker = markerOf({ ...host.stored, isNodeDeleted: true }, owed, {
     toMs: Math.max(deletion.deletedAtMs, deletion.onlineAtMs),
     reason: "possible loss: the node was deleted, and may have had lines left",
   });
-  const gaps = allGaps(marker, readAcknowledged(fleet.keys.get(acknowledgedKey(keys))?.value));
-  // An autoscaler leaves possible losses every day, so only a certain loss outlasts the lease.
-  const isPermanent = host.hasSettings || gaps.some((gap) => verdictOfGap(gap) === "lost");
-  const lease = (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
   const key = watermarkKey(keys);
-  const put = { kind: "put", key, value: JSON.stringify(marker), lease: isPermanent ? 0n : lease } as const;
+  const isNeeded = host.hasSettings || allGaps(marker, []).length > 0;
+  const success = [setKey(key, isNeeded ? JSON.stringify(marker) : null)];
+  const lease = (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
   await expireKey(store, epochsKey(keys), lease);
-  if (!isPermanent) await expireKey(store, acknowledgedKey(keys), lease);
-  const success = [isPermanent || gaps.length > 0 ? put : setKey(key, null)];
+  if (!isNeeded) await expireKey(store, acknowledgedKey(keys), lease);
   const { succeeded } = await client.txn({ compare: [unchanged(key, host.revision)], success }, { signal });
   if (!succeeded) throw new CommandFailed(`cannot dismiss ${agent}: ${key} has just changed`);
+  if (isNeeded) await expireDeletedNode(store, agent);
   return owed;
 }
 
-/** If the host was dismissed and its watermark key expires, its acknowledgments expire with that key. */
-export async function expireAcknowledgments(store: Store & FleetStore, agent: string): Promise<void> {
+/** Lets a deleted node's gaps expire, with their acknowledgments, if none is open. An expired gap reads as complete. Throws ClientError. */
+export async function expireDeletedNode(store: Store & FleetStore, agent: string): Promise<void> {
   const { client, prefix, signal } = store;
   const keys = hostKeys(prefix, agent);
-  const kv = (await client.range(watermarkKey(keys), { signal }).catch(ignoreRefusal))?.kvs[0];
-  if (kv?.lease && readStoredWatermarks(kv.value)?.state === "dismissed")
-    await expireKey(store, acknowledgedKey(keys), kv.lease);
+  const fleet = await readHostKeys(store, agent);
+  const { stored, hasSettings } = offlineHost(agent, fleet);
+  // Without the key, a host with settings would be unknown.
+  if (stored?.isNodeDeleted !== true || hasSettings) return;
+  const gaps = allGaps(stored, readAcknowledged(fleet.keys.get(acknowledgedKey(keys))?.value));
+  if (gaps.some(({ acknowledged }) => acknowledged === undefined)) return;
+  const lease = (await client.leaseGrant(KEYS_TTL_SECONDS, { signal })).id;
+  const both = [watermarkKey(keys), acknowledgedKey(keys)];
+  const compare = both.map((key) => unchanged(key, fleet.keys.get(key)?.modRevision ?? 0));
+  const success = both.filter((key) => fleet.keys.has(key)).map((key) => attachLease(key, lease));
+  await client.txn({ compare, success }, { signal });
+}
+
+/** An operator who dismisses an online host usually wants the watermark to pass, so this says what holds it back. */
+async function refusalForOnline(context: AskContext, host: KnownHost): Promise<CommandFailed> {
+  const range = { sinceMs: 0, untilMs: context.clock.wallMs() };
+  const [result] = await awaitWatermark(context, {
+    range,
+    waitMs: 0,
+    waitsFor: [],
+    readHosts: async () => [host],
+  });
+  const cause = result?.verdict === "late" ? `. It is late: ${result.cause}` : "";
+  return new CommandFailed(
+    printable(`cannot dismiss ${host.agent}: its agent is online, or its lease has not expired yet${cause}`),
+  );
 }
 
 function debtOf(host: OfflineHost): Pick<Dismissal, "stop" | "owed"> {
@@ -155,6 +179,7 @@ function markerOf(
     savedInstance,
     groups,
     stop,
+    isNodeDeleted: stored?.isNodeDeleted,
     topics: [],
     gaps,
     acknowledged,
@@ -196,6 +221,11 @@ async function writeMarker(
 /** Does nothing if the key doesn't exist. */
 async function expireKey({ client, signal }: Store, key: string, lease: bigint): Promise<void> {
   const exists = { key, target: "mod", result: ">", operand: 0 } as const;
-  const put = { kind: "put", key, value: "", ignoreValue: true, lease } as const;
-  await client.txn({ compare: [exists], success: [put] }, { signal }).catch(ignoreRefusal);
+  await client
+    .txn({ compare: [exists], success: [attachLease(key, lease)] }, { signal })
+    .catch(ignoreRefusal);
+}
+
+function attachLease(key: string, lease: bigint) {
+  return { kind: "put", key, value: "", ignoreValue: true, lease } as const;
 }

@@ -203,14 +203,21 @@ test("an agent that keeps running is dismissed after the grace period, if the st
   assert.equal((await stored("a")).gaps[0].toMs, clock.wallMs());
 });
 
-test("all keys of a deleted node expire together, even a later acknowledgment", async () => {
+test("a deleted node's keys stay while a gap is open, and then expire together", async () => {
   await using cluster = await Cluster.create();
-  const { client, controller, watermark } = await sweepFixture(cluster);
+  const { client, controller, watermark } = await sweepFixture(cluster, { liveTopics: ["shop", "system"] });
+  const leaseOf = async (key: string) => (await client.get(key, call())).kv?.lease ?? 0n;
   await client.put("/logagent/a/questions/epochs", "{}", call());
   await controller().sweep(new Set());
-  await watermark("--host=a", "--acknowledge=scale-in");
+  await client.leaseRevoke(await leaseOf("/logagent/a/questions/epochs"), call());
+  for (const topic of ["shop", "system"]) {
+    assert.equal((await watermark()).verdict, "possibly-lost");
+    assert.equal(await leaseOf(keyOf("a")), 0n);
+    await watermark(`--topic=${topic}`, "--acknowledge=scale-in");
+  }
+  assert.deepEqual((await watermark("--host=a", "--dismiss")).dismissed, ["a"]);
   assert.equal((await watermark()).verdict, "acknowledged");
-  await client.leaseRevoke((await client.get(keyOf("a"), call())).kv?.lease ?? 0n, call());
+  await client.leaseRevoke(await leaseOf(keyOf("a")), call());
   assert.deepEqual((await client.range("/logagent/", { prefix: true, ...call() })).kvs, []);
 });
 
