@@ -49,6 +49,7 @@ async function startNode(t: TestContext, delivery: string) {
   const node = {
     old: agent.running(),
     dataDir: config.dataDir as string,
+    configure: (more: object) => writeFileSync(configFile, JSON.stringify({ ...config, ...more })),
     logOf,
     write(pod: string, line: string) {
       if (!pods.has(pod)) notify("ADDED", pod);
@@ -178,6 +179,8 @@ test("a second agent exits without the flag, or if it can't use the state", asyn
   assert.partialDeepStrictEqual(await (await node.standBy()).stop(), { code: 0 });
   writeFileSync(join(node.dataDir, "store-login.json"), '{"version":2}');
   assert.match(await failureOf("--standby"), /format version 2/);
+  node.configure({ store: { tls: { ca: join(node.dataDir, "missing.pem") } } });
+  assert.match(await failureOf("--standby"), /"store.tls.ca".*no such file/);
   node.write("web", "2");
   assert.deepEqual(await node.records(2), ["web 1", "web 2"]);
 });

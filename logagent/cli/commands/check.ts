@@ -44,9 +44,7 @@ export function checkCommand(): Command {
 
 async function check(options: CheckOptions): Promise<void> {
   const { config, warnings } = await loadConfig(options.config);
-  await readPemFiles(config, options.config);
-  await readSecretFiles(config);
-  loadHashKey(config);
+  await checkNamedFiles(config, options.config);
   for (const warning of warnings) printNote(warning);
   printLines([`${options.config}: valid`]);
   if (options.collect !== undefined)
@@ -71,6 +69,13 @@ async function checkCollect(name: string, value: Buffer, config: AgentConfig): P
   for (const entry of list.entries)
     for (const hint of fieldHints(entry)) printNote(`${name}: hint: ${shownValue(entry.path)}: ${hint}`);
   printLines([`${name}: valid, ${summary(list, config)}`]);
+}
+
+/** Reads the certificates and secrets that the config `file` names. Throws CodedError "EBADCONFIG". */
+export async function checkNamedFiles(config: AgentConfig, file: string): Promise<void> {
+  await readPemFiles(config, file);
+  await readSecretFiles(config);
+  loadHashKey(config);
 }
 
 /** Reads the TLS files that `run` would read. */

@@ -17,11 +17,11 @@ import { watermarkFile } from "../../control/watermark/watermark-file.ts";
 import { compileAllowList } from "../../files/open.ts";
 import { StandbyPods } from "../../inputs/file/commands/standby-pods.ts";
 import { HeldFiles, holdFiles, SourceContext } from "../../inputs/file/public.ts";
-import { loadHashKey } from "../../runtime/hash-key.ts";
 import { openFilesLimit } from "../../runtime/open-files-limit.ts";
 import { readOnlyDisk as disk } from "../../state/checkpoints/null-disk.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { DataFolder } from "../../state/data-folder.ts";
+import { checkNamedFiles } from "./check.ts";
 import { readAgent } from "./dry-run.ts";
 
 /** The pause between two scans, and between two attempts to lock. After a slow scan it is `factor` times that scan's CPU time. */
@@ -79,7 +79,7 @@ export class Standby implements AsyncDisposable {
     const { dataDir, http: address } = this.#config;
     const log = this.#log;
     await refuseWeakLock(dataDir);
-    loadHashKey(this.#config);
+    await checkNamedFiles(this.#config, "of the standby");
     await refuseNewerState(this.#config);
     await this.#hold();
     this.#holding = this.#keepHolding();

@@ -235,3 +235,25 @@ suite("a shipped log that is deleted while no agent runs", () => {
     assert.deepEqual(lostPaths(node), [newest]);
   });
 });
+
+test("a restart's log that came and went between two others gets one possible loss", async () => {
+  await using node = await startNode({});
+  const logOf = (restart: number) => node.logOf("a").replace("0.log", `${restart}.log`);
+  node.write("a", "one");
+  await node.run(2_000);
+  await node.restart({}, () => writeFileSync(logOf(2), criLines("three")));
+  await node.run(2_000);
+  await node.restart({}, () => writeFileSync(logOf(3), criLines("four")));
+  await node.run(2_000);
+  assert.deepEqual(lostPaths(node), [logOf(1)]);
+});
+
+test("an excluded pod that is deleted while no agent runs is no loss", async () => {
+  await using node = await startNode(ENTRY);
+  node.api.add("a", { labels: { debug: "1" } });
+  node.write("a", "one");
+  await node.run(5_000);
+  await node.restart({}, () => node.deletePod("a"));
+  await node.run(5_000);
+  assert.deepEqual(lostPaths(node), []);
+});

@@ -135,12 +135,12 @@ export class PodSource implements MetadataSource {
     return mayWait && waits.includes(true) ? "waiting" : found;
   }
 
-  selectionOf(path: string): "selected" | "excluded" | "waiting" {
+  selectionOf(path: string, { mayWait = true } = {}): "selected" | "excluded" | "waiting" {
     const where = this.#parsePath(path);
     if (where === undefined) return "selected";
     if (this.#options.namespaces?.includes(where.namespace) === false) return "excluded";
     if (this.#cache === undefined || !this.#decides.pod) return "selected";
-    if (!this.#cache.podWatch.hasListed && this.#isWithinTimeout(where.logId)) return "waiting";
+    if (mayWait && !this.#cache.podWatch.hasListed && this.#isWithinTimeout(where.logId)) return "waiting";
     const cached = this.#cache.get(where.logId);
     return cached !== undefined && this.#describe(cached, where) === "excluded" ? "excluded" : "selected";
   }

@@ -47,6 +47,8 @@ export class MissedContainers {
       const verdict = this.#verdictOn(folder);
       if (verdict !== "undecided") this.#decided.add(folder);
       if (verdict === "missed") this.#missed.add(join(folder, FIRST_LOG));
+      const skipped = this.#skippedRestart(folder);
+      if (skipped !== undefined) this.#missed.add(skipped);
     }
     if (this.#decided.size > 2 * folders.length) this.#decided = this.#decided.intersection(new Set(folders));
   }
@@ -81,6 +83,23 @@ export class MissedContainers {
     // An ignored log has no checkpoint either.
     const age = { mtimeMs: found.createdAtMs, nowMs: this.#sinceMs, isKnown: false };
     return isIgnoredByAge(context.entry, age) ? "accounted-for" : "missed";
+  }
+
+  /** The log after the last one that an earlier task knew, if it is gone and a later one exists. */
+  #skippedRestart(folder: string): string | undefined {
+    const { context } = this.#streams;
+    const known = [...context.deps.checkpoints.ofFolder(folder)];
+    const numberOf = (path: string) => parsePodPath(path)?.restartCount ?? [];
+    const earlier = known
+      .filter(({ foundAtMs = 0 }) => foundAtMs <= (context.lastRunMs ?? 0))
+      .flatMap(({ path }) => numberOf(path));
+    if (earlier.length === 0) return undefined;
+    const present = readContainerFolder(folder)?.names.map((name) => join(folder, name)) ?? [];
+    const numbers = [...present, ...known.map(({ path }) => path)].flatMap(numberOf);
+    let next = Math.max(...earlier);
+    while (numbers.includes(next)) next += 1;
+    const path = join(folder, `${next}.log`);
+    return next < Math.max(...numbers) && context.matches(path) && !this.#isTracked(path) ? path : undefined;
   }
 
   /** Whether the standby holds the log, or inotify has reported it. */

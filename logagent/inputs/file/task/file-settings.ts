@@ -42,7 +42,7 @@ export interface MetadataSource {
     at?: StreamOffset,
   ): FileMetadata | ExcludedBytes | "waiting" | "excluded";
   /** For a log that is gone. `waiting`: the first list of pods is under way. An unknown pod counts as selected. */
-  selectionOf?(path: string): "selected" | "excluded" | "waiting";
+  selectionOf?(path: string, options?: { readonly mayWait: boolean }): "selected" | "excluded" | "waiting";
   /** The size of a stream's file after its container had exited. Undefined if the container may have written more. */
   finalSizeOf?(checkpoint: Checkpoint): number | undefined;
   close?(): Promise<void>;

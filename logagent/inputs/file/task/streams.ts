@@ -183,9 +183,12 @@ export class Streams {
   writeOff(checkpoint: Checkpoint): void {
     const { metadata, deps } = this.context;
     const { offset, seen, doubted = seen } = checkpoint;
-    const isShippedToExit =
-      metadata?.finalSizeOf?.(checkpoint) === offset && Math.max(seen, doubted) <= offset;
-    const wasIdle = isShippedToExit || isIdle(checkpoint, deps.clock.wallMs());
+    // Its container had exited, or the entry doesn't select its pod.
+    const owesNoMore =
+      metadata?.finalSizeOf?.(checkpoint) === offset ||
+      metadata?.selectionOf?.(checkpoint.path, { mayWait: false }) === "excluded";
+    const wasIdle =
+      (owesNoMore && Math.max(seen, doubted) <= offset) || isIdle(checkpoint, deps.clock.wallMs());
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
