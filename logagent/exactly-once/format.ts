@@ -72,8 +72,8 @@ export function headKey(identity: string): string {
   return `${keyPrefixOf(identity)}head`;
 }
 
-export function lossKey(identity: string, { file, from, to, noticedAtMs }: LossRecord): string {
-  return `${keyPrefixOf(identity)}loss/${file}/${from}/${to}/${noticedAtMs}`;
+export function lossKey(identity: string, { file, from, to, noticedAtMs, reason }: LossRecord): string {
+  return `${keyPrefixOf(identity)}loss/${file}/${from}/${to}/${noticedAtMs}/${reason}`;
 }
 
 export function sharedOf(checkpoint: Checkpoint): SharedCheckpoint {

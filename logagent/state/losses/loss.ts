@@ -31,7 +31,9 @@ export function countLoss(checkpoint: Pick<Checkpoint, "account" | "seen">, loss
 }
 
 /** Whether `later` is the same loss record, or reports the same bytes again. */
-export function repeats(later: LossRecord, { file, from, to, noticedAtMs }: LossRecord): boolean {
+export function repeats(later: LossRecord, { file, from, to, noticedAtMs, reason }: LossRecord): boolean {
+  // One possible loss may be about the end of the file, and another about a file after it.
+  if (to === "unknown" && later.reason !== reason) return false;
   const isSameRange = later.file === file && later.from === from && later.to === to;
   return isSameRange && later.noticedAtMs >= Math.floor(noticedAtMs);
 }

@@ -821,3 +821,26 @@ suite("not yet true: only the idle rule excuses a write to an idle log", () => {
     },
   );
 });
+
+suite("not yet true: the gap of a removed entry closes when its lines arrive", () => {
+  knownFault(
+    "if a full data disk and a crash have erased its checkpoint",
+    "an alarm has a cause that still holds",
+    "Only the store has kept the gap, and no checkpoint links it to the file. It stays until it is acknowledged.",
+    {
+      format: "json",
+      barriers: "periodic",
+      ops: [
+        { op: "crash" },
+        { op: "fill data disk" },
+        { op: "append" },
+        { op: "start" },
+        { op: "poll", ms: 30000 },
+        { op: "poll", ms: 35000 },
+        { op: "remove entry" },
+        { op: "append" },
+        { op: "crash" },
+      ],
+    },
+  );
+});

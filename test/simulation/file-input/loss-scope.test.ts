@@ -59,3 +59,26 @@ test("a loss record counts for a file that overlayfs has copied up", () =>
     hasImage: true,
     ops: [poll, { op: "copy up" }, { op: "copytruncate" }, { op: "stop" }, append, { op: "delete" }],
   }));
+
+test("two possible losses at one offset both survive a full data disk and a crash", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "current",
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "current" },
+      { op: "poll" },
+      { op: "poll" },
+      { op: "poll" },
+      { op: "copytruncate", log: "current" },
+      { op: "crash" },
+      { op: "start" },
+      { op: "fill data disk" },
+      { op: "delete", log: "current" },
+      { op: "append", log: "current" },
+      { op: "rotate", log: "current" },
+      { op: "poll" },
+      { op: "ack all" },
+      { op: "crash" },
+    ],
+  }));
