@@ -328,6 +328,7 @@ tests:
       - { series: 'up{job="logagent",instance="7"}', values: 1x30 }
       - { series: 'up{job="logagent",instance="8"}', values: 1x30 }
       - { series: 'up{job="logagent",instance="9"}', values: 1x30 }
+      - { series: 'up{job="logagent",instance="9",pod="failing-standby"}', values: 0x30 }
     promql_expr_test:
       - expr: *firing
         eval_time: 29m

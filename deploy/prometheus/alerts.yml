@@ -81,7 +81,10 @@ groups:
           runbook: docs/guides/troubleshooting.md#delivery-is-blocked
 
       - alert: LogagentFleetDown
-        expr: count by (job) (up{job=~".*logagent.*"} == 0) / count by (job) (up{job=~".*logagent.*"}) > 0.1
+        # A node with a standby has two targets.
+        expr: |
+          count by (job) (max by (job, instance) (up{job=~".*logagent.*"}) == 0)
+          / count by (job) (max by (job, instance) (up{job=~".*logagent.*"})) > 0.1
         for: 10m
         labels: { severity: critical }
         annotations:
@@ -146,7 +149,7 @@ groups:
           runbook: docs/guides/monitoring.md#scrape-the-metrics
 
       - alert: LogagentDown
-        expr: up{job=~".*logagent.*"} == 0
+        expr: up{job=~".*logagent.*"} == 0 unless on (job, instance) up{job=~".*logagent.*"} == 1
         for: 15m
         labels: { severity: warning }
         annotations:
