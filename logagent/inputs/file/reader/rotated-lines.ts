@@ -184,7 +184,11 @@ export class RotatedLines {
     const followsMissedFile =
       previous === undefined
         ? checkpoints.newestLosses.some(
-            ({ path, reason }) => path === stream.logPath && reason === "gone before it was opened",
+            ({ path, reason, noticedAtMs }) =>
+              path === stream.logPath &&
+              reason === "gone before it was opened" &&
+              checkpoint.precedesLoss !== true &&
+              noticedAtMs <= (checkpoint.foundAtMs ?? 0),
           )
         : previous.precedesLoss === true;
     if (checkpoint.followsLoss === true || followsMissedFile) return "lost";

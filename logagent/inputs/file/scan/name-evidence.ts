@@ -50,6 +50,8 @@ export class NameEvidence {
   #scannedEvents = 0;
   /** The new rotated files of this scan that no event has led to. */
   #foundBySearch: readonly FoundFile[] = [];
+  /** Orders the renamed files among the missed ones. */
+  readonly #firstEvents = new WeakMap<Checkpoint, number>();
   #missedFiles = 0;
   /** Monotonic. */
   #nextLossMs = Number.NEGATIVE_INFINITY;
@@ -142,6 +144,9 @@ export class NameEvidence {
       known !== undefined ||
       this.#isLeftToOtherEntry(file) ||
       (stats !== undefined && (!stats.isFile() || this.#adopt(file, { path, stats })));
+    const checkpoint = stats && registry.checkpointsOf(stats).at(-1);
+    if (checkpoint !== undefined && !this.#firstEvents.has(checkpoint))
+      this.#firstEvents.set(checkpoint, file.firstEvent);
     if (isAccountedFor) this.#log.remove(file);
     else this.#log.loseTrack(file);
     if (stats !== undefined) this.#checkAllowed({ path, stats });
@@ -239,12 +244,12 @@ export class NameEvidence {
     const gone = [...this.#log.files].filter(isMissed);
     for (const file of gone) this.#log.remove(file);
     // The search looks for the earlier targets of a symlink.
-    const paths = gone
+    const owed = gone
       .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
-      .flatMap(({ logPath }) => (deps.scans.mounts.linkTarget(logPath) === undefined ? logPath : []));
-    for (const path of paths) {
-      this.#streams.noteMissedFile(path);
+      .filter(({ logPath }) => deps.scans.mounts.linkTarget(logPath) === undefined);
+    for (const { logPath: path, firstEvent } of owed) {
+      this.#streams.noteMissedFile(path, (one) => (this.#firstEvents.get(one) ?? firstEvent) < firstEvent);
       this.#containers.noteReported(path);
       const topic = topicOfFile(entry, path);
       const cause = `possible loss (${describeLossReason(REASON)})`;

@@ -192,12 +192,14 @@ export class Streams {
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
-  /** A file of this path is gone unread. Any stream that has not started may follow it, or one that is yet to come. */
-  noteMissedFile(name: string): void {
+  /** A file of this path is gone unread. Any later stream that has not started may follow it, or one that is yet to come. */
+  noteMissedFile(name: string, isOlder: (checkpoint: Checkpoint) => boolean): void {
     const known = [...this.context.deps.checkpoints.ofPath(name)];
-    const unsent = known.filter((one) => this.sentTo(one) === 0);
+    const unsent = known.filter((one) => this.sentTo(one) === 0 && !isOlder(one));
     for (const checkpoint of unsent) this.dispatch(checkpoint, { kind: "predecessorLost" });
-    const [last] = known.sort((a, b) => (b.startedAtMs ?? 0) - (a.startedAtMs ?? 0));
+    const [last] = known.sort(
+      (a, b) => (b.startedAtMs ?? b.foundAtMs ?? 0) - (a.startedAtMs ?? a.foundAtMs ?? 0),
+    );
     if (last !== undefined && !unsent.some(isAtItsPath)) this.dispatch(last, { kind: "successorMissed" });
   }
 

@@ -231,6 +231,14 @@ suite("a whole line is not masked", () => {
       rules: { redact: true },
       ops: [append, poll, { op: "delete", staysOpen: true }, stop],
     }));
+  test("for a file that events show to have come after it", () =>
+    assertUnmasked({
+      format: "json",
+      isContainer: true,
+      rules: { redact: true },
+      inotify: {},
+      ops: [append, rotate, { op: "delete" }, { op: "change topic" }],
+    }));
   test("for a missed file that came after it", () =>
     assertUnmasked({
       glob: "current",
