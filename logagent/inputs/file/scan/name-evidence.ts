@@ -144,9 +144,7 @@ export class NameEvidence {
       known !== undefined ||
       this.#isLeftToOtherEntry(file) ||
       (stats !== undefined && (!stats.isFile() || this.#adopt(file, { path, stats })));
-    const checkpoint = stats && registry.checkpointsOf(stats).at(-1);
-    if (checkpoint !== undefined && !this.#firstEvents.has(checkpoint))
-      this.#firstEvents.set(checkpoint, file.firstEvent);
+    if (stats !== undefined) this.#noteOrder(file, stats);
     if (isAccountedFor) this.#log.remove(file);
     else this.#log.loseTrack(file);
     if (stats !== undefined) this.#checkAllowed({ path, stats });
@@ -236,7 +234,15 @@ export class NameEvidence {
     );
     const archived = ofLog.findLast(({ state }) => state === "archived" && isCompressedName(path));
     const file = archived ?? ofLog.findLast(({ state }) => state === "moved" || state === "unsure");
-    if (file !== undefined) this.#log.remove(file);
+    if (file === undefined) return;
+    this.#log.remove(file);
+    this.#noteOrder(file, stats);
+  }
+
+  #noteOrder({ firstEvent }: TrackedFile, stats: NamedFile["stats"]): void {
+    const checkpoint = this.#context.deps.registry.checkpointsOf(stats).at(-1);
+    if (checkpoint !== undefined && !this.#firstEvents.has(checkpoint))
+      this.#firstEvents.set(checkpoint, firstEvent);
   }
 
   #reportMissed(isMissed: (file: TrackedFile) => boolean): void {

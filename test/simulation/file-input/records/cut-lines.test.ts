@@ -239,6 +239,15 @@ suite("a whole line is not masked", () => {
       inotify: {},
       ops: [append, rotate, { op: "delete" }, { op: "change topic" }],
     }));
+  test("for such a file, if only the search has found its own", () =>
+    assertUnmasked({
+      format: "json",
+      isContainer: true,
+      rules: { redact: true },
+      naming: "subfolder",
+      inotify: { isFlat: true },
+      ops: [poll, append, rotate, { op: "delete" }],
+    }));
   test("for a missed file that came after it", () =>
     assertUnmasked({
       glob: "current",
