@@ -187,8 +187,7 @@ export class RotatedLines {
             ({ path, reason, noticedAtMs }) =>
               path === stream.logPath &&
               reason === "gone before it was opened" &&
-              checkpoint.precedesLoss !== true &&
-              noticedAtMs <= (checkpoint.foundAtMs ?? 0),
+              noticedAtMs < (checkpoint.foundAtMs ?? 0),
           )
         : previous.precedesLoss === true;
     if (checkpoint.followsLoss === true || followsMissedFile) return "lost";

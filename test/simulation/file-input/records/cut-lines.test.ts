@@ -248,6 +248,14 @@ suite("a whole line is not masked", () => {
       inotify: { isFlat: true },
       ops: [poll, append, rotate, { op: "delete" }],
     }));
+  test("for such a file, if both are noticed in the same millisecond", () =>
+    assertUnmasked({
+      format: "json",
+      isContainer: true,
+      rules: { redact: true },
+      inotify: {},
+      ops: [append, rotate, { op: "delete" }, { op: "create" }],
+    }));
   test("for a missed file that came after it", () =>
     assertUnmasked({
       glob: "current",
