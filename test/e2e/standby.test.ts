@@ -136,7 +136,7 @@ for (const delivery of ["at-least-once", "exactly-once"])
     node.write("ignored", "1");
     utimesSync(node.logOf("ignored"), 1, 1);
     const standby = await node.standBy();
-    rmSync(node.logOf("ignored"));
+    node.remove("ignored");
     node.write("web", "2");
     node.write("job", "1");
     await eventually(() => assert.ok(holds(standby, node.logOf("job"))), WAIT);
