@@ -7,7 +7,6 @@ import type { Folders } from "../files/directory-cache.ts";
 import { compileAllowList } from "../files/open.ts";
 import {
   abandonHeldFiles,
-  EXCLUDED,
   FileRegistry,
   followPaths,
   HeldFiles,
@@ -264,7 +263,7 @@ export function openSupervisor(
       // The queued events are about files that the old config has selected.
       scheduler.watcher?.drain();
       void followPaths(entries.filter(isFileEntry), deps);
-      abandonHeldFiles(deps, ({ logPath }) => (parts.owners.ownerOf(logPath) ?? EXCLUDED) === EXCLUDED);
+      abandonHeldFiles(deps, ({ logPath }) => !parts.owners.selects(logPath));
       parts.held?.follow(parts.owners);
     },
     onClosed: () => {

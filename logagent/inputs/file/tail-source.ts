@@ -11,7 +11,6 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
 import { linesOf } from "../missing-lines.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
-import { EXCLUDED } from "./discovery/owners.ts";
 import type { Hint } from "./discovery/watcher.ts";
 import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
@@ -293,9 +292,7 @@ export class TailSource {
     // The sink keeps lines that are in no file, if an entry still ships their path. With exactly-once delivery it keeps
     // none: their commit would move no checkpoint, and the next task could find the same lines in a copy.
     const isKept = ({ truncatedBy, path }: Checkpoint) =>
-      !isExactlyOnce(entry) &&
-      truncatedBy !== undefined &&
-      (deps.owners.ownerOf(path) ?? EXCLUDED) !== EXCLUDED;
+      !isExactlyOnce(entry) && truncatedBy !== undefined && deps.owners.selects(path);
     const inFlight = [...this.streams.draining].flatMap(({ cursor }) => cursor?.acks ?? []);
     deps.sink.abandon?.({
       topics: this.shipping.topicTurns.names,

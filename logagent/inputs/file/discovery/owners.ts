@@ -143,6 +143,11 @@ export class PathOwners {
     return owner;
   }
 
+  /** Whether an entry of this sink ships a file at `path`. */
+  selects(path: string): boolean {
+    return (this.ownerOf(path) ?? EXCLUDED) !== EXCLUDED;
+  }
+
   /** The `path` of each entry. */
   get entries(): IteratorObject<string> {
     return this.#order.keys();

@@ -9,7 +9,7 @@ import {
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { EXCLUDED, type PathOwners } from "../discovery/owners.ts";
+import type { PathOwners } from "../discovery/owners.ts";
 
 export interface HeldFile extends Pick<OpenedFile, "fd" | "stats"> {
   readonly logPath: string;
@@ -99,8 +99,7 @@ export class HeldFiles implements Disposable {
 
   /** Closes the files that no entry of a config selects. */
   releaseUnowned(owners: PathOwners): void {
-    for (const file of this.#files.values())
-      if ((owners.ownerOf(file.logPath) ?? EXCLUDED) === EXCLUDED) this.release(file);
+    for (const file of this.#files.values()) if (!owners.selects(file.logPath)) this.release(file);
   }
 
   /** Call this with each config that this process runs. */

@@ -9,13 +9,12 @@ import { fstatSync, openSync } from "node:fs";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
 import { unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
-import { contentOf, hashHead } from "../../../files/hash.ts";
+import { hashHead, holdsBefore } from "../../../files/hash.ts";
 import { currentPath } from "../../../files/open.ts";
 import { Probe } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
 import { msOf } from "../../../files/times.ts";
 import { type Checkpoint, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
-import { EXCLUDED } from "../discovery/owners.ts";
 import { checkpointOfHeld, type HeldFile, type HeldFiles } from "../registry/held-files.ts";
 import type { TailDeps } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
@@ -77,12 +76,7 @@ export function holdForNextTask(held: HeldFiles, { context, files }: Streams): v
   const { owners, registry, volumes, stopGoal } = context.deps;
   if (volumes !== undefined || stopGoal?.() !== undefined) return;
   const wanted = [...files.values()]
-    .filter(
-      (file) =>
-        !file.isNameless &&
-        !held.has(file.checkpoint) &&
-        (owners.ownerOf(file.stream.logPath) ?? EXCLUDED) !== EXCLUDED,
-    )
+    .filter((file) => !file.isNameless && !held.has(file.checkpoint) && owners.selects(file.stream.logPath))
     .sort((a, b) => b.mtimeMs - a.mtimeMs);
   for (const { fd, stream } of wanted.slice(0, Math.max(0, registry.descriptors.free - held.size)))
     unlessSystemError(() =>
@@ -114,7 +108,7 @@ function checkpointOfUnseen(
     ...unambiguousActivePaths(logPath).flatMap((log) => [...checkpoints.ofPath(log)]),
   ];
   const hasSameBytes = ({ fingerprint }: Checkpoint) =>
-    fingerprint.length > 0 && contentOf(fd).matches(fingerprint, fingerprint.length) === true;
+    fingerprint.length > 0 && holdsBefore(fd, fingerprint, fingerprint.length);
   if (unlessSystemError(() => others.some(hasSameBytes)) === true) return undefined;
   const fingerprint = unlessSystemError(() => hashHead(fd)) ?? NO_BYTES;
   const checkpoint = createUnseen(
