@@ -327,6 +327,8 @@ export class WatermarkWriter {
     this.#written = written;
     if (isUnchanged) return true;
     this.#instances = [...new Set([instance, ...this.#instances])].slice(0, INSTANCES_MAX);
+    // With older checkpoints, the next run would report a loss for a deleted file that the key shows as shipped.
+    await Promise.all(this.#deps.sinks.map(({ checkpoints }) => checkpoints.persisted()));
     // The next run must recognize the key as its own, and must not start from an earlier watermark.
     await this.#writeFile();
     const savedInstance = this.#savedInstance === instance ? undefined : this.#savedInstance;

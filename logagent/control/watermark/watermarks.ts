@@ -34,7 +34,8 @@ const POD_LOGS = /\/var\/log\/(?:pods|containers)\//;
 
 interface Sink extends RecordedSink {
   readonly supervisor: Pick<Supervisor, "shippers" | "entryAt" | "hasUnlistedWork">;
-  readonly checkpoints: RecordedSink["checkpoints"] & Pick<SinkRuntime["checkpoints"], "onSnapshot">;
+  readonly checkpoints: RecordedSink["checkpoints"] &
+    Pick<SinkRuntime["checkpoints"], "onSnapshot" | "persisted">;
 }
 
 export interface WatermarksDeps {

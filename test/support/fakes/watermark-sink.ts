@@ -15,6 +15,13 @@ export function watermarkSink(
     shipperOf: ({ entry }) => entry,
     onMissing: () => undefined,
     bufferedWithoutTask: () => [],
-    checkpoints: { newestLosses, all: () => [], everNamed: () => undefined, onSnapshot: [], skips },
+    checkpoints: {
+      newestLosses,
+      all: () => [],
+      everNamed: () => undefined,
+      onSnapshot: [],
+      persisted: () => Promise.resolve(),
+      skips,
+    },
   };
 }

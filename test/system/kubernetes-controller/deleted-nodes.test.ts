@@ -71,7 +71,10 @@ async function startNodes(cluster: Cluster, grace: string) {
   };
   const [leaves] = await Promise.all([startNode("leaves"), startNode("stays")]);
   const hasVerdict = (verdict: string, ...flags: string[]) =>
-    eventually(async () => assert.equal((await store.watermark(...flags)).verdict, verdict), PATIENT);
+    eventually(async () => {
+      const result = await store.watermark(...flags);
+      assert.equal(result.verdict, verdict, JSON.stringify(result));
+    }, PATIENT);
   return { ...store, ...leaves, pods: pods("leaves"), hasVerdict };
 }
 

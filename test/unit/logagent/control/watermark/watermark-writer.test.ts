@@ -101,6 +101,19 @@ function hostFixture(t: TestContext, fields: object = {}) {
   return host;
 }
 
+test("the key waits for the checkpoints, so that a crash can't take back what it says", async (t) => {
+  const host = hostFixture(t);
+  const { ask, sink } = await host.start();
+  const written = Promise.withResolvers<void>();
+  t.mock.method(sink.checkpoints, "persisted", () => written.promise);
+  await ask();
+  await host.clock.advance(MINUTE);
+  assert.equal(host.puts.length, 1);
+  written.resolve();
+  await host.clock.advance(0);
+  assert.equal(host.puts.length, 2);
+});
+
 test("an idle host advances without writing to the store, and stores what it reports", async (t) => {
   const host = hostFixture(t);
   const { writer, ask } = await host.start();
