@@ -12,7 +12,7 @@ import type { SharedCheckpoint } from "../state/checkpoints/checkpoint-codec.ts"
 import type { CheckpointStore } from "../state/checkpoints/checkpoint-store.ts";
 import { hasShipped } from "../state/checkpoints/stream-ids.ts";
 import type { Decoded, FilePosition } from "./format.ts";
-import { decideMissing, type MergeDecision, type MergeOptions } from "./missing-positions.ts";
+import { type Decided, decideMissing, type MergeDecision, type MergeOptions } from "./missing-positions.ts";
 import { sizeAfterTruncation } from "./stream-facts.ts";
 
 export interface Merged {
@@ -47,16 +47,18 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   const unmirrored = new Set([...checkpoints.all()].filter(({ mirrored }) => mirrored === undefined));
   const topicSerial = positions.reduce((most, one) => Math.max(most, "serial" in one ? one.serial : 0), 0);
   const missing = decideMissing({ positions, files, serial: topicSerial, isStale }, options);
-  const decided = (wanted: MergeDecision) =>
-    missing.filter(({ decision }) => decision === wanted).map(({ checkpoint }) => checkpoint);
-  const confirmed = new Set(decided("confirmed"));
+  const decided = (...kinds: MergeDecision["kind"][]) =>
+    missing.filter(({ decision }) => kinds.includes(decision.kind)).map(({ checkpoint }) => checkpoint);
+  const confirmed = new Set(decided("keep-and-ship-from-start"));
   const unshippedEntries = new Set(
-    decided("forgotten").flatMap(({ offset, seen, entry }) => (offset < seen ? entry : [])),
+    decided("remove", "remove-and-hand-over").flatMap(({ offset, seen, entry }) =>
+      offset < seen ? entry : [],
+    ),
   );
   let serial = topicSerial;
   for (const { checkpoint, decision } of missing) {
     if (checkpoint.committed?.identity === identity) serial = Math.max(serial, checkpoint.committed.serial);
-    carryOut(decision, checkpoint, options);
+    carryOut({ checkpoint, decision }, options);
   }
   for (const { id } of checkpoints.tombstones.all()) if (!files.has(id)) checkpoints.tombstones.delete(id);
   // Keeps successive contents of one file in order in the checkpoint store.
@@ -66,8 +68,8 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
   for (const position of oldestFirst)
     if (isExactlyOnce(ownerOf(position.checkpoint)) !== false)
       mergeFile(position, { files, unmirrored, isStale, confirmed }, options);
-  for (const { checkpoint, custody } of missing)
-    if (custody?.kind === "handed over") moveToHeldCopy(custody.to, checkpoint, options);
+  for (const { checkpoint, decision } of missing)
+    if (decision.kind === "remove-and-hand-over") moveToHeldCopy(decision.to, checkpoint, options);
   // No hash of the position verifies these sizes. If the bytes are in no file, the loss record still has their range.
   for (const { id, size } of missing.flatMap(({ seenSize }) => seenSize ?? [])) {
     const checkpoint = checkpoints.get(id);
@@ -81,41 +83,55 @@ export function mergePositions(positions: readonly Decoded[], options: MergeOpti
       checkpoints.markApplied(mark.path, mark.appliedAtMs);
   }
   // A conflicting position may have replaced a checkpoint in the meantime.
-  const vanished = decided("vanished").filter(({ id }) => checkpoints.get(id) !== undefined);
+  const vanished = decided("keep-and-report").filter(({ id }) => checkpoints.get(id) !== undefined);
   return { files, serial, vanished: vanished.length };
 }
 
-function carryOut(decision: MergeDecision, checkpoint: Checkpoint, options: MergeOptions): void {
-  const reportPossibleLoss = () =>
-    commitWithoutTask(options, checkpoint, { kind: "streamsMissed", reason: "gone while nobody held it" });
+function carryOut({ checkpoint, decision }: Decided, options: MergeOptions): void {
   delete checkpoint.committed;
-  switch (decision) {
-    case "kept":
-    case "vanished":
+  switch (decision.kind) {
+    case "keep":
+    case "keep-and-report":
       return;
 
-    case "confirmed":
-      // A position may be of the same file, and only one of the two can stay attached to it.
-      noteTruncation(checkpoint, sizeAfterTruncation(checkpoint), options);
-      // Other files may have been at the path before this file.
-      commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) });
-      if (checkpoint.offset === 0) return;
-      // `from: end` has skipped the file's start, although the entry was not new. A copy in the disk buffer lacks that start.
-      if (options.registry.buffer.copies.endOf(checkpoint) > 0) reportPossibleLoss();
-      else commitWithoutTask(options, checkpoint, { kind: "rewound" });
+    case "keep-and-ship-from-start":
+      shipFromStart(checkpoint, options);
       return;
 
-    case "forgotten":
-    case "possibly lost":
-      if (decision === "possibly lost") reportPossibleLoss();
-      // The topic has no position to delete, so it needs no tombstone.
-      delete checkpoint.mirrored;
-      forget(checkpoint, options.checkpoints);
+    case "remove":
+    case "remove-and-hand-over":
+      removeWithoutTombstone(checkpoint, options);
+      return;
+
+    case "remove-and-report-loss":
+      reportPossibleLoss(checkpoint, options);
+      removeWithoutTombstone(checkpoint, options);
       return;
 
     default:
       decision satisfies never;
   }
+}
+
+function shipFromStart(checkpoint: Checkpoint, options: MergeOptions): void {
+  // A position may be of the same file, and only one of the two can stay attached to it.
+  noteTruncation(checkpoint, sizeAfterTruncation(checkpoint), options);
+  // Other files may have been at the path before this file.
+  commitWithoutTask(options, checkpoint, { kind: "unwatched", sinceMs: neverAtPathMs(checkpoint) });
+  if (checkpoint.offset === 0) return;
+  // `from: end` has skipped the file's start, although the entry was not new. A copy in the disk buffer lacks that start.
+  if (options.registry.buffer.copies.endOf(checkpoint) > 0) reportPossibleLoss(checkpoint, options);
+  else commitWithoutTask(options, checkpoint, { kind: "rewound" });
+}
+
+function reportPossibleLoss(checkpoint: Checkpoint, options: MergeOptions): void {
+  commitWithoutTask(options, checkpoint, { kind: "streamsMissed", reason: "gone while nobody held it" });
+}
+
+/** A tombstone makes the mirror delete a position, and this checkpoint has no position. */
+function removeWithoutTombstone(checkpoint: Checkpoint, { checkpoints }: MergeOptions): void {
+  delete checkpoint.mirrored;
+  forget(checkpoint, checkpoints);
 }
 
 /** The next task finds an open, deleted file by its inode. So a position must name that copy, unless the disk buffer has its bytes. */

@@ -1,4 +1,11 @@
-// Decides what happens to the checkpoints that have no position in the topic. merge.ts carries the decisions out.
+/**
+ * Decides whether to keep or remove each local checkpoint that has no position in the positions topic. merge.ts carries the
+ * decisions out. Removing a checkpoint can lose lines, and keeping one can ship lines twice.
+ *
+ * A checkpoint is *provisional* if it was created without knowing what another run of the agent has committed, so the topic
+ * may have its stream under another ID. Any other checkpoint is *established*: a session has deleted its position, the position
+ * was never committed, or the topic has lost it. ../state/README.md has the rules as tables.
+ */
 
 import type { Logger } from "../../base/log/logger.ts";
 import { isAtItsPath } from "../files/stat.ts";
@@ -44,25 +51,24 @@ interface Topic {
   readonly isStale: boolean;
 }
 
-/** What happens to a checkpoint that has no position in the topic. */
 export type MergeDecision =
-  | "kept"
-  /** Kept, and the agent reports that the topic has lost its position. */
-  | "vanished"
-  /** Kept, although it was provisional. Its stream is shipped from the start. */
-  | "confirmed"
-  /** Removed. Its bytes are shipped, or the next scan finds them. */
-  | "forgotten"
-  /** Removed, with a loss record of unknown size. */
-  | "possibly lost";
+  | { readonly kind: "keep" }
+  /** The agent reports `positions-vanished`: the topic has lost the position. */
+  | { readonly kind: "keep-and-report" }
+  /** The checkpoint was provisional, but no position is of its stream. */
+  | { readonly kind: "keep-and-ship-from-start" }
+  /** The stream's bytes are shipped, or the next scan finds them. */
+  | { readonly kind: "remove" }
+  /** The position `to` is of the same stream, and continues in the bytes that the agent holds for the checkpoint. */
+  | { readonly kind: "remove-and-hand-over"; readonly to: SharedCheckpoint }
+  /** The agent writes a loss record of unknown size. */
+  | { readonly kind: "remove-and-report-loss" };
 
-interface Decided {
+export interface Decided {
   readonly checkpoint: Checkpoint;
   readonly decision: MergeDecision;
-  /** Set if only this agent has the stream's bytes. */
-  readonly custody?: Custody | undefined;
-  /** The checkpoint is removed, and has seen this size of the file whose position has this id. */
-  readonly seenSize?: { readonly id: string; readonly size: number };
+  /** Set if the checkpoint is removed, and has seen `size` bytes of the file whose position has this `id`. */
+  readonly seenSize?: { readonly id: string; readonly size: number } | undefined;
 }
 
 /**
@@ -70,185 +76,189 @@ interface Decided {
  * removes copies that lack their start, and links others to their positions, because a decision depends on whether that succeeds.
  */
 export function decideMissing(topic: Topic, options: MergeOptions): readonly Decided[] {
-  const { positions, files, isStale } = topic;
-  const { checkpoints, identity, ownerOf, isExactlyOnce, registry } = options;
-  const cached = [...checkpoints.all()];
-  const head = positions.find((one) => one.kind === "head");
-  const isCacheStale = hasMissedWriter([...cached, ...checkpoints.tombstones.all()], files);
-  const unreadable = new Set(
-    positions.filter(({ kind }) => kind === "unreadable").map(({ key }) => idOfKey(key)),
-  );
-  const applied = new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : [])));
-  const positionsByPath = Map.groupBy(
-    files.values().map(({ checkpoint }) => checkpoint),
-    ({ path }) => path,
-  );
-  // The topic does not cover files that ship at least once, or did until their entry was removed.
-  const isCovered = (one: Checkpoint) => isExactlyOnce(ownerOf(one)) ?? one.mirrored !== undefined;
-  const isProvisional = (one: Checkpoint) => {
-    if (!isStale || !isCovered(one)) return false;
-    if (!positionsByPath.has(one.path) && !applied.has(one.entry)) return false;
-    // Neither an offline task nor a session that was fenced knows what another run has committed.
-    return wasCreatedOffline(one) || (isCacheStale && isUncommitted(one, { identity, head }));
-  };
-  const missing = cached.filter(({ id }) => !files.has(id));
-  const provisional = new Set(missing.filter(isProvisional));
+  const facts = topicFactsOf(topic, options);
+  const missing = [...options.checkpoints.all()].filter(({ id }) => !topic.files.has(id));
+  const provisional = new Set(missing.filter((one) => isCovered(one, options) && isProvisional(one, facts)));
   const evidence: Evidence = {
-    positionsByPath,
+    ...facts,
     provisionalByPath: Map.groupBy(provisional, ({ path }) => path),
-    custodies: handOverHeld([...provisional], positionsByPath, registry),
+    custodies: handOverHeld([...provisional], facts.positionsByPath, options.registry),
     isRenamed: renamedFileFinder(),
   };
-  return missing.map((checkpoint) => {
-    if (!isCovered(checkpoint)) return { checkpoint, decision: "kept" };
-    if (provisional.has(checkpoint)) return compareWithPositions(checkpoint, evidence);
-    const decision = decideEstablished(checkpoint, {
-      identity,
-      topicSerial: topic.serial,
-      head,
-      isCacheStale,
-      isUnreadable: unreadable.has(checkpoint.id),
-      isAtItsPath: () => isAtItsPath(checkpoint),
-      isRenamed: () => evidence.isRenamed(checkpoint),
-      mayBeCopy: () => mayBeCopyOf(positionsByPath.get(checkpoint.path) ?? [], checkpoint),
-    });
-    return { checkpoint, decision };
+  return missing.map((checkpoint): Decided => {
+    if (!isCovered(checkpoint, options)) return { checkpoint, decision: { kind: "keep" } };
+    if (!provisional.has(checkpoint))
+      return { checkpoint, decision: decideEstablished(checkpoint, evidence) };
+    const decision = decideProvisional(checkpoint, evidence);
+    if (decision.kind === "keep-and-ship-from-start") return { checkpoint, decision };
+    return { checkpoint, decision, seenSize: seenSizeToPassOn(checkpoint, evidence) };
   });
 }
 
-/** Whether the newest position was written by a session that the checkpoints do not know. */
-function hasMissedWriter(cached: readonly Pick<Checkpoint, "mirrored">[], files: Topic["files"]): boolean {
-  if (files.size === 0) return false;
-  const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
-  return !cached.some(({ mirrored }) => mirrored?.[writer] !== undefined);
-}
-
-/** What is known about a checkpoint that has no position in the topic. */
-interface MissingPositionFacts {
+interface TopicFacts extends Pick<Topic, "serial" | "isStale"> {
   readonly identity: string;
-  /** The highest serial in the topic; 0 if the topic is empty. */
-  readonly topicSerial: number;
+  /** The head record. A checkpoint that reflects it was saved after the head was committed. */
   readonly head: Stamp | undefined;
   /** The newest position was written by a session that the checkpoints do not know. */
-  readonly isCacheStale: boolean;
-  /** The topic has this checkpoint's key, but the value cannot be decoded. */
-  readonly isUnreadable: boolean;
-  readonly isAtItsPath: () => boolean;
-  /** The file has another name in its folder, and still has the seen bytes. */
-  readonly isRenamed: () => boolean;
-  /** The file may be the `copytruncate` copy of a position's stream. The search for that copy finds it again. */
-  readonly mayBeCopy: () => boolean;
+  readonly hasUnknownWriter: boolean;
+  /** The checkpoint IDs whose key is in the topic, but whose value cannot be decoded. */
+  readonly unreadableIds: ReadonlySet<string | undefined>;
+  /** The paths of the entries that some run has applied. */
+  readonly appliedEntries: ReadonlySet<string>;
+  readonly positionsByPath: ReadonlyMap<string, readonly SharedCheckpoint[]>;
 }
 
-/** Decides what happens to a checkpoint that is not provisional. */
-function decideEstablished(checkpoint: Checkpoint, facts: MissingPositionFacts): MergeDecision {
-  const { identity, topicSerial, isCacheStale } = facts;
+interface Evidence extends TopicFacts {
+  readonly provisionalByPath: ReadonlyMap<string, readonly Checkpoint[]>;
+  /** The provisional checkpoints whose bytes only this agent has, in an open deleted file or in the disk buffer. */
+  readonly custodies: ReadonlyMap<Checkpoint, Custody>;
+  /** Whether the file has another name in its folder, and still has the seen bytes. */
+  readonly isRenamed: (checkpoint: Checkpoint) => boolean;
+}
+
+/** The topic does not cover files that ship at least once, or did until their entry was removed. */
+function isCovered(checkpoint: Checkpoint, { ownerOf, isExactlyOnce }: MergeOptions): boolean {
+  return isExactlyOnce(ownerOf(checkpoint)) ?? checkpoint.mirrored !== undefined;
+}
+
+function isProvisional(checkpoint: Checkpoint, topic: TopicFacts): boolean {
+  if (!topic.isStale) return false;
+  const isLogInTopic =
+    topic.positionsByPath.has(checkpoint.path) || topic.appliedEntries.has(checkpoint.entry);
+  if (!isLogInTopic) return false;
+  // Neither an offline task nor a session that was fenced knows what another run has committed.
+  if (wasCreatedOffline(checkpoint)) return true;
+  return topic.hasUnknownWriter && isUncommitted(checkpoint, topic);
+}
+
+function decideEstablished(checkpoint: Checkpoint, evidence: Evidence): MergeDecision {
+  const { committed } = checkpoint;
   // The position was corrupted, not deleted.
-  if (facts.isUnreadable) return "vanished";
-  if (checkpoint.committed?.identity !== identity) {
-    if (!isBehindHead(checkpoint, facts)) return "kept";
-    // A position stays as long as its file does, so the head's writer has never found this file, or gave it another id.
-    if (facts.isRenamed() && !facts.mayBeCopy()) return "kept";
-    // The file was shipped and removed, its content has another id, or the next scan finds it.
-    return "forgotten";
+  if (evidence.unreadableIds.has(checkpoint.id)) return { kind: "keep-and-report" };
+
+  if (committed?.identity !== evidence.identity) {
+    // No commit is known, and no session has committed since the checkpoint was saved.
+    if (!isBehindHead(checkpoint, evidence)) return { kind: "keep" };
+    // A position stays as long as its file does, so the head's writer has never found this file, or gave it another ID.
+    // A `copytruncate` copy needs no checkpoint, because the search from the original's position finds the copy again.
+    const positions = evidence.positionsByPath.get(checkpoint.path) ?? [];
+    if (evidence.isRenamed(checkpoint) && !mayBeCopyOf(positions, checkpoint)) return { kind: "keep" };
+    // The file was shipped and removed, its content has another ID, or the next scan finds it.
+    return { kind: "remove" };
   }
+
   // Nothing was written after the position, so no session can have deleted it.
-  if (checkpoint.committed.serial >= topicSerial) return "vanished";
-  // A later session deleted the position, or the last one did when the file disappeared.
-  if (isCacheStale || isDetached(checkpoint) || !facts.isAtItsPath()) return "forgotten";
+  if (committed.serial >= evidence.serial) return { kind: "keep-and-report" };
+  // A later session has deleted the position.
+  if (evidence.hasUnknownWriter) return { kind: "remove" };
+  // The last session deleted the position when the file disappeared.
+  if (isDetached(checkpoint) || !isAtItsPath(checkpoint)) return { kind: "remove" };
   // The file still exists, and would be shipped again without its checkpoint.
-  return "vanished";
+  return { kind: "keep-and-report" };
 }
 
-type TopicHead = Pick<MissingPositionFacts, "identity" | "head">;
+/**
+ * The other run may have shipped the stream under another ID, so the next scan starts from the positions. The checkpoint stays
+ * only if that scan would not find the stream again.
+ */
+function decideProvisional(checkpoint: Checkpoint, evidence: Evidence): MergeDecision {
+  const positions = evidence.positionsByPath.get(checkpoint.path) ?? [];
+  const isReachedFromPosition = positions.some((position) => follows(position, checkpoint));
+  // A stream that is older than a position of its path may have been shipped, and its own position deleted.
+  const isNewest = !positions.some((position) => isWrittenLater(position, checkpoint));
 
-/** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
-function isBehindHead(checkpoint: Checkpoint, { identity, head }: TopicHead): boolean {
-  if (head === undefined || !wasMirrored(checkpoint, identity)) return false;
-  return (checkpoint.mirrored?.[head.writer] ?? -1) < head.serial;
+  // No scan finds bytes that only this agent holds.
+  const custody = evidence.custodies.get(checkpoint);
+  if (custody?.kind === "handed over") return { kind: "remove-and-hand-over", to: custody.to };
+  if (custody?.kind === "held")
+    return { kind: isNewest ? "keep-and-ship-from-start" : "remove-and-report-loss" };
+
+  // The other run has no file that could be this stream.
+  if (evidence.positionsByPath.size === 0) return { kind: "keep-and-ship-from-start" };
+
+  // The next scan finds the file: from a position, by the same search for rotated files as before, or at its path.
+  if (isReachedFromPosition) return { kind: "remove" };
+  if (!wasAtPath(checkpoint) && evidence.isRenamed(checkpoint)) return { kind: "remove" };
+  if (!hasLeftItsPath(checkpoint)) return { kind: "remove" };
+
+  // Only this checkpoint knows the file's size, and that it was at the path. It stays unless that could ship lines twice.
+  if (!isNewest) return { kind: "remove-and-report-loss" };
+  if (mayHavePosition(checkpoint, evidence)) return { kind: "remove-and-report-loss" };
+  return { kind: "keep-and-ship-from-start" };
+}
+
+/** Whether a position with another ID may be of the checkpoint's stream. */
+function mayHavePosition(checkpoint: Checkpoint, evidence: Evidence): boolean {
+  const { positionsByPath } = evidence;
+  const isRuledOut = (position: SharedCheckpoint) =>
+    isOtherStream(position, checkpoint) || isPredecessor(position, checkpoint, evidence);
+  const ofSamePath = positionsByPath.get(checkpoint.path) ?? [];
+  if (!ofSamePath.every(isRuledOut)) return true;
+  // A glob such as `app.log*` also matches the `copytruncate` copy of a stream whose position has another path.
+  return positionsByPath
+    .values()
+    .some((ofPath) => ofPath.some((position) => mayBeMatchedCopyOf(position, checkpoint)));
+}
+
+/** A removed checkpoint may have seen more of a file than the file's position shows. */
+function seenSizeToPassOn(checkpoint: Checkpoint, evidence: Evidence): Decided["seenSize"] {
+  const position = evidence.positionsByPath
+    .get(checkpoint.path)
+    ?.find((one) => mayBeSameStream(one, checkpoint));
+  if (position === undefined) return undefined;
+  if (isWrittenLater(position, checkpoint)) return undefined;
+  if (isPredecessor(position, checkpoint, evidence)) return undefined;
+  return { id: position.id, size: checkpoint.seen };
+}
+
+/** Whether a truncation lies between the position's stream and the checkpoint's. */
+function isPredecessor(position: SharedCheckpoint, checkpoint: Checkpoint, evidence: Evidence): boolean {
+  return beganAfter(checkpoint, position, evidence.provisionalByPath.get(checkpoint.path) ?? []);
+}
+
+/** Whether the position's file has a later mtime than the checkpoint's. */
+function isWrittenLater({ writtenAtMs = 0 }: SharedCheckpoint, checkpoint: Checkpoint): boolean {
+  return checkpoint.writtenAtMs !== undefined && writtenAtMs > checkpoint.writtenAtMs;
 }
 
 /** Whether a session created the checkpoint and committed nothing of it. No other session can have removed it. */
-function isUncommitted(checkpoint: Checkpoint, topic: TopicHead): boolean {
+function isUncommitted(checkpoint: Checkpoint, topic: TopicFacts): boolean {
   if (checkpoint.committed !== undefined || checkpoint.account.acked > 0) return false;
   return wasMirrored(checkpoint, topic.identity) && !isBehindHead(checkpoint, topic);
+}
+
+/** Whether a head was committed after the checkpoint was saved. False if no session of this identity has mirrored it. */
+function isBehindHead(checkpoint: Checkpoint, { identity, head }: TopicFacts): boolean {
+  if (head === undefined || !wasMirrored(checkpoint, identity)) return false;
+  const mirroredSerial = checkpoint.mirrored?.[head.writer];
+  return mirroredSerial === undefined || mirroredSerial < head.serial;
 }
 
 function wasMirrored({ mirrored = {} }: Checkpoint, identity: string): boolean {
   return Object.keys(mirrored).some((writer) => writer.startsWith(keyPrefixOf(identity)));
 }
 
-/** What is known about a provisional checkpoint: one that was created without knowing what another run has committed. */
-interface ProvisionalFacts {
-  /** Undefined unless only this agent has the stream's bytes. */
-  readonly custody: Custody | undefined;
-  /** A position leads the next scan to this file, and that scan ships or reports its bytes. */
-  readonly isFollowed: boolean;
-  /** No position of its path can be of this stream. */
-  readonly isOtherStream: boolean;
-  /** No position of its path was written to later. An older stream may have been shipped, and its position deleted. */
-  readonly isNewest: boolean;
-  readonly hasLeftItsPath: () => boolean;
-  /** The glob matches a file that may be the `copytruncate` copy of another path's position. */
-  readonly mayBeCopy: () => boolean;
-  /** A search has found the file under a rotated name, and it is still there for the search from the positions. */
-  readonly isFoundAgain: () => boolean;
-  readonly topicHasPositions: boolean;
-}
-
-/**
- * Decides what happens to a provisional checkpoint. The other run may have shipped its stream under another id, so the next scan
- * starts from the positions. The checkpoint stays only if that scan would not find the stream again.
- */
-function decideProvisional(facts: ProvisionalFacts): MergeDecision {
-  const { custody, isFollowed, isOtherStream, isNewest, hasLeftItsPath, isFoundAgain, topicHasPositions } =
-    facts;
-  if (custody?.kind === "handed over") return "forgotten";
-  if (custody?.kind === "held") return isNewest ? "confirmed" : "possibly lost";
-  // The other run has no file that this could be.
-  if (!topicHasPositions) return "confirmed";
-  if (isFollowed || isFoundAgain() || !hasLeftItsPath()) return "forgotten";
-  // Only this checkpoint knows the file's size, and that it was at the path.
-  return isOtherStream && isNewest && !facts.mayBeCopy() ? "confirmed" : "possibly lost";
-}
-
-/** What the facts about all provisional checkpoints are derived from. */
-interface Evidence {
-  readonly positionsByPath: ReadonlyMap<string, readonly SharedCheckpoint[]>;
-  readonly provisionalByPath: ReadonlyMap<string, readonly Checkpoint[]>;
-  readonly custodies: ReadonlyMap<Checkpoint, Custody>;
-  readonly isRenamed: (checkpoint: Checkpoint) => boolean;
-}
-
-/** Decides about a provisional checkpoint, by the positions of its path. */
-function compareWithPositions(checkpoint: Checkpoint, evidence: Evidence): Decided {
-  const { positionsByPath, provisionalByPath, custodies, isRenamed } = evidence;
-  const positions = positionsByPath.get(checkpoint.path) ?? [];
-  const custody = custodies.get(checkpoint);
-  const isPredecessor = (position: SharedCheckpoint) =>
-    beganAfter(checkpoint, position, provisionalByPath.get(checkpoint.path) ?? []);
-  const decision = decideProvisional({
-    custody,
-    isFollowed: positions.some((position) => follows(position, checkpoint)),
-    isOtherStream: positions.every(
-      (position) => isOtherStream(position, checkpoint) || isPredecessor(position),
+function topicFactsOf(topic: Topic, { identity, checkpoints }: MergeOptions): TopicFacts {
+  const { positions, files, serial, isStale } = topic;
+  const unreadable = positions.filter(({ kind }) => kind === "unreadable");
+  return {
+    identity,
+    serial,
+    isStale,
+    head: positions.find((one) => one.kind === "head"),
+    hasUnknownWriter: isNewestWriterUnknown(files, checkpoints),
+    unreadableIds: new Set(unreadable.map(({ key }) => idOfKey(key))),
+    appliedEntries: new Set(positions.flatMap((one) => (one.kind === "entry" ? one.path : []))),
+    positionsByPath: Map.groupBy(
+      files.values().map(({ checkpoint }) => checkpoint),
+      ({ path }) => path,
     ),
-    isNewest: positions.every((position) => !isWrittenLater(position, checkpoint)),
-    hasLeftItsPath: () => hasLeftItsPath(checkpoint),
-    mayBeCopy: () =>
-      positionsByPath
-        .values()
-        .some((ofPath) => ofPath.some((position) => mayBeMatchedCopyOf(position, checkpoint))),
-    isFoundAgain: () => !wasAtPath(checkpoint) && isRenamed(checkpoint),
-    topicHasPositions: positionsByPath.size > 0,
-  });
-  const decided = { checkpoint, decision, custody };
-  if (decision === "confirmed") return decided;
-  const same = positions.find((position) => mayBeSameStream(position, checkpoint));
-  if (same === undefined || isWrittenLater(same, checkpoint) || isPredecessor(same)) return decided;
-  return { ...decided, seenSize: { id: same.id, size: checkpoint.seen } };
+  };
 }
 
-function isWrittenLater({ writtenAtMs = 0 }: SharedCheckpoint, other: Checkpoint): boolean {
-  return other.writtenAtMs !== undefined && writtenAtMs > other.writtenAtMs;
+function isNewestWriterUnknown(files: Topic["files"], checkpoints: CheckpointStore): boolean {
+  if (files.size === 0) return false;
+  const { writer } = files.values().reduce((newest, one) => (one.serial > newest.serial ? one : newest));
+  const local = [...checkpoints.all(), ...checkpoints.tombstones.all()];
+  return !local.some(({ mirrored }) => mirrored?.[writer] !== undefined);
 }
