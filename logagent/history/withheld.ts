@@ -1,6 +1,7 @@
 /**
- * Finds the records of one file that live shipping has withheld. The skip journal has the ranges that a rate limit skipped. What
- * filters and sampling left out is found by running the rules of that time again, which the delivery log names.
+ * Finds the records of one file that live shipping has withheld. The skip journal has the byte ranges that a rate limit skipped.
+ * Records that filters or sampling left out are not listed anywhere. The delivery log only counts them for each *segment* of the
+ * file, and names the rules of that time. So this file decides, range by range, which rules to run again to find them.
  */
 
 import { type ByteRange, clip, overlaps, subtract, union } from "../../base/byte-ranges.ts";
@@ -41,74 +42,206 @@ export interface FoundWithheld {
   readonly notes: readonly string[];
 }
 
+/** How to find the records to send in one byte range. */
+type RangeDecision =
+  /** Send only what the skip journal lists, which may be nothing. */
+  | { readonly kind: "use-skip-journal" }
+  /** Send the records that `rules` don't ship. If `filters` is set, a record must also pass those former filters. */
+  | ({ readonly kind: "run-former-rules" } & Pick<Stretch, "rules" | "filters">)
+  /** The former rules are unknown. Send the records that the current `rules` don't ship. */
+  | { readonly kind: "run-current-rules"; readonly rules: SelectionRules }
+  /** Any record may have been withheld, and repeating records is better than leaving some out. */
+  | { readonly kind: "send-all" }
+  /** Send nothing and report a problem, because a line that a former filter has dropped could leave the host. */
+  | { readonly kind: "refuse-and-report" };
+
+interface DecidedRange {
+  readonly range: ByteRange;
+  readonly decision: RangeDecision;
+  /** Undefined for the bytes before the delivery log's first segment. */
+  readonly segment: FileSegment | undefined;
+}
+
+interface Facts extends WithheldSearch {
+  /** The ranges of the skip journal, of any time. */
+  readonly allSkipped: readonly ByteRange[];
+  /** No record before this offset is both withheld and sendable. */
+  readonly firstSendable: number;
+}
+
+/** The records to send of a file's bytes under one file ID. Throws disk errors. */
+export async function findWithheld(file: StoredFile, search: WithheldSearch): Promise<FoundWithheld> {
+  const { runtime, history, rules, hasLineTimes, searched, nearby, sinceMs, untilMs } = search;
+  const end = Math.min(history.end, file.size);
+  const skips = await runtime.checkpoints.skips.skipsOf(file.stream);
+  const allSkipped = union(skips.map(({ range }) => range));
+  const firstSendable = firstSendableOffset(history.withheldFrom, rules.replayFiltered === true);
+  const facts: Facts = { ...search, allSkipped, firstSendable };
+  // Takes the times at which lines were read. A line can be read long after it was written, so the file's mtime counts too.
+  const mayBeInRange = (firstMs: number, lastMs: number) =>
+    hasLineTimes || (lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs);
+
+  const decided: DecidedRange[] = [];
+  for (const segment of history.segments) {
+    const { from, to, firstMs, lastMs } = segment;
+    if (!mayBeInRange(firstMs, lastMs) || !overlaps([searched], [from, to])) continue;
+    decided.push({ range: [from, Math.min(to, end)], decision: decideSegment(segment, facts), segment });
+  }
+
+  const problems: string[] = [];
+  const [unlogged] = clip(clip([history.unlogged], [firstSendable, end]), nearby);
+  if (unlogged !== undefined && mayBeInRange(0, Math.min(file.mtimeMs, history.unloggedUntilMs))) {
+    decided.push({ range: unlogged, decision: decideUnlogged(facts), segment: undefined });
+    if (!isJournalEnoughForUnlogged(unlogged, facts)) problems.push(unloggedText(unlogged));
+  }
+  const refused = decided
+    .filter(({ decision }) => decision.kind === "refuse-and-report")
+    .map(({ range }) => range);
+  if (refused.length > 0) problems.unshift(REFUSED);
+
+  const skipped = union(skips.filter(({ atMs }) => mayBeInRange(atMs, atMs)).map(({ range }) => range));
+  const stretches = decided.flatMap(stretchesOf).filter(({ range }) => range[0] < range[1]);
+  const records = new WithheldRecords(file, {
+    skipped: subtract(clip(skipped, [file.from, end]), union(refused)),
+    allSkipped,
+    stretches: stretches.sort((a, b) => a.range[0] - b.range[0]),
+  });
+  return {
+    records,
+    problems: problems.map((text) => `${file.logPath}: ${text}`),
+    notes: notesOn(file, search),
+  };
+}
+
 /** The rules under which withheld records are sent: all of the entry's but those that withheld them. */
 export function releasingRules({ rules, texts }: ReadyFileSettings): FileEntry {
   const isReleased = rules.replayFiltered === true && texts.topic !== NO_TOPIC;
   return { ...rules, sample: undefined, ...(isReleased && NO_FILTERS) };
 }
 
-/** The records to send of a file's bytes under one file ID. Throws disk errors. */
-export async function findWithheld(file: StoredFile, search: WithheldSearch): Promise<FoundWithheld> {
-  const { runtime, history, rules, hasLineTimes, searched, nearby, sinceMs, untilMs } = search;
-  const { withheldFrom } = history;
-  const end = Math.min(history.end, file.size);
-  // A line can be read long after it was written.
-  const isInRange = (firstMs: number, lastMs: number) =>
-    hasLineTimes || (lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs);
-  const segments = history.segments.filter(
-    ({ from, to, firstMs, lastMs }) => isInRange(firstMs, lastMs) && overlaps([searched], [from, to]),
+function decideSegment(segment: FileSegment, facts: Facts): RangeDecision {
+  const { runtime, rules, allSkipped, firstSendable } = facts;
+  const { from, to, selection, filtered, sampled = 0, skipped = 0 } = segment;
+  // In a gap, the delivery log has not counted the records, so any of them may have been withheld.
+  const isGap = segment.unknown === "gap";
+  if (isGap && to <= firstSendable) return { kind: "use-skip-journal" };
+
+  const loggedRules = selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
+  const areRulesLost = selection !== undefined && loggedRules === undefined;
+  if ((isGap || areRulesLost) && needsFormerFilters(facts)) return { kind: "refuse-and-report" };
+
+  // Filtered records stay on the host, unless the entry has `replayFiltered`.
+  const sendableByRules = sampled + (rules.replayFiltered ? filtered : 0);
+  if (sendableByRules + skipped === 0) return { kind: isGap ? "send-all" : "use-skip-journal" };
+
+  const former = loggedRules ?? selectionOf(rules);
+  const filters = formerFiltersToApply(former, rules);
+  if (filters !== undefined && !canApplyFilters(filters, facts)) return { kind: "refuse-and-report" };
+  if (isGap) return { kind: "send-all" };
+
+  // A multiline timeout may have ended a record elsewhere than a replay does, and the journal may be lost.
+  // Running the rules detects both cases, because their result is compared with the segment's counts.
+  const isJournalExact = rules.multiline === undefined && overlaps(allSkipped, [from, to]);
+  const needsRules = sendableByRules > 0 || filters !== undefined;
+  if (isJournalExact && !needsRules) return { kind: "use-skip-journal" };
+  if (areRulesLost) return { kind: "send-all" };
+
+  // If only the rate limit has withheld records, the former rules have shipped all others.
+  if (filtered + sampled === 0) return { kind: "run-former-rules", rules: NO_FILTERS, filters };
+  return { kind: "run-former-rules", rules: former ?? NOTHING_SHIPPED, filters };
+}
+
+/** An unlogged range can span days, so apply the current rules instead of resending all of it. */
+function decideUnlogged(search: WithheldSearch): RangeDecision {
+  if (needsFormerFilters(search)) return { kind: "refuse-and-report" };
+  const current = selectionOf(search.rules);
+  if (current === undefined) return { kind: "use-skip-journal" };
+  return { kind: "run-current-rules", rules: current };
+}
+
+/** The stretches that {@link WithheldRecords} runs rules on. It sends the records that a stretch's rules don't ship. */
+function stretchesOf({ range, decision, segment }: DecidedRange): readonly Stretch[] {
+  switch (decision.kind) {
+    case "use-skip-journal":
+    case "refuse-and-report":
+      return [];
+    case "run-former-rules":
+      return [{ range, rules: decision.rules, filters: decision.filters, logged: segment }];
+    case "run-current-rules":
+      return [...unloggedStretches(range, decision.rules)];
+    case "send-all":
+      return [...unloggedStretches(range, NOTHING_SHIPPED)];
+    default:
+      return decision satisfies never;
+  }
+}
+
+/** Rules that exclude every record, so that every record counts as withheld. */
+const NOTHING_SHIPPED: SelectionRules = { ...NO_FILTERS, exclude: ["^"] };
+
+function* unloggedStretches([start, end]: ByteRange, rules: SelectionRules): Generator<Stretch> {
+  for (let from = start; from < end; from += UNLOGGED_BYTES)
+    yield { range: [from, Math.min(end, from + UNLOGGED_BYTES)], rules, logged: undefined };
+}
+
+/** Whether filters have dropped lines that must stay on the host, and the entry has no filters left that would drop them again. */
+function needsFormerFilters({ history, rules }: WithheldSearch): boolean {
+  if (rules.replayFiltered) return false;
+  return history.withheldFrom.filtered !== undefined && !hasFilters(rules);
+}
+
+/** A line must pass both the current filters and those of its time. Undefined if the current filters are enough. */
+function formerFiltersToApply(
+  former: SelectionRules | undefined,
+  current: FileEntry,
+): SelectionRules | undefined {
+  if (former === undefined || current.replayFiltered) return undefined;
+  const formerFilters = selectionOf({ ...former, sample: undefined });
+  const currentFilters = selectionOf({ ...current, sample: undefined });
+  return isSameJson(formerFilters, currentFilters) ? undefined : formerFilters;
+}
+
+/** Whether former filters would drop the same lines now as they did then. */
+function canApplyFilters(filters: SelectionRules, search: WithheldSearch): boolean {
+  return keepsRecordsWhole(filters, search.rules) && !testsUnknownMetadata(filters, search);
+}
+
+/** Whether each record under the former rules is within one record under the current ones. */
+function keepsRecordsWhole(former: SelectionRules, current: SelectionRules): boolean {
+  const limitsOf = ({ maxLineBytes = 0, multiline }: SelectionRules) => [
+    maxLineBytes,
+    multiline?.maxBytes ?? 0,
+    multiline?.maxLines ?? 0,
+  ];
+  const patternsOf = ({ multiline }: SelectionRules) =>
+    multiline && { ...multiline, timeoutMs: 0, maxBytes: 0, maxLines: 0 };
+  const limits = limitsOf(current);
+  return (
+    isSameJson(patternsOf(former), patternsOf(current)) &&
+    limitsOf(former).every((limit, at) => limit <= limits[at]!)
   );
-  const current = selectionOf(rules);
-  const skips = await runtime.checkpoints.skips.skipsOf(file.stream);
-  const allSkipped = union(skips.map(({ range }) => range));
-  const firstSendable = firstSendableOffset(withheldFrom, rules.replayFiltered === true);
-  const needsFormerFilters =
-    withheldFrom.filtered !== undefined && !hasFilters(rules) && !rules.replayFiltered;
+}
 
-  const stretches: Stretch[] = [];
-  const refused: ByteRange[] = [];
-  for (const segment of segments) {
-    const { from, to, selection } = segment;
-    const range = [from, Math.min(to, end)] as const;
-    const isGap = segment.unknown === "gap";
-    if (isGap && to <= firstSendable) continue;
-    const former = selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
-    const isUnknown = isGap || (selection !== undefined && former === undefined);
-    const found = rulesToRun(segment, { rules, former: former ?? current, allSkipped });
-    const mayBeAnyRecord = isGap || (isUnknown && found !== "none");
-    const lacksMetadata = typeof found === "object" && testsUnknownMetadata(found.filters, search);
-    if (found === "regrouped" || lacksMetadata || (isUnknown && needsFormerFilters)) refused.push(range);
-    else if (mayBeAnyRecord) stretches.push(...unloggedStretches(range, NOTHING_SHIPPED));
-    else if (found !== "none") stretches.push({ ...found, range, logged: segment });
-  }
+/** A former filter would pass a line that it has dropped, if the metadata that it tests has become unknown since. */
+function testsUnknownMetadata(filters: SelectionRules, { rules, metadata }: WithheldSearch): boolean {
+  const known = Object.entries(metadata ?? {}).flatMap(([kind, members]) =>
+    Object.keys(members).map((member) => `${kind}.${member}.`),
+  );
+  return testedFields(filters).some(
+    ({ name }) => isMetadataName(rules, name) && !known.some((prefix) => `${name}.`.startsWith(prefix)),
+  );
+}
 
-  // These bytes can be days of a log, so they are not all sent again as those of a gap are.
-  const isUnloggedInRange = isInRange(0, Math.min(file.mtimeMs, history.unloggedUntilMs));
-  const unloggedNearby = clip(clip([history.unlogged], [firstSendable, end]), nearby);
-  const [unlogged] = isUnloggedInRange ? unloggedNearby : [];
-  if (unlogged !== undefined && needsFormerFilters) refused.push(unlogged);
-  else if (unlogged !== undefined && current !== undefined)
-    stretches.push(...unloggedStretches(unlogged, current));
+/** Former rules come from JSON, which has no undefined fields. */
+function isSameJson(a: unknown, b: unknown): boolean {
+  return JSON.stringify(a) === JSON.stringify(b);
+}
 
-  const skipped = union(skips.filter(({ atMs }) => isInRange(atMs, atMs)).map(({ range }) => range));
-  const records = new WithheldRecords(file, {
-    skipped: subtract(clip(skipped, [file.from, end]), union(refused)),
-    allSkipped,
-    stretches: stretches.filter(({ range }) => range[0] < range[1]).sort((a, b) => a.range[0] - b.range[0]),
-  });
-  const problems = refused.length > 0 ? [REFUSED] : [];
-  if (unlogged !== undefined) {
-    // The skip journal has the skipped lines, so only filters and sampling need the delivery log.
-    const { skipped: _, ...withheldByRules } = withheldFrom;
-    const firstByRules = firstSendableOffset(withheldByRules, rules.replayFiltered === true);
-    const isJournalEnough = firstByRules >= unlogged[1] && overlaps(allSkipped, history.unlogged);
-    if (!isJournalEnough) problems.push(unloggedText(unlogged));
-  }
-  return {
-    records,
-    problems: problems.map((text) => `${file.logPath}: ${text}`),
-    notes: notesOn(file, search),
-  };
+/** Whether the skip journal lists all records to send in the unlogged range. Only filters and sampling need the delivery log. */
+function isJournalEnoughForUnlogged([, to]: ByteRange, { history, rules, allSkipped }: Facts): boolean {
+  const { skipped: _, ...withheldByRules } = history.withheldFrom;
+  const firstByRules = firstSendableOffset(withheldByRules, rules.replayFiltered === true);
+  return firstByRules >= to && overlaps(allSkipped, history.unlogged);
 }
 
 const REFUSED =
@@ -136,72 +269,3 @@ function notesOn({ logPath }: StoredFile, search: WithheldSearch): readonly stri
     );
   return notes;
 }
-
-/**
- * The rules that find the records to send in a segment. `none` if it has none, or the skip journal is enough. `regrouped` if its
- * filters still apply, but were for other records than the current rules make.
- */
-function rulesToRun(
-  { from, to, filtered, sampled = 0, skipped = 0 }: FileSegment,
-  {
-    rules,
-    former,
-    allSkipped,
-  }: {
-    readonly rules: FileEntry;
-    readonly former: SelectionRules | undefined;
-    readonly allSkipped: readonly ByteRange[];
-  },
-): Pick<Stretch, "rules" | "filters"> | "none" | "regrouped" {
-  const byRules = sampled + (rules.replayFiltered ? filtered : 0);
-  if (byRules + skipped === 0) return "none";
-  const filtersOf = (some: SelectionRules | undefined) =>
-    some && !rules.replayFiltered ? selectionOf({ ...some, sample: undefined }) : undefined;
-  const filters = isSameJson(filtersOf(former), filtersOf(rules)) ? undefined : filtersOf(former);
-  if (filters !== undefined && !keepsRecordsWhole(filters, rules)) return "regrouped";
-  // A timeout may have ended a record elsewhere than a replay does, or the journal is lost. Only a stretch is checked for that.
-  const isJournalExact = rules.multiline === undefined && overlaps(allSkipped, [from, to]);
-  if (byRules === 0 && filters === undefined && isJournalExact) return "none";
-  return { rules: filtered + sampled === 0 ? NO_FILTERS : (former ?? NOTHING_SHIPPED), filters };
-}
-
-/** A former filter would pass a line that it has dropped, if the metadata that it tests has become unknown since. */
-function testsUnknownMetadata(
-  filters: SelectionRules | undefined,
-  { rules, metadata }: WithheldSearch,
-): boolean {
-  const known = Object.entries(metadata ?? {}).flatMap(([kind, members]) =>
-    Object.keys(members).map((member) => `${kind}.${member}.`),
-  );
-  return testedFields(filters ?? {}).some(
-    ({ name }) => isMetadataName(rules, name) && !known.some((prefix) => `${name}.`.startsWith(prefix)),
-  );
-}
-
-/** Whether each record under the former rules is within one record under the current ones. */
-function keepsRecordsWhole(former: SelectionRules, current: SelectionRules): boolean {
-  const limitsOf = ({ maxLineBytes = 0, multiline }: SelectionRules) => [
-    maxLineBytes,
-    multiline?.maxBytes ?? 0,
-    multiline?.maxLines ?? 0,
-  ];
-  const patternsOf = ({ multiline }: SelectionRules) =>
-    multiline && { ...multiline, timeoutMs: 0, maxBytes: 0, maxLines: 0 };
-  const limits = limitsOf(current);
-  return (
-    isSameJson(patternsOf(former), patternsOf(current)) &&
-    limitsOf(former).every((limit, at) => limit <= limits[at]!)
-  );
-}
-
-function* unloggedStretches([start, end]: ByteRange, rules: SelectionRules): Generator<Stretch> {
-  for (let from = start; from < end; from += UNLOGGED_BYTES)
-    yield { range: [from, Math.min(end, from + UNLOGGED_BYTES)], rules, logged: undefined };
-}
-
-/** Former rules come from JSON, which has no undefined fields. */
-function isSameJson(a: unknown, b: unknown): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
-}
-
-const NOTHING_SHIPPED: SelectionRules = { ...NO_FILTERS, exclude: ["^"] };
