@@ -1,4 +1,7 @@
-/** Chooses the files and byte ranges of a replay. */
+/**
+ * Chooses the files and byte ranges of a replay. A repair names them itself. A replay of a time range lists each log's files,
+ * dates them, opens those that may have lines to send, and bisects them by their timestamps. What it cannot send, it reports.
+ */
 
 import type { Abortable } from "../../base/async/abort.ts";
 import { type ByteRange, bytesIn, clip, subtract, union } from "../../base/byte-ranges.ts";
@@ -28,21 +31,22 @@ import {
 import { findWithheld, releasingRules } from "./withheld.ts";
 import {
   emptyHistory,
+  type IdHistory,
   type OwedLines,
   readWithheldHistory,
   type WithheldHistory,
 } from "./withheld-history.ts";
 import type { WithheldRecords } from "./withheld-records.ts";
 
-/** A file up to this size is read whole, so its order doesn't matter. */
+/** A file up to this size is read whole, so the order of its timestamps doesn't matter. */
 const WHOLE_BYTES_MAX = 1024 * 1024;
 /** The files are listed again until nothing new appears, because rotation may rename them in between. */
 const LISTINGS_MAX = 20;
 const RELIST_MS = 500;
 
-/** The part of one file that a replay sends. It is valid until the next one is requested. */
+/** The part of one file that a replay sends. It is valid until the next source is requested. */
 export interface ReplaySource extends PlannedFile {
-  /** Names it in the progress. A repair has a source for each topic of a file. */
+  /** Names the source in the replay's progress. A repair has a source for each topic of a file. */
   readonly key: string;
   readonly file: StoredFile;
   readonly reader: RecordReader;
@@ -68,6 +72,36 @@ interface Search extends Abortable {
   /** The IDs of the files to skip. */
   readonly finished: ReadonlySet<string>;
   readonly findings: Findings;
+}
+
+/** Which lines of its time range a replay sends. */
+type Goal =
+  | { readonly kind: "send-all" }
+  /** `--withheld`: only the lines that live shipping has left out. The history says which files have any. */
+  | { readonly kind: "send-withheld"; readonly history: WithheldHistory };
+
+/** The state of a search by time, which lasts over all its listings. */
+interface TimeSearch extends Search {
+  readonly selection: Selection;
+  readonly goal: Goal;
+  readonly isWantedPath: (logPath: string) => boolean;
+  /** The file IDs that have been sources. */
+  readonly examined: Set<string>;
+  /** By {@link fileKeyOf}: the files that were examined or passed over, and the time at which each begins. */
+  readonly handled: Map<string, number>;
+  /** By log path: the earliest time that is on disk. */
+  readonly oldestMs: Map<string, number>;
+  /** The disk errors of the current listing. The next listing tries their files again. */
+  errors: unknown[];
+}
+
+/** A file, and when its first line was written. */
+interface DatedFile {
+  readonly candidate: Candidate;
+  readonly firstMs: number;
+  /** Before `firstMs` if the file begins in the hour that repeats at the end of DST. */
+  readonly earliestMs: number;
+  readonly hasLineTimes: boolean;
 }
 
 /** The files of a repair. */
@@ -101,84 +135,359 @@ export async function* rangeSources(
 }
 
 /** The files with lines of a time range, oldest first within each log. A file is one source for each of its file IDs. */
-export async function* timeSources(selection: Selection, search: Search): AsyncGenerator<ReplaySource> {
-  const { runtime, findings } = search;
-  /** The file IDs that have been sources. */
-  const examined = new Set(search.finished);
-  /** By {@link fileKeyOf}: the files that have been dealt with, and the time at which each begins. */
-  const handled = new Map<string, number>();
-  const oldestMs = new Map<string, number>();
-  const history = selection.isWithheld ? await readWithheldHistory(runtime, selection, search) : undefined;
-  const mayHaveWithheld = (candidate: Candidate) =>
-    startsLike(
-      candidate,
-      candidate.checkpoints.filter((one) => idRangesOf(one).some(({ id }) => history?.byId.get(id)?.owed)),
-      search,
-    );
-  const isWantedPath = pathMatcher(selection.path);
-  const sourcesOf = async (file: StoredFile | undefined, dated: Dated) => {
-    if (file === undefined || !isWantedPath(file.logPath)) return [];
-    const sources: ReplaySource[] = [];
-    for (const range of file.idRanges.filter(({ id, from }) => !examined.has(id) && from < file.size))
-      sources.push(await sourceOf({ ...file, ...range }, dated, { ...selection, ...search, history }));
-    return sources;
+export async function* timeSources(selection: Selection, options: Search): AsyncGenerator<ReplaySource> {
+  const { runtime, findings } = options;
+  const goal: Goal = selection.isWithheld
+    ? { kind: "send-withheld", history: await readWithheldHistory(runtime, selection, options) }
+    : { kind: "send-all" };
+  const search: TimeSearch = {
+    ...options,
+    selection,
+    goal,
+    isWantedPath: pathMatcher(selection.path),
+    examined: new Set(options.finished),
+    handled: new Map(),
+    oldestMs: new Map(),
+    errors: [],
   };
-  let errors: string[] = [];
-  for (let listings = 1, isSettled = false; !isSettled; listings += 1) {
-    const before = handled.size;
-    let hasMoved = false;
-    errors = [];
-    const failed = (error: unknown) => {
-      search.signal.throwIfAborted();
-      if (errorCode(error) === undefined) throw error;
-      hasMoved ||= errorCode(error) === "EMOVED";
-      errors.push(errorMessage(error));
-    };
-    for (const [logPath, files] of await logsOf(selection, { ...search, handled, failed })) {
-      oldestMs.set(
-        logPath,
-        Math.min(oldestMs.get(logPath) ?? Number.POSITIVE_INFINITY, files[0]?.earliestMs ?? 0),
-      );
-      for (const [index, dated] of files.entries()) {
-        const key = fileKeyOf(dated.candidate.stats);
-        if (handled.has(key)) continue;
-        using opened = new DisposableStack();
-        let sources: readonly ReplaySource[];
+
+  for (let listings = 1; ; listings += 1) {
+    const handledBefore = search.handled.size;
+    search.errors = [];
+    for (const [logPath, files] of await listLogs(search)) yield* sourcesOfLog(logPath, files, search);
+    if (!mustListAgain(search, { listings, handledBefore })) break;
+    // An archive may be unreadable because it is still being written.
+    if (search.errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, options);
+  }
+
+  findings.problems.push(...search.errors.map((error) => errorMessage(error)));
+  for (const [logPath, oldestMs] of search.oldestMs)
+    if (oldestMs > selection.sinceMs)
+      findings.notes.add(`${logPath}: nothing before ${timeText(oldestMs)} is on disk`);
+  if (goal.kind === "send-withheld") reportUnsentWithheld(goal.history, search);
+  else await noteGoneFiles(search);
+}
+
+function mustListAgain(
+  { handled, errors }: TimeSearch,
+  { listings, handledBefore }: { readonly listings: number; readonly handledBefore: number },
+): boolean {
+  if (listings >= LISTINGS_MAX) return false;
+  // A file that is renamed during a listing can be missing from it, so one listing proves nothing.
+  if (listings === 1) return true;
+  if (handled.size > handledBefore) return true;
+  return errors.some((error) => errorCode(error) === "EMOVED");
+}
+
+/** Keeps a disk error for the findings. Throws an abort or a bug. */
+function noteError(error: unknown, search: TimeSearch): void {
+  search.signal.throwIfAborted();
+  if (errorCode(error) === undefined) throw error;
+  search.errors.push(error);
+}
+
+/** The files of each log, oldest first. */
+async function listLogs(search: TimeSearch): Promise<ReadonlyMap<string, readonly DatedFile[]>> {
+  const logs = new Map<string, readonly DatedFile[]>();
+  for (const context of [...search.runtime.scanned.values()]) {
+    const candidates = await listCandidates(context, search.isWantedPath, search);
+    for (const [logPath, files] of Map.groupBy(candidates, (one) => one.logPath)) {
+      const byMtime = files.toSorted((a, b) => Number(a.stats.mtimeNs - b.stats.mtimeNs));
+      const dated: DatedFile[] = [];
+      for (const [index, candidate] of byMtime.entries()) {
         try {
-          const isWanted =
-            mayOverlap(dated, files[index + 1], selection) || (await mayHaveWithheld(dated.candidate));
-          const file = opened.use(isWanted ? await openStored(dated.candidate, search) : undefined);
-          sources = await sourcesOf(file, dated);
+          dated.push(await dateFile(candidate, { previous: byMtime[index - 1] }, search));
         } catch (error) {
-          failed(error);
-          continue;
-        }
-        handled.set(key, dated.firstMs);
-        for (const source of sources) {
-          examined.add(source.file.id);
-          yield source;
+          // A file that only has a similar name may be another program's, and need not be readable.
+          const mayBeForeign = candidate.role === "candidate" && errorCode(error) === "EUNREADABLE";
+          if (!mayBeForeign) noteError(error, search);
         }
       }
+      dated.sort((a, b) => a.firstMs - b.firstMs);
+      logs.set(logPath, dated);
     }
-    isSettled = listings >= LISTINGS_MAX || (listings > 1 && !hasMoved && handled.size === before);
-    // An archive may be unreadable because it is still being written.
-    if (!isSettled && errors.length > 0) await runtime.sink.deps.clock.sleep(RELIST_MS, search);
   }
-  findings.problems.push(...errors);
-  const gone = history === undefined ? await goneFiles(selection, { ...search, examined }) : [];
-  for (const note of [...beginnings(selection, oldestMs), ...gone]) findings.notes.add(note);
-  if (history !== undefined && history.coveredSinceMs > selection.sinceMs)
+  return logs;
+}
+
+/** Dates a file by its first timestamp, or else by its file times. `previous` is the log's file with the next earlier mtime. */
+async function dateFile(
+  candidate: Candidate,
+  { previous }: { readonly previous: Candidate | undefined },
+  search: TimeSearch,
+): Promise<DatedFile> {
+  // A handled file is not read again. It only dates the end of the file before it.
+  const knownMs = search.handled.get(fileKeyOf(candidate.stats));
+  if (knownMs !== undefined) return { candidate, firstMs: knownMs, earliestMs: knownMs, hasLineTimes: true };
+
+  // No time zone can move the lines of an old file into the range, so its head is not worth reading.
+  const mtimeMs = msOf(candidate.stats.mtimeNs);
+  const isOld = mtimeMs < search.selection.sinceMs - ZONE_SPAN_MS;
+  const head = isOld ? undefined : await searchOfHead(candidate, search);
+  const lineMs = head?.firstMs();
+  const firstMs = lineMs ?? Math.min(mtimeMs, startByFileTimes(candidate, previous));
+  return {
+    candidate,
+    firstMs,
+    earliestMs: head?.earliestMs() ?? firstMs,
+    hasLineTimes: lineMs !== undefined,
+  };
+}
+
+async function searchOfHead(candidate: Candidate, options: Abortable): Promise<LineSearch> {
+  const { context, logPath, stats } = candidate;
+  const head = await readHead(candidate, options);
+  const read = (position: number, length: number) => head.subarray(position, position + length);
+  const file = { read, size: head.length, logPath, mtimeMs: msOf(stats.mtimeNs) };
+  return new LineSearch(file, context.entry, context.deps.clock.wallMs());
+}
+
+/** The earliest time at which a file may have begun. */
+function startByFileTimes({ stats, role }: Candidate, previous: Candidate | undefined): number {
+  if (previous !== undefined) return msOf(previous.stats.mtimeNs);
+  // The btime of a copy or an archive is later than its mtime, and is useless.
+  const hasUsableBtime = role === "live" && stats.birthtimeNs <= stats.mtimeNs;
+  return hasUsableBtime ? msOf(stats.birthtimeNs) : 0;
+}
+
+/** The sources in those files of a log that no earlier listing has handled. A file stays open while its sources are in use. */
+async function* sourcesOfLog(
+  logPath: string,
+  files: readonly DatedFile[],
+  search: TimeSearch,
+): AsyncGenerator<ReplaySource> {
+  const { handled, examined, oldestMs } = search;
+  // If no file could be read, the log may go back to any time.
+  const beginsMs = files[0]?.earliestMs ?? 0;
+  oldestMs.set(logPath, Math.min(beginsMs, oldestMs.get(logPath) ?? beginsMs));
+
+  for (const [index, dated] of files.entries()) {
+    const key = fileKeyOf(dated.candidate.stats);
+    if (handled.has(key)) continue;
+    using opened = new DisposableStack();
+    let sources: readonly ReplaySource[] = [];
+    try {
+      const mustOpen =
+        mayOverlap(dated, { next: files[index + 1] }, search.selection) ||
+        (await mayHaveOwedLines(dated, search));
+      const file = mustOpen ? opened.use(await openStored(dated.candidate, search)) : undefined;
+      if (file !== undefined) sources = await sourcesOfFile(file, dated, search);
+    } catch (error) {
+      noteError(error, search);
+      continue;
+    }
+    handled.set(key, dated.firstMs);
+    for (const source of sources) {
+      examined.add(source.file.id);
+      yield source;
+    }
+  }
+}
+
+/** Whether a file may have lines of the time range. `next` is the file that follows it in its log. */
+function mayOverlap(
+  { candidate, earliestMs, hasLineTimes }: DatedFile,
+  { next }: { readonly next: DatedFile | undefined },
+  { sinceMs, untilMs }: Selection,
+): boolean {
+  const mtimeMs = msOf(candidate.stats.mtimeNs);
+  if (!hasLineTimes) return earliestMs < untilMs && mtimeMs >= sinceMs;
+  // Timestamps can be out of order, so the range has a margin at both ends.
+  if (earliestMs >= untilMs + DISORDER_MS) return false;
+  if (mtimeMs >= sinceMs - DISORDER_MS) return true;
+  // Timestamps can be ahead of the mtime. Only the next file's first timestamp proves that this file ends before the range.
+  if (next === undefined || !next.hasLineTimes) return true;
+  return next.firstMs >= sinceMs - DISORDER_MS;
+}
+
+/** Whether the history may list withheld lines of the range in this file. The replay must then examine the file, whatever its dates. */
+async function mayHaveOwedLines({ candidate }: DatedFile, search: TimeSearch): Promise<boolean> {
+  const { goal } = search;
+  if (goal.kind === "send-all") return false;
+  const isOwed = ({ id }: { readonly id: string }) => goal.history.byId.get(id)?.owed !== undefined;
+  const owing = candidate.checkpoints.filter((checkpoint) => idRangesOf(checkpoint).some(isOwed));
+  return await startsLike(candidate, owing, search);
+}
+
+async function sourcesOfFile(
+  file: StoredFile,
+  dated: DatedFile,
+  search: TimeSearch,
+): Promise<readonly ReplaySource[]> {
+  if (!search.isWantedPath(file.logPath)) return [];
+  const sources: ReplaySource[] = [];
+  for (const idRange of file.idRanges) {
+    if (search.examined.has(idRange.id) || idRange.from >= file.size) continue;
+    sources.push(await sourceOf({ ...file, ...idRange }, dated, search));
+  }
+  return sources;
+}
+
+/** Where the time range is in one file. */
+interface Located {
+  readonly file: StoredFile;
+  readonly reader: RecordReader;
+  readonly hasLineTimes: boolean;
+  /** The file's first line is in the time range. */
+  readonly beginsInRange: boolean;
+  /** The bytes whose timestamps are in the time range, widened by a margin. The whole file if it has no timestamps. */
+  readonly bytesWithin: (marginMs: number) => ByteRange;
+  /** The bytes in which to look for records. */
+  readonly searched: ByteRange;
+  /** How far before a byte range to start reading. */
+  readonly leadBytes: number;
+}
+
+/** The part of a source that depends on the goal. */
+type Chosen = Pick<ReplaySource, "ranges" | "bytes" | "problems" | "withheld">;
+
+/** The source for the bytes of a file that have one file ID. */
+async function sourceOf(file: StoredFile, dated: DatedFile, search: TimeSearch): Promise<ReplaySource> {
+  const { goal, selection, findings } = search;
+  const { sinceMs, untilMs } = selection;
+  const { candidate, hasLineTimes } = dated;
+  const reader = new RecordReader(file, goal.kind === "send-withheld" ? releasingRules : undefined);
+  const located = locateTimeRange({ file, reader }, dated, selection);
+  if (hasLineTimes && [sinceMs, untilMs].some((ms) => reader.search.repeatsAround(ms)))
+    findings.notes.add(
+      `${file.logPath} has local times that occur twice, because daylight saving time ends. Such a line is sent if either time is in the range`,
+    );
+  const chosen =
+    goal.kind === "send-withheld" ? await chooseWithheld(located, goal.history, search) : chooseAll(located);
+  const startsInRange = located.beginsInRange && chosen.ranges[0]?.[0] === 0;
+  return {
+    key: file.id,
+    file,
+    reader,
+    path: candidate.path,
+    ...chosen,
+    ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
+    chosenBy: hasLineTimes ? "line times" : "file times",
+  };
+}
+
+function locateTimeRange(
+  { file, reader }: Pick<Located, "file" | "reader">,
+  { firstMs, earliestMs, hasLineTimes }: DatedFile,
+  { sinceMs, untilMs }: Selection,
+): Located {
+  const whole: ByteRange = [0, file.size];
+  const bytesWithin = memoize((marginMs: number): ByteRange => {
+    if (!hasLineTimes) return whole;
+    return [
+      reader.search.offsetOf(sinceMs - marginMs, "early"),
+      reader.search.offsetOf(untilMs + marginMs, "late"),
+    ];
+  });
+  return {
+    file,
+    reader,
+    hasLineTimes,
+    beginsInRange: [earliestMs, firstMs].some((ms) => ms >= sinceMs && ms < untilMs),
+    bytesWithin,
+    searched: file.size > WHOLE_BYTES_MAX ? bytesWithin(DISORDER_MS) : whole,
+    // A line without a timestamp has the timestamp of an earlier line, however far back.
+    leadBytes: hasLineTimes ? Number.POSITIVE_INFINITY : reader.leadBytes,
+  };
+}
+
+function chooseAll({ file, bytesWithin, searched, leadBytes }: Located): Chosen {
+  return {
+    ranges: clip([searched], [file.from - leadBytes, file.to]),
+    bytes: bytesIn(clip([bytesWithin(0)], [file.from, file.to])),
+    problems: [],
+  };
+}
+
+async function chooseWithheld(
+  located: Located,
+  { byId }: WithheldHistory,
+  search: TimeSearch,
+): Promise<Chosen> {
+  const { file, reader, hasLineTimes, beginsInRange, bytesWithin, searched, leadBytes } = located;
+  const { runtime, selection, findings } = search;
+  const history = byId.get(file.id) ?? emptyHistory(file.logPath);
+  const [nearbyFrom, nearbyTo] = bytesWithin(DISORDER_MS);
+  const { records, problems, notes } = await findWithheld(file, {
+    runtime,
+    history,
+    rules: reader.settings.rules,
+    metadata: reader.settings.metadata,
+    sinceMs: selection.sinceMs,
+    untilMs: selection.untilMs,
+    hasLineTimes,
+    searched,
+    // The lines before the first timestamp are in the range if the file begins in it.
+    nearby: [beginsInRange ? 0 : nearbyFrom, nearbyTo],
+  });
+  for (const note of notes) findings.notes.add(note);
+  if (mayWithholdMore(file, clip([bytesWithin(0)], [history.end, file.size])))
+    findings.notes.add(
+      `${file.logPath} has lines of the range that the agent has not shipped yet. If it withholds them, they need another replay. "logctl verify --drained" waits for the backlog`,
+    );
+  const withLead = clip(records.ranges, searched).map(([from, to]): ByteRange => [from - leadBytes, to]);
+  return {
+    ranges: clip(union(withLead), searched),
+    bytes: records.bytesIn(bytesWithin(0)),
+    problems: [...problems, ...shortCopyProblems(file, history)],
+    withheld: records,
+  };
+}
+
+/** Whether the file's task may yet sample or skip lines in these unshipped bytes. */
+function mayWithholdMore({ id, context }: StoredFile, unshipped: readonly ByteRange[]): boolean {
+  const { sample, rateLimit } = context.entry;
+  if (sample === undefined && rateLimit?.maxBacklogBytes === undefined) return false;
+  return context.deps.checkpoints.get(id) !== undefined && bytesIn(unshipped) > 0;
+}
+
+/** A copy that was made before the original's last write may lack withheld lines. */
+function shortCopyProblems(
+  { id, logPath, size }: StoredFile,
+  { owed }: Readonly<IdHistory>,
+): readonly string[] {
+  if (owed === undefined || owed.to <= size) return [];
+  return [
+    `${goneText({ id, path: logPath }, size)}, so the withheld lines in the next ${counted(owed.to - size, "byte")} cannot be sent`,
+  ];
+}
+
+/** Reports the withheld lines that no source has covered, and those that the history may not know. */
+function reportUnsentWithheld(history: WithheldHistory, search: TimeSearch): void {
+  const { runtime, selection, findings, examined } = search;
+  if (history.coveredSinceMs > selection.sinceMs)
     findings.problems.push(
       `the delivery log begins at ${timeText(history.coveredSinceMs)}, so lines that were withheld earlier may be left out. Start the range later, or replay it without --withheld`,
     );
-  if (history !== undefined && mayHaveLostHistory(runtime, selection))
+  if (mayHaveLostHistory(runtime, selection))
     findings.notes.add(
       "the data directory was created after the start of the range. If it replaces a lost one, the withheld lines of deleted files are not reported",
     );
   // Whatever has kept a file from being examined, its withheld lines were not sent.
-  for (const [id, { path, owed }] of history?.byId ?? [])
+  for (const [id, { path, owed }] of history.byId)
     if (owed !== undefined && !examined.has(id))
       findings.problems.push(unsentText({ id, path }, owed, runtime));
+}
+
+/** An exactly-once entry resumes without its data directory, but Kafka has no positions of files that are shipped and deleted. */
+function mayHaveLostHistory({ scanned, checkpoints }: SinkRuntime, { sinceMs }: Selection): boolean {
+  if (!scanned.values().some(({ entry }) => entry.delivery === "exactly-once")) return false;
+  return msOf(statOf(checkpoints.folder)?.birthtimeNs ?? 0n) > sinceMs;
+}
+
+/** Only the delivery log knows the files that were deleted from the middle of a log. */
+async function noteGoneFiles(search: TimeSearch): Promise<void> {
+  const { runtime, selection, findings, examined } = search;
+  for (const { id, path, segments } of (await deliveredFiles(runtime, selection, search)).files) {
+    const first = segments[0];
+    const last = segments.at(-1);
+    if (examined.has(id) || first === undefined || last === undefined) continue;
+    using file = await findStored(runtime.scanned, { id, path }, search);
+    if (file !== undefined) continue;
+    findings.notes.add(
+      `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
+    );
+  }
 }
 
 function unsentText(
@@ -194,190 +503,6 @@ function unsentText(
 /** `size` is that of a copy that was made before the file's last lines were written. */
 function goneText({ id, path }: { readonly id: string; readonly path: string }, size?: number): string {
   return `${path} (file ${id}) ${size === undefined ? "is no longer on disk" : `has only a copy of its first ${counted(size, "byte")}`}`;
-}
-
-/** A file, and when its first line was written. */
-interface Dated {
-  readonly candidate: Candidate;
-  readonly firstMs: number;
-  /** Before `firstMs` if the file begins in the hour that repeats at the end of DST. */
-  readonly earliestMs: number;
-  readonly hasLineTimes: boolean;
-}
-
-/** The files of each log, oldest first. */
-async function logsOf(
-  { path, sinceMs }: Selection,
-  search: Search & {
-    readonly handled: ReadonlyMap<string, number>;
-    readonly failed: (error: unknown) => void;
-  },
-): Promise<ReadonlyMap<string, readonly Dated[]>> {
-  const logs = new Map<string, Dated[]>();
-  for (const context of [...search.runtime.scanned.values()]) {
-    const candidates = await listCandidates(context, pathMatcher(path), search);
-    for (const [logPath, files] of Map.groupBy(candidates, (one) => one.logPath)) {
-      const dated: Dated[] = [];
-      let previousMs: number | undefined;
-      for (const candidate of files.toSorted((a, b) => Number(a.stats.mtimeNs - b.stats.mtimeNs))) {
-        const mtimeMs = msOf(candidate.stats.mtimeNs);
-        const knownMs = search.handled.get(fileKeyOf(candidate.stats));
-        try {
-          const isOld = mtimeMs < sinceMs - ZONE_SPAN_MS;
-          const head = knownMs !== undefined || isOld ? undefined : await searchOfHead(candidate, search);
-          const lineMs = knownMs ?? head?.firstMs();
-          const firstMs = lineMs ?? Math.min(mtimeMs, startByFileTimes(candidate, previousMs));
-          const earliestMs = head?.earliestMs() ?? firstMs;
-          dated.push({ candidate, firstMs, earliestMs, hasLineTimes: lineMs !== undefined });
-        } catch (error) {
-          // Another program's file may be unreadable.
-          if (candidate.role !== "candidate" || errorCode(error) !== "EUNREADABLE") search.failed(error);
-        }
-        previousMs = mtimeMs;
-      }
-      logs.set(
-        logPath,
-        dated.sort((a, b) => a.firstMs - b.firstMs),
-      );
-    }
-  }
-  return logs;
-}
-
-async function searchOfHead(candidate: Candidate, options: Abortable): Promise<LineSearch> {
-  const { context, logPath, stats } = candidate;
-  const head = await readHead(candidate, options);
-  const read = (position: number, length: number) => head.subarray(position, position + length);
-  const file = { read, size: head.length, logPath, mtimeMs: msOf(stats.mtimeNs) };
-  return new LineSearch(file, context.entry, context.deps.clock.wallMs());
-}
-
-/** A file begins when the previous one ends. The btime of a copy or an archive is later than its mtime, and is useless. */
-function startByFileTimes(
-  { stats: { birthtimeNs, mtimeNs }, role }: Candidate,
-  previousMs: number | undefined,
-): number {
-  return previousMs ?? (role === "live" && birthtimeNs <= mtimeNs ? msOf(birthtimeNs) : 0);
-}
-
-function mayOverlap(
-  { candidate, earliestMs: firstMs, hasLineTimes }: Dated,
-  next: Dated | undefined,
-  range: Selection,
-): boolean {
-  const mtimeMs = msOf(candidate.stats.mtimeNs);
-  if (!hasLineTimes) return firstMs < range.untilMs && mtimeMs >= range.sinceMs;
-  const earliestMs = range.sinceMs - DISORDER_MS;
-  const hasEnded = mtimeMs < earliestMs && next?.hasLineTimes === true && next.firstMs < earliestMs;
-  return firstMs < range.untilMs + DISORDER_MS && !hasEnded;
-}
-
-async function sourceOf(
-  file: StoredFile,
-  { candidate, firstMs, earliestMs, hasLineTimes }: Dated,
-  search: Selection & Search & { readonly history: WithheldHistory | undefined },
-): Promise<ReplaySource> {
-  const { sinceMs, untilMs, runtime, findings } = search;
-  const history = search.history && (search.history.byId.get(file.id) ?? emptyHistory(file.logPath));
-  const reader = new RecordReader(file, history && releasingRules);
-  const whole: ByteRange = [0, file.size];
-  const within = memoize(
-    (marginMs: number): ByteRange =>
-      hasLineTimes
-        ? [
-            reader.search.offsetOf(sinceMs - marginMs, "early"),
-            reader.search.offsetOf(untilMs + marginMs, "late"),
-          ]
-        : whole,
-  );
-  const searched = file.size > WHOLE_BYTES_MAX ? within(DISORDER_MS) : whole;
-  const beginsInRange = [earliestMs, firstMs].some((ms) => ms >= sinceMs && ms < untilMs);
-  if (hasLineTimes && [sinceMs, untilMs].some((ms) => reader.search.repeatsAround(ms)))
-    findings.notes.add(
-      `${file.logPath} has local times that occur twice, because daylight saving time ends. Such a line is sent if either time is in the range`,
-    );
-  const found =
-    history &&
-    (await findWithheld(file, {
-      runtime,
-      history,
-      rules: reader.settings.rules,
-      metadata: reader.settings.metadata,
-      sinceMs,
-      untilMs,
-      hasLineTimes,
-      searched,
-      nearby: [beginsInRange ? 0 : within(DISORDER_MS)[0], within(DISORDER_MS)[1]],
-    }));
-  for (const note of found?.notes ?? []) findings.notes.add(note);
-  if (history !== undefined && mayWithholdMore(file, clip([within(0)], [history.end, file.size])))
-    findings.notes.add(
-      `${file.logPath} has lines of the range that the agent has not shipped yet. If it withholds them, they need another replay. "logctl verify --drained" waits for the backlog`,
-    );
-  const problems = [...(found?.problems ?? [])];
-  const missingBytes = (history?.owed?.to ?? 0) - file.size;
-  if (missingBytes > 0)
-    problems.push(
-      `${goneText({ id: file.id, path: file.logPath }, file.size)}, so the withheld lines in the next ${counted(missingBytes, "byte")} cannot be sent`,
-    );
-  const withheld = found?.records;
-  // A line without a timestamp has that of an earlier line, however far back.
-  const leadBytes = hasLineTimes ? Number.POSITIVE_INFINITY : reader.leadBytes;
-  const ranges =
-    withheld === undefined
-      ? clip([searched], [file.from - leadBytes, file.to])
-      : clip(union(clip(withheld.ranges, searched).map(([from, to]) => [from - leadBytes, to])), searched);
-  const startsInRange = ranges[0]?.[0] === 0 && beginsInRange;
-  return {
-    key: file.id,
-    file,
-    reader,
-    path: candidate.path,
-    bytes: withheld?.bytesIn(within(0)) ?? bytesIn(clip([within(0)], [file.from, file.to])),
-    ranges,
-    problems,
-    ...(withheld && { withheld }),
-    ...(hasLineTimes && { times: { sinceMs, untilMs, startsInRange } }),
-    chosenBy: hasLineTimes ? "line times" : "file times",
-  };
-}
-
-/** Whether the file's task may yet sample or skip lines in these unshipped bytes. */
-function mayWithholdMore({ id, context }: StoredFile, unshipped: readonly ByteRange[]): boolean {
-  const { sample, rateLimit } = context.entry;
-  if (sample === undefined && rateLimit?.maxBacklogBytes === undefined) return false;
-  return context.deps.checkpoints.get(id) !== undefined && bytesIn(unshipped) > 0;
-}
-
-/** An exactly-once entry resumes without its data directory, but Kafka has no positions of files that are shipped and deleted. */
-function mayHaveLostHistory({ scanned, checkpoints }: SinkRuntime, { sinceMs }: Selection): boolean {
-  if (!scanned.values().some(({ entry }) => entry.delivery === "exactly-once")) return false;
-  return msOf(statOf(checkpoints.folder)?.birthtimeNs ?? 0n) > sinceMs;
-}
-
-function beginnings({ sinceMs }: Selection, oldestMs: ReadonlyMap<string, number>): readonly string[] {
-  return [...oldestMs].flatMap(([path, ms]) =>
-    ms > sinceMs ? `${path}: nothing before ${timeText(ms)} is on disk` : [],
-  );
-}
-
-/** Only the delivery log knows the files that were deleted from the middle of a log. */
-async function goneFiles(
-  selection: Selection,
-  search: Search & { readonly examined: ReadonlySet<string> },
-): Promise<readonly string[]> {
-  const { runtime, examined } = search;
-  const notes: string[] = [];
-  for (const { id, path, segments } of (await deliveredFiles(runtime, selection, search)).files) {
-    const [first, last] = [segments[0], segments.at(-1)];
-    if (examined.has(id) || first === undefined || last === undefined) continue;
-    using file = await findStored(runtime.scanned, { id, path }, search);
-    if (file !== undefined) continue;
-    notes.push(
-      `${path}: the file that was read from ${timeText(first.firstMs)} to ${timeText(last.lastMs)} is gone`,
-    );
-  }
-  return notes;
 }
 
 function timeText(ms: number): string {
