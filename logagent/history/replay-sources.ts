@@ -87,8 +87,8 @@ interface TimeSearch extends Search {
   readonly isWantedPath: (logPath: string) => boolean;
   /** The file IDs that have been sources. */
   readonly examined: Set<string>;
-  /** By {@link fileKeyOf}: the files that were examined or passed over, and the time at which each begins. */
-  readonly handled: Map<string, number>;
+  /** By {@link fileKeyOf}: the files that were examined or passed over, with their dates. */
+  readonly handled: Map<string, DatedFile>;
   /** By log path: the earliest time that is on disk. */
   readonly oldestMs: Map<string, number>;
   /** The disk errors of the current listing. The next listing tries their files again. */
@@ -217,8 +217,8 @@ async function dateFile(
   search: TimeSearch,
 ): Promise<DatedFile> {
   // A handled file is not read again. It only dates the end of the file before it.
-  const knownMs = search.handled.get(fileKeyOf(candidate.stats));
-  if (knownMs !== undefined) return { candidate, firstMs: knownMs, earliestMs: knownMs, hasLineTimes: true };
+  const known = search.handled.get(fileKeyOf(candidate.stats));
+  if (known !== undefined) return { ...known, candidate };
 
   // No time zone can move the lines of an old file into the range, so its head is not worth reading.
   const mtimeMs = msOf(candidate.stats.mtimeNs);
@@ -276,7 +276,7 @@ async function* sourcesOfLog(
       noteError(error, search);
       continue;
     }
-    handled.set(key, dated.firstMs);
+    handled.set(key, dated);
     for (const source of sources) {
       examined.add(source.file.id);
       yield source;

@@ -77,6 +77,8 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
   const allSkipped = union(skips.map(({ range }) => range));
   const firstSendable = firstSendableOffset(history.withheldFrom, rules.replayFiltered === true);
   const facts: Facts = { ...search, allSkipped, firstSendable };
+  // Rules are stored by their hash, so restoring an entry's options also restores lost rules.
+  runtime.deliveries?.selections.idOf(rules);
   // Takes the times at which lines were read. A line can be read long after it was written, so the file's mtime counts too.
   const mayBeInRange = (firstMs: number, lastMs: number) =>
     hasLineTimes || (lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs);
@@ -120,15 +122,15 @@ export function releasingRules({ rules, texts }: ReadyFileSettings): FileEntry {
 }
 
 function decideSegment(segment: FileSegment, facts: Facts): RangeDecision {
-  const { runtime, rules, allSkipped, firstSendable } = facts;
+  const { rules, allSkipped, firstSendable } = facts;
   const { from, to, selection, filtered, sampled = 0, skipped = 0 } = segment;
   // In a gap, the delivery log has not counted the records, so any of them may have been withheld.
   const isGap = segment.unknown === "gap";
   if (isGap && to <= firstSendable) return { kind: "use-skip-journal" };
 
-  const loggedRules = selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
+  const loggedRules = loggedRulesOf(segment, facts);
   const areRulesLost = selection !== undefined && loggedRules === undefined;
-  if ((isGap || areRulesLost) && needsFormerFilters(facts)) return { kind: "refuse-and-report" };
+  if ((isGap || areRulesLost) && mayHaveHadOtherFilters(segment, facts)) return { kind: "refuse-and-report" };
 
   // Filtered records stay on the host, unless the entry has `replayFiltered`.
   const sendableByRules = sampled + (rules.replayFiltered ? filtered : 0);
@@ -188,6 +190,22 @@ function* unloggedStretches([start, end]: ByteRange, rules: SelectionRules): Gen
 function needsFormerFilters({ history, rules }: WithheldSearch): boolean {
   if (rules.replayFiltered) return false;
   return history.withheldFrom.filtered !== undefined && !hasFilters(rules);
+}
+
+/** For a segment whose own rules are unknown. The nearest segment that has filtered lines shows which filters were in force. */
+function mayHaveHadOtherFilters({ to }: FileSegment, search: WithheldSearch): boolean {
+  if (search.rules.replayFiltered) return false;
+  if (needsFormerFilters(search)) return true;
+  const filtering = search.history.segments.filter(({ filtered }) => filtered > 0);
+  const nearest = filtering.findLast((one) => one.to <= to) ?? filtering[0];
+  if (nearest?.selection === undefined) return false;
+  const former = loggedRulesOf(nearest, search);
+  return former === undefined || formerFiltersToApply(former, search.rules) !== undefined;
+}
+
+/** Undefined if the segment names no rules, or they are lost. */
+function loggedRulesOf({ selection }: FileSegment, { runtime }: WithheldSearch): SelectionRules | undefined {
+  return selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
 }
 
 /** A line must pass both the current filters and those of its time. Undefined if the current filters are enough. */

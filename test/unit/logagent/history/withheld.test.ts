@@ -14,11 +14,13 @@ import { suite, test } from "node:test";
 import { setImmediate, setTimeout } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { systemClock } from "../../../../base/async/clock.ts";
+import { CodedError } from "../../../../base/errors.ts";
 import type { FileEntry } from "../../../../conf/collect/entry.ts";
 import { countWithheld } from "../../../../logagent/history/backlog.ts";
 import { pollLostSkips } from "../../../../logagent/history/lost-skips.ts";
 import { runReplay } from "../../../../logagent/history/run-replay.ts";
 import type { Sending } from "../../../../logagent/history/send-source.ts";
+import { OpenGeneration } from "../../../../logagent/inputs/file/generations.ts";
 import { selectionOf } from "../../../../logagent/pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../../../../logagent/runtime/sink-runtime.ts";
 import { SkipJournal } from "../../../../logagent/state/checkpoints/skip-journal.ts";
@@ -78,6 +80,10 @@ async function openLog(agoMs = 0) {
       running = fixture.start({ ...rules, path }, { deliveries });
       await tick(1000);
     },
+    async saveDeliveryLog() {
+      deliveries.closeSegments();
+      await deliveries.flush();
+    },
     /** Without `beginsNow`, the lost segments are a gap. */
     async loseDeliveryLog({ beginsNow }: { beginsNow: boolean }) {
       deliveries = await openDeliveries(beginsNow);
@@ -119,12 +125,12 @@ async function openLog(agoMs = 0) {
       await skips.load();
       return skips;
     },
-    async replay(more = {}) {
+    async replay(more = {}, known = {}) {
       const sink = Object.assign(new MemorySink(), {
         deps: { clock: systemClock },
         abandon: () => undefined,
       });
-      const progress = { bytes: 0, records: 0, notes: [], problems: [], finished: [] };
+      const progress = { bytes: 0, records: 0, notes: [], problems: [], finished: [], ...known };
       const scanned = new Map([[path, running!.context]]);
       await runReplay({
         id: "r",
@@ -360,6 +366,31 @@ suite("runReplay() of withheld lines", () => {
       Array(50).fill("public"),
     );
   });
+
+  for (const damage of ["its stored rules are lost", "it is in a gap of the delivery log"])
+    test(`sends no line that a replaced filter has dropped if ${damage}`, async () => {
+      await using log = await openLog();
+      const rules = { sample, exclude: ["PRIVATE"] };
+      log.write(1, "PRIVATE");
+      await log.collect(rules);
+      await log.saveDeliveryLog();
+      log.write(50, "PRIVATE");
+      log.write(50, "public");
+      await log.tick(1000);
+      if (damage === "its stored rules are lost") {
+        await log.saveDeliveryLog();
+        rmSync(join(log.fixture.checkpoints.folder, "selections.json"));
+      }
+      await log.loseDeliveryLog({ beginsNow: false });
+      await log.collect({ sample, exclude: ["other"] });
+      const { lines, problems } = await log.replay();
+      assert.deepEqual(lines, []);
+      assert.match(problems, /former filters are unknown/);
+      await log.collect(rules);
+      const sent = (await log.replay()).lines;
+      assert.deepEqual(new Set(sent.map((line) => line.split(" ")[0])), new Set(["public"]));
+      assert.deepEqual(new Set(log.withheld().slice(51)).difference(new Set(sent)), new Set());
+    });
 
   test("does not split an excluded line under a lower maxLineBytes, and accepts a higher one", async () => {
     await using log = await openLog();
@@ -659,4 +690,26 @@ test("runReplay() sends a withheld group with its last line, before and after th
     assert.deepEqual((await log.replay()).lines, ["E1\n a\n b"]);
   }
   assert.deepEqual(log.fixture.sink.lines(), []);
+});
+
+test("runReplay() sends a file that moved during the first listing, if the next file has no timestamps", async (t) => {
+  await using log = await openLog();
+  log.write(1, new Date(Date.now() - 6 * HOUR_MS).toISOString());
+  log.write(5);
+  await log.collect({});
+  renameSync(log.path, `${log.path}.1`);
+  log.write(5, "plain");
+  await log.tick(15_000);
+  // The last lines are ahead of the mtime.
+  const earlier = new Date(Date.now() - 5 * HOUR_MS);
+  utimesSync(`${log.path}.1`, earlier, earlier);
+  const open = OpenGeneration.open;
+  const moved = new Set([`${log.path}.1`]);
+  t.mock.method(OpenGeneration, "open", (file: Parameters<typeof open>[0]) => {
+    if (moved.delete(file.path)) throw new CodedError("EMOVED", "it was renamed");
+    return open.call(OpenGeneration, file);
+  });
+  // A replay that knows its size lists no files in advance.
+  const { lines, problems } = await log.replay({ isWithheld: false }, { totalBytes: 1 });
+  assert.deepEqual([lines.length, problems, moved.size], [10, "", 0]);
 });
