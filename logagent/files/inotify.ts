@@ -25,8 +25,11 @@ export type Added = number | "exhausted" | "failed";
 export interface Inotify {
   /** Reports each name that is added to or removed from a directory, and no writes. */
   watchNames(folder: string): Added;
-  /** Reports when a directory is renamed, besides what an existing watch of it reports. */
-  watchMove(folder: string): Added;
+  /**
+   * Reports when a directory is renamed, besides what an existing watch of it reports. With `isParent`, it also reports the names
+   * that are removed or replaced in it: a deleted directory raises no event of its own while one of its files is open.
+   */
+  watchMove(folder: string, options: { readonly isParent: boolean }): Added;
   /** Reports the next change of an open file, and then ends. */
   watchOnce(fd: number): Added;
   remove(watch: number): void;
@@ -89,7 +92,8 @@ export async function openInotify(): Promise<Inotify> {
 
   return {
     watchNames: (folder) => add(folder, NAMES | IN.MOVE_SELF | IN.ONLYDIR),
-    watchMove: (folder) => add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD),
+    watchMove: (folder, { isParent }) =>
+      add(folder, IN.MOVE_SELF | IN.ONLYDIR | IN.MASK_ADD | (isParent ? IN.DELETE | IN.MOVED_TO : 0)),
     watchOnce: (file) => add(`/proc/self/fd/${file}`, IN.MODIFY | IN.ATTRIB | IN.MOVE_SELF | IN.ONESHOT),
     remove: (watch) => void removeWatch(fd, watch),
     read() {

@@ -136,7 +136,8 @@ export class TailSource {
         const mayBeLog =
           files.length > 0 ||
           this.#withoutFilesSinceMs !== undefined ||
-          this.#scanner.planner.pattern.mayMatch(hint.path, hint.isFolder);
+          this.#scanner.planner.pattern.mayMatch(hint.path, hint.isFolder) ||
+          (hint.isFolder === true && this.#scanner.planner.folders.includes(hint.path));
         return (mayBeLog && this.#hurryScanOf(hint.path, dirname(hint.path))) || isPolled;
       }
       case "overflow":

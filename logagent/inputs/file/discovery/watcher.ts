@@ -1,4 +1,4 @@
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import type { Clock } from "../../../../base/async/clock.ts";
 import { errorMessage } from "../../../../base/errors.ts";
 import type { Logger } from "../../../../base/log/logger.ts";
@@ -202,7 +202,7 @@ export class Watcher {
     if (this.#folders.get(dirname(folder.path))?.targets.isSupersetOf(folder.targets) === true) return;
     folder.above = [];
     for (let path = dirname(folder.path); path !== dirname(path); path = dirname(path)) {
-      const watch = this.#inotify?.watchMove(path);
+      const watch = this.#inotify?.watchMove(path, { isParent: path === dirname(folder.path) });
       if (typeof watch !== "number") continue;
       folder.above.push(watch);
       getOrCompute(this.#foldersBelow, watch, () => new Set()).add(folder);
@@ -263,9 +263,10 @@ export class Watcher {
         notify(folder, { kind: "name", path, change, isFolder, cookie });
       } else this.#leftPath(folder);
     }
-    if (event.kind === "name") return;
-    for (const folder of this.#foldersBelow.get(event.watch) ?? []) this.#leftPath(folder);
-    this.#endFileWatch(event.watch);
+    if (event.kind === "name" && !event.isFolder) return;
+    for (const folder of this.#foldersBelow.get(event.watch) ?? [])
+      if (event.kind === "self" || removes(event, folder)) this.#leftPath(folder);
+    if (event.kind === "self") this.#endFileWatch(event.watch);
   }
 
   #leftPath(folder: Folder): void {
@@ -292,6 +293,11 @@ export class Watcher {
     this.#filesOf.delete(watch);
     for (const ended of listeners ?? []) ended();
   }
+}
+
+/** Whether an event about a subdirectory of its parent shows that a directory was deleted or replaced. */
+function removes({ change, name }: Extract<InotifyEvent, { kind: "name" }>, { path }: Folder): boolean {
+  return (change === "deleted" || change === "moved-to") && name === basename(path);
 }
 
 function notify({ targets }: Folder, hint: Hint): void {

@@ -469,6 +469,16 @@ suite("the warning of a copy", () => {
     assert.equal(pollAt.mock.callCount(), 1);
   });
 
+  test("scans when the log's own directory is deleted, but not for another directory", async () => {
+    await using fixture = await SourceFixture.open();
+    await using running = await unwatched(fixture);
+    const isHurriedBy = (path: string) => {
+      running.source.hint({ kind: "name", path, change: "deleted", isFolder: true });
+      return running.context.timing.isHurried;
+    };
+    assert.deepEqual([fixture.path("other"), dirname(running.log)].map(isHurriedBy), [false, true]);
+  });
+
   test("still comes for a log that was once renamed and renamed back", async () => {
     await using fixture = await SourceFixture.open();
     await using running = await unwatched(fixture);

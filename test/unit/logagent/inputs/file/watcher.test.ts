@@ -135,6 +135,17 @@ test("a directory that is replaced is watched again, and the old one is not", as
   );
 });
 
+test("a directory's deletion is reported at once, although one of its deleted files is open", async (context) => {
+  const { root, folder, log, watcher, target, take } = await watched(context);
+  rmSync(log);
+  mkdirSync(join(root, "other"));
+  rmSync(join(root, "other"), { recursive: true });
+  assert.deepEqual(take(), ["deleted logs/app.log"]);
+  rmSync(folder, { recursive: true });
+  mkdirSync(folder);
+  assert.deepEqual([take(), watcher.covers(target, [folder], mounted("ext4"))], [["names logs"], false]);
+});
+
 test("a directory keeps its watch when another path to it is dropped", async (context) => {
   const { root, folder, log, watcher, target, take } = await watched(context);
   const link = join(root, "link");
