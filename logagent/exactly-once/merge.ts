@@ -216,10 +216,11 @@ function hasOvertaken({ offset, fingerprint }: Checkpoint, shared: SharedCheckpo
 /** Takes the offset from the topic if it is further along. */
 function advance(
   checkpoint: Checkpoint,
-  { offset, tail, position, startPosition, withheldFrom }: SharedCheckpoint,
+  { offset, tail, position, startPosition, withheldFrom, filteredBy }: SharedCheckpoint,
 ): void {
   if (offset <= checkpoint.offset) return;
   if (startPosition) Object.assign(checkpoint, { startPosition });
+  if (filteredBy) Object.assign(checkpoint, { filteredBy });
   if (withheldFrom)
     Object.assign(checkpoint, {
       withheldFrom: earliestWithheld(withheldFrom, checkpoint.withheldFrom ?? {}),

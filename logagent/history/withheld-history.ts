@@ -32,6 +32,8 @@ export interface IdHistory {
   /** The end of the bytes that the checkpoint or the delivery log has passed. */
   end: number;
   withheldFrom: WithheldFrom;
+  /** Undefined also if the checkpoint is gone. */
+  readonly filteredBy?: Checkpoint["filteredBy"];
   /** The segments that have withheld something, and the gaps, which may have. */
   readonly segments: FileSegment[];
   /** The bytes before the ID's first segment. They were read before `unloggedUntilMs`. */
@@ -89,13 +91,21 @@ export function firstSendableOffset(withheldFrom: WithheldFrom, releasesFiltered
 }
 
 function addCheckpoint(histories: Map<string, IdHistory>, checkpoint: Checkpoint): void {
-  const { path, seenAtMs: unloggedUntilMs } = checkpoint;
+  const { path, filteredBy, seenAtMs: unloggedUntilMs } = checkpoint;
   const withheldFrom = withheldFromOf(checkpoint);
   let from = 0;
   for (const { id, stream, to } of idRangesOf(checkpoint)) {
     // If a stream and its copy both have an ID, the stream's own checkpoint says how far it got.
     if (stream === streamIdOf(checkpoint) || !histories.has(id))
-      histories.set(id, { path, end: to, withheldFrom, segments: [], unlogged: [from, to], unloggedUntilMs });
+      histories.set(id, {
+        path,
+        end: to,
+        withheldFrom,
+        filteredBy,
+        segments: [],
+        unlogged: [from, to],
+        unloggedUntilMs,
+      });
     from = to;
   }
 }

@@ -12,7 +12,13 @@ import { withheldOf } from "../../conf/fleet/segment.ts";
 import type { ReadyFileSettings } from "../inputs/file/public.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
 import { type ContainerMetadata, isMetadataName } from "../pipeline/rules/container-metadata.ts";
-import { hasFilters, NO_FILTERS, type SelectionRules, selectionOf } from "../pipeline/rules/selection.ts";
+import {
+  filtersIdOf,
+  hasFilters,
+  NO_FILTERS,
+  type SelectionRules,
+  selectionOf,
+} from "../pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import type { StoredFile } from "./stored-files.ts";
@@ -77,8 +83,6 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
   const allSkipped = union(skips.map(({ range }) => range));
   const firstSendable = firstSendableOffset(history.withheldFrom, rules.replayFiltered === true);
   const facts: Facts = { ...search, allSkipped, firstSendable };
-  // Rules are stored by their hash, so restoring an entry's options also restores lost rules.
-  runtime.deliveries?.selections.idOf(rules);
   // Takes the times at which lines were read. A line can be read long after it was written, so the file's mtime counts too.
   const mayBeInRange = (firstMs: number, lastMs: number) =>
     hasLineTimes || (lastMs >= sinceMs && Math.min(firstMs, file.mtimeMs) < untilMs);
@@ -93,7 +97,7 @@ export async function findWithheld(file: StoredFile, search: WithheldSearch): Pr
   const problems: string[] = [];
   const [unlogged] = clip(clip([history.unlogged], [firstSendable, end]), nearby);
   if (unlogged !== undefined && mayBeInRange(0, Math.min(file.mtimeMs, history.unloggedUntilMs))) {
-    decided.push({ range: unlogged, decision: decideUnlogged(facts), segment: undefined });
+    decided.push({ range: unlogged, decision: decideUnlogged(unlogged, facts), segment: undefined });
     if (!isJournalEnoughForUnlogged(unlogged, facts)) problems.push(unloggedText(unlogged));
   }
   const refused = decided
@@ -122,24 +126,20 @@ export function releasingRules({ rules, texts }: ReadyFileSettings): FileEntry {
 }
 
 function decideSegment(segment: FileSegment, facts: Facts): RangeDecision {
-  const { rules, allSkipped, firstSendable } = facts;
+  if (segment.unknown === "gap") return decideGap(segment, facts);
+  const { runtime, rules, allSkipped } = facts;
   const { from, to, selection, filtered, sampled = 0, skipped = 0 } = segment;
-  // In a gap, the delivery log has not counted the records, so any of them may have been withheld.
-  const isGap = segment.unknown === "gap";
-  if (isGap && to <= firstSendable) return { kind: "use-skip-journal" };
-
-  const loggedRules = loggedRulesOf(segment, facts);
+  const loggedRules = selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
   const areRulesLost = selection !== undefined && loggedRules === undefined;
-  if ((isGap || areRulesLost) && mayHaveHadOtherFilters(segment, facts)) return { kind: "refuse-and-report" };
+  if (areRulesLost && mayHaveHadOtherFilters([from, to], facts)) return { kind: "refuse-and-report" };
 
   // Filtered records stay on the host, unless the entry has `replayFiltered`.
   const sendableByRules = sampled + (rules.replayFiltered ? filtered : 0);
-  if (sendableByRules + skipped === 0) return { kind: isGap ? "send-all" : "use-skip-journal" };
+  if (sendableByRules + skipped === 0) return { kind: "use-skip-journal" };
 
   const former = loggedRules ?? selectionOf(rules);
   const filters = formerFiltersToApply(former, rules);
   if (filters !== undefined && !canApplyFilters(filters, facts)) return { kind: "refuse-and-report" };
-  if (isGap) return { kind: "send-all" };
 
   // A multiline timeout may have ended a record elsewhere than a replay does, and the journal may be lost.
   // Running the rules detects both cases, because their result is compared with the segment's counts.
@@ -153,9 +153,16 @@ function decideSegment(segment: FileSegment, facts: Facts): RangeDecision {
   return { kind: "run-former-rules", rules: former ?? NOTHING_SHIPPED, filters };
 }
 
+/** In a gap, the delivery log has not counted the records, so any of them may have been withheld. */
+function decideGap({ from, to }: FileSegment, facts: Facts): RangeDecision {
+  if (to <= facts.firstSendable) return { kind: "use-skip-journal" };
+  if (mayHaveHadOtherFilters([from, to], facts)) return { kind: "refuse-and-report" };
+  return { kind: "send-all" };
+}
+
 /** An unlogged range can span days, so apply the current rules instead of resending all of it. */
-function decideUnlogged(search: WithheldSearch): RangeDecision {
-  if (needsFormerFilters(search)) return { kind: "refuse-and-report" };
+function decideUnlogged(range: ByteRange, search: WithheldSearch): RangeDecision {
+  if (mayHaveHadOtherFilters(range, search)) return { kind: "refuse-and-report" };
   const current = selectionOf(search.rules);
   if (current === undefined) return { kind: "use-skip-journal" };
   return { kind: "run-current-rules", rules: current };
@@ -186,26 +193,13 @@ function* unloggedStretches([start, end]: ByteRange, rules: SelectionRules): Gen
     yield { range: [from, Math.min(end, from + UNLOGGED_BYTES)], rules, logged: undefined };
 }
 
-/** Whether filters have dropped lines that must stay on the host, and the entry has no filters left that would drop them again. */
-function needsFormerFilters({ history, rules }: WithheldSearch): boolean {
+/** For a range whose rules are unknown: whether filters other than the current ones may have dropped lines that must stay on the host. */
+function mayHaveHadOtherFilters([from, to]: ByteRange, { history, rules }: WithheldSearch): boolean {
+  const { withheldFrom, filteredBy } = history;
   if (rules.replayFiltered) return false;
-  return history.withheldFrom.filtered !== undefined && !hasFilters(rules);
-}
-
-/** For a segment whose own rules are unknown. The nearest segment that has filtered lines shows which filters were in force. */
-function mayHaveHadOtherFilters({ to }: FileSegment, search: WithheldSearch): boolean {
-  if (search.rules.replayFiltered) return false;
-  if (needsFormerFilters(search)) return true;
-  const filtering = search.history.segments.filter(({ filtered }) => filtered > 0);
-  const nearest = filtering.findLast((one) => one.to <= to) ?? filtering[0];
-  if (nearest?.selection === undefined) return false;
-  const former = loggedRulesOf(nearest, search);
-  return former === undefined || formerFiltersToApply(former, search.rules) !== undefined;
-}
-
-/** Undefined if the segment names no rules, or they are lost. */
-function loggedRulesOf({ selection }: FileSegment, { runtime }: WithheldSearch): SelectionRules | undefined {
-  return selection === undefined ? undefined : runtime.deliveries?.selections.get(selection);
+  if (withheldFrom.filtered === undefined || to <= withheldFrom.filtered) return false;
+  if (filteredBy === undefined || !hasFilters(rules)) return true;
+  return filteredBy.id !== filtersIdOf(rules) || from < filteredBy.from;
 }
 
 /** A line must pass both the current filters and those of its time. Undefined if the current filters are enough. */

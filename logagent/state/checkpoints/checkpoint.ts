@@ -106,6 +106,8 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly leftAtMs?: number;
   /** By cause: no record before this offset was withheld. Unlike the account, it outlasts a new ID and the data directory. */
   readonly withheldFrom?: WithheldFrom;
+  /** The filters that have last dropped a record. No other filters have dropped one at or after `from`. */
+  readonly filteredBy?: { readonly id: string; readonly from: number };
   /** The byte counts for the audit. */
   readonly account: FileAccount;
   /** The file is deleted, and a program may still have it open for writing. That can outlast the stream, which may go on in an archive. */

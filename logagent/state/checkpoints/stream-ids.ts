@@ -26,15 +26,15 @@ export function idRangesOf(checkpoint: Checkpoint): readonly IdRange[] {
 export function pastOf(
   checkpoint: Checkpoint,
   end = checkpoint.offset,
-): Required<Pick<Checkpoint, "formerIds" | "withheldFrom">> {
-  const { id, isUnsure, seen, offset } = checkpoint;
+): Required<Pick<Checkpoint, "formerIds" | "withheldFrom">> & Pick<Checkpoint, "filteredBy"> {
+  const { id, isUnsure, seen, offset, filteredBy } = checkpoint;
   const mayHaveSentMore = !isDone(checkpoint) && (isUnsure === true || seen > offset);
   const isUsed = (range: IdRange) => range.from < range.to || range.id !== id || mayHaveSentMore;
   const formerIds = idRangesOf(checkpoint)
     .map((range) => ({ ...range, to: range.id === id ? end : Math.min(range.to, end) }))
     .filter(isUsed)
     .slice(-FORMER_IDS_MAX);
-  return { formerIds, withheldFrom: withheldFromOf(checkpoint) };
+  return { formerIds, withheldFrom: withheldFromOf(checkpoint), ...(filteredBy && { filteredBy }) };
 }
 
 /** Whether any bytes are acknowledged, under the current file ID or a former one. */

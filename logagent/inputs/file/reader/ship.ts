@@ -12,7 +12,7 @@ import type { Delivery } from "../../../outputs/output.ts";
 import { FINAL_FLUSH, type Flush, LINE_START, NO_FLUSH } from "../../../pipeline/framing/types.ts";
 import type { LinePipeline } from "../../../pipeline/rules/line-pipeline.ts";
 import { linesWithin } from "../../../pipeline/rules/rate-limit.ts";
-import { type DropCounts, withheldIn } from "../../../pipeline/rules/selection.ts";
+import { type DropCounts, filtersIdOf, withheldIn } from "../../../pipeline/rules/selection.ts";
 import { msToRfc3339 } from "../../../pipeline/rules/time/instant.ts";
 import type { PipelineInput, PipelineOutput } from "../../../pipeline/rules/types.ts";
 import { RuleScheduler } from "../../../pipeline/scheduling/rule-scheduler.ts";
@@ -395,11 +395,12 @@ async function deliver(
 }
 
 /** Call this before the delivery, so that no checkpoint and no position passes a withheld record without saying so. */
-function noteWithheld(
-  { checkpoint, cursor }: Shipment,
-  { streams }: Shipping,
-  counts: ReturnType<typeof withheldIn>,
-): void {
+function noteWithheld(shipment: Shipment, shipping: Shipping, counts: ReturnType<typeof withheldIn>): void {
+  const { checkpoint, cursor } = shipment;
+  const { streams } = shipping;
+  const id = counts.filtered > 0 ? filtersIdOf(settingsOf(shipment, shipping).rules) : undefined;
+  if (id !== undefined && id !== checkpoint.filteredBy?.id)
+    streams.dispatch(checkpoint, { kind: "filtersChanged", id, from: cursor.offset });
   for (const cause of WITHHELD_CAUSES) {
     const isFirst =
       counts[cause] > 0 && cursor.offset < (checkpoint.withheldFrom?.[cause] ?? Number.POSITIVE_INFINITY);

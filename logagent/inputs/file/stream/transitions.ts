@@ -200,6 +200,8 @@ export type StreamEvent =
     }
   /** Records at or after `from` are about to be withheld, and for this cause none were before. */
   | { readonly kind: "withheld"; readonly cause: keyof WithheldFrom; readonly from: number }
+  /** The filters with this ID are about to drop records at or after `from`, and were not the last ones to drop any. */
+  | ({ readonly kind: "filtersChanged" } & NonNullable<Checkpoint["filteredBy"]>)
   /** The bytes before `to` are waiting, and the entry selects their container. */
   | ({ readonly kind: "selected" } & NonNullable<Checkpoint["selected"]>)
   /** More writes are possible, so its end without a trace is a loss of unknown size. */
@@ -535,6 +537,12 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
     case "withheld":
       changes.withheldFrom = earliestWithheld(withheldFromOf(before), { [event.cause]: event.from });
       return;
+
+    case "filtersChanged": {
+      const areFirst = withheldFromOf(before).filtered === undefined;
+      changes.filteredBy = { id: event.id, from: areFirst ? 0 : event.from };
+      return;
+    }
 
     case "selected":
       changes.selected = { to: event.to, topic: event.topic };

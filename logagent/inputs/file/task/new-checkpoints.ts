@@ -95,7 +95,14 @@ export function createUnseen(
   { path, stats, logPath }: NamedFile & { readonly logPath: string },
   content: Pick<
     Checkpoint,
-    "fingerprint" | "seen" | "isCompressed" | "furthest" | "copyOf" | "formerIds" | "withheldFrom"
+    | "fingerprint"
+    | "seen"
+    | "isCompressed"
+    | "furthest"
+    | "copyOf"
+    | "formerIds"
+    | "withheldFrom"
+    | "filteredBy"
   >,
   { entry, deps }: SourceContext,
 ): Checkpoint {

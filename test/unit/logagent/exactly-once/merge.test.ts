@@ -194,7 +194,12 @@ test("mergePositions() keeps the earliest offset at which either side has withhe
   const progress = { fingerprint: NO_BYTES, tail: NO_BYTES, offset: 0, seen: 90, seenAtMs: 1 };
   const withheldFrom = { sampled: 60, filtered: 10 };
   const local = checkpoints.create({ ...file, ...progress, withheldFrom, mirrored: { writer: 1 } });
-  const checkpoint = { ...local, offset: 50, withheldFrom: { sampled: 20, filtered: 30, skipped: 40 } };
+  const checkpoint = {
+    ...local,
+    offset: 50,
+    withheldFrom: { sampled: 20, filtered: 30, skipped: 40 },
+    filteredBy: { id: "new", from: 30 },
+  };
   const registry = { forEachHeld: () => undefined, buffer: {} } as unknown as HeldFiles;
   mergePositions([{ kind: "file", key: "key", writer: "writer", serial: 1, checkpoint }], {
     identity: IDENTITY,
@@ -205,4 +210,5 @@ test("mergePositions() keeps the earliest offset at which either side has withhe
     isExactlyOnce: () => true,
   });
   assert.deepEqual(local.withheldFrom, { filtered: 10, sampled: 20, skipped: 40 });
+  assert.deepEqual(local.filteredBy, { id: "new", from: 30 });
 });

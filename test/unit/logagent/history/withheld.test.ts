@@ -392,6 +392,48 @@ suite("runReplay() of withheld lines", () => {
       assert.deepEqual(new Set(log.withheld().slice(51)).difference(new Set(sent)), new Set());
     });
 
+  for (const [range, beginsNow] of [
+    ["a gap", false],
+    ["an unlogged range", true],
+  ] as const)
+    test(`sends no line of ${range} that a replaced filter has dropped, although no segment names that filter`, async () => {
+      await using log = await openLog();
+      const rules = { sample, exclude: ["PRIVATE"] };
+      log.write(50, "PRIVATE");
+      log.write(50, "public");
+      await log.collect(rules);
+      await log.loseDeliveryLog({ beginsNow });
+      await log.collect({ sample, exclude: ["other"] });
+      const { lines, problems } = await log.replay();
+      assert.deepEqual(lines, []);
+      assert.match(problems, /former filters are unknown/);
+      await log.collect(rules);
+      assert.deepEqual(
+        new Set((await log.replay()).lines.map((line) => line.split(" ")[0])),
+        new Set(["public"]),
+      );
+    });
+
+  test("sends a gap only under the filter that has dropped its lines, and not under the one before", async () => {
+    await using log = await openLog();
+    const [first, second] = [
+      { sample, exclude: ["other"] },
+      { sample, exclude: ["PRIVATE"] },
+    ];
+    log.write(1, "other");
+    await log.collect(first);
+    await log.collect(second);
+    await log.saveDeliveryLog();
+    log.write(50, "PRIVATE");
+    log.write(50, "public");
+    await log.tick(1000);
+    await log.loseDeliveryLog({ beginsNow: false });
+    const { lines, problems } = await log.replay();
+    assert.deepEqual([lines.map((line) => line.split(" ")[0]), problems], [Array(50).fill("public"), ""]);
+    await log.collect(first);
+    assert.deepEqual((await log.replay()).lines, []);
+  });
+
   test("does not split an excluded line under a lower maxLineBytes, and accepts a higher one", async () => {
     await using log = await openLog();
     const rules = { sample, exclude: ["PRIVATE"] };
