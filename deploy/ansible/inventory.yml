@@ -4,8 +4,8 @@ logagent:
     web1.example.com:
     web2.example.com:
   vars:
-    # The .deb on the control node, relative to playbook.yml.
-    logagent_package: logagent.deb
+    # The package on the control node, relative to playbook.yml. package_format is deb or rpm, as the host needs.
+    logagent_package: logagent.{{ package_format }}
 
     # The contents of /etc/logagent/agent.yaml.
     logagent_config:

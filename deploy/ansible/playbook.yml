@@ -1,4 +1,4 @@
-# Installs, configures and starts the agent on Debian and Ubuntu. The variables are in inventory.yml.
+# Installs, configures and starts the agent. The variables are in inventory.yml.
 - name: Deploy logagent
   hosts: logagent
   become: true
@@ -8,17 +8,11 @@
     agent_yaml: "{{ logagent_config | combine({'collectFile': 'collect.json'} if has_collect else {}) | to_nice_yaml }}"
 
   tasks:
-    - name: Upload the package
-      ansible.builtin.copy:
-        src: "{{ logagent_package }}"
-        dest: /var/cache/logagent.deb
-        mode: "0644"
-
-    # An upgrade restarts a running agent.
     - name: Install the package
-      ansible.builtin.apt:
-        deb: /var/cache/logagent.deb
-        allow_downgrade: true
+      ansible.builtin.import_tasks: package.tasks.yml
+      vars:
+        package_name: logagent
+        package_file: "{{ logagent_package }}"
 
     # The agent rereads passwords, keytabs and certificates, so changing them needs no restart.
     - name: Write the secrets

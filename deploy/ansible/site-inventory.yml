@@ -6,8 +6,8 @@ logstore:
     store2.example.com: { logstore_address: 10.0.1.11 }
     store3.example.com: { logstore_address: 10.0.1.12 }
   vars:
-    # The .deb on the control node, relative to site.yml.
-    logstore_package: logstore.deb
+    # The package on the control node, relative to site.yml. package_format is deb or rpm, as the host needs.
+    logstore_package: logstore.{{ package_format }}
 
     # People who log in to the console, as an operator or a viewer.
     logstore_users:
@@ -21,7 +21,7 @@ logagent:
   hosts:
     web[001:200].example.com:
   vars:
-    logagent_package: logagent.deb
+    logagent_package: logagent.{{ package_format }}
 
     # The contents of /etc/logagent/agent.yaml.
     logagent_config:

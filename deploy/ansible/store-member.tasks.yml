@@ -1,15 +1,9 @@
 # Brings one member's package and config up to date, which may restart it. store.yml decides when that is safe.
-- name: Upload the package
-  ansible.builtin.copy:
-    src: "{{ logstore_package }}"
-    dest: /var/cache/logstore.deb
-    mode: "0644"
-
-# An upgrade restarts a running member.
 - name: Install the package
-  ansible.builtin.apt:
-    deb: /var/cache/logstore.deb
-    allow_downgrade: true
+  ansible.builtin.import_tasks: package.tasks.yml
+  vars:
+    package_name: logstore
+    package_file: "{{ logstore_package }}"
 
 # Only a member without data reads these variables, so changing them needs no restart.
 - name: Write the initial cluster
@@ -32,9 +26,9 @@
     mode: "0640"
   register: store_config
 
-# Unlike a handler, this finds the restart that an interrupted run has left out.
+# Unlike a handler, this finds the restart that an interrupted run has left out. A minimal RPM system has no cmp.
 - name: Compare the config with that of the last start
-  ansible.builtin.command: cmp --silent /etc/logagent/logstore.env /etc/logstore/started.env
+  ansible.builtin.shell: test "$(sha256sum < /etc/logagent/logstore.env)" = "$(sha256sum < /etc/logstore/started.env)"
   register: comparison
   check_mode: false
   changed_when: false

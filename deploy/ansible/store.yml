@@ -1,4 +1,4 @@
-# Deploys a store cluster with TLS and authentication on Debian and Ubuntu. The variables are in site-inventory.yml.
+# Deploys a store cluster with TLS and authentication. The variables are in site-inventory.yml.
 # openssl and logctl run on the control node, so the keys of the CA and of the root user never leave it.
 
 # Members that are not running start together, because none becomes healthy without a quorum.

@@ -20,7 +20,7 @@ const MANUAL = [
   "schemas/*",
   "deploy/certificates",
   // By name, because a run of the playbooks leaves secrets in this folder.
-  "deploy/ansible/{enroll,inventory,playbook,site,site-inventory,store,store-member.tasks}.yml",
+  "deploy/ansible/{enroll,inventory,package.tasks,playbook,site,site-inventory,store,store-member.tasks}.yml",
   "deploy/ansible/{.gitignore,logstore.env.j2,store-auth.sh}",
   "deploy/{grafana,prometheus,systemd}/*",
 ];

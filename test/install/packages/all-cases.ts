@@ -26,5 +26,5 @@ rpmFrontEnds();
 tarball(kafka);
 npm(kafka);
 units(kafka);
-ansible(kafka);
+for (const { format } of [DPKG, RPM]) ansible(format, kafka);
 ansibleSite(kafka);

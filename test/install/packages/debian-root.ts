@@ -7,7 +7,7 @@ import { unpackPackages } from "../../support/deps/debian-packages.js";
 const SUITE = "bookworm";
 const recipes = path.join(import.meta.dirname, "recipes");
 
-/** A folder of recipes/. Both have systemd but no Node, and `debian` has rpm. */
+/** A folder of recipes/. Both have systemd, rpm and dnf, but no Node. */
 export type RootRecipe = "debian" | "debian-ansible";
 
 /** A cached Debian root file system. Copy it before making changes. */

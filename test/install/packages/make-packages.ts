@@ -14,11 +14,11 @@ import { root } from "../../../scripts/build/dependency-cache.js";
 import { runWithProgress } from "../../../scripts/build/progress.js";
 import { temporaryFolder } from "../../support/process.ts";
 import { checkOut } from "../../support/release.ts";
-import { OLD } from "./packages.ts";
+import { NEXT_VERSION, OLD } from "./packages.ts";
 
 /** Builds everything that the systems install into `folder`, because they have no network. */
 export async function makePackages(folder: string): Promise<void> {
-  for (const [name, make] of Object.entries({ new: makeNew, old: makeOld, npm: makeNpm })) {
+  for (const [name, make] of Object.entries({ new: makeNew, next: makeNext, old: makeOld, npm: makeNpm })) {
     const target = path.join(folder, name);
     if (existsSync(target)) continue;
     const temporary = `${target}.making`;
@@ -31,6 +31,11 @@ export async function makePackages(folder: string): Promise<void> {
 
 function makeNew(out: string): Promise<void> {
   return runWithProgress("Packing this tree", process.execPath, packageArgs(out));
+}
+
+function makeNext(out: string): Promise<void> {
+  const args = [...packageArgs(out), "--format", "deb", "rpm", "--version", NEXT_VERSION];
+  return runWithProgress(`Packing this tree as ${NEXT_VERSION}`, process.execPath, args);
 }
 
 /** Packages the old programs and their units with the current packaging scripts. */

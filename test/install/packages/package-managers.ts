@@ -71,3 +71,16 @@ export const RPM: PackageManager = {
     return system;
   },
 };
+
+/** A machine for Ansible. The `rpm` kind is Debian that identifies as Rocky Linux, and lacks apt, dpkg and cmp. */
+export async function createAnsibleHost(format: PackageManager["format"]): Promise<System> {
+  const system = await System.create("debian-ansible");
+  if (format === "deb") return system;
+  // Debian's rpm has its database in the home folder.
+  system.write("/etc/rpm/macros", "%_dbpath /var/lib/rpm\n");
+  await system.sh(`${BUILD_BASE}rpm --install RPMS/*/base-*.rpm
+    rm -r /tmp/base /etc/debian_version /usr/bin/{apt*,dpkg*,cmp} /usr/lib/python3/dist-packages/apt*`);
+  system.write("/usr/lib/os-release", 'NAME="Rocky Linux"\nID=rocky\nID_LIKE=rhel\nVERSION_ID=9.4\n');
+  system.write("/etc/redhat-release", "Rocky Linux release 9.4 (Blue Onyx)\n");
+  return system;
+}

@@ -1,6 +1,6 @@
 // Tests the packages on booted systems, using the commands in docs/guides/install.md.
 //   node test/install/packages/run.ts --match 'rpm'         run only matching suites and tests
-//   node test/install/packages/run.ts --packages FOLDER     keep the packages there, and reuse old/, new/ and npm/
+//   node test/install/packages/run.ts --packages FOLDER     keep the packages there, and reuse old/, new/, next/ and npm/
 import { spawnSync } from "node:child_process";
 import path from "node:path";
 import { parseArgs } from "node:util";

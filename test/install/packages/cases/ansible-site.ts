@@ -7,12 +7,13 @@ import { consumeAll } from "../../../support/kafka/consume.ts";
 import { mustRun } from "../../../support/namespace.ts";
 import { eventually } from "../../../support/process.ts";
 import { namedBlocks } from "../doc-blocks.ts";
-import { packagesFolder } from "../packages.ts";
+import { createAnsibleHost } from "../package-managers.ts";
+import { download, NEXT_VERSION, packagesFolder } from "../packages.ts";
 import { steps } from "../steps.ts";
-import { HOME, LONG_WAIT, System } from "../system.ts";
+import { HOME, LONG_WAIT, type System } from "../system.ts";
 
 const GUIDE = "docs/guides/ansible.md";
-const { prepare } = namedBlocks(GUIDE, "Prepare", ["prepare"]);
+const { install, copy } = namedBlocks(GUIDE, "Prepare", ["install", "copy"]);
 const { deploy } = namedBlocks(GUIDE, "Deploy", ["deploy"]);
 const { ship } = namedBlocks(GUIDE, "Ship a file", ["ship"]);
 const EXPORTS = ship.replaceAll(/^(?!export ).*\n/gm, "");
@@ -35,6 +36,8 @@ const ADDRESSES = {
 } as const;
 type Machine = keyof typeof ADDRESSES;
 const MEMBERS: readonly Machine[] = ["store1", "store2", "store3"];
+/** The other machines run Debian. */
+const RPM_MACHINES: readonly Machine[] = ["store3", "web002"];
 /** The other hosts of the example inventory don't exist. */
 const EXISTING = "--limit 'logstore,web001*,web002*'";
 const STORE = "--limit logstore";
@@ -186,10 +189,11 @@ export function ansibleSite(kafka: KafkaServer): void {
     });
 
     step("another version of the package restarts the members one at a time", async () => {
-      await asRoot(`dpkg-deb --raw-extract logstore.deb other
-        sed -i 's/^Version: .*/&+1/' other/DEBIAN/control
-        dpkg-deb -Znone --build other`);
-      await restartsOneAtATime({ logstore_package: "other.deb" });
+      for (const file of globSync(path.join(packagesFolder("next"), "logstore*")))
+        copyFileSync(file, control.at(`${FOLDER}/next${path.extname(file)}`));
+      await restartsOneAtATime({ logstore_package: "next.{{ package_format }}" });
+      for (const name of MEMBERS)
+        assert.ok((await systems[name].sh("logstore --version")).includes(NEXT_VERSION), name);
     });
 
     step("one run enrolls all hosts, if their IDs are unique", async () => {
@@ -208,7 +212,7 @@ async function bootMachines(systems: Record<Machine, System>): Promise<void> {
   const machines = Object.entries(ADDRESSES) as [Machine, string][];
   const hosts = machines.map(([name, address]) => `${address} ${name}.example.com\n`).join("");
   for (const [name, address] of machines) {
-    const system = await System.create("debian-ansible");
+    const system = await createAnsibleHost(RPM_MACHINES.includes(name) ? "rpm" : "deb");
     systems[name] = system;
     system.write("/etc/hostname", "localhost\n");
     system.write("/etc/hosts", system.read("/etc/hosts") + hosts);
@@ -230,9 +234,8 @@ async function bootMachines(systems: Record<Machine, System>): Promise<void> {
 }
 
 async function prepareControlNode(control: System): Promise<void> {
-  for (const deb of globSync(path.join(packagesFolder("new"), "*.deb")))
-    copyFileSync(deb, control.at(`${HOME}/${path.basename(deb)}`));
-  await control.sh(prepare);
+  for (const format of ["deb", "rpm"]) download(control, "new", format);
+  await control.sh(install + copy);
   control.write(
     "/etc/ssh/ssh_config",
     `User deployer\nIdentityFile ${HOME}/ssh-key\nStrictHostKeyChecking accept-new\n`,
