@@ -1,5 +1,6 @@
 import { globSync, readFileSync } from "node:fs";
 import path from "node:path";
+import { RUST_ADDONS, rustNoticesOf } from "./rust/addons.ts";
 
 /** Licences of code compiled into a library's native addon, relative to the library's folder. */
 const COMPILED_IN: Readonly<Record<string, readonly string[]>> = {
@@ -34,5 +35,7 @@ function licenceOf(folder: string): string {
       `This package is licensed under ${license}, but does not include the license text. Author: ${author?.name ?? author ?? "unknown"}.\n`,
     );
   }
+  if (name in RUST_ADDONS)
+    texts.push(`Rust code in the native addon:\n\n${rustNoticesOf({ name, version })}`);
   return `${RULE}\n${name} ${version}\n${RULE}\n\n${texts.join("\n")}`;
 }

@@ -67,6 +67,12 @@ test("the tarball has the licences of Node and of the bundled and lazily loaded 
     assert.match(licences, new RegExp(`^${name} [\\d.]+\\n=+\\n\\nLICENSE`, "m"));
 });
 
+test("the tarball has the licences of the Rust code in its addons", () => {
+  const licences = readFileSync(inside("share/licenses/logagent/THIRD-PARTY"), "utf8");
+  for (const name of ["The Rust standard library", "napi", "crc32c", "lz4_flex", "snap"])
+    assert.ok(licences.includes(`\n${name} `), name);
+});
+
 test("logagent.yaml(5) lists every config option", () => {
   const page = gunzipSync(readFileSync(inside("share/man/man5/logagent.yaml.5.gz"))).toString();
   for (const field of leafFields(agentConfigSchema))
