@@ -18,6 +18,9 @@ const FLOOD = { wakeups: 50, pauseMs: 20 } as const;
 /** If inotify can't be opened, as when the user has no instance left, it is tried again after this long. */
 export const REOPEN_MS = 60_000;
 
+/** An overflow of the kernel's queue is logged at most this often. */
+const OVERFLOW_WARNING_MS = 60_000;
+
 /** The events of this many concurrent renames may be interleaved. */
 const RENAMES_MAX = 16;
 
@@ -80,6 +83,7 @@ export class Watcher {
   #wakeups = { second: 0, count: 0 };
   /** Monotonic. Undefined unless the last `open()` has failed. */
   #reopenAtMs: number | undefined;
+  #nextWarningMs = 0;
 
   constructor(options: WatcherOptions) {
     this.#options = options;
@@ -250,7 +254,7 @@ export class Watcher {
 
   #handle(event: InotifyEvent): void {
     if (event.kind === "overflow") {
-      this.#options.logger.debug("inotify queue overflowed, scanning all files");
+      this.#warnOfOverflow();
       this.#endFileWatches();
       for (const target of this.#ofTarget.keys()) target.hint(event);
       return;
@@ -267,6 +271,16 @@ export class Watcher {
     for (const folder of this.#foldersBelow.get(event.watch) ?? [])
       if (event.kind === "self" || removes(event, folder)) this.#leftPath(folder);
     if (event.kind === "self") this.#endFileWatch(event.watch);
+  }
+
+  #warnOfOverflow(): void {
+    const { clock, logger } = this.#options;
+    if (clock.monotonicMs() < this.#nextWarningMs) return;
+    this.#nextWarningMs = clock.monotonicMs() + OVERFLOW_WARNING_MS;
+    logger.warn(
+      { setting: "fs.inotify.max_queued_events" },
+      "inotify queue overflowed, scanning all files; a short-lived file may have been missed",
+    );
   }
 
   #leftPath(folder: Folder): void {

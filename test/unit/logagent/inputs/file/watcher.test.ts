@@ -19,6 +19,7 @@ import { type TestContext, test } from "node:test";
 import { pino } from "pino";
 import { systemClock as clock } from "../../../../../base/async/clock.ts";
 import { garbageCollector } from "../../../../../base/runtime/v8.ts";
+import { openInotify as openKernelInotify } from "../../../../../logagent/files/inotify.ts";
 import { MountTable } from "../../../../../logagent/files/mounts.ts";
 import {
   type Hint,
@@ -26,6 +27,7 @@ import {
   Watcher,
   type WatcherOptions,
 } from "../../../../../logagent/inputs/file/discovery/watcher.ts";
+import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { eventually, until } from "../../../../support/process.ts";
 
 const logger = pino({ level: "silent" });
@@ -111,6 +113,22 @@ test("an overflow is reported and ends the file watches, and then events resume 
   watcher.files.watchAgain();
   rmSync(log);
   assert.deepEqual([take(), onEnd.mock.callCount()], [["deleted logs/app.log"], 2]);
+});
+
+test("overflows get one warning a minute", async (context) => {
+  const manual = new ManualClock();
+  const warn = context.mock.method(logger, "warn");
+  const openInotify = async () => ({
+    ...(await openKernelInotify()),
+    read: () => [{ kind: "overflow" } as const],
+  });
+  const { watcher } = await watched(context, { clock: manual, openInotify });
+  const warningsAfter = (ms: number) => {
+    manual.advance(ms);
+    watcher.drain();
+    return warn.mock.callCount();
+  };
+  assert.deepEqual([0, 59_000, 1_000].map(warningsAfter), [1, 1, 2]);
 });
 
 test("events still arrive after a flood of wakeups", async (context) => {
