@@ -3,7 +3,7 @@ import { seededRandom } from "../../test/support/simulation/seeded-random.ts";
 
 const LINE_BYTES = 150;
 /** Far more than a batch, so that no codec sees the repetition. */
-export const BLOCK_LINES = 100_000;
+const BLOCK_LINES = 100_000;
 const BROWSERS = [
   "Mozilla/5.0 (X11; Linux x86_64)",
   "curl/8.5.0",
