@@ -53,11 +53,13 @@ export class NumberedLog implements Disposable {
     this[Symbol.dispose]();
     const written = this.#written;
     const numberOf = ({ value }: { readonly value: Buffer }) => Number.parseInt(value.toString(), 10);
-    const records = await consumeAll({
+    const consumed = await consumeAll({
       ...this.#topic,
       until: (read) => read.slice(-1).map(numberOf)[0] === written - 1,
       timeoutMs: LONG_WAIT.timeoutMs,
     });
+    // A consumer whose session expires reads the topic again. Only a line at two offsets is a duplicate.
+    const records = [...new Map(consumed.map((read) => [`${read.partition}:${read.offset}`, read])).values()];
     const seen = new Set<number>();
     let firstTwice = Number.POSITIVE_INFINITY;
     for (const number of records.map(numberOf)) {
