@@ -148,11 +148,44 @@ suite("there is no possible loss for", () => {
     assert.deepEqual([codes?.includes("name-not-utf8"), agent.lost()], [true, []]);
   });
 
+  test("the empty file with which rotating-file-stream tests a rotated name", async (t) => {
+    const agent = await start(t, ["*.log"], "echo 1 > app.log");
+    await agent.run("touch 20270101-1652-01-app.log; rm 2027*");
+    await agent.run("mv app.log 20270101-1652-01-app.log; echo 2 > app.log");
+    assert.deepEqual([agent.fixture.sink.lines(), agent.lost()], [["1", "2"], []]);
+  });
+
+  for (const [first, archive] of [
+    ["app.log.1", "app.log.0.gz"],
+    ["20270101-1651-01-app.log", "20270101-1652-01-app.log.gz"],
+  ])
+    test(`an unopened log that is compressed straight into ${archive}`, async (t) => {
+      const agent = await start(t, ["app.log"], "echo 1 > app.log");
+      await agent.run(
+        `mv app.log ${first}; echo 2 > app.log; gzip < app.log > ${archive}; rm app.log; echo 3 > app.log`,
+      );
+      assert.deepEqual([agent.fixture.sink.lines(), agent.lost()], [["1", "2", "3"], []]);
+    });
+
   test("the temporary files of mktemp, Python and SQLite", async (t) => {
     const agent = await start(t, ["*"]);
     await agent.run("mktemp -p .; touch tmpk3_x9a0q history.sqlite-journal a.db-wal a.db-shm; rm *");
     assert.deepEqual(agent.lost(), []);
   });
+});
+
+suite("an unopened log that is deleted is reported, although", () => {
+  for (const [name, command] of Object.entries({
+    "its archive is deleted too": "gzip < app.log > app.log.0.gz; rm app.log app.log.0.gz",
+    "another rotated file is compressed first": "echo 0 > app.log.1; gzip app.log.1; rm app.log",
+    "another rotated file is compressed meanwhile":
+      "echo 0 > app.log.1; gzip -k app.log.1; rm app.log app.log.1",
+  }))
+    test(name, async (t) => {
+      const agent = await start(t, ["app.log"], "echo 1 > app.log");
+      await agent.run(`mv app.log app.log.9; echo 2 > app.log; ${command}; echo 3 > app.log`);
+      assert.deepEqual(agent.lost(), ["app.log"]);
+    });
 });
 
 test("an unrelated rename of a temporary file doesn't hide that a new log was overwritten", async (t) => {

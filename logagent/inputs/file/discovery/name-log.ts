@@ -2,7 +2,12 @@
 // It is pure: scan/name-evidence.ts compares it with the disk.
 
 import { basename, dirname } from "node:path";
-import { isCompressedName, isNamedAfter, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  isNamedAfter,
+  unambiguousActivePaths,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import type { Hint, NameHint } from "./watcher.ts";
 
 /** The default length of the kernel's queue. Only scans find the files beyond it. */
@@ -53,6 +58,8 @@ export class NameLog {
   readonly #isLog: (path: string) => boolean;
   readonly #files = new Set<TrackedFile>();
   readonly #byPath = new Map<string, TrackedFile>();
+  /** The files that have an archive, by its path without the extension. */
+  readonly #byArchiveSource = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** The cookie of the last rename of a temporary file. */
@@ -105,8 +112,10 @@ export class NameLog {
     file.state = "moved";
   }
 
-  /** Forgets the renames of removed files. */
+  /** Forgets the renames and the archives of removed files. */
   prune(): void {
+    for (const [path, file] of this.#byArchiveSource)
+      if (!this.#files.has(file)) this.#byArchiveSource.delete(path);
     for (const [cookie, { files }] of this.#renames)
       if (!files.some((file) => this.#files.has(file))) this.#renames.delete(cookie);
   }
@@ -117,6 +126,7 @@ export class NameLog {
     else if (change !== undefined && !isFolder) {
       this.#delete(path);
       if (change === "created") this.#track(path, "created");
+      else this.#reclaimArchive(path);
     }
   }
 
@@ -162,8 +172,7 @@ export class NameLog {
 
   #track(path: string, arrival: TrackedFile["arrival"]): TrackedFile | undefined {
     if (isCompressedName(path)) {
-      const original = this.#byPath.get(uncompressedPath(path));
-      if (original !== undefined) original.hasArchive = true;
+      this.#noteArchive(path, arrival);
       return undefined;
     }
     if (this.#files.size >= TRACKED_FILES_MAX || !this.#isLog(path)) return undefined;
@@ -172,6 +181,24 @@ export class NameLog {
     this.#files.add(file);
     this.#byPath.set(path, file);
     return file;
+  }
+
+  /** Logging libraries compress `app.log` straight into `app.log.1.gz`, whereas gzip keeps the name. */
+  #noteArchive(archive: string, arrival: TrackedFile["arrival"]): void {
+    const sources = arrival === "created" ? unambiguousActivePaths(archive) : [uncompressedPath(archive)];
+    const [original] = sources.flatMap((path) => this.#byPath.get(path) ?? []);
+    if (original === undefined) return;
+    original.hasArchive = true;
+    this.#byArchiveSource.set(uncompressedPath(archive), original);
+  }
+
+  /** If `app.log.1` is deleted after `app.log.1.gz` has appeared, that archive is not of `app.log`. */
+  #reclaimArchive(path: string): void {
+    const file = this.#byArchiveSource.get(path);
+    this.#byArchiveSource.delete(path);
+    if (file === undefined || file.path === path) return;
+    file.hasArchive = false;
+    if (file.state === "archived" && file.path === file.logPath) file.state = "deleted";
   }
 
   #delete(path: string): void {
