@@ -147,3 +147,38 @@ test("an event that is still queued when the config changes is accounted for", (
     ops: [poll, append, { op: "change rules" }, { op: "delete" }],
     inotify: { wakes: "after the poll" },
   }));
+
+test("a rename before the first search does not hide a log that was rotated while its entry was removed", () =>
+  assertHolds({
+    barriers: "urgent",
+    ops: [
+      { op: "poll" },
+      { op: "remove entry" },
+      { op: "append", log: "app-job34x.log" },
+      {
+        op: "poll",
+        during: [{ op: "rotate", log: "app-job34x.log", noCreate: true }, { op: "compress" }],
+      },
+      { op: "poll", ms: 30000 },
+      { op: "append", log: "b.log" },
+      { op: "start" },
+      { op: "rotate", log: "b.log" },
+    ],
+    inotify: { isFlat: true },
+  }));
+
+test("a new file that a stopping task notes does not hide a log that was rotated while no agent ran", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [
+      { op: "poll" },
+      { op: "stop" },
+      { op: "append", log: "app-job23x.log" },
+      { op: "rotate", log: "app-job23x.log", noCreate: true },
+      { op: "poll", ms: 30000 },
+      { op: "start" },
+      { op: "create" },
+      { op: "change rules" },
+    ],
+    inotify: { isFlat: true },
+  }));

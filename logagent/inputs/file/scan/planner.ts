@@ -3,6 +3,7 @@ import { TimeSlice } from "../../../../base/async/slice.ts";
 import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
+import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { REST_MAX_MS, SCAN_MS, SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { whyPolled } from "../discovery/watch-mode.ts";
 import type {
@@ -14,7 +15,13 @@ import type {
 } from "../rotation/findings.ts";
 import { updateIdentities } from "../rotation/renumbering.ts";
 import { scanResultOf, search } from "../rotation/search.ts";
-import { blindSinceMs, isCreatedSince, mayBeArchiveOf, mayHideTruncation } from "../stream/blind-window.ts";
+import {
+  blindSinceMs,
+  isCreatedSince,
+  mayBeArchiveOf,
+  mayHideTruncation,
+  wasAtPath,
+} from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { IN_FULL_MS } from "../task/quiet-files.ts";
@@ -262,10 +269,12 @@ export class ScanPlanner {
     this.#ownersVersion = -1;
     timing.nextSearchMs = deps.clock.monotonicMs() + SEARCH_MS;
     // A file is also seen when its task stops, without a search.
-    this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)].reduce(
-      (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - SEARCH_BEFORE_STOP_MS),
-      deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
-    );
+    this.#searchedAtMs ??= [...deps.checkpoints.ofEntry(entry.path)]
+      .filter(showsSearch)
+      .reduce(
+        (latestMs, { seenAtMs }) => Math.max(latestMs, seenAtMs - SEARCH_BEFORE_STOP_MS),
+        deps.checkpoints.appliedAtMs(entry.path) ?? options.atMs,
+      );
     await search(findings, this.#streams, {
       ...options,
       postponedPaths: this.#racedPaths,
@@ -323,6 +332,11 @@ export class ScanPlanner {
       mayBeArchiveOf(file, active.checkpoint, active.place);
     return (file) => isCreatedSince(file, sinceMs, nowMs) || mayBeOfActive(file);
   }
+}
+
+/** An inotify event or a hand-over gives a file its checkpoint without a search, even before a task's first one. */
+function showsSearch(checkpoint: Checkpoint): boolean {
+  return wasAtPath(checkpoint) || checkpoint.seenAtMs > (checkpoint.foundAtMs ?? 0);
 }
 
 function needsNoScan({ isOpen, isMatched, state }: Stream): boolean {
