@@ -12,15 +12,10 @@ import { withheldOf } from "../../conf/fleet/segment.ts";
 import type { ReadyFileSettings } from "../inputs/file/public.ts";
 import { NO_TOPIC } from "../outputs/output.ts";
 import { type ContainerMetadata, isMetadataName } from "../pipeline/rules/container-metadata.ts";
-import {
-  filtersIdOf,
-  hasFilters,
-  NO_FILTERS,
-  type SelectionRules,
-  selectionOf,
-} from "../pipeline/rules/selection.ts";
+import { hasFilters, NO_FILTERS, type SelectionRules, selectionOf } from "../pipeline/rules/selection.ts";
 import type { SinkRuntime } from "../runtime/sink-runtime.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
+import { filtersIdOf } from "../state/deliveries/selection-log.ts";
 import type { StoredFile } from "./stored-files.ts";
 import { firstSendableOffset, type IdHistory } from "./withheld-history.ts";
 import { type Stretch, WithheldRecords } from "./withheld-records.ts";

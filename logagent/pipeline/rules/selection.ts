@@ -1,6 +1,4 @@
 /** The rules that decide which of a file's records are shipped. */
-import { hash } from "node:crypto";
-import { getOrCompute } from "../../../base/memoize.ts";
 import type { Entry } from "../../../conf/collect/entry.ts";
 import { removedFields } from "../../../conf/collect/field-rules.ts";
 import type { PipelineOutput } from "./types.ts";
@@ -61,16 +59,6 @@ export function selectionOf(entry: SelectionRules): SelectionRules | undefined {
         levelValues,
       }
     : undefined;
-}
-
-const filtersIds = new WeakMap<SelectionRules, string>();
-
-/** A hash of the filters, and of the options that decide what they see. */
-export function filtersIdOf(rules: SelectionRules): string {
-  return getOrCompute(filtersIds, rules, () => {
-    const filters = selectionOf({ ...rules, sample: undefined }) ?? NO_FILTERS;
-    return hash("sha256", JSON.stringify(filters), "base64url").slice(0, 12);
-  });
 }
 
 export type DropCounts = Pick<PipelineOutput, "droppedRecords" | "sampledRecords" | "skippedRecords">;

@@ -5,7 +5,7 @@ import type { Disk } from "../../../base/fs/disk.ts";
 import { getOrCompute } from "../../../base/memoize.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
 import { ENTRIES_MAX } from "../../../conf/collect/parse-config.ts";
-import { type SelectionRules, selectionOf } from "../../pipeline/rules/selection.ts";
+import { NO_FILTERS, type SelectionRules, selectionOf } from "../../pipeline/rules/selection.ts";
 
 const VERSION = 1;
 /** Room for the current entries and as many former ones. */
@@ -77,6 +77,15 @@ export class SelectionLog {
       for (const oldest of this.#selections.keys().take(1)) this.#selections.delete(oldest);
     return id;
   }
+}
+
+const filtersIds = new WeakMap<SelectionRules, string>();
+
+/** A hash of the filters, and of the options that decide what they see. */
+export function filtersIdOf(rules: SelectionRules): string {
+  return getOrCompute(filtersIds, rules, () =>
+    idOfText(JSON.stringify(selectionOf({ ...rules, sample: undefined }) ?? NO_FILTERS)),
+  );
 }
 
 function idOfText(text: string): string {
