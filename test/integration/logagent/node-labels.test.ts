@@ -113,8 +113,13 @@ suite("an agent with cloud.source: kubernetes", { concurrency: 2 }, () => {
     using api = await startApiServer("forbidden");
     const host = await prepareHost(api.options, WHERE);
     await using _ = await host.start();
+    // The pause between the agent's requests doubles up to a minute.
+    const untilRetried = { timeoutMs: 75_000 };
     const reports = (reason: RegExp) =>
-      eventually(async () => assert.match((await host.status()).details["node-zone-unknown"], reason));
+      eventually(
+        async () => assert.match((await host.status()).details["node-zone-unknown"], reason),
+        untilRetried,
+      );
     await reports(/node-1: .*403: nodes is forbidden/);
     await host.hasShipped(NOWHERE);
     api.reply = { metadata: {}, spec: {} };
@@ -123,7 +128,7 @@ suite("an agent with cloud.source: kubernetes", { concurrency: 2 }, () => {
     await eventually(() => {
       host.write();
       assert.match(host.last(), /^azure eastus eastus-2 unknown pool_3$/);
-    });
+    }, untilRetried);
     assert.deepEqual((await host.status()).flags, []);
   });
 
