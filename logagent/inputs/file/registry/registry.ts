@@ -127,8 +127,9 @@ export class FileRegistry {
   }
 
   /**
-   * The checkpoints that may be of this file. Device numbers can change, so a checkpoint with another one counts, unless
-   * its own file is still on that device: inode numbers are unique only within a device.
+   * The checkpoints that may be of this file. Device numbers can change, so a checkpoint with another one counts. But files on
+   * two devices, such as the tmpfs volumes of two pods, can share their inode number and creation time. So it doesn't count if
+   * its own file is still on that device, or if this file is known under another log's path.
    */
   checkpointsOf(identity: FileIdentity): readonly Checkpoint[] {
     const isElsewhere = (checkpoint: Checkpoint) => {
@@ -138,7 +139,10 @@ export class FileRegistry {
       return stats !== undefined && keyOf(stats) === keyOf(checkpoint);
     };
     const found = this.#options.checkpoints.find(identity);
-    return found.filter((checkpoint) => checkpoint.dev === identity.dev || !isElsewhere(checkpoint));
+    const own = found.findLast(({ dev }) => dev === identity.dev);
+    return found.filter(
+      (one) => one.dev === identity.dev || ((own ?? one).path === one.path && !isElsewhere(one)),
+    );
   }
 
   isOpenElsewhere(identity: FileIdentity, task: object): boolean {

@@ -83,8 +83,10 @@ export class CandidateSearch {
   readonly paths: ReadonlyMap<string, PathFacts>;
   readonly options: SearchOptions;
   readonly origins: Origins;
-  /** By {@link stableKeyOf}: the archives that checkpoints refer to, and the files that this search has accounted for. */
-  readonly #explained: Set<string>;
+  /** By {@link stableKeyOf}: the archives that checkpoints refer to. */
+  readonly #archives: ReadonlySet<string>;
+  /** By {@link fileKeyOf}: the files that this search has accounted for. */
+  readonly #explained = new Set<string>();
   #templates: ReadonlySet<string> | undefined;
   readonly #linkTarget = memoize((path: string) => this.context.deps.scans.mounts.linkTarget(path));
 
@@ -99,7 +101,7 @@ export class CandidateSearch {
     this.paths = parts.paths;
     this.options = options;
     this.origins = new Origins(parts.context, parts.places, options);
-    this.#explained = new Set([...parts.places.keys()].flatMap(({ archiveKey }) => archiveKey ?? []));
+    this.#archives = new Set([...parts.places.keys()].flatMap(({ archiveKey }) => archiveKey ?? []));
   }
 
   /** Finds and classifies the files that are named like rotated files of a path. */
@@ -157,7 +159,7 @@ export class CandidateSearch {
     if (origin.kind === "changing") this.findings.racedPaths.add(logPath);
     const isRotated = classification?.kind === "rotated";
     const isUntraceable = isRotated && mayReuseInode(path, stats);
-    if (origin.kind !== "new" || (isRotated && !isUntraceable)) this.#explained.add(stableKeyOf(stats));
+    if (origin.kind !== "new" || (isRotated && !isUntraceable)) this.#explained.add(fileKeyOf(stats));
     this.findings.candidates.push(isUntraceable ? { ...candidate, classification: NO_BTIME } : candidate);
   }
 
@@ -173,7 +175,8 @@ export class CandidateSearch {
       !isUnreadCompressed(checkpoint) &&
       (!mayBeReused || checkpoint.isCompressed === true || checkpoint.path === path);
     return (
-      this.#explained.has(stableKeyOf(identity)) ||
+      this.#archives.has(stableKeyOf(identity)) ||
+      this.#explained.has(fileKeyOf(identity)) ||
       this.context.deps.registry.checkpointsOf(identity).some(isOfFile)
     );
   }

@@ -175,9 +175,8 @@ async function locateCheckpoints(
   const { checkpoints, registry, clock } = context.deps;
   const slice = new TimeSlice(clock);
   const places = new Map<Checkpoint, PlaceOrFd>();
-  const matched = new Map<string, Place>();
-  for (const { place } of findings.scanResults.values())
-    if ("stats" in place) matched.set(stableKeyOf(place.stats), place);
+  const found = findings.scanResults.values().flatMap(({ place }) => ("stats" in place ? [place] : []));
+  const matched = Map.groupBy(found, ({ stats }) => stableKeyOf(stats));
   for (const file of streams.files.values()) {
     const place = findings.scanResults.get(file.key)?.place;
     places.set(file.checkpoint, place?.kind === "live" ? place : placeOfOpen(file, context));
@@ -187,7 +186,9 @@ async function locateCheckpoints(
     if (places.has(checkpoint)) continue;
     const isTaken = registry.isBusyElsewhere(checkpoint, context);
     const hasPlainFile = !isTaken && checkpoint.isCompressed !== true && !isDetached(checkpoint);
-    const match = hasPlainFile ? matched.get(stableKeyOf(checkpoint)) : undefined;
+    const match = (hasPlainFile ? matched.get(stableKeyOf(checkpoint)) : undefined)?.find(
+      ({ stats }) => stats.dev === checkpoint.dev || registry.checkpointsOf(stats).includes(checkpoint),
+    );
     const place = match ?? (isTaken ? { kind: "taken" } : await placeOf(checkpoint, view, findings));
     places.set(checkpoint, place);
     if (match !== undefined) continue;

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
-import { appendFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { afterEach, suite, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
 import { real, watchFs } from "../../../../simulation/file-input/watched-fs.ts";
 import { linesAt, losses, openCase, SETTLED_MS, whileDown } from "./reported-bugs/tail-case.ts";
 
@@ -13,6 +15,12 @@ function create(path: string, text: string, device: bigint): void {
   devices.set(real.statSync(path, { bigint: true }).ino, device);
 }
 
+function giveOneIdentity(stats: { readonly ino: bigint | number }, birthtimeNs: bigint): void {
+  const dev = devices.get(BigInt(stats.ino));
+  if (dev !== undefined && typeof stats.ino === "bigint")
+    Object.assign(stats, { dev, ino: 12n, birthtimeNs });
+}
+
 for (const birthtimeNs of [0n, BigInt(Date.now()) * 1_000_000n]) {
   suite(`files on two devices with one inode number and ${birthtimeNs === 0n ? "no" : "one"} btime`, () => {
     afterEach(() => {
@@ -20,15 +28,9 @@ for (const birthtimeNs of [0n, BigInt(Date.now()) * 1_000_000n]) {
       devices.clear();
     });
 
-    const open = async () => {
-      const fixture = await openCase();
-      watchFs({
-        looked: (stats) => {
-          const dev = devices.get(BigInt(stats.ino));
-          if (dev !== undefined && typeof stats.ino === "bigint")
-            Object.assign(stats, { dev, ino: 12n, birthtimeNs });
-        },
-      });
+    const open = async (options = {}) => {
+      const fixture = await openCase(options);
+      watchFs({ looked: (stats) => giveOneIdentity(stats, birthtimeNs) });
       return fixture;
     };
 
@@ -60,8 +62,53 @@ for (const birthtimeNs of [0n, BigInt(Date.now()) * 1_000_000n]) {
       assert.deepEqual(linesAt(fixture, "b.log"), ["banner", "b1", "b2"]);
       assert.deepEqual(losses(fixture), []);
     });
+
+    for (const [gone, kept] of [
+      ["a", "b"],
+      ["b", "a"],
+    ])
+      test(`the loss of ${gone} is reported although ${kept} still exists`, async () => {
+        await using fixture = await open({ autoAck: false });
+        for (const name of [gone, kept]) mkdirSync(fixture.path(name));
+        create(fixture.path(`${gone}/app.log`), "lost\n", 901n);
+        create(fixture.path(`${kept}/app.log`), "kept line\n", 902n);
+        let running = fixture.start({ path: fixture.path("*/app.log") });
+        await fixture.run(running, 1_000);
+        running = await whileDown(fixture, running, () => rmSync(fixture.path(`${gone}/app.log`)));
+        await fixture.run(running, SETTLED_MS);
+        assert.deepEqual(losses(fixture), [
+          [0, 5, "gone while nobody held it"],
+          [5, "unknown", "gone while nobody held it"],
+        ]);
+      });
   });
 }
+
+test("unseen rotated files on two devices with one inode number and one btime are both shipped", async (t) => {
+  t.after(() => watchFs(undefined));
+  await using fixture = await openCase();
+  const logs = ["a", "b"].map((name) => fixture.path(`${name}/app.log`));
+  for (const log of logs) {
+    mkdirSync(dirname(log));
+    writeFileSync(log, "first\n");
+  }
+  let running = fixture.start({ path: fixture.path("*/app.log") });
+  await fixture.run(running, SETTLED_MS);
+  running = await whileDown(fixture, running, async () => {
+    await fixture.waitForKernelClock();
+    for (const [index, log] of logs.entries()) {
+      renameSync(log, `${log}.2`);
+      create(`${log}.1`, `second of ${index}\n`, 901n + BigInt(index));
+    }
+    const { birthtimeNs } = real.statSync(`${logs[0]}.1`, { bigint: true });
+    watchFs({ looked: (stats) => giveOneIdentity(stats, birthtimeNs) });
+    await setTimeout(20);
+    for (const log of logs) writeFileSync(log, "third\n");
+  });
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual(linesAt(fixture, "a/app.log"), ["first", "second of 0", "third"]);
+  assert.deepEqual(linesAt(fixture, "b/app.log"), ["first", "second of 1", "third"]);
+});
 
 suite("without creation times", () => {
   afterEach(() => watchFs(undefined));
