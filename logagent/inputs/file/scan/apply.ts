@@ -99,10 +99,12 @@ function applyCopy(
 
   const { truncatedBy, seen } = checkpoint;
   const hasAll = (digest?.size ?? seen) >= seen;
+  // The gap of a file that is "gone" closes when the file is back, which this one is about to be.
+  const isGone = truncatedBy === undefined || truncatedBy === "gone while nobody held it";
   if (truncatedBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
     streams.dispatch(checkpoint, {
       kind: "streamsMissed",
-      reason: truncatedBy ?? "gone while nobody held it",
+      reason: isGone ? "another file may have been at the path" : truncatedBy,
     });
   const sentTo = streams.sentTo(checkpoint);
   if (isArchive) {
