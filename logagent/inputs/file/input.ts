@@ -208,7 +208,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
     this.#scheduler.watcher?.forget(this);
     const { logger, deps } = this.#context;
     if (deps.scanned?.get(this.entry.path) === this.#context) deps.scanned.delete(this.entry.path);
-    if (this.source.awaitsSearch) await this.source.searchBeforeStop(this.#lastTick, options);
+    if (this.source.awaitsSearch) await this.source.searchBeforeStop(this.#lastTick);
     if (options.drain) await this.source.readWaitingLines(options);
     await this.source.stop();
     await this.#lastTick;

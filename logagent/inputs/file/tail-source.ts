@@ -240,7 +240,7 @@ export class TailSource {
   async readWaitingLines({ signal }: Abortable): Promise<void> {
     if (this.#context.pacing.everyMs === undefined || this.#tailer.catchUp !== undefined) return;
     await this.#pollChanged();
-    await this.#waitAtMost(LAST_READ_MS, this.idle(), { signal });
+    await this.#waitAtMost(LAST_READ_MS, this.idle(), signal);
   }
 
   /** Whether `close()` would report an unopened file that a search may still find. */
@@ -248,12 +248,15 @@ export class TailSource {
     return this.#scanner.evidence.awaitsSearch;
   }
 
-  /** Searches once more, after `lastPoll`. If that takes too long, `stop()` aborts it. */
-  async searchBeforeStop(lastPoll: Promise<unknown> | undefined, options: Abortable): Promise<void> {
+  /**
+   * Searches once more, after `lastPoll`. If that takes too long, `stop()` aborts it. The end of the drain does not, because
+   * the search needs no sink, and a stop without it raises a false alarm.
+   */
+  async searchBeforeStop(lastPoll: Promise<unknown> | undefined): Promise<void> {
     this.#lastSearch = Promise.resolve(lastPoll)
       .then(() => this.#scan())
       .catch((error: unknown) => this.#context.scanFailed("task", error));
-    await this.#waitAtMost(LAST_SEARCH_MS, this.#lastSearch, options);
+    await this.#waitAtMost(LAST_SEARCH_MS, this.#lastSearch);
   }
 
   /** Saves what inotify has revealed since the last scan. Call this before the task gives up its watches. */
@@ -302,10 +305,10 @@ export class TailSource {
     this.streams.clear();
   }
 
-  async #waitAtMost(ms: number, work: Promise<void>, { signal }: Abortable): Promise<void> {
+  async #waitAtMost(ms: number, work: Promise<void>, ...signals: readonly AbortSignal[]): Promise<void> {
     const done = new AbortController();
     const limit = sleepUnlessAborted(this.#context.deps.clock, ms, {
-      signal: AbortSignal.any([signal, done.signal]),
+      signal: AbortSignal.any([...signals, done.signal]),
     });
     await Promise.race([work, limit]);
     done.abort(null);

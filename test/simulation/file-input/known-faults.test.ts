@@ -316,66 +316,6 @@ suite("not yet true: there is no false alarm", () => {
       ops: [append, poll, { op: "append", log: "b.log" }, { op: "rename", log: "b.log" }, { op: "delete" }],
     },
   );
-  knownFault(
-    "if a task stops without its last search, after an unopened log was rotated and compressed",
-    "a possible loss is reported only if one was possible",
-    "The task reports the file, because the next task gets none of its events. That task then ships the archive.",
-    {
-      barriers: "periodic",
-      ops: [
-        { op: "poll" },
-        { op: "append", log: "app-job20x.log" },
-        {
-          op: "poll",
-          during: [{ op: "rotate", log: "app-job20x.log", noCreate: true }, { op: "compress" }],
-        },
-        { op: "change rules" },
-      ],
-      inotify: { wakes: "at once" },
-    },
-  );
-  knownFault(
-    "if a task stops without its last search, after an unopened container log was rotated",
-    "a replay that leaves out a withheld line fails",
-    "The task reports the file as missed, so the next task masks its first line, and no replay sends that line.",
-    {
-      delivery: "exactly-once",
-      glob: "**/*.log",
-      format: "multiline",
-      isContainer: true,
-      naming: "subfolder",
-      barriers: "periodic",
-      ops: [
-        { op: "brokers down" },
-        { op: "change rules", rules: { parse: true, oneIn: 5, redact: true } },
-        { op: "append", log: "app-job13x.log" },
-        { op: "poll", during: [{ op: "delete", log: "app-job13x.log" }] },
-        { op: "append", log: "sub/c.log", lines: 3 },
-        { op: "lose session" },
-        { op: "rotate", log: "sub/c.log" },
-      ],
-      inotify: { wakes: "at once" },
-    },
-  );
-  knownFault(
-    "if the inotify queue overflows during two rotations of an unopened log",
-    "a possible loss is reported only if one was possible",
-    "The events lose track of a file, and none that the search finds is taken for it.",
-    {
-      delivery: "exactly-once",
-      barriers: "periodic",
-      ops: [
-        { op: "brokers down" },
-        { op: "crash" },
-        { op: "start" },
-        { op: "poll" },
-        { op: "append" },
-        { op: "rotate" },
-        { op: "rotate" },
-      ],
-      inotify: { queueMax: 7, isFlat: true },
-    },
-  );
 });
 
 suite("not yet true: a file keeps its id", () => {

@@ -182,3 +182,90 @@ test("a new file that a stopping task notes does not hide a log that was rotated
     ],
     inotify: { isFlat: true },
   }));
+
+test("a task whose entry is removed finds the archive of an unopened log", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [
+      { op: "poll" },
+      { op: "append", log: "app-job20x.log" },
+      {
+        op: "poll",
+        during: [{ op: "rotate", log: "app-job20x.log", noCreate: true }, { op: "compress" }],
+      },
+      { op: "change rules" },
+    ],
+    inotify: { wakes: "at once" },
+  }));
+
+test("a task that loses its session still finds an unopened rotated container log", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    glob: "**/*.log",
+    format: "multiline",
+    isContainer: true,
+    naming: "subfolder",
+    barriers: "periodic",
+    ops: [
+      { op: "brokers down" },
+      { op: "change rules", rules: { parse: true, oneIn: 5, redact: true } },
+      { op: "append", log: "app-job13x.log" },
+      { op: "poll", during: [{ op: "delete", log: "app-job13x.log" }] },
+      { op: "append", log: "sub/c.log", lines: 3 },
+      { op: "lose session" },
+      { op: "rotate", log: "sub/c.log" },
+    ],
+    inotify: { wakes: "at once" },
+  }));
+
+test("an overflow during two rotations of an unopened log is no loss, even if the task stops at once", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    barriers: "periodic",
+    ops: [
+      { op: "brokers down" },
+      { op: "crash" },
+      { op: "start" },
+      { op: "poll" },
+      { op: "append" },
+      { op: "rotate" },
+      { op: "rotate" },
+    ],
+    inotify: { queueMax: 7, isFlat: true },
+  }));
+
+test("the last search of a removed entry does not hide older rotated files from the next task", () =>
+  assertHolds({
+    naming: "subfolder",
+    barriers: "periodic",
+    ops: [
+      poll,
+      { op: "remove entry" },
+      { op: "append", log: "app-job39x.log" },
+      { op: "rotate", log: "app-job39x.log", noCreate: true },
+      { op: "poll", ms: 35_000 },
+      { op: "change rules" },
+      append,
+      rotate,
+      { op: "change rules" },
+    ],
+    inotify: { wakes: "after the poll", queueMax: 9, isFlat: true },
+  }));
+
+test("shipping the copy of a deleted log does not close the gap for what followed the truncation", () =>
+  assertHolds({
+    isWide: true,
+    pollsDuringScan: 1,
+    flushIntervalMs: 1000,
+    barriers: "periodic",
+    ops: [
+      append,
+      poll,
+      rotate,
+      append,
+      { op: "poll", afterCalls: 27, during: [{ op: "copytruncate", log: "a.log", gap: false }] },
+      append,
+      { op: "delete" },
+    ],
+    inotify: { isFlat: true },
+  }));

@@ -52,6 +52,8 @@ export class PathOwners {
   /** By the path of the entry, in config order. */
   #order: ReadonlyMap<string, Owner> = new Map();
   #byFolder = new PatternIndex<Owner>();
+  /** The index from before an entry was last removed. */
+  #formerByFolder = this.#byFolder;
   #withRotated: readonly Owner[] = [];
   readonly #patterns = new Map<string, readonly Glob[]>();
   readonly #owners = new Map<string, string | undefined>();
@@ -79,7 +81,9 @@ export class PathOwners {
 
   /** Sets the order. `followPaths` calls it with every entry before the tasks of a config start or stop. */
   setOrder(entries: readonly (string | OwnerConfig)[]): void {
+    const [order, byFolder] = [this.#order, this.#byFolder];
     this.#setOrder(entries.map((entry, place) => this.#toOwner(entry, place)));
+    if (order.keys().some((entry) => !this.#order.has(entry))) this.#formerByFolder = byFolder;
   }
 
   /** Whether the entry would own files that it now excludes. Call this before `setOrder`. */
@@ -137,10 +141,20 @@ export class PathOwners {
   /** The `path` of the entry that owns a file at `path`, or EXCLUDED. */
   ownerOf(path: string): string | undefined {
     if (this.#owners.has(path)) return this.#owners.get(path);
-    const owner = this.#find(path);
+    const owner = this.#find(path, this.#byFolder);
     if (this.#owners.size >= OWNER_CACHE_MAX) this.#owners.clear();
     this.#owners.set(path, owner);
     return owner;
+  }
+
+  /**
+   * Like `ownerOf`, for an entry's task. Until the task of a removed entry has stopped, a path without an owner keeps its former
+   * one. So the last search still finds that entry's files, and takes none from an entry that was removed with it.
+   */
+  ownerSeenBy(entry: string, path: string): string | undefined {
+    return (
+      this.ownerOf(path) ?? (this.#order.has(entry) ? undefined : this.#find(path, this.#formerByFolder))
+    );
   }
 
   /** Whether an entry of this sink ships a file at `path`. */
@@ -176,9 +190,9 @@ export class PathOwners {
     return this.#byFolder.leadingTo(path).values().find(drops)?.path;
   }
 
-  #find(path: string): string | undefined {
+  #find(path: string, byFolder: PatternIndex<Owner>): string | undefined {
     let isExcluded = false;
-    const candidates = [...this.#byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
+    const candidates = [...byFolder.leadingTo(path)].sort((a, b) => a.place - b.place);
     for (const candidate of candidates) {
       if (!matchesAny(candidate.globs, path)) continue;
       isExcluded = true;

@@ -247,7 +247,7 @@ function logPathOfClosed(
   const [first = ""] = paths;
   if (checkpoint === undefined) return first;
   const known = stream?.logPath ?? checkpoint.path;
-  if (deps.owners.ownerOf(known) !== entry.path) return first;
+  if (deps.owners.ownerSeenBy(entry.path, known) !== entry.path) return first;
   // A fully shipped file that was renamed to another log's path becomes that log's active file.
   return isDone(checkpoint) && !paths.includes(known) && !isNamedAfter(first, { log: known }) ? first : known;
 }

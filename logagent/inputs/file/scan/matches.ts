@@ -128,7 +128,7 @@ export class GlobMatcher {
     const slice = new TimeSlice(deps.clock);
     for (const path of paths) {
       if (slice.isOver) await slice.yieldTurn(options);
-      const owner = deps.owners.ownerOf(path);
+      const owner = deps.owners.ownerSeenBy(entry.path, path);
       if (owner !== undefined && owner !== entry.path) {
         // Entries for different pods may well have the same glob.
         if (owner !== EXCLUDED && deps.volumes === undefined) overlaps.add(path, owner);

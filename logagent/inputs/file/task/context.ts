@@ -175,13 +175,14 @@ export class SourceContext {
 
   /** Whether the config assigns this path to this entry. */
   matches(path: string): boolean {
-    return this.deps.owners.ownerOf(path) === this.entry.path;
+    return this.deps.owners.ownerSeenBy(this.entry.path, path) === this.entry.path;
   }
 
   /** Whether the path belongs to another entry, is excluded, is one of the agent's own files, or is a binary system file. */
   isForeign(path: string): boolean {
     if (this.binaryPaths.has(path) || isSystemBinary(path, this.openLimits)) return true;
-    return this.ownPaths.has(path) || (this.deps.owners.ownerOf(path) ?? this.entry.path) !== this.entry.path;
+    const { path: entry } = this.entry;
+    return this.ownPaths.has(path) || (this.deps.owners.ownerSeenBy(entry, path) ?? entry) !== entry;
   }
 
   /** Whether this task owns the stream. A new config may reassign it at any time. */

@@ -189,3 +189,16 @@ suite("rotated files that the agent never saw, while a config changes entries", 
     await fixture.stop(first);
   });
 });
+
+test("the last scan of a removed catch-all entry leaves the files of an entry that was removed with it", async () => {
+  await using fixture = await openCase();
+  const [secret, catchAll] = [fixture.path("secret.log"), fixture.path("*.log")];
+  await follow(fixture, [secret, catchAll]);
+  const running = fixture.start({ path: catchAll });
+  await fixture.run(running, SETTLED_MS);
+  writeFileSync(secret, "password\n");
+  writeFileSync(fixture.path("app.log"), "plain\n");
+  await follow(fixture, []);
+  await fixture.run(running, SETTLED_MS);
+  assert.deepEqual(fixture.sink.lines(), ["plain"]);
+});
