@@ -27,8 +27,15 @@ const MAY_RETURN: readonly LossReason[] = [
   "unmounted, and not in the disk buffer",
 ];
 
-export function missingLinesOf({ from, to, reason, ...loss }: LossRecord): MissingLines {
-  const closesBy = MAY_RETURN.includes(reason) ? "return" : undefined;
+/** `checkpoint` is the stream's state after the loss. */
+export function missingLinesOf(
+  { from, to, reason, ...loss }: LossRecord,
+  checkpoint: Pick<Checkpoint, "presence"> | undefined,
+): MissingLines {
+  // The stream goes on in a copy that lacks these lines. That copy must not count as the return of its file.
+  const isInCopy =
+    reason === "gone while nobody held it" && (checkpoint?.presence ?? "missing") !== "missing";
+  const closesBy = MAY_RETURN.includes(reason) && !isInCopy ? "return" : undefined;
   const why = describeLossReason(reason);
   return to === "unknown"
     ? { ...loss, closesBy, fate: "possibly-lost", cause: `possible loss (${why})` }

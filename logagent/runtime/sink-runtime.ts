@@ -106,7 +106,7 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
       ...common,
       folder,
       disk,
-      onLoss: (loss) => onMissing(missingLinesOf(loss)),
+      onLoss: (loss, checkpoint) => onMissing(missingLinesOf(loss, checkpoint)),
     }),
   );
   // Only requests through the store read the log.

@@ -111,7 +111,7 @@ export class FateRecorder {
 
   /** For a loss record of an earlier run, which the ledger may have or lack. */
   #recordAgain(loss: LossRecord): void {
-    const lines = missingLinesOf(loss);
+    const lines = missingLinesOf(loss, this.#sink.checkpoints.everNamed(loss.file));
     const known = this.#deps.ledger.gapsOf(loss).filter(({ fate }) => fate === lines.fate);
     this.record(
       lines,

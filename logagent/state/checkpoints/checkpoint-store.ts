@@ -35,7 +35,7 @@ export interface CheckpointStoreOptions {
   readonly random: Random;
   readonly logger: Logger;
   /** Gets each new loss record, before it is durable. */
-  readonly onLoss?: (loss: LossRecord) => void;
+  readonly onLoss?: (loss: LossRecord, checkpoint: Checkpoint | undefined) => void;
 }
 
 /**
@@ -265,14 +265,14 @@ export class CheckpointStore implements AsyncDisposable {
       countLoss({ account, seen: loss.from }, loss);
       this.touch(checkpoint);
       this.#losses.append({ ...loss, id: loss.file, offset: loss.from, account }, loss, loss.noticedAtMs);
-      this.#options.onLoss?.(loss);
+      this.#options.onLoss?.(loss, checkpoint);
     }
     return missing;
   }
 
   #appendLoss(checkpoint: Checkpoint, loss: Loss): LossRecord {
     const lossRecord = this.#losses.append(checkpoint, loss, this.#options.clock.wallMs());
-    this.#options.onLoss?.(lossRecord);
+    this.#options.onLoss?.(lossRecord, checkpoint);
     return lossRecord;
   }
 
