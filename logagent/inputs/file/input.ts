@@ -203,7 +203,7 @@ export class TailTask implements InputTask, ScheduledTask, HintTarget {
   }
 
   async #stop(options: { readonly drain: boolean; readonly signal: AbortSignal }): Promise<void> {
-    this.source.saveEvents();
+    this.source.beginStop();
     this.#scheduler.remove(this);
     this.#scheduler.watcher?.forget(this);
     const { logger, deps } = this.#context;

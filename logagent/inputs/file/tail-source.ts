@@ -259,8 +259,12 @@ export class TailSource {
     await this.#waitAtMost(LAST_SEARCH_MS, this.#lastSearch);
   }
 
-  /** Saves what inotify has revealed since the last scan. Call this before the task gives up its watches. */
-  saveEvents(): void {
+  /**
+   * Saves what inotify has revealed since the last scan. Files that a scan opens from now on only get their checkpoints. Call this
+   * before the task gives up its watches.
+   */
+  beginStop(): void {
+    this.#tailer.lastFiles = new Set(this.streams.files.values());
     this.#scanner.evidence.beforeStop();
   }
 

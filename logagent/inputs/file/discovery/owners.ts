@@ -148,8 +148,8 @@ export class PathOwners {
   }
 
   /**
-   * Like `ownerOf`, for an entry's task. Until the task of a removed entry has stopped, a path without an owner keeps its former
-   * one. So the last search still finds that entry's files, and takes none from an entry that was removed with it.
+   * Like `ownerOf`, for an entry's task. For a removed entry, a path without an owner keeps the one from before the last
+   * removal. So its last search still finds its files, and takes none from an entry that was removed with it.
    */
   ownerSeenBy(entry: string, path: string): string | undefined {
     return (
@@ -201,17 +201,13 @@ export class PathOwners {
       return candidate.path;
     }
     if (!isExcluded) return undefined;
+    const isShipped = (log: string) => (this.#find(log, byFolder) ?? EXCLUDED) !== EXCLUDED;
     // A rotated file of a shipped log still belongs to that log, under any name. Its lines were not excluded.
-    return unambiguousActivePaths(path).some((one) => this.#isShipped(one)) ? undefined : EXCLUDED;
+    return unambiguousActivePaths(path).some(isShipped) ? undefined : EXCLUDED;
   }
 
   #selects({ config }: Owner, path: string): boolean | undefined {
     return !readsVolumes(config) || this.#selectsPod?.(config, path);
-  }
-
-  #isShipped(path: string): boolean {
-    const owner = this.ownerOf(path);
-    return owner !== undefined && owner !== EXCLUDED;
   }
 
   /**

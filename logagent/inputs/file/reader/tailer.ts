@@ -44,6 +44,8 @@ export class Tailer {
   crowdedUntilMs = 0;
   /** Set when the agent is about to exit. */
   catchUp: CatchUp | undefined;
+  /** Set when the task begins to stop. Only these files are shipped: a new config may have other rules for the rest. */
+  lastFiles: ReadonlySet<OpenFile> | undefined;
   /** While a scan runs: the files that were polled meanwhile. */
   #polledDuringScan: Set<OpenFile> | undefined;
   readonly #context: SourceContext;
@@ -133,7 +135,8 @@ export class Tailer {
 
   /** Starts shipping a file to its end. `flush` says whether to include an unfinished last line or record. */
   ship(file: OpenFile, flush: Flush): void {
-    if (this.#signal.aborted || !this.#shipping.topicTurns.mayShip(file)) return;
+    if (this.#signal.aborted || this.lastFiles?.has(file) === false) return;
+    if (!this.#shipping.topicTurns.mayShip(file)) return;
     const { stream, checkpoint, cursor } = file;
     if (stream.state === "lingering") this.#warnLate(file);
     if (checkpoint.writes !== "expected" && !file.isDecompressed)

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { linkSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { messagesOf } from "../../../../../conf/diagnostics/problems.ts";
+import { PathOwners } from "../../../../../logagent/inputs/file/discovery/owners.ts";
 import { OVERLAPS_CHECKED_MAX } from "../../../../../logagent/inputs/file/scan/matches.ts";
 import { SourceFixture } from "../../../../support/source-fixture.ts";
 
@@ -112,4 +113,14 @@ suite("TailSource and PathOwners", () => {
     assert.equal(running.source.openFiles, 1);
     await fixture.stop(running);
   });
+});
+
+test("an excluded rotated name stays with its log for the last search of a removed entry", () => {
+  const owners = new PathOwners();
+  owners.setOrder([{ path: "/l/*", excludePaths: ["/l/*.1"] }]);
+  owners.setOrder([]);
+  assert.deepEqual(
+    ["/l/a.log", "/l/a.log.1"].map((path) => owners.ownerSeenBy("/l/*", path)),
+    ["/l/*", undefined],
+  );
 });

@@ -202,3 +202,22 @@ test("the last scan of a removed catch-all entry leaves the files of an entry th
   await fixture.run(running, SETTLED_MS);
   assert.deepEqual(fixture.sink.lines(), ["plain"]);
 });
+
+test("a stopping catch-all entry does not ship a file that a new config has given to its successor", async () => {
+  await using fixture = await openCase();
+  const [secret, catchAll] = [fixture.path("secret.log"), fixture.path("*.log")];
+  await follow(fixture, [secret, catchAll]);
+  writeFileSync(fixture.path("app.log"), "");
+  const running = fixture.start({ path: catchAll });
+  await fixture.run(running, SETTLED_MS);
+  writeFileSync(secret, "password\n");
+  appendFileSync(fixture.path("app.log"), "plain\n");
+  await follow(fixture, [catchAll]);
+  running.source.beginStop();
+  await running.source.searchBeforeStop(undefined);
+  await fixture.run(running, SETTLED_MS);
+  await fixture.stop(running);
+  assert.deepEqual(fixture.sink.lines(), ["plain"]);
+  await fixture.run(fixture.start({ path: catchAll }), SETTLED_MS);
+  assert.deepEqual(fixture.sink.lines(), ["plain", "password"]);
+});
