@@ -66,7 +66,7 @@ for (const birthtimeNs of [0n, BigInt(Date.now()) * 1_000_000n]) {
     for (const [gone, kept] of [
       ["a", "b"],
       ["b", "a"],
-    ])
+    ] as const)
       test(`the loss of ${gone} is reported although ${kept} still exists`, async () => {
         await using fixture = await open({ autoAck: false });
         for (const name of [gone, kept]) mkdirSync(fixture.path(name));
