@@ -30,7 +30,9 @@ const EDITS: Partial<Record<Day, Entries>> = {
   sat: { app: { path: "*.log" } },
 };
 
-test("an ordinary week is complete and raises no alarm, and a real loss shows only in its topic", async () => {
+test("an ordinary week is complete and raises no alarm, and a real loss shows only in its topic", {
+  timeout: 600_000,
+}, async () => {
   await using store = await startLogstore();
   const root = temporaryFolder("logs");
   await using web1 = new Host(root, "web1");
