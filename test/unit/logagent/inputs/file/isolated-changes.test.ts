@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync, copyFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { suite, test } from "node:test";
 import {
   CHANGED_NAMES_MAX,
@@ -167,3 +175,12 @@ for (const glob of ["*/0.log", "*/*.log*", "**/*.log"])
       assert.deepEqual(fixture.sink.lines(), ["a", "b", "new"]);
     });
   });
+
+test("a new log keeps its own name if the event of a symlink to it comes first", async () => {
+  await using task = await containers("*/*.log");
+  const log = task.write("a/app.1.log", "first\n");
+  symlinkSync("app.1.log", task.fixture.path("a/current.log"));
+  await task.scansOnly("a/current.log");
+  const paths = [...task.fixture.checkpoints.all()].map(({ path }) => path);
+  assert.deepEqual(paths.slice(2), [log]);
+});
