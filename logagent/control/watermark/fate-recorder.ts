@@ -68,6 +68,9 @@ export class FateRecorder {
       .reverse();
     for (const loss of this.#unsaved) this.#recordAgain(loss);
     sink.onMissing((lines) => {
+      // A returning entry can report a loss and remove the checkpoint before the next measurement notices its return.
+      for (const item of deps.ledger.ofStream(this.#sourceOf(lines)).filter(isUnselected))
+        this.#followReturn(item);
       if (!this.#isExpiry(lines)) this.record(lines);
     });
     sink.checkpoints.skips.aroundLoss = (stream, unsent) => {
@@ -217,31 +220,33 @@ export class FateRecorder {
 
   /** Call this when the watermarks have advanced. */
   followReturns(): void {
+    for (const item of this.#deps.ledger.items) this.#followReturn(item);
+  }
+
+  #followReturn(item: LedgerItem): void {
     const { name, checkpoints, shipperOf } = this.#sink;
     const { ledger, watermarkOf, onReturn, clock } = this.#deps;
-    for (const item of ledger.items) {
-      const { source, closesBy, topic } = item;
-      if (source?.sink !== name || closesBy === undefined) continue;
-      const checkpoint = checkpoints.everNamed(source.stream ?? "");
-      const entry = shipperOf(checkpoint ?? source);
-      const throughMs = entry === undefined ? undefined : watermarkOf({ entry, topic });
-      const nowMs = clock.wallMs();
-      switch (nextStep(item, { checkpoint, throughMs, nowMs })) {
-        case "owe-again":
-          ledger.replace(item, { ...item, returnedAtMs: nowMs });
-          onReturn();
-          break;
-        case "reopen":
-          ledger.replace(item, { ...item, returnedAtMs: undefined });
-          break;
-        case "make-final":
-          ledger.replace(item, { ...item, returnedAtMs: undefined, closesBy: undefined });
-          break;
-        case "remove":
-          ledger.replace(item, undefined);
-          break;
-        case "keep":
-      }
+    const { source, closesBy, topic } = item;
+    if (source?.sink !== name || closesBy === undefined) return;
+    const checkpoint = checkpoints.everNamed(source.stream ?? "");
+    const entry = shipperOf(checkpoint ?? source);
+    const throughMs = entry === undefined ? undefined : watermarkOf({ entry, topic });
+    const nowMs = clock.wallMs();
+    switch (nextStep(item, { checkpoint, throughMs, nowMs })) {
+      case "owe-again":
+        ledger.replace(item, { ...item, returnedAtMs: nowMs });
+        onReturn();
+        break;
+      case "reopen":
+        ledger.replace(item, { ...item, returnedAtMs: undefined });
+        break;
+      case "make-final":
+        ledger.replace(item, { ...item, returnedAtMs: undefined, closesBy: undefined });
+        break;
+      case "remove":
+        ledger.replace(item, undefined);
+        break;
+      case "keep":
     }
   }
 

@@ -21,6 +21,8 @@ export function nextStep(item: LedgerItem, { checkpoint, throughMs, nowMs }: Fac
   const isForgotten = source?.stream !== undefined && checkpoint === undefined;
   if (fate === "unfinished") return throughMs !== undefined || isForgotten ? "remove" : "keep";
   if (throughMs === undefined || !isFileBack(item, checkpoint)) {
+    // The entry that came back has shipped the backlog, or has reported its loss.
+    if (isForgotten && fate === "deselected" && returnedAtMs !== undefined) return "remove";
     if (isForgotten) return "make-final";
     return returnedAtMs === undefined ? "keep" : "reopen";
   }
