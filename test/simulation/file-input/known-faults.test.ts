@@ -182,6 +182,50 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
+    "if a job's log is created and renamed while no agent runs, and another log's path is empty",
+    "a possible loss is reported only if one was possible",
+    "The job's lines are missing, but the loss record names the other log, at whose path the file may have been too.",
+    {
+      glob: "*.log*",
+      tickMs: 0,
+      barriers: "urgent",
+      ops: [
+        { op: "append", log: "b.log" },
+        { op: "copytruncate", log: "b.log" },
+        { op: "poll" },
+        { op: "poll", ms: 2500 },
+        { op: "compress" },
+        { op: "crash" },
+        { op: "append", log: "app-job29x.log" },
+        { op: "rename", log: "app-job29x.log" },
+      ],
+      inotify: { wakes: "after the poll", isFlat: true },
+    },
+    {
+      naming: "random",
+      tickMs: 0,
+      barriers: "urgent",
+      ops: [
+        { op: "append", log: "b.log" },
+        { op: "poll", during: [{ op: "copytruncate", log: "b.log", gap: true }] },
+        { op: "poll" },
+        { op: "poll" },
+        { op: "append", log: "app-job69x.log" },
+        {
+          op: "poll",
+          afterCalls: 25,
+          during: [{ op: "rotate", log: "app-job69x.log", noCreate: true }, { op: "compress" }],
+        },
+        { op: "poll" },
+        { op: "poll" },
+        { op: "crash" },
+        { op: "append", log: "app-job98x.log" },
+        { op: "rotate", log: "app-job98x.log", noCreate: true },
+      ],
+      inotify: { wakes: "after the poll", queueMax: 10 },
+    },
+  );
+  knownFault(
     "if a file that was never readable is reopened and renamed, without creation times",
     "a range is reported only if it was lost",
     "Nothing identifies the file, so it should report only a possible loss.",

@@ -269,3 +269,51 @@ test("shipping the copy of a deleted log does not close the gap for what followe
     ],
     inotify: { isFlat: true },
   }));
+
+test("another program's file is no suspect if the events are complete", () =>
+  assertHolds({
+    otherFiles: 450,
+    tickMs: 0,
+    barriers: "urgent",
+    ops: [
+      { op: "poll", ms: 1 },
+      { op: "append", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+    ],
+    inotify: { isFlat: true },
+  }));
+
+test("a job's file that was moved before an overflow is no suspect for another log", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "b.log" },
+      { op: "poll" },
+      { op: "append", log: "app-job28x.log" },
+      { op: "rename", log: "app-job28x.log" },
+      { op: "rotate", log: "b.log" },
+      { op: "rotate", log: "b.log" },
+    ],
+    inotify: { wakes: "after the poll", queueMax: 9 },
+  }));
+
+test("the gap of a removed entry closes if the entry comes back to a truncated file, and changes again", () =>
+  assertHolds({
+    delivery: "exactly-once",
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "app-1.log" },
+      { op: "poll", ms: 50 },
+      { op: "ack all" },
+      { op: "brokers down" },
+      { op: "crash" },
+      { op: "start" },
+      { op: "truncate", log: "app-1.log", refill: 1.5 },
+      { op: "remove entry" },
+      { op: "brokers up" },
+      { op: "start" },
+      { op: "poll" },
+      { op: "change rules" },
+    ],
+    inotify: { wakes: "after the poll" },
+  }));

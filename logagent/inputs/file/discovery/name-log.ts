@@ -64,6 +64,8 @@ export class NameLog {
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
+  /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
+  #completeSinceMs = new Map<string, number>();
 
   constructor(isLog: (path: string) => boolean) {
     this.#isLog = isLog;
@@ -85,13 +87,27 @@ export class NameLog {
     return this.#byPath.get(path);
   }
 
+  /** Sets the directories whose watches report every change of a name. */
+  setWatched(folders: readonly string[], nowMs: number): void {
+    this.#completeSinceMs = new Map(folders.map((one) => [one, this.#completeSinceMs.get(one) ?? nowMs]));
+  }
+
+  /** Whether the events have shown every file that got this path since that time. */
+  hasSeenAllAt(path: string, sinceMs: number): boolean {
+    return (this.#completeSinceMs.get(dirname(path)) ?? Number.POSITIVE_INFINITY) <= sinceMs;
+  }
+
   add(hint: Hint): void {
     if (hint.kind === "content") return;
     this.events += 1;
-    if (hint.kind === "name") this.#change(hint);
-    else
-      for (const file of this.#byPath.values())
-        if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
+    if (hint.kind === "name") {
+      this.#change(hint);
+      return;
+    }
+    if (hint.kind === "overflow") this.#completeSinceMs.clear();
+    else this.#completeSinceMs.delete(hint.path);
+    for (const file of this.#byPath.values())
+      if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
   }
 
   /** The scan saw the file at this path before it read the events, and has now opened it there. So the events are about that file. */
@@ -175,7 +191,11 @@ export class NameLog {
       this.#noteArchive(path, arrival);
       return undefined;
     }
-    if (this.#files.size >= TRACKED_FILES_MAX || !this.#isLog(path)) return undefined;
+    if (this.#files.size >= TRACKED_FILES_MAX) {
+      this.#completeSinceMs.clear();
+      return undefined;
+    }
+    if (!this.#isLog(path)) return undefined;
     const numbers = { firstEvent: this.events, lastEvent: this.events };
     const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
     this.#files.add(file);

@@ -17,13 +17,14 @@ import {
   createdNs,
   fileKeyOf,
   hasMtimeOf,
+  KERNEL_TICK_MS,
   lastWriteNs,
   msOf,
   type NamedFile,
   wasRenamed,
 } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
-import type { TrackedFile } from "../discovery/name-log.ts";
+import type { NameLog } from "../discovery/name-log.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
 import { isFuture, isSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle } from "../stream/idle-rule.ts";
@@ -80,13 +81,13 @@ export class MissedFiles {
   /** By log path. */
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
-  readonly #tracked: () => Iterable<TrackedFile>;
+  readonly #names: () => NameLog;
   /** The paths of the suspects that are taken for other logs' files. */
   #explained: ReadonlySet<string> = new Set();
 
-  /** Create it after all other searches. `tracked` returns the unopened files that events have shown until now. */
-  constructor(search: CandidateSearch, tracked: () => Iterable<TrackedFile>) {
-    this.#tracked = tracked;
+  /** Create it after all other searches. `names` returns what inotify has reported until now. */
+  constructor(search: CandidateSearch, names: () => NameLog) {
+    this.#names = names;
     this.#search = search;
     this.#candidates = Map.groupBy(search.findings.candidates, ({ logPath }) => logPath);
   }
@@ -152,8 +153,9 @@ export class MissedFiles {
   }
 
   #vacatedPaths(): readonly string[] {
-    return [...this.#tracked()]
-      .filter(({ state, arrival }) => state === "moved" && arrival !== "earlier")
+    return [...this.#names().files]
+      .filter(({ state, path, logPath }) => state === "moved" || (state === "unsure" && path !== logPath))
+      .filter(({ arrival }) => arrival !== "earlier")
       .map(({ logPath }) => logPath)
       .filter((path) => !this.#search.isRotatedName(path));
   }
@@ -224,6 +226,12 @@ export class MissedFiles {
     const { last, active, target, isNamingKnown } = history;
     const { context, places, options } = this.#search;
     if (last === active?.checkpoint || (target !== undefined && dirname(path) !== dirname(target)))
+      return false;
+    // NameEvidence accounts for such a file, so the timestamps need not be guessed at.
+    if (
+      target === undefined &&
+      this.#names().hasSeenAllAt(history.path, options.searchedAtMs + KERNEL_TICK_MS)
+    )
       return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const isMoved =

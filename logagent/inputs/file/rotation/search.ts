@@ -107,7 +107,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
   }
   const missedFiles = new MissedFiles(candidates, () => {
     streams.watches?.drain();
-    return streams.names.files;
+    return streams.names;
   });
   for (const { facts, isInWindow } of wanted) {
     if (slice.isOver) await slice.yieldTurn(options);

@@ -205,6 +205,7 @@ export class ScanPlanner {
       folders.length <= STAMPED_FOLDERS_MAX &&
       folders.every((folder) => mounts.showsChangesIn(folder));
     this.#setWatched(hasNoLinks, folders);
+    this.#streams.names.setWatched(this.isWatched ? folders : [], this.#context.deps.clock.wallMs());
     return { ...found, present: (await this.archives?.take(present, options)) ?? present };
   }
 
