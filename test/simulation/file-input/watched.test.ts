@@ -317,3 +317,23 @@ test("the gap of a removed entry closes if the entry comes back to a truncated f
     ],
     inotify: { wakes: "after the poll" },
   }));
+
+test("a new log that is rotated twice during the first scan arrives in order", () =>
+  assertHolds({
+    glob: "**/*.log",
+    barriers: "periodic",
+    ops: [
+      { op: "append", log: "sub/c.log" },
+      {
+        op: "poll",
+        afterCalls: 15,
+        during: [
+          { op: "rotate", log: "sub/c.log" },
+          { op: "append", log: "sub/c.log", lines: 2, width: 0.33 },
+          { op: "rotate", log: "sub/c.log" },
+          { op: "append", log: "sub/c.log", lines: 3, width: 0 },
+        ],
+      },
+    ],
+    inotify: { wakes: "at once" },
+  }));

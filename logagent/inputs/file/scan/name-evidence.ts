@@ -81,13 +81,17 @@ export class NameEvidence {
   }
 
   /** Call this after the scan's last stat, and before it opens a file. */
-  planned({ candidates, scanResults }: Findings, folders: readonly string[]): void {
+  planned({ candidates, scanResults, racedPaths }: Findings, folders: readonly string[]): void {
     this.#containers.examine(folders);
     for (const path of this.#containers.take({ mayWait: true })) this.#recordLoss(path);
     if (this.#containers.isWaiting) this.#context.timing.searchSoon();
     this.#drain();
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
+    // An unopened file that was rotated during this scan is older than the file that the scan may have found at its path.
+    for (const file of this.#log.files)
+      if (needsSearch(file) && file.arrival !== "earlier" && file.lastEvent > this.#scannedEvents)
+        racedPaths.add(file.logPath);
     // A glob that matches a rotated name may ship the file as a log of its own.
     const matched = [...scanResults.values()].flatMap(({ place, checkpoint }) =>
       place.kind === "live" && checkpoint === undefined
