@@ -3,6 +3,8 @@
 //   gap ──its file and an entry are back──▶ owed again ──the entry's watermark passes the return──▶ removed
 //    │ ◀──────either is gone again────────────┘
 //    └──its checkpoint is removed──▶ final: only an acknowledgment closes it
+//
+// A deselected backlog that is owed again is removed with its checkpoint, even if its entry is gone again.
 import { type Checkpoint, isDone } from "../../state/checkpoints/checkpoint.ts";
 import { isOfUnopened, type LedgerItem } from "../../state/losses/ledger-item.ts";
 

@@ -618,6 +618,7 @@ function step(next: Draft, before: Checkpoint, event: StreamEvent): void {
     case "expired":
       if (Math.max(changes.seen, changes.doubted ?? 0) > changes.offset)
         loseRest(next, before, changes.offset, "gone while nobody held it");
+      changes.presence = "missing";
       next.isRemoved = true;
       return;
 

@@ -192,4 +192,8 @@ suite("bytes that were seen while the file was unreadable", () => {
   test("are reported when the checkpoint expires", () => {
     assert.deepEqual(run(...unreadable, { kind: "expired" }).losses[0], lost);
   });
+
+  test("are those of a missing file then, so that the gap of a removed entry is not reported twice", () => {
+    assert.equal(run(...unreadable, { kind: "expired" }).checkpoint.presence, "missing");
+  });
 });
