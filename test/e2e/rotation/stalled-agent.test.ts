@@ -234,3 +234,18 @@ for (const bytes of [0, 30])
     await agent.run("sleep 10.1", { polls: 20 });
     assert.deepEqual(agent.lines(), ["first", "***", "last"]);
   });
+
+test("a new log that waits because it looks like a copy is no loss", async (t) => {
+  const agent = await start(t, { before: "echo header > a.log; echo 1 >> a.log" });
+  await agent.run("sleep 0.02; echo header > a2.log");
+  await agent.run("sleep 2.1", { polls: 24 });
+  await agent.run("echo 2 >> a2.log");
+  assert.deepEqual([agent.lines(), agent.losses()], [["header", "1", "header", "2"], []]);
+});
+
+test("a state file that another program saves by a rename during a rotation is no loss", async (t) => {
+  const agent = await start(t, { before: "echo 1 > a.log" });
+  await agent.run("sleep 0.05", { polls: 24 });
+  await agent.run("mv a.log a.log.1; echo s > .t; sleep 0.05; mv .t state.json; sleep 0.05; echo 2 > a.log");
+  assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+});

@@ -88,7 +88,7 @@ export class NameEvidence {
     this.#drain();
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
-    // An unopened file that was rotated during this scan is older than the file that the scan may have found at its path.
+    // An unopened file that was rotated during this scan must be shipped before its successor, so its path is postponed.
     for (const file of this.#log.files)
       if (needsSearch(file) && file.arrival !== "earlier" && file.lastEvent > this.#scannedEvents)
         racedPaths.add(file.logPath);
@@ -110,7 +110,8 @@ export class NameEvidence {
       if (isCovered(file) && log.at(file.path) === file) this.#checkUnopened(file);
     for (const found of this.#foundBySearch) this.#accountFor(found);
     this.#foundBySearch = [];
-    this.#reportMissed((file) => file.state === "deleted" || (hasSearched && isCovered(file)));
+    const isNotFound = (file: TrackedFile) => hasSearched && isCovered(file) && file.state !== "named";
+    this.#reportMissed((file) => file.state === "deleted" || isNotFound(file));
     log.prune();
     if (log.files.values().some(needsSearch)) this.#context.timing.searchSoon();
   }
