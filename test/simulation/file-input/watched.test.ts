@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { supportedScenarioOf, watchedScenarioOf } from "./plan.ts";
-import { append, assertHolds, poll, rotate, stop } from "./scenario-test.ts";
+import { ackAll, append, assertHolds, poll, rotate, stop } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
 test("a seed replays", async () => {
@@ -337,3 +337,31 @@ test("a new log that is rotated twice during the first scan arrives in order", (
     ],
     inotify: { wakes: "at once" },
   }));
+
+const shippedLongAgo = (...logs: readonly string[]) =>
+  [
+    ...logs.flatMap((log) => [{ ...append, log }, poll]),
+    ackAll,
+    poll,
+    { op: "poll", ms: 20_000 },
+    ackAll,
+    poll,
+  ] as const;
+const renamedTwice = (log: string) =>
+  ["x1.txt", "x2.txt"].flatMap((to) => [{ op: "rename", log, to } as const, { ...append, log }]);
+
+test("a new watch doesn't vouch for the time before the start, even if the clock was set back", () =>
+  assertHolds({
+    inotify: { isFlat: true },
+    barriers: "urgent",
+    ops: [...shippedLongAgo("a.log"), stop, ...renamedTwice("a.log"), { op: "jump clock", ms: -3_600_000 }],
+  }));
+
+test("an unopened file is reported if its log is named like a rotated or a temporary file", async () => {
+  const logsByGlob = { "*.log": ["app-2027-01-01.log", "app.log"], "sed*": ["sedaccess"] } as const;
+  for (const [glob, logs] of Object.entries(logsByGlob)) {
+    const ops = [...shippedLongAgo(...logs), ...renamedTwice(logs[0]), poll];
+    const { losses } = await simulate({ inotify: { isFlat: true }, barriers: "urgent", glob, ops });
+    assert.equal(losses, 1, glob);
+  }
+});

@@ -88,12 +88,14 @@ export class NameLog {
   }
 
   /** Sets the directories whose watches report every change of a name. */
-  setWatched(folders: readonly string[], nowMs: number): void {
+  setCompleteFolders(folders: readonly string[], nowMs: number): void {
     this.#completeSinceMs = new Map(folders.map((one) => [one, this.#completeSinceMs.get(one) ?? nowMs]));
   }
 
-  /** Whether the events have shown every file that got this path since that time. */
-  hasSeenAllAt(path: string, sinceMs: number): boolean {
+  /** Whether every file that got this path since `sinceMs` is tracked, and will be shipped or reported. */
+  accountsForAllAt(path: string, sinceMs: number): boolean {
+    // A file with a rotated name may be taken for another log's backup.
+    if (!this.#isLog(path) || isCompressedName(path) || unambiguousActivePaths(path).length > 0) return false;
     return (this.#completeSinceMs.get(dirname(path)) ?? Number.POSITIVE_INFINITY) <= sinceMs;
   }
 

@@ -227,12 +227,7 @@ export class MissedFiles {
     const { context, places, options } = this.#search;
     if (last === active?.checkpoint || (target !== undefined && dirname(path) !== dirname(target)))
       return false;
-    // NameEvidence accounts for such a file, so the timestamps need not be guessed at.
-    if (
-      target === undefined &&
-      this.#names().hasSeenAllAt(history.path, options.searchedAtMs + KERNEL_TICK_MS)
-    )
-      return false;
+    if (target === undefined && this.#eventsCover(history.path)) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const isMoved =
       wasRenamed(stats) ||
@@ -254,6 +249,15 @@ export class MissedFiles {
     const isUnwatched = options.isFirst && !isDone(last);
     if (!isUnwatched && fromMs > lastLeftByMs + REOPEN_MS && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
+  }
+
+  /** Whether inotify has shown all files at a path since the last search, so that no file is suspected for its timestamps. */
+  #eventsCover(path: string): boolean {
+    const { context, options } = this.#search;
+    // `searchedAtMs` has a margin for the kernel's coarse clock, which the agent's own times don't need.
+    const searchedAtMs = options.searchedAtMs + KERNEL_TICK_MS;
+    const wasClockSetBack = searchedAtMs > context.deps.clock.wallMs();
+    return !options.isFirst && !wasClockSetBack && this.#names().accountsForAllAt(path, searchedAtMs);
   }
 
   #knownIntervals({ path, checkpoints, active }: PathFacts): readonly Interval[] {
@@ -286,7 +290,10 @@ export class MissedFiles {
         : context.entry.rotated === undefined || isNamedAlike(file, history);
     const files: NamedFile[] = [];
     for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
-    return files.filter((file) => !this.#isOfOtherLog(file, history) && mayBeOfLog(file));
+    // rotating-file-stream lists the rotated files of `app.log` in `app.log.txt`.
+    return files.filter(
+      (file) => file.path !== `${path}.txt` && !this.#isOfOtherLog(file, history) && mayBeOfLog(file),
+    );
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */

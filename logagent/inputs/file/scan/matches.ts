@@ -1,5 +1,5 @@
 import { readlinkSync } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { unlessSystemError } from "../../../../base/errors.ts";
@@ -89,10 +89,7 @@ export class GlobMatcher {
       volumes,
       excluded: this.#excluded,
     });
-    let present = await this.#statAll(found.paths, options);
-    const targets = found.isListed ? [] : this.#unlistedTargets(present);
-    if (targets.length > 0)
-      present = await this.#statAll([...new Set([...targets, ...found.paths])].sort(), options);
+    const present = await this.#statAll(found.paths, options);
     const isPartial = options.within !== undefined;
     await this.#own.removeFrom(present, { ...options, isListed: found.isListed, isPartial });
     const misspelled =
@@ -110,19 +107,6 @@ export class GlobMatcher {
       folders: found.folders,
       isComplete: found.problems.length === 0,
     };
-  }
-
-  /**
-   * The matching targets of symlinks to new files, which a partial scan or an outdated listing lacks. The first of a file's names
-   * becomes its path, and that must not depend on which name a scan happens to cover.
-   */
-  #unlistedTargets(present: GlobMatches["present"]): readonly string[] {
-    const { registry } = this.#context.deps;
-    return [...present.values()].flatMap(({ paths: [link = "", ...others], stats }) => {
-      if (others.length > 0 || registry.checkpointsOf(stats).length > 0) return [];
-      const target = unlessSystemError(() => resolve(dirname(link), readlinkSync(link)));
-      return target !== undefined && this.#context.matches(target) ? target : [];
-    });
   }
 
   get #isLiteral(): boolean {

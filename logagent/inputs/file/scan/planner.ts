@@ -1,5 +1,8 @@
+import { readlinkSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
+import { unlessSystemError } from "../../../../base/errors.ts";
 import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -163,6 +166,8 @@ export class ScanPlanner {
       const result = scanResultOf(key, file, streams);
       const isNewOrOpen = result.checkpoint === undefined || streams.openAs(key) !== undefined;
       if (!isNewOrOpen || result.place.kind !== "live") return undefined;
+      // The first of a file's names becomes its path. Only a full scan finds both `app.1.log` and its symlink `current.log`.
+      if (!hasNoLinks && this.#linksToMatch(result.logPath)) return undefined;
       findings.scanResults.set(key, result);
     }
     const covered = inside.flatMap((path) => streams.path(path)?.streams ?? []);
@@ -185,6 +190,11 @@ export class ScanPlanner {
     return { findings, steps: this.#stepsFor(closed), hasSearched: false, atMs };
   }
 
+  #linksToMatch(path: string): boolean {
+    const target = unlessSystemError(() => readlinkSync(path));
+    return target !== undefined && this.pattern.matches(resolve(dirname(path), target));
+  }
+
   #stepsFor(closed: Parameters<typeof plan>[0]): readonly Step[] {
     const { entry, deps } = this.#context;
     return plan(closed, { entry, monotonicMs: deps.clock.monotonicMs(), wallMs: deps.clock.wallMs() });
@@ -205,7 +215,7 @@ export class ScanPlanner {
       folders.length <= STAMPED_FOLDERS_MAX &&
       folders.every((folder) => mounts.showsChangesIn(folder));
     this.#setWatched(hasNoLinks, folders);
-    this.#streams.names.setWatched(this.isWatched ? folders : [], this.#context.deps.clock.wallMs());
+    this.#streams.names.setCompleteFolders(this.isWatched ? folders : [], this.#context.deps.clock.wallMs());
     return { ...found, present: (await this.archives?.take(present, options)) ?? present };
   }
 

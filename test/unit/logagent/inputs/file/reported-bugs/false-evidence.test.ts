@@ -287,3 +287,14 @@ test("a PID file that is written together with the next log raises no alarm", as
   await log.fixture.run(running, SETTLED_MS);
   assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
 });
+
+test("rotating-file-stream's list of rotated files raises no alarm", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start();
+  renameSync(log.path("app.log"), log.path("20270101-1200-01-app.log"));
+  writeFileSync(log.path("app.log.txt"), "20270101-1200-01-app.log\n");
+  await log.write();
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
+});
