@@ -38,7 +38,7 @@ interface Work {
   readonly goals: Partial<Record<Metric, Row["goal"]>>;
   /** Replaces the default of all metrics, under their usual names. */
   readonly metrics?: Partial<typeof METRICS>;
-  /** Two cores can't run more than two shippers side by side, so all but ours and Fluent Bit run alone. */
+  /** Two cores can't run more than two shippers side by side, so they take turns. */
   readonly isHeavy?: true;
 }
 
@@ -111,12 +111,10 @@ export const benchmark: Benchmark = async (context) => {
     const rounds: Record<string, Result>[] = [];
     for (let round = 1; round <= context.rounds; round += 1) {
       const results: Record<string, Result> = {};
-      const turnOf = ([name]: [string, unknown]) => (work.isHeavy && name !== FLUENT_BIT_NAME ? name : OURS);
-      for (const together of Map.groupBy(Object.entries(shippers), turnOf).values())
-        Object.assign(
-          results,
-          await measureLoad(load, Object.fromEntries(together), { broker, kafkaFolder, ...durations }),
-        );
+      for (const turn of turnsOf(work, Object.keys(shippers))) {
+        const together = Object.fromEntries(Object.entries(shippers).filter(([name]) => turn.includes(name)));
+        Object.assign(results, await measureLoad(load, together, { broker, kafkaFolder, ...durations }));
+      }
       for (const [name, result] of Object.entries(results))
         printResult(round, `${load.name}, ${name}`, result);
       const lagMs = Math.max(...Object.values(results).map(({ writerLagMs }) => writerLagMs));
@@ -131,6 +129,13 @@ export const benchmark: Benchmark = async (context) => {
   }
   return rows;
 };
+
+/** Both versions of the agent share the cores with Fluent Bit, whose result is that of the last turn. */
+function turnsOf({ isHeavy }: Work, names: readonly string[]): readonly (readonly string[])[] {
+  if (!isHeavy) return [names];
+  const turns = [["Filebeat"], [BASELINE, FLUENT_BIT_NAME], [OURS, FLUENT_BIT_NAME]] as const;
+  return turns.filter(([first]) => names.includes(first));
+}
 
 /** Returns a row for each metric and peer. Metrics are medians of the rounds, but lost lines are summed. */
 function rowsOf(
