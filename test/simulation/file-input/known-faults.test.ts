@@ -182,9 +182,42 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
-    "if a job's log is created and renamed while no agent runs, and another log's path is empty",
+    "if a job's log is created and renamed while no task has its events, and another log's path is empty",
     "a possible loss is reported only if one was possible",
     "The job's lines are missing, but the loss record names the other log, at whose path the file may have been too.",
+    {
+      glob: "app-*.log",
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "app-job11x.log" },
+        { op: "rotate", log: "app-job11x.log", noCreate: true },
+        { op: "poll" },
+        { op: "stop" },
+        { op: "append", log: "app-job58x.log" },
+        { op: "rename", log: "app-job58x.log" },
+      ],
+      inotify: { isFlat: true },
+    },
+    {
+      barriers: "periodic",
+      ops: [
+        { op: "poll" },
+        { op: "append", log: "app-job9x.log" },
+        {
+          op: "poll",
+          afterCalls: 14,
+          during: [{ op: "rotate", log: "app-job9x.log", noCreate: true }, { op: "compress" }],
+        },
+        { op: "poll" },
+        { op: "append", log: "app-job25x.log" },
+        { op: "delete", log: "app-job25x.log" },
+        { op: "poll" },
+        { op: "append" },
+        { op: "rename", to: "old/moved-0x" },
+        { op: "change rules" },
+      ],
+      inotify: { queueMax: 4, isFlat: true },
+    },
     {
       glob: "*.log*",
       tickMs: 0,

@@ -365,3 +365,23 @@ test("an unopened file is reported if its log is named like a rotated or a tempo
     assert.equal(losses, 1, glob);
   }
 });
+
+test("a new log that the scan has found is not postponed for its rotation", () =>
+  assertHolds({
+    glob: "**/*.log",
+    format: "text",
+    isContainer: true,
+    rules: { filter: "excludeWhen", redact: true },
+    hasImage: true,
+    barriers: "periodic",
+    ops: [
+      { op: "append", lines: 4 },
+      { op: "poll" },
+      { op: "append", log: "sub/c.log" },
+      { op: "poll", during: [{ op: "rotate", log: "sub/c.log" }] },
+      { op: "change topic" },
+      { op: "rename", log: "sub/c.log" },
+      { op: "poll", during: [{ op: "compress", file: 1, zstd: false }] },
+    ],
+    inotify: { wakes: "after the poll" },
+  }));

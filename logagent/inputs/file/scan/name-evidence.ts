@@ -8,7 +8,7 @@
 //   moved out of sight, or maybe compressed   a possible loss, unless the search finds a new rotated file of its log
 //   deleted                                   a possible loss
 
-import { lstatSync } from "node:fs";
+import { type BigIntStats, lstatSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { matchesAny } from "../../../../base/patterns/glob.ts";
@@ -22,7 +22,7 @@ import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
-import { msOf, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -88,10 +88,12 @@ export class NameEvidence {
     this.#drain();
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
-    // An unopened file that was rotated during this scan must be shipped before its successor, so its path is postponed.
-    for (const file of this.#log.files)
-      if (needsSearch(file) && file.arrival !== "earlier" && file.lastEvent > this.#scannedEvents)
-        racedPaths.add(file.logPath);
+    // A file that was rotated during this scan must be shipped before its successor. If the scan has missed it, the path is postponed.
+    for (const file of this.#log.files) {
+      if (!needsSearch(file) || file.arrival === "earlier" || file.lastEvent <= this.#scannedEvents) continue;
+      const stats = this.#statOf(file.path);
+      if (stats === undefined || !scanResults.has(fileKeyOf(stats))) racedPaths.add(file.logPath);
+    }
     // A glob that matches a rotated name may ship the file as a log of its own.
     const matched = [...scanResults.values()].flatMap(({ place, checkpoint }) =>
       place.kind === "live" && checkpoint === undefined
@@ -139,8 +141,8 @@ export class NameEvidence {
   /** Saves in a checkpoint where the events have led. */
   #follow(file: TrackedFile): void {
     const { path, lastEvent } = file;
-    const { scans, registry } = this.#context.deps;
-    const stats = scans.mounts.refusalBehind(path) === undefined ? statOf(path) : undefined;
+    const { registry } = this.#context.deps;
+    const stats = this.#statOf(path);
     this.#drain();
     if (file.lastEvent !== lastEvent || file.state !== "named") return;
     const known = stats && registry.checkpointsOf(stats).at(-1);
@@ -301,6 +303,10 @@ export class NameEvidence {
 
   #hasCheckpoint(path: string): boolean {
     return [...this.#context.deps.checkpoints.ofPath(path)].length > 0;
+  }
+
+  #statOf(path: string): BigIntStats | undefined {
+    return this.#context.deps.scans.mounts.refusalBehind(path) === undefined ? statOf(path) : undefined;
   }
 
   #drain(): void {
