@@ -222,7 +222,7 @@ function namesOf(path: string): readonly string[] {
 }
 
 /** The target of a link. Undefined: the path is not a link, or cannot be checked. Opening it then reports the error. */
-function targetOf(path: string): string | undefined {
+export function targetOf(path: string): string | undefined {
   return unlessSystemError(() =>
     lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined,
   );

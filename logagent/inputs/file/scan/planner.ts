@@ -1,8 +1,7 @@
-import { readlinkSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { unlessSystemError } from "../../../../base/errors.ts";
+import { targetOf } from "../../../files/mounts.ts";
 import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -191,7 +190,7 @@ export class ScanPlanner {
   }
 
   #linksToMatch(path: string): boolean {
-    const target = unlessSystemError(() => readlinkSync(path));
+    const target = targetOf(path);
     return target !== undefined && this.pattern.matches(resolve(dirname(path), target));
   }
 
