@@ -1,13 +1,12 @@
-import { readlinkSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { unlessSystemError } from "../../../../base/errors.ts";
 import { memoize } from "../../../../base/memoize.ts";
 import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { fileAt, findFiles, literalNameProblem, type WalkOptions } from "../../../files/glob-walk.ts";
+import { targetOf } from "../../../files/mounts.ts";
 import { withoutOldFiles } from "../../../files/old-files.ts";
 import { ownFileProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
@@ -89,7 +88,10 @@ export class GlobMatcher {
       volumes,
       excluded: this.#excluded,
     });
-    const present = await this.#statAll(found.paths, options);
+    let present = await this.#statAll(found.paths, options);
+    const targets = found.isListed ? [] : this.#unlistedTargets(present, found.paths);
+    if (targets.length > 0)
+      present = await this.#statAll([...new Set([...targets, ...found.paths])].sort(), options);
     const isPartial = options.within !== undefined;
     await this.#own.removeFrom(present, { ...options, isListed: found.isListed, isPartial });
     const misspelled =
@@ -107,6 +109,21 @@ export class GlobMatcher {
       folders: found.folders,
       isComplete: found.problems.length === 0,
     };
+  }
+
+  /**
+   * The matching targets of symlinks to new files, which a partial scan or an outdated listing lacks. The first of a file's names
+   * becomes its path, and that must not depend on which name a scan happens to see.
+   */
+  #unlistedTargets(present: GlobMatches["present"], paths: readonly string[]): readonly string[] {
+    const { registry } = this.#context.deps;
+    const listed = new Set(paths);
+    return [...present.values()].flatMap(({ paths: [link = ""], stats }) => {
+      const text = registry.checkpointsOf(stats).length === 0 ? targetOf(link) : undefined;
+      if (text === undefined) return [];
+      const target = resolve(dirname(link), text);
+      return !listed.has(target) && this.#context.matches(target) ? target : [];
+    });
   }
 
   get #isLiteral(): boolean {
@@ -255,5 +272,5 @@ class Overlaps {
 
 /** Its target is a path in the pod's container, which the agent doesn't see. */
 function isAbsoluteLink(path: string): boolean {
-  return unlessSystemError(() => readlinkSync(path))?.startsWith("/") === true;
+  return targetOf(path)?.startsWith("/") === true;
 }

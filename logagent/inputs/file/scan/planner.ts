@@ -1,7 +1,5 @@
-import { dirname, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
-import { targetOf } from "../../../files/mounts.ts";
 import { foldersStamp } from "../../../files/stat.ts";
 import type { Subtrees } from "../../../files/subtrees.ts";
 import { KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -165,8 +163,8 @@ export class ScanPlanner {
       const result = scanResultOf(key, file, streams);
       const isNewOrOpen = result.checkpoint === undefined || streams.openAs(key) !== undefined;
       if (!isNewOrOpen || result.place.kind !== "live") return undefined;
-      // The first of a file's names becomes its path. Only a full scan finds both `app.1.log` and its symlink `current.log`.
-      if (!hasNoLinks && this.#linksToMatch(result.logPath)) return undefined;
+      // A symlink may lead to a matching path whose streams this scan doesn't cover.
+      if (!file.paths.every((path) => within.has(path))) return undefined;
       findings.scanResults.set(key, result);
     }
     const covered = inside.flatMap((path) => streams.path(path)?.streams ?? []);
@@ -187,11 +185,6 @@ export class ScanPlanner {
     });
     for (const stream of covered) if (!stream.isActive) streams.quiet.wake(streams.files.get(stream));
     return { findings, steps: this.#stepsFor(closed), hasSearched: false, atMs };
-  }
-
-  #linksToMatch(path: string): boolean {
-    const target = targetOf(path);
-    return target !== undefined && this.pattern.matches(resolve(dirname(path), target));
   }
 
   #stepsFor(closed: Parameters<typeof plan>[0]): readonly Step[] {

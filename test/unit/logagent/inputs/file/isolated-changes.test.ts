@@ -184,3 +184,25 @@ test("a new log keeps its own name if the event of a symlink to it comes first",
   const paths = [...task.fixture.checkpoints.all()].map(({ path }) => path);
   assert.deepEqual(paths.slice(2), [log]);
 });
+
+test("a new log keeps its own name if a symlink moves to it between a scan's listing and its stats", async (t) => {
+  await using task = await containers("*/*.log");
+  const { fixture } = task;
+  const link = fixture.path("a/current.log");
+  symlinkSync("0.log", link);
+  await fixture.step(task.running, SCAN_MS);
+  const ownerSeenBy = fixture.owners.ownerSeenBy.bind(fixture.owners);
+  let log: string | undefined;
+  t.mock.method(fixture.owners, "ownerSeenBy", (entry: string, path: string) => {
+    if (log === undefined && path === link) {
+      log = task.write("a/app.1.log", "first\n");
+      rmSync(link);
+      symlinkSync("app.1.log", link);
+    }
+    return ownerSeenBy(entry, path);
+  });
+  await fixture.step(task.running, SCAN_MS);
+  await fixture.step(task.running, SCAN_MS);
+  const paths = [...fixture.checkpoints.all()].map(({ path }) => path);
+  assert.deepEqual(paths.slice(2), [log]);
+});
