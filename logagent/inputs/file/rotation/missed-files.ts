@@ -1,3 +1,4 @@
+import { readSync } from "node:fs";
 import { basename, dirname, extname, join, parse } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
@@ -46,6 +47,7 @@ import { copiedAtMs } from "./quick-search.ts";
 const NEW_FILES_MAX = 1_000;
 /** A program that reopens its log on a signal does so this soon after the rotation. */
 const REOPEN_MS = 1_000;
+const PATH_BYTES_MAX = 4_096;
 /** Services write such files when they start or rotate their log. Docker saves a container's config beside its log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
 /** `app.log.2` or `app.2.log` was probably renamed more than once. */
@@ -290,10 +292,23 @@ export class MissedFiles {
         : context.entry.rotated === undefined || isNamedAlike(file, history);
     const files: NamedFile[] = [];
     for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
-    // rotating-file-stream lists the rotated files of `app.log` in `app.log.txt`.
     return files.filter(
-      (file) => file.path !== `${path}.txt` && !this.#isOfOtherLog(file, history) && mayBeOfLog(file),
+      (file) =>
+        !this.#isOfOtherLog(file, history) && mayBeOfLog(file) && !this.#listsRotatedFiles(file, path),
     );
+  }
+
+  /** rotating-file-stream lists the rotated files of `app.log` in `app.log.txt`. People rename logs to that name too. */
+  #listsRotatedFiles(file: NamedFile, log: string): boolean {
+    if (file.path !== `${log}.txt`) return false;
+    const bytes = Buffer.alloc(PATH_BYTES_MAX);
+    const head = this.#search.context.peek(file, ({ fd }) =>
+      bytes.toString("utf8", 0, readSync(fd, bytes, { position: 0 })),
+    );
+    // The list is empty while it is rewritten.
+    if (head === "") return true;
+    const name = basename(head?.split("\n", 1)[0] ?? "");
+    return name !== basename(log) && name.includes(basename(log)) && /^[\w.-]+$/.test(name);
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */

@@ -298,3 +298,20 @@ test("rotating-file-stream's list of rotated files raises no alarm", async () =>
   await log.fixture.run(running, SETTLED_MS);
   assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
 });
+
+test("a log that is renamed to the name of rotating-file-stream's list is still reported", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await whileDown(log.fixture, await log.start(), async () => {
+    for (const name of ["app.log.1", "app.log.txt"]) {
+      await sleep(APART_MS);
+      renameSync(log.path("app.log"), log.path(name));
+      await log.write();
+    }
+  });
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual(
+    log.fixture.checkpoints.newestLosses.map(({ reason }) => reason),
+    ["another file may have been at the path"],
+  );
+});
