@@ -9,6 +9,7 @@ import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discov
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { ScanPlanner } from "../../../logagent/inputs/file/scan/planner.ts";
+import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { ensureLogrotate } from "../../support/deps/programs.js";
 import { SourceFixture } from "../../support/source-fixture.ts";
 
@@ -18,11 +19,12 @@ interface Setup {
   readonly entries?: readonly (Partial<FileEntry> & { readonly path: string })[];
   readonly before?: string;
   readonly allow?: string;
+  readonly stopGoal?: () => StopGoal | undefined;
 }
 
 async function start(
   t: TestContext,
-  { entries = [{ path: "*.log" }], before = ":", allow = "**" }: Setup = {},
+  { entries = [{ path: "*.log" }], before = ":", allow = "**", stopGoal = () => undefined }: Setup = {},
 ) {
   const fixture = await SourceFixture.open();
   const watcher = new Watcher(fixture);
@@ -31,7 +33,7 @@ async function start(
   const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
   // Files have the kernel's times.
   t.mock.method(fixture.clock, "wallMs", Date.now);
-  const deps = { ...fixture.deps, allow: compileAllowList([fixture.path(allow)]) };
+  const deps = { ...fixture.deps, stopGoal, allow: compileAllowList([fixture.path(allow)]) };
   const tasks = entries.map(
     (one) => new TailTask(fixture.entry({ ...one, path: fixture.path(one.path) }), deps, scheduler),
   );
@@ -56,6 +58,16 @@ async function start(
   return {
     run,
     tasks,
+    /** Hands the first task a barrier, and returns it with the logs that have not passed it. */
+    async watermark() {
+      const { source } = tasks[0]!;
+      const barrier = { wallMs: Date.now(), monotonicMs: fixture.clock.monotonicMs(), isUrgent: true };
+      source.watermark(barrier);
+      await run(":", { polls: 24 });
+      const { scanned, lags } = source.watermark(barrier);
+      assert.equal(scanned, barrier);
+      return { barrier, behind: lags.map(({ path = "", passed }) => [basename(path), passed]) };
+    },
     lines: () => fixture.sink.lines(),
     losses: () =>
       fixture.checkpoints.newestLosses.map(({ path, to, reason }) => `${basename(path)} ${to}: ${reason}`),
@@ -241,6 +253,62 @@ test("a new log that waits because it looks like a copy is no loss", async (t) =
   await agent.run("sleep 2.1", { polls: 24 });
   await agent.run("echo 2 >> a2.log");
   assert.deepEqual([agent.lines(), agent.losses()], [["header", "1", "header", "2"], []]);
+});
+
+suite("a log that waits as a possible copy", () => {
+  const before = "echo header > a.log; echo 1 >> a.log; sleep 0.02";
+  const arrivals = {
+    "is created": "echo header > a2.log",
+    "is renamed to its path": "echo header > t; mv t a2.log",
+  };
+  for (const [how, command] of Object.entries(arrivals))
+    test(`holds the watermark until it is shipped, if it ${how}`, async (t) => {
+      const agent = await start(t, { before });
+      const { barrier } = await agent.watermark();
+      await agent.run(`${command}; sleep 0.02`);
+      assert.deepEqual((await agent.watermark()).behind, [["a2.log", barrier]]);
+      assert.deepEqual((await agent.watermark()).behind, [["a2.log", barrier]]);
+      await agent.run("echo 2 >> a2.log");
+      assert.deepEqual((await agent.watermark()).behind, []);
+      assert.deepEqual([agent.lines(), agent.losses()], [["header", "1", "header", "2"], []]);
+    });
+
+  test("lets the watermark advance although a later one waits too", async (t) => {
+    const agent = await start(t, { before });
+    await agent.run("echo header > a2.log; sleep 0.02");
+    const { barrier } = await agent.watermark();
+    await agent.run("echo header > a3.log; sleep 0.02");
+    await agent.run("echo 2 >> a2.log");
+    assert.deepEqual((await agent.watermark()).behind, [["a3.log", barrier]]);
+  });
+
+  test("is reported if it is deleted", async (t) => {
+    const agent = await start(t, { before });
+    await agent.run("echo header > a2.log; sleep 0.02", { polls: 24 });
+    await agent.run("rm a2.log");
+    assert.deepEqual(agent.losses(), ["a2.log unknown: gone before it was opened"]);
+    assert.deepEqual((await agent.watermark()).behind, []);
+  });
+
+  for (const [kind, isPending] of [
+    ["restart", false],
+    ["final", true],
+    ["once", true],
+  ] as const)
+    test(`is ${isPending ? "" : "not "}waited for by the stop goal "${kind}"`, async (t) => {
+      let goal: StopGoal | undefined;
+      const agent = await start(t, { before, stopGoal: () => goal });
+      const isStopPending = async () => {
+        agent.tasks[0]!.source.catchUp();
+        await agent.run(":");
+        return agent.tasks[0]!.source.catchUp().isPending;
+      };
+      await agent.run("echo header > t; mv t a2.log; sleep 0.02");
+      goal = { kind, untilMs: Number.POSITIVE_INFINITY };
+      assert.equal(await isStopPending(), isPending);
+      await agent.run("echo 2 >> a2.log");
+      assert.equal(await isStopPending(), false);
+    });
 });
 
 test("a state file that another program saves by a rename during a rotation is no loss", async (t) => {

@@ -21,6 +21,8 @@ export class FileWatermark {
   readonly #streams: Streams;
   /** By checkpoint, because a scan may replace the stream object. */
   readonly #pending = new Map<Checkpoint, PendingEnds<number>>();
+  /** By stream key: the files that waited as possible copies at the last barrier. They had no checkpoint. */
+  #waiting: ReadonlyMap<string, Lag> = new Map();
   #missed: readonly string[] = [];
 
   constructor(streams: Streams) {
@@ -31,22 +33,28 @@ export class FileWatermark {
   noteEnds(barrier: Barrier): void {
     this.#reportUnrecordedLosses();
     if (this.obstacle !== undefined || this.#streams.all.some(awaitsScan)) return;
+    const waiting = new Map<string, Lag>();
     for (const stream of this.#streams.all) {
+      const { passed } = this.#waiting.get(stream.key) ?? { passed: this.scanned };
+      if (stream.waitsAsCopy)
+        waiting.set(stream.key, {
+          passed,
+          path: stream.logPath,
+          createdAtMs: Math.floor(stream.age.createdMs),
+        });
       const end = this.#hasUnknownSize(stream)
         ? WHOLE
         : Math.max(knownSize(stream, this.#streams), stream.sentTo);
       if (stream.checkpoint !== undefined && !this.#hasReached(stream, end))
-        getOrCompute(this.#pending, stream.checkpoint, () => new PendingEnds<number>()).add(
-          this.scanned,
-          end,
-        );
+        getOrCompute(this.#pending, stream.checkpoint, () => new PendingEnds<number>()).add(passed, end);
     }
+    this.#waiting = waiting;
     this.scanned = barrier;
   }
 
   lags(): readonly Lag[] {
     const { entry, settings, deps } = this.#streams.context;
-    const lags: Lag[] = [];
+    const lags = [...this.#waiting.values()];
     for (const [checkpoint, ends] of this.#pending) {
       const stream = this.#streams.of(checkpoint);
       const lag = stream && ends.lag((end) => this.#hasReached(stream, end));

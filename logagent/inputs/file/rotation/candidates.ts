@@ -42,6 +42,7 @@ import {
 } from "./findings.ts";
 import { needsArchive, type PlaceOrFd, readPlace } from "./match-copy.ts";
 import {
+  BACKUP,
   CHANGING,
   DUPLICATE,
   isCopyOfActive,
@@ -345,7 +346,7 @@ export class CandidateSearch {
       return Math.abs(ageMs) < TRUNCATION_FOLLOWS_MS ? CHANGING : origin;
     }
     // Outside a blind window, the log was not truncated unseen.
-    if (!mayBeNew && mayBeSlowCopy(file, source)) return DUPLICATE;
+    if (!mayBeNew && mayBeSlowCopy(file, source)) return BACKUP;
     // `cp -p` sets an mtime from before the copy.
     const { size, mtimeNs, birthtimeNs } = file.stats;
     const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;

@@ -82,7 +82,7 @@ export type Origin =
 
 export const NEW: Origin & { readonly kind: "new" } = { kind: "new", head: Buffer.alloc(0) };
 export const DUPLICATE: Origin = { kind: "duplicate" };
-const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
+export const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
 
 /** An unknown file, and the log that it is named after. */

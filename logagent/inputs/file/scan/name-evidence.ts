@@ -66,7 +66,7 @@ export class NameEvidence {
   /** Whether a file from before the last scan is not accounted for. */
   get isBehind(): boolean {
     if (this.#containers.isWaiting) return true;
-    const [oldest] = this.#log.files;
+    const oldest = this.#log.files.values().find((file) => !this.#waitsAsCopy(file));
     return oldest !== undefined && oldest.firstEvent <= this.#scannedEvents;
   }
 
@@ -112,6 +112,7 @@ export class NameEvidence {
       if (isCovered(file) && log.at(file.path) === file) this.#checkUnopened(file);
     for (const found of this.#foundBySearch) this.#accountFor(found);
     this.#foundBySearch = [];
+    // A covered file that is still "named" waits as a possible copy.
     const isNotFound = (file: TrackedFile) => hasSearched && isCovered(file) && file.state !== "named";
     this.#reportMissed((file) => file.state === "deleted" || isNotFound(file));
     log.prune();
@@ -220,17 +221,17 @@ export class NameEvidence {
   /** A matching file that a scan does not open is open already, is ignored, or is no regular file. */
   #checkUnopened(file: TrackedFile): void {
     const { path, lastEvent } = file;
-    // `app2.log` waits for a truncation while it looks like a copy of `app.log`. It may still be a log of its own.
-    const mayBeCopy = this.#streams
-      .path(path)
-      ?.streams.some(({ checkpoint, location }) => checkpoint === undefined && location === "rotated");
-    if (mayBeCopy === true && file.state === "named" && file.arrival === "created" && this.#isOwed(file))
-      return;
+    if (this.#waitsAsCopy(file) && file.arrival === "created" && this.#isOwed(file)) return;
     const isSkipped = this.#context.matches(path) && mayExist(path);
     this.#drain();
     if (file.lastEvent !== lastEvent) return;
     if (isSkipped) this.#log.remove(file);
     else this.#log.loseTrack(file);
+  }
+
+  /** Such a file stays tracked only so that its deletion is reported. Its stream holds the watermark. */
+  #waitsAsCopy({ state, path }: TrackedFile): boolean {
+    return state === "named" && this.#streams.path(path)?.streams.some((one) => one.waitsAsCopy) === true;
   }
 
   /** Each new rotated file stands for one file that the events have lost track of. */

@@ -60,6 +60,8 @@ export class Stream {
   key: string;
   /** The entry's glob matches its file. */
   isMatched = false;
+  /** Its file looks like a copy of another log, as `app2.log` with the header of `app.log` does. Unless a truncation follows, it is shipped later. */
+  waitsAsCopy = false;
   age: Age = UNKNOWN_AGE;
   /** Set if the file existed before an entry with `from: end`, and has no checkpoint yet: its size at that time. */
   skipTo: number | undefined;
