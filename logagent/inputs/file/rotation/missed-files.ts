@@ -48,6 +48,8 @@ const NEW_FILES_MAX = 1_000;
 /** A program that reopens its log on a signal does so this soon after the rotation. */
 const REOPEN_MS = 1_000;
 const PATH_BYTES_MAX = 4_096;
+/** Unlike a log line, it has no spaces, quotes or brackets. */
+const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 /** Services write such files when they start or rotate their log. Docker saves a container's config beside its log. */
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
 /** `app.log.2` or `app.2.log` was probably renamed more than once. */
@@ -307,8 +309,8 @@ export class MissedFiles {
     );
     // The list is empty while it is rewritten.
     if (head === "") return true;
-    const name = basename(head?.split("\n", 1)[0] ?? "");
-    return name !== basename(log) && name.includes(basename(log)) && /^[\w.-]+$/.test(name);
+    const listed = head?.split("\n", 1)[0]?.replace(dirname(log), "") ?? "";
+    return PLAIN_PATH.test(listed) && hasStem(listed, log) && hasOwnDigits(listed, log);
   }
 
   /** Whether a file has the name of another log, or is another log's dated file beside the target of a symlink. */

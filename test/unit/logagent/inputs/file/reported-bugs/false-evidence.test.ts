@@ -288,30 +288,33 @@ test("a PID file that is written together with the next log raises no alarm", as
   assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
 });
 
-test("rotating-file-stream's list of rotated files raises no alarm", async () => {
-  await using log = await open();
-  await log.write();
-  const running = await log.start();
-  renameSync(log.path("app.log"), log.path("20270101-1200-01-app.log"));
-  writeFileSync(log.path("app.log.txt"), "20270101-1200-01-app.log\n");
-  await log.write();
-  await log.fixture.run(running, SETTLED_MS);
-  assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
-});
-
-test("a log that is renamed to the name of rotating-file-stream's list is still reported", async () => {
-  await using log = await open();
-  await log.write();
-  const running = await whileDown(log.fixture, await log.start(), async () => {
-    for (const name of ["app.log.1", "app.log.txt"]) {
-      await sleep(APART_MS);
-      renameSync(log.path("app.log"), log.path(name));
-      await log.write();
-    }
+for (const name of ["20270101-1200-01-app.log", "app-20270101.log", "app.log.2027-01-01T12:00"])
+  test(`rotating-file-stream's list of rotated files raises no alarm: ${name}`, async () => {
+    await using log = await open();
+    await log.write();
+    const running = await log.start();
+    renameSync(log.path("app.log"), log.path(name));
+    writeFileSync(log.path("app.log.txt"), `${name.startsWith("app") ? log.path(name) : name}\n`);
+    await log.write();
+    await log.fixture.run(running, SETTLED_MS);
+    assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
   });
-  await log.fixture.run(running, SETTLED_MS);
-  assert.deepEqual(
-    log.fixture.checkpoints.newestLosses.map(({ reason }) => reason),
-    ["another file may have been at the path"],
-  );
-});
+
+for (const line of ["started", "INFO previous log saved as /var/log/app.log.1", '{"app":1}'])
+  test(`a log that is renamed to the name of rotating-file-stream's list is still reported: ${line}`, async () => {
+    await using log = await open();
+    await log.write();
+    const running = await whileDown(log.fixture, await log.start(), async () => {
+      for (const name of ["app.log.1", "app.log.txt"]) {
+        await sleep(APART_MS);
+        renameSync(log.path("app.log"), log.path(name));
+        await sleep(APART_MS);
+        writeFileSync(log.path("app.log"), `${line}\n${name}\n`);
+      }
+    });
+    await log.fixture.run(running, SETTLED_MS);
+    assert.deepEqual(
+      log.fixture.checkpoints.newestLosses.map(({ reason }) => reason),
+      ["another file may have been at the path"],
+    );
+  });
