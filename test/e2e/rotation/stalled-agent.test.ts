@@ -290,24 +290,24 @@ suite("a log that waits as a possible copy", () => {
     assert.deepEqual((await agent.watermark()).behind, []);
   });
 
-  for (const [kind, isPending] of [
-    ["restart", false],
-    ["final", true],
-    ["once", true],
-  ] as const)
-    test(`is ${isPending ? "" : "not "}waited for by the stop goal "${kind}"`, async (t) => {
+  test("doesn't hold the watermark if it is named like a backup", async (t) => {
+    const agent = await start(t, { before, entries: [{ path: "a.log*" }] });
+    await agent.run("cp a.log a.log.1; sleep 0.02");
+    assert.deepEqual([(await agent.watermark()).behind, agent.lines()], [[], ["header", "1"]]);
+  });
+
+  const shippedByGoal = { restart: [], final: ["header"], once: ["header"] } as const;
+  for (const kind of ["restart", "final", "once"] as const)
+    test(`is left only to a later run: stop goal "${kind}"`, async (t) => {
       let goal: StopGoal | undefined;
       const agent = await start(t, { before, stopGoal: () => goal });
-      const isStopPending = async () => {
-        agent.tasks[0]!.source.catchUp();
-        await agent.run(":");
-        return agent.tasks[0]!.source.catchUp().isPending;
-      };
-      await agent.run("echo header > t; mv t a2.log; sleep 0.02");
+      const { source } = agent.tasks[0]!;
+      await agent.run("echo header > t; mv t a2.log; sleep 2.1");
       goal = { kind, untilMs: Number.POSITIVE_INFINITY };
-      assert.equal(await isStopPending(), isPending);
-      await agent.run("echo 2 >> a2.log");
-      assert.equal(await isStopPending(), false);
+      source.catchUp();
+      await agent.run(":");
+      assert.deepEqual(source.catchUp(), { bytes: 0, isPending: false, errors: [] });
+      assert.deepEqual(agent.lines().slice(2), shippedByGoal[kind]);
     });
 });
 

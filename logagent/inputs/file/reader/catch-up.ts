@@ -54,8 +54,6 @@ export class CatchUp {
   fixTargets(): void {
     const { streams, context } = this.#shipping;
     if (streams.all.some(awaitsScan)) return;
-    // After a restart, the next run ships such a file.
-    if (this.goal.kind !== "restart" && streams.all.some(({ waitsAsCopy }) => waitsAsCopy)) return;
     this.#fixedAtMs = context.deps.clock.monotonicMs();
     this.#targets = new Map(streams.all.map((stream) => [stream, this.#targetOf(stream)]));
   }

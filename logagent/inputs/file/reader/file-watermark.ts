@@ -35,6 +35,7 @@ export class FileWatermark {
     if (this.obstacle !== undefined || this.#streams.all.some(awaitsScan)) return;
     const waiting = new Map<string, Lag>();
     for (const stream of this.#streams.all) {
+      // A file that has waited keeps its own watermark, even if that is undefined.
       const { passed } = this.#waiting.get(stream.key) ?? { passed: this.scanned };
       if (stream.waitsAsCopy)
         waiting.set(stream.key, {

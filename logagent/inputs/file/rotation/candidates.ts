@@ -42,7 +42,6 @@ import {
 } from "./findings.ts";
 import { needsArchive, type PlaceOrFd, readPlace } from "./match-copy.ts";
 import {
-  BACKUP,
   CHANGING,
   DUPLICATE,
   isCopyOfActive,
@@ -340,17 +339,24 @@ export class CandidateSearch {
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
     const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context));
     if (source === undefined) return origin;
+    const mayBeOwnLog = isMatched && !file.name.isAppended;
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
-    if (isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0) {
+    const isEmptyLog = isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0;
+    // If no later run will ship the file, a few duplicates are better than waiting.
+    const isLastRun = (context.deps.stopGoal?.()?.kind ?? "restart") !== "restart";
+    if (isEmptyLog || (mayBeOwnLog && isLastRun && file.stats.size <= REPEAT_BYTES_MAX)) {
       const ageMs = context.deps.clock.wallMs() - msOf(createdNs(file.stats));
       return Math.abs(ageMs) < TRUNCATION_FOLLOWS_MS ? CHANGING : origin;
     }
-    // Outside a blind window, the log was not truncated unseen.
-    if (!mayBeNew && mayBeSlowCopy(file, source)) return BACKUP;
     // `cp -p` sets an mtime from before the copy.
     const { size, mtimeNs, birthtimeNs } = file.stats;
     const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
-    return originOfActiveCopy({ size: Number(size), madeNs }, source, context);
+    // Outside a blind window, the log was not truncated unseen.
+    const ofCopy =
+      !mayBeNew && mayBeSlowCopy(file, source)
+        ? DUPLICATE
+        : originOfActiveCopy({ size: Number(size), madeNs }, source, context);
+    return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */

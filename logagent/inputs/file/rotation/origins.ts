@@ -74,15 +74,18 @@ export type Origin =
       /** The file matches a stream's hashes, but they cover too little to outweigh its doubtful name. */
       readonly startsAlike?: boolean;
     }
-  /** A backup or an unfinished copy of a file that still exists. The original is shipped instead. */
-  | { readonly kind: "duplicate"; readonly isOfActive?: boolean }
+  /**
+   * A backup or an unfinished copy of a file that still exists. The original is shipped instead. `mayBeOwnLog`: the glob matches
+   * it, and its name could be another log's, as `app2.log` could.
+   */
+  | { readonly kind: "duplicate"; readonly isOfActive?: true; readonly mayBeOwnLog?: true }
   /** The file was renamed or is still being written. The next search tries again. */
   | { readonly kind: "changing" }
   | { readonly kind: "unreadable"; readonly problem: Problem; readonly mayBeCopy?: boolean };
 
 export const NEW: Origin & { readonly kind: "new" } = { kind: "new", head: Buffer.alloc(0) };
 export const DUPLICATE: Origin = { kind: "duplicate" };
-export const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
+const BACKUP: Origin = { kind: "duplicate", isOfActive: true };
 export const CHANGING: Origin = { kind: "changing" };
 
 /** An unknown file, and the log that it is named after. */

@@ -55,7 +55,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
     if (origin.kind === "copy") applyCopy(candidate, origin, findings, streams);
     else if (origin.kind === "duplicate") {
       const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
-      const place = { kind: "copying", path, stats, isOfActive: origin.isOfActive === true } as const;
+      const place = { kind: "copying", path, stats, mayBeOwnLog: origin.mayBeOwnLog === true } as const;
       if (match !== undefined) findings.scanResults.set(match.key, { ...match, place });
     } else if (origin.kind === "unreadable" && origin.mayBeCopy === true) {
       findings.racedPaths.add(candidate.logPath);
@@ -364,8 +364,7 @@ function locate(known: Stream | undefined, result: ScanResult, streams: Streams)
   else if (at !== stream.location)
     streams.dispatch(stream.checkpoint, at ? { kind: "located", at } : { kind: "vanished" });
   stream.isMatched = result.isMatched;
-  stream.waitsAsCopy =
-    place.kind === "copying" && place.isOfActive === true && stream.checkpoint === undefined;
+  stream.waitsAsCopy = place.kind === "copying" && place.mayBeOwnLog && stream.checkpoint === undefined;
   stream.age = ageOf(result);
   const isBack = stream.isActive && !wasActive;
   if (isBack && stream.state === "lingering") stream.become("reading", clock.monotonicMs());

@@ -60,7 +60,7 @@ export class Stream {
   key: string;
   /** The entry's glob matches its file. */
   isMatched = false;
-  /** Its file looks like a copy of another log, as `app2.log` with the header of `app.log` does. Unless a truncation follows, it is shipped later. */
+  /** Its file may be a new log or a copy, like an `app2.log` with the header of `app.log`. It is shipped later, unless a truncation follows. */
   waitsAsCopy = false;
   age: Age = UNKNOWN_AGE;
   /** Set if the file existed before an entry with `from: end`, and has no checkpoint yet: its size at that time. */

@@ -56,7 +56,7 @@ function scanResult(
     logPath: LOG_PATH,
     checkpoint: record,
     isMatched: kind === "live",
-    place: { kind, path: `/log/${key}`, stats: { ...STATS, ...stats } },
+    place: { kind, path: `/log/${key}`, stats: { ...STATS, ...stats }, mayBeOwnLog: false },
   };
 }
 
