@@ -16,7 +16,7 @@ export const benchmark: Benchmark = async (context) => {
       await leanLoad(port, PUTS, (sent) => sent < PUTS.requests.length);
       const put = await measureLoad(cluster, PUTS, ms);
       const range = await measureLoad(cluster, RANGES, ms);
-      return { put: put.cpuRate, range: range.cpuRate };
+      return { put, range };
     });
     const fleet = await ourStore(context, layout, (cluster) => runFleet(cluster, AGENTS));
     return async () => ({ ...(await requests()), kilobytes: (await fleet()).kilobytes });

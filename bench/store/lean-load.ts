@@ -9,8 +9,6 @@ export interface Load {
   readonly method: string;
   /** Sent round-robin. */
   readonly requests: readonly Uint8Array[];
-  /** Each caller keeps one stream open. */
-  readonly isStream?: boolean;
 }
 
 const KEYS = numberedKeys(10_000);
@@ -26,7 +24,7 @@ export const RANGES: Load = {
 /** Keeps 100 requests in flight on each of 10 connections while `shouldContinue`. Returns the count. Throws if one fails. */
 export async function leanLoad(
   port: number,
-  { method, requests, isStream }: Load,
+  { method, requests }: Load,
   shouldContinue: (sent: number) => boolean,
 ): Promise<number> {
   using clients = new DisposableStack();
@@ -35,10 +33,9 @@ export async function leanLoad(
     new Promise<void>((resolve, reject) => {
       const fail = () => reject(new Error(`${method} has failed after ${sent} requests`));
       const unary = { onEnd: (hadResponse: boolean) => (hadResponse ? next() : fail()) };
-      const stream = isStream ? client.open(method, { onMessage: next, onEnd: fail }) : undefined;
       function next(): void {
         if (shouldContinue(sent))
-          client.send(stream ?? client.open(method, unary), requests[sent++ % requests.length]!, !isStream);
+          client.send(client.open(method, unary), requests[sent++ % requests.length]!, true);
         else resolve();
       }
       next();
@@ -52,21 +49,14 @@ export async function leanLoad(
   return sent;
 }
 
-/** Warms up for `ms / 2`, then measures for `ms`. Returns requests per second, and per CPU second of the store. */
-export async function measureLoad(
-  cluster: Cluster,
-  load: Load,
-  ms: number,
-): Promise<{ readonly rate: number; readonly cpuRate: number }> {
+/** Warms up for `ms / 2`, then measures for `ms`. Returns the requests per CPU second of the store. */
+export async function measureLoad(cluster: Cluster, load: Load, ms: number): Promise<number> {
   const { port } = await cluster.leader();
   const runUntil = (endMs: number) => leanLoad(port, load, () => performance.now() < endMs);
   await runUntil(performance.now() + ms / 2);
-  const [startMs, startCpu] = [performance.now(), cluster.cpuSeconds];
-  const count = await runUntil(startMs + ms);
-  return {
-    rate: (count * 1000) / (performance.now() - startMs),
-    cpuRate: count / (cluster.cpuSeconds - startCpu),
-  };
+  const startCpu = cluster.cpuSeconds;
+  const count = await runUntil(performance.now() + ms);
+  return count / (cluster.cpuSeconds - startCpu);
 }
 
 export function putOf(key: string, value: Buffer): Buffer {

@@ -7,9 +7,9 @@ import { eventually, run, startProcess, temporaryFolder } from "../support/proce
 const RUNNER = join(import.meta.dirname, "../../bench/run.ts");
 
 for (const [args, code, expected] of [
-  [["--help"], 0, /store-lean/],
+  [["--help"], 0, /store-transport/],
   [["--quik"], 2, /Did you mean --quick/],
-  [["store-lean", "nope", "--quick"], 2, /no benchmark "nope"/],
+  [["store-transport", "nope", "--quick"], 2, /no benchmark "nope"/],
   [["--quick", "--rounds", "0"], 2, /whole number/],
 ] as const)
   test(`npm run bench -- ${args.join(" ")} starts nothing, and says why`, async () => {
@@ -29,7 +29,7 @@ test("npm run bench rejects a missing peer script before it measures anything", 
 test("npm run bench removes its files when it is interrupted", async () => {
   const folder = temporaryFolder();
   const ours = () => readdirSync(folder).filter((name) => name.startsWith("logagent-"));
-  await using runner = await startProcess(process.execPath, [RUNNER, "store-lean", "--quick"], {
+  await using runner = await startProcess(process.execPath, [RUNNER, "store-transport", "--quick"], {
     env: { TMPDIR: folder },
   });
   await eventually(() => assert.notDeepEqual(ours(), []), { timeoutMs: 60_000 });
