@@ -31,7 +31,7 @@ export const benchmark: Benchmark = async (context) => {
   });
   const rate = { unit: "per CPU second", better: "more" } as const;
   return [
-    { work: "durable puts of 256 bytes", ...rate, ...versus("put") },
+    { work: "durable puts of 256 bytes", ...rate, ...versus("put"), goal: { value: 100_000 } },
     { work: "linearizable reads", ...rate, ...versus("range") },
     { work: "memory per agent, with 2,000 agents", unit: "KB", better: "less", ...versus("kilobytes") },
   ];

@@ -1,5 +1,5 @@
 // The floor for a loaded agent: the system calls and native code that its guarantees require, with almost no
-// JavaScript. At the agent's intervals it stats each file, verifies its first and last known bytes, and reads,
+// JavaScript. At the agent's eager interval it stats each file, verifies its first and last known bytes, and reads,
 // compresses and sends the new data. Once a second it lists the files and checkpoints the offsets. It does no framing
 // or encoding.
 // Arguments: the folder, the port of a server on 127.0.0.1, and the seconds to run.
