@@ -8,6 +8,7 @@ import { agentConfigSchema } from "../../../conf/agent/config.ts";
 import { parseAgentConfig } from "../../../conf/agent/load.ts";
 import { parseCollectConfig } from "../../../conf/collect/parse-config.ts";
 import { entryChecks } from "../../../logagent/control/config/entry-checks.ts";
+import { compileAllowList } from "../../../logagent/files/open.ts";
 import { root } from "../../../scripts/build/dependency-cache.js";
 import { collectConfigsIn, FILE_KINDS, type FileKind, schemaError } from "../scripts/generate/validators.ts";
 
@@ -30,6 +31,16 @@ test("the manual has examples of each config file", () => {
   const examples = pages.flatMap((one) => one.examples);
   for (const kind of FILE_KINDS) assert.ok(examples.filter((one) => one.kind === kind).length > 1, kind);
 });
+
+for (const page of ["README.md", "docs/guides/rollouts.md"])
+  test(`the agent of the tutorial in ${page} may read the rotated files of its log`, () => {
+    const text = readFileSync(path.join(root, page), "utf8");
+    const [, names] = /allow: \[["']\$PWD.*\/(.+?)["']\]/.exec(text) ?? [];
+    assert.ok(names !== undefined);
+    const { allows } = compileAllowList([`/logs/${names}`]);
+    for (const name of ["app.log", "app.log.1", "app.log.2.gz", "app.log-20270101"])
+      assert.ok(allows(`/logs/${name}`), name);
+  });
 
 for (const { page, examples } of pages)
   test(`the config examples in ${page} are valid, and cause no warnings`, () => {
