@@ -6,7 +6,7 @@ import { configOfSink, sinkNames } from "../../../conf/agent/sinks.ts";
 import type { AgentInstance } from "../../../conf/diagnostics/agent-status.ts";
 import { type Condition, problem } from "../../../conf/diagnostics/problems.ts";
 import { clientIdOf } from "../../../kafka/options.ts";
-import type { TaskStatus } from "../../inputs/task.ts";
+import { addCounts, type TaskStatus } from "../../inputs/task.ts";
 import type { MemoryLimit } from "../../runtime/memory/memory-limit.ts";
 import type { Collector } from "../collector.ts";
 import { listRules, variablesOf } from "../config/entry-checks.ts";
@@ -97,7 +97,7 @@ export class AgentMonitor implements AsyncDisposable {
       ...this.#throttled(),
       ...this.#slowSink.sample(tasks, sinks),
       ...this.#silence.sample({
-        linesAcked: sinks.linesAcked,
+        linesAcked: tasks.reduce(addCounts, this.view.countsWithoutTask()).linesAcked,
         digest: watcher.state.applied?.digest,
         atMs: clock.monotonicMs(),
       }),
