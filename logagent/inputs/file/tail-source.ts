@@ -127,11 +127,8 @@ export class TailSource {
       }
       case "name": {
         const files = this.streams.filesAt(hint.path);
-        const isLogDeleted = hint.change === "deleted" && (hint.isFolder === true || files.length > 0);
-        const isPolled = pollNow([
-          ...files,
-          ...(isLogDeleted ? [] : this.#warnOfCopy(dirname(hint.path), nowMs)),
-        ]);
+        const mayBeCopied = pacing.mayBeCopy(hint, files) ? this.#warnOfCopy(dirname(hint.path), nowMs) : [];
+        const isPolled = pollNow([...files, ...mayBeCopied]);
         // A program that starts may create the target of a link that exists already.
         const mayBeLog =
           files.length > 0 ||

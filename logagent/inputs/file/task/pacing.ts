@@ -6,6 +6,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { type ContainerFormat, containerFormat } from "../../../../conf/collect/containers.ts";
 import type { FlushSchedule } from "../../../outputs/flush-schedule.ts";
 import { SMALL_CHUNK_BYTES } from "../../shared/chunk-pool.ts";
+import type { NameHint } from "../discovery/watcher.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import { nextPollMs, POLL_IDLE_AFTER_MS, POLL_IDLE_MS, POLL_MS } from "../registry/poll-schedule.ts";
 
@@ -36,6 +37,8 @@ export class Pacing {
   readonly #warnings = new Map<string, { atMs: number; readonly walkedAtMs: number }>();
   /** When the last of those warnings expires. */
   #warnedUntilMs = 0;
+  /** The cookie of the last rename that began in a watched directory. */
+  #lastRename: number | undefined;
   readonly #jobStartedAtMs = new WeakMap<OpenFile, number>();
   readonly #isLinked = new WeakMap<OpenFile, boolean>();
 
@@ -113,6 +116,25 @@ export class Pacing {
   written(file: OpenFile, nowMs: number): boolean {
     if (this.isSilent(file, nowMs)) this.resumed(file, nowMs);
     return this.readsAtOnce(file, nowMs);
+  }
+
+  /**
+   * Call this at each event for a name, with the open files of that path. Returns whether a copy of a log may have got the name.
+   * No step of a rotation by rename makes one.
+   */
+  mayBeCopy({ change, cookie }: NameHint, atPath: readonly OpenFile[]): boolean {
+    switch (change) {
+      case "deleted":
+        return false;
+      case "moved-from":
+        this.#lastRename = cookie;
+        return false;
+      case "moved-to":
+        return cookie !== this.#lastRename;
+      default:
+        // A new file at the path of a written log is that log's next file.
+        return !atPath.some(({ grownAtMs, openedAtMs }) => grownAtMs > openedAtMs);
+    }
   }
 
   /**

@@ -409,6 +409,31 @@ suite("the warning of a copy", () => {
     });
   }
 
+  test("does not come when a log next to it is rotated by rename [slow]", async () => {
+    const before: Options["before"] = ({ fixture }) => {
+      for (const name of ["b.log.1", "b.log.2"]) writeFileSync(fixture.path(name), "");
+      backdate(fixture.path("."));
+    };
+    await using agent = await steady({ neighbors: ["b.log"], before });
+    const other = agent.fixture.path("b.log");
+    rmSync(`${other}.2`);
+    renameSync(`${other}.1`, `${other}.2`);
+    renameSync(other, `${other}.1`);
+    writeFileSync(other, "");
+    await agent.untilNextSecond(1_000);
+    assert.equal(await agent.readsAtOnce(), false);
+  });
+
+  test("comes when a copy is moved in from a directory without a watch [slow]", async () => {
+    await using agent = await steady({ before: makeOldFolders });
+    const elsewhere = agent.fixture.path("old/logs/copy");
+    copyFileSync(agent.log, elsewhere);
+    assert.equal(await agent.readsAtOnce(), false);
+    await agent.untilNextSecond();
+    renameSync(elsewhere, `${agent.log}.1`);
+    assert.equal(await agent.readsAtOnce(), true);
+  });
+
   test("comes from a subdirectory soon after a silent log resumes", async () => {
     await using agent = await steady({ before: makeOldFolders });
     await agent.run(1_000);
