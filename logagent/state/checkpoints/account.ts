@@ -35,6 +35,10 @@ export function newAccount(seen: number, offset: number): FileAccount {
   return { ...ZERO_ACCOUNT, seen: seen - offset };
 }
 
+export function isSameAccount(a: FileAccount, b: FileAccount): boolean {
+  return COUNTERS.every((counter) => a[counter] === b[counter]);
+}
+
 /** Format version 1 has no accounts, so assume that the file was read from the start. */
 export function accountFromV1({
   seen,

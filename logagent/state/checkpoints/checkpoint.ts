@@ -1,7 +1,7 @@
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { Random } from "../../../base/random.ts";
 import type { LinePosition } from "../../pipeline/framing/types.ts";
-import type { FileAccount } from "./account.ts";
+import { type FileAccount, isSameAccount } from "./account.ts";
 
 /** A hash over `length` bytes: the first 64 bits of SHA-256, in hex. Length 0 matches everything. */
 export interface BytesHash {
@@ -356,6 +356,8 @@ export function applyChanges(checkpoint: Checkpoint, changes: CheckpointChanges)
   for (const field in changes) {
     const value = changes[field as keyof Checkpoint];
     if (fields[field] === value) continue;
+    // Otherwise each search would leave one old account per file for a full GC.
+    if (field === "account" && isSameAccount(checkpoint.account, value as FileAccount)) continue;
     fields[field] = value;
     needsWrite ||= field !== "account" && field !== "seenAtMs" && field !== "writtenAtMs";
   }
