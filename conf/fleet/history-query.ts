@@ -17,8 +17,12 @@ const count = z.int().min(0);
 const byteRange = z.object({ sink: z.string(), file: z.string(), path: z.string(), from: count, to: count });
 
 const querySchema = z.discriminatedUnion("kind", [
-  /** What was delivered in a time range, for the files whose IDs sort after `after`. */
-  selectionSchema.extend({ kind: z.literal("deliveries"), after: z.string() }),
+  /** What was delivered in a time range, for the files whose IDs sort after `after`. `logctl` reads the cluster `clusterId`. */
+  selectionSchema.extend({
+    kind: z.literal("deliveries"),
+    after: z.string(),
+    clusterId: z.string().optional(),
+  }),
   /** The unmerged segments of a byte range. */
   byteRange.extend({ kind: z.literal("segments") }),
   /** The keys (see segment.ts) of the records that the current rules make of a byte range. */

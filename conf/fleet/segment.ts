@@ -27,8 +27,13 @@ export const segmentSchema = z.object({
   rejected: count,
   /** The segment is not in the delivery log, and was counted from the file, with rules that may have changed since. */
   isRecounted: z.boolean().optional(),
-  /** Why its records can't be counted: `gap` if the delivery log lacks it, or `no-headers`. Newer agents may have more codes. */
+  /**
+   * Why its records can't be counted: `gap` if the delivery log lacks it, `no-headers`, or `other-destination`. Newer agents
+   * may have more codes.
+   */
   unknown: z.string().optional(),
+  /** With `other-destination`: what has acknowledged the records, in words. */
+  destination: z.string().optional(),
 });
 
 export type Segment = Readonly<z.output<typeof segmentSchema>>;
@@ -81,6 +86,7 @@ export function canMerge(first: Segment, second: Segment): boolean {
   return (
     first.to === second.from &&
     first.unknown === second.unknown &&
+    first.destination === second.destination &&
     first.topics.length === second.topics.length &&
     first.topics.every((topic, index) => topic === second.topics[index])
   );

@@ -11,6 +11,14 @@ const pinSchema = z.object({ clusterId: z.string(), brokers: z.array(z.string())
 
 type Pin = z.output<typeof pinSchema>;
 
+interface PinDeps {
+  readonly logger: Logger;
+  /** Called when the pin moves to another cluster. */
+  readonly onReplaced: () => void;
+  /** Called at least once for each accepted cluster, before a connection to it is used. */
+  readonly onAdopted?: ((clusterId: string) => void) | undefined;
+}
+
 /**
  * Pins the cluster id, because addresses get reused and another cluster would accept and acknowledge our lines. The
  * first cluster that responds at one of `sink.brokers` is trusted, and its id is saved to a file.
@@ -21,20 +29,18 @@ export class ClusterPin {
   readonly #options: KafkaOptions;
   readonly #logger: Logger;
   readonly #onReplaced: () => void;
+  readonly #onAdopted: ((clusterId: string) => void) | undefined;
   readonly #file: VersionedFile<Pin> | undefined;
   #id: string | undefined;
   /** `#id` was written to the file. Only then does a missing file mean that an operator removed it. */
   #isSaved = false;
 
-  /** `onReplaced` is called when the pin moves to another cluster. */
-  constructor(
-    options: KafkaOptions,
-    { logger, onReplaced }: { readonly logger: Logger; readonly onReplaced: () => void },
-  ) {
+  constructor(options: KafkaOptions, { logger, onReplaced, onAdopted }: PinDeps) {
     const { clusterFile: path, clusterId } = options;
     this.#options = options;
     this.#logger = logger;
     this.#onReplaced = onReplaced;
+    this.#onAdopted = onAdopted;
     this.#file = path === undefined ? undefined : pinFile(path);
     this.#id = clusterId === "auto" || clusterId === "any" ? undefined : clusterId;
   }
@@ -71,6 +77,7 @@ export class ClusterPin {
     const before = this.#id;
     this.#id = clusterId;
     this.#isSaved = false;
+    this.#onAdopted?.(clusterId);
     if (before !== undefined && before !== clusterId) {
       this.#logger.warn({ clusterId, before }, "switched to a different Kafka cluster");
       this.#onReplaced();

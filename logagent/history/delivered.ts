@@ -11,6 +11,7 @@ import type { Checkpoint } from "../state/checkpoints/checkpoint.ts";
 import { idRangesOf, streamIdOf } from "../state/checkpoints/stream-ids.ts";
 import type { FileSegment } from "../state/deliveries/segment-codec.ts";
 import { readLosses } from "../state/losses/read-losses.ts";
+import { otherDestinationAt } from "./other-destination.ts";
 import { recordKeys } from "./read-records.ts";
 import { type Progress, reconciled } from "./reconcile.ts";
 import { findStored } from "./stored-files.ts";
@@ -27,10 +28,10 @@ export interface Delivered {
 /** What was read in a time range, for the files whose IDs sort after `after`. */
 export async function deliveredFiles(
   runtime: SinkRuntime,
-  selection: Selection & { readonly after?: string },
+  selection: Selection & { readonly after?: string; readonly clusterId?: string | undefined },
   options: Abortable,
 ): Promise<Delivered> {
-  const { sinceMs, untilMs, after = "" } = selection;
+  const { sinceMs, untilMs, after = "", clusterId } = selection;
   const isWanted = pathMatcher(selection.path);
   const files = new Map<string, DeliveredFile>();
   const fileOf = (id: string, path: string) =>
@@ -40,8 +41,14 @@ export async function deliveredFiles(
     { ...options, isWanted: (id) => id > after },
     (one) => {
       const { file, path } = one;
-      const segment = sharedSegment(one);
-      if (segment.lastMs < sinceMs || segment.firstMs >= untilMs || !isWanted(path)) return;
+      if (one.lastMs < sinceMs || one.firstMs >= untilMs || !isWanted(path)) return;
+      // A gap can span a change of the destination. Its recount can confirm it, and never reports it as missing.
+      const destination =
+        one.unknown === "gap" ? undefined : otherDestinationAt(runtime, { readAtMs: one.firstMs, clusterId });
+      const segment = {
+        ...sharedSegment(one),
+        ...(destination && { unknown: "other-destination", destination }),
+      };
       const { segments } = fileOf(file, path);
       const last = segments.at(-1);
       const isNext = last !== undefined && canMerge(last, segment) && last.unknown !== "gap";

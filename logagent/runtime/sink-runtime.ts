@@ -111,10 +111,20 @@ export async function openSinkRuntime(config: AgentConfig, deps: SinkRuntimeDeps
   );
   // Only requests through the store read the log.
   const deliveries = isStandalone(config) ? undefined : await DeliveryLog.beside(checkpoints, common);
+  const { type, path, brokers } = config.sink;
+  if (type === "file") deliveries?.setDestination({ type, path });
+  if (type === "stdout") deliveries?.setDestination({ type });
+  const onCluster = (clusterId: string) => deliveries?.setDestination({ type: "kafka", clusterId, brokers });
   const scanned = new Map<string, SourceContext>();
   const meter = new VolumeMeter(clock);
   const flush = new FlushSchedule(clock, config.flushIntervalMs);
-  const output = platform.openOutput(sinkOptionsOf(config), { ...common, observer, variables, flush });
+  const output = platform.openOutput(sinkOptionsOf(config), {
+    ...common,
+    observer,
+    variables,
+    flush,
+    onCluster,
+  });
   const sink = resources.use(output.sink);
   const chunks = new ChunkPool(Math.min(CHUNK_POOL_BYTES, config.memory.maxInFlightBytes));
   const owners = new PathOwners(name, dataPath(config.dataDir, "podVolumes"));

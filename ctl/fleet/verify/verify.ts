@@ -9,6 +9,7 @@
  */
 import { getOrCompute } from "../../../base/memoize.ts";
 import { decodeOffsets } from "../../../base/offset-list.ts";
+import { counted } from "../../../base/text/format.ts";
 import type { DeliveredFile } from "../../../conf/fleet/history-query.ts";
 import { pathMatcher, type Selection } from "../../../conf/fleet/replay.ts";
 import { checksumOfKeys, type Segment } from "../../../conf/fleet/segment.ts";
@@ -44,6 +45,7 @@ const PAGES_MAX = 1_000;
 const UNCOUNTABLE = new Map([
   ["gap", "the delivery log has a gap here, and the agent cannot count the records from the file"],
   ["no-headers", 'the entry has "headers": false'],
+  ["other-destination", "the records went to another destination"],
 ]);
 const STRANGERS_MAX = 1_000;
 const STRANGER = "it has records in these topics, but its agent is offline, so it may be in the group";
@@ -170,6 +172,7 @@ class Verifier {
           kind: "deliveries",
           ...this.#selection,
           after: delivered.at(-1)?.id ?? "",
+          clusterId,
         });
         if ((page.clusterId ?? clusterId) !== clusterId)
           return failed(
@@ -189,6 +192,7 @@ class Verifier {
     } catch (error) {
       return failed(noResponseReason(error));
     }
+    host.unknown.push(...otherDestinations(delivered));
     const checks = delivered.flatMap((one) => {
       const file = newFileReport(one);
       host.files.push(file);
@@ -232,13 +236,13 @@ class Verifier {
     const { file, tally } = check;
     const { from, to, firstMs, rejected, isRecounted } = tally.segment;
     addCounts(check);
-    const counted = rangesByCounts(tally);
+    const byCounts = rangesByCounts(tally);
     const isSettled =
-      !counted.hasExtraRecords &&
-      counted.ranges.every(({ isExact, topics }) => isExact && topics.length === 1);
-    const exact = isSettled ? counted.ranges : await this.#exactRanges(check);
-    const reasons = new Set(exact === undefined && counted.hasExtraRecords ? [EXTRA_RECORDS] : []);
-    const ranges = exact ?? counted.ranges;
+      !byCounts.hasExtraRecords &&
+      byCounts.ranges.every(({ isExact, topics }) => isExact && topics.length === 1);
+    const exact = isSettled ? byCounts.ranges : await this.#exactRanges(check);
+    const reasons = new Set(exact === undefined && byCounts.hasExtraRecords ? [EXTRA_RECORDS] : []);
+    const ranges = exact ?? byCounts.ranges;
     // The delivery log counts the rejected records, but does not name them.
     const lacksOnlyRejected = recordsIn(ranges) <= rejected;
     file.rejected += exact === undefined ? rejected : Math.min(rejected, recordsIn(exact));
@@ -294,10 +298,23 @@ class Verifier {
   }
 }
 
+/** A sentence for each other destination that has got records of the range. */
+function otherDestinations(files: readonly DeliveredFile[]): readonly string[] {
+  const segments = files
+    .flatMap((file) => file.segments)
+    .filter(({ unknown, records }) => unknown === "other-destination" && records > 0);
+  return [...Map.groupBy(segments, ({ destination }) => destination)].map(([destination, some]) => {
+    // Rounded up, so that a range that starts at this time has none of them.
+    const until = timeText(some.reduce((ms, { lastMs }) => Math.max(ms, lastMs), 0) + 1000);
+    return `not checked: ${counted(recordsIn(some), "record")} that went to ${destination} until ${until}. To leave them out, use --since ${until}`;
+  });
+}
+
 /** The checks for the segments that can be counted. The others are reported. */
 function checksOf(owner: Omit<Check, "tally">, segments: readonly Segment[]): Check[] {
   return segments.flatMap((segment) => {
     const { from, to, unknown } = segment;
+    if (unknown === "other-destination" && segment.records === 0) return [];
     if (unknown === undefined) return { ...owner, tally: new Tally(owner.file.id, segment) };
     owner.file.unknown.push({ from, to, reason: UNCOUNTABLE.get(unknown) ?? unknown });
     return [];

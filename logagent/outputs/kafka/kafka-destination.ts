@@ -61,7 +61,7 @@ export class KafkaDestination implements Destination {
     const context = {
       deps,
       dialer: new Dialer(options, deps),
-      pin: new ClusterPin(options, { logger: deps.logger, onReplaced }),
+      pin: new ClusterPin(options, { logger: deps.logger, onReplaced, onAdopted: deps.onCluster }),
     };
     this.#cluster = new Cluster(options.brokers, context);
     if (options.idempotent)

@@ -38,6 +38,7 @@ export class KafkajsDestination implements Destination {
   readonly #closing = new AbortController();
   readonly #admin = new SharedPromise(() => this.#connectAdmin());
   readonly #producers = new Map<string, SharedPromise<Producer>>();
+  #clusterId: string | undefined;
 
   constructor(options: KafkaOptions, deps: SinkDeps) {
     this.#options = options;
@@ -60,6 +61,9 @@ export class KafkajsDestination implements Destination {
 
   async describe(topic: string): Promise<TopicInfo> {
     const partitions = await this.#withAdmin(`Cannot get the metadata of topic ${topic}`, async (admin) => {
+      // Only once, because kafkajs fetches the metadata of all topics for it. A cluster without an ID returns null.
+      this.#clusterId ??= (await admin.describeCluster()).clusterId ?? "";
+      this.#deps.onCluster?.(this.#clusterId);
       try {
         return await partitionsOf(admin, topic);
       } catch (error) {

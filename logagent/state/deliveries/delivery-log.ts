@@ -9,6 +9,7 @@ import { canMerge, merged, withheldOf } from "../../../conf/fleet/segment.ts";
 import type { Delivery } from "../../outputs/output.ts";
 import type { CheckpointStore } from "../checkpoints/checkpoint-store.ts";
 import { hasShipped } from "../checkpoints/stream-ids.ts";
+import { DestinationLog, type LoggedDestination } from "./destination-log.ts";
 import { appendText, readLines, readRange, readText } from "./log-files.ts";
 import {
   decodeHeader,
@@ -27,6 +28,7 @@ const PREVIOUS = "deliveries.previous.jsonl";
 /** The segments that are not in the log yet. */
 const RECENT = "deliveries.recent.jsonl";
 const SELECTIONS = "selections.json";
+const DESTINATIONS = "destinations.json";
 const SENT = "deliveries.sent.jsonl";
 /** The log is rotated at this size, and one previous file is kept. */
 const FILE_BYTES_MAX = 16 * 1024 * 1024;
@@ -81,6 +83,7 @@ export interface DeliveryLogReader extends Disposable {
  */
 export class DeliveryLog {
   readonly selections: SelectionLog;
+  readonly destinations: DestinationLog;
   readonly #options: DeliveryLogOptions;
   /** By file ID. */
   readonly #open = new Map<string, OpenSegment>();
@@ -91,6 +94,8 @@ export class DeliveryLog {
   /** When each file begins. Undefined if it doesn't exist. */
   #previousSinceMs: number | undefined;
   #sinceMs: number;
+  /** The acknowledged lines were read before this time. */
+  #ackedUntilMs: number;
   /** The length of the current file, without a write that is in progress. */
   #bytes = 0;
   /** Until the files of earlier runs are read, nothing is written. */
@@ -105,6 +110,8 @@ export class DeliveryLog {
     this.#options = options;
     this.#sent = new SentSegments(disk, join(folder, SENT));
     this.selections = new SelectionLog(disk, join(folder, SELECTIONS));
+    this.destinations = new DestinationLog(disk, join(folder, DESTINATIONS));
+    this.#ackedUntilMs = Math.floor(clock.wallMs());
     this.#sinceMs = hasCheckpoints ? clock.wallMs() : 0;
   }
 
@@ -166,12 +173,20 @@ export class DeliveryLog {
    */
   add(segment: FileSegment, entry?: FileEntry): void {
     this.#isDirty = true;
+    this.#ackedUntilMs = Math.max(this.#ackedUntilMs, segment.lastMs + 1);
     this.#addCommitted(this.#sent.acknowledged(segment));
     const last = this.#open.get(segment.file);
     const extendsLast = last !== undefined && last.entry === entry && fitsInto(last.segment, segment);
     if (last !== undefined && !extendsLast) this.#closed.push(last.segment);
     const open = extendsLast ? merged(last.segment, segment) : segment;
     this.#open.set(segment.file, { segment: open, entry, line: undefined });
+  }
+
+  /** Call this before the destination acknowledges a line. It also gets the lines that are read already, and still wait. */
+  setDestination(destination: LoggedDestination): void {
+    if (!this.destinations.add({ sinceMs: this.#ackedUntilMs, destination })) return;
+    this.closeSegments();
+    this.#isDirty = true;
   }
 
   /** Resolves when the segments that were prepared for a transaction would survive a kill. Never rejects. */
@@ -198,6 +213,7 @@ export class DeliveryLog {
       if (!this.#isLoaded) await this.#load();
       const closed = this.#closed.length;
       await this.selections.flush();
+      await this.destinations.flush();
       await this.#append(closed);
       const text = recent.map(lineOf).join("");
       await writeFileAtomically(disk, join(folder, RECENT), Buffer.from(text));
@@ -261,18 +277,20 @@ export class DeliveryLog {
   /** Puts the files of earlier runs before what is in memory. Throws disk errors, and changes nothing then. */
   async #load(): Promise<void> {
     const { folder, disk, offsetOf } = this.#options;
-    const [previous, current, recentText, sent, selections] = await Promise.all([
+    const [previous, current, recentText, sent, selections, destinations] = await Promise.all([
       inspect(disk, join(folder, PREVIOUS)),
       inspect(disk, join(folder, CURRENT), TAIL_BYTES),
       readText(disk, join(folder, RECENT)),
       readText(disk, join(folder, SENT)),
       readText(disk, join(folder, SELECTIONS)),
+      readText(disk, join(folder, DESTINATIONS)),
     ]);
     // A flush and a read may load at the same time.
     if (this.#isLoaded) return;
     this.#isLoaded = true;
     this.#sent.restore(sent);
     this.selections.restore(selections);
+    this.destinations.restore(destinations);
     if (current === undefined) return;
     const recent = decodeSegments(recentText);
     this.#closed = [...recent, ...this.#closed];

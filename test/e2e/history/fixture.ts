@@ -71,7 +71,16 @@ export async function startFleet() {
       };
       const verify = (...args: string[]) =>
         json("verify", "--host", ip, "--since", "1h", "--brokers", `${brokers}`, ...args);
-      return { ...agent, ip, collect, drained, verify };
+      /** Restarts the agent with another `sink` section, and the same data directory. */
+      const changeSink = async (other: object) => {
+        await agent.running().stop();
+        const before = JSON.parse(readFileSync(agent.configFile, "utf8"));
+        writeFileSync(agent.configFile, JSON.stringify({ ...before, sink: other }));
+        await agent.restart();
+        // This also waits until the agent has registered.
+        await drained();
+      };
+      return { ...agent, ip, collect, drained, verify, changeSink };
     },
     /** Recreates a topic with some of its records, as if a broker had lost the others. */
     async keepOnly(topic: string, kept: readonly ConsumedRecord[], options: TopicOptions = {}) {

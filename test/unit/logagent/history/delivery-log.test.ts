@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { appendFileSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
@@ -353,3 +353,44 @@ for (const name of ["deliveries.jsonl", "deliveries.recent.jsonl"])
       ],
     });
   });
+
+const STDOUT = { type: "stdout" } as const;
+const cluster = (clusterId: string) => ({ type: "kafka" as const, clusterId, brokers: ["kafka:9092"] });
+
+test("a destination gets the lines that the previous one has not acknowledged, also after a restart", async () => {
+  const { time, open } = fixture();
+  const first = await open();
+  first.setDestination(STDOUT);
+  first.add(segment(0, 10));
+  await first.flush();
+  time.nowMs = 5_000;
+  const second = await open(true);
+  time.nowMs = 15_000;
+  second.setDestination(cluster("a"));
+  second.add(segment(10, 20));
+  time.nowMs = 25_000;
+  second.setDestination(cluster("b"));
+  second.add(segment(20, 30));
+  await second.flush();
+
+  const third = await open(true);
+  using reader = await third.read(() => undefined);
+  assert.deepEqual(
+    (await collected(reader.segments())).map(({ firstMs }) => third.destinations.at(firstMs)),
+    [STDOUT, cluster("a"), cluster("b")],
+  );
+});
+
+test("lines without a logged destination belong to the first one that is known", async () => {
+  const { folder, time, open } = fixture();
+  writeFileSync(path.join(folder, "destinations.json"), "{damaged");
+  time.nowMs = 5_000;
+  const log = await open(true);
+  assert.equal(log.destinations.at(0), undefined);
+  log.setDestination(STDOUT);
+  await log.flush();
+  time.nowMs = 9_000;
+  const next = await open(true);
+  next.setDestination(cluster("a"));
+  assert.deepEqual(next.destinations.at(0), STDOUT);
+});

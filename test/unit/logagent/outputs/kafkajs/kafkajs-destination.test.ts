@@ -64,6 +64,7 @@ class FakeBrokers implements Disposable {
     const client = this.#client(this.admins);
     return {
       ...client,
+      describeCluster: async () => ({ clusterId: "fake" }),
       fetchTopicMetadata: async ({ topics: [topic = ""] }: { readonly topics: readonly string[] }) => {
         await this.onMetadata?.();
         await new Promise((resolve) => setImmediate(resolve));
