@@ -1342,7 +1342,7 @@ const FLEET = {
       "The agent has recorded a [loss](../guides/delivery.md) that is neither withdrawn nor acknowledged. After 24 hours this is a note.",
     message: loss,
     advice:
-      "run logagent audit --config /etc/logagent/agent.yaml on the host to list the lost byte ranges; to accept the loss, run logctl watermark --host AGENT --acknowledge REASON",
+      "run logagent audit --config FILE on the host, with the agent's config, to list the lost byte ranges; to accept the loss, run logctl watermark --host AGENT --acknowledge REASON",
   },
   "file-truncated": {
     severity: "note",
