@@ -10,7 +10,8 @@ import { refusedRotatedFiles } from "../../doctor/facts/rotated.ts";
 import { DirectoryCache } from "../../files/directory-cache.ts";
 import { rotatedMatcher } from "../../files/glob-walk.ts";
 import { MountTable } from "../../files/mounts.ts";
-import { inspect } from "../../inputs/file/commands/inspect.ts";
+import { openProblem } from "../../files/open.ts";
+import { type Inspection, inspect } from "../../inputs/file/commands/inspect.ts";
 import { ambiguousProblem, howToShip } from "../../inputs/file/public.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
@@ -104,7 +105,8 @@ async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: 
     entries = agent.entries.filter(isFileEntry);
     const byEntry = Map.groupBy(checkpoints, ({ entry }) => entry);
     for (const entry of entries.filter(readsHostFiles)) {
-      const { unclear, missed } = await inspect(entry, agent.deps);
+      const { steps, unclear, missed } = await inspect(entry, agent.deps);
+      warnOfBlockedLogs(steps, agent.deps);
       unshipped.push(...messagesOf(unclear.map(ambiguousProblem)));
       const forbidden = await outsideAllow(entry, byEntry.get(entry.path) ?? [], agent.deps);
       for (const path of forbidden)
@@ -121,6 +123,18 @@ async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: 
     printNote(`warning: cannot search the log directories for missed files: ${errorMessage(error)}`);
   }
   return { entries, unshipped };
+}
+
+/** No row shows that `allow` blocks a file. Its lines are still on disk, so the audit doesn't fail. */
+function warnOfBlockedLogs(steps: Inspection["steps"], { allow, scans }: AgentOnDisk["deps"]): void {
+  for (const { place, checkpoint } of steps.map(({ scanResult }) => scanResult)) {
+    if (place.kind !== "live" && place.kind !== "moved") continue;
+    if (place.stats.size <= (checkpoint?.offset ?? 0)) continue;
+    if (openProblem(place.path, { allow, mounts: scans.mounts })?.code !== "path-not-allowed") continue;
+    printNote(
+      `warning: ${place.path} is outside allow; to ship it, add its real path to allow in the agent config`,
+    );
+  }
 }
 
 /** The unshipped files of an entry's `rotated` glob that `allow` forbids. Permissions are ignored: the agent's user may differ. */

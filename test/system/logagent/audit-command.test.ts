@@ -1,5 +1,13 @@
 import assert from "node:assert/strict";
-import { appendFileSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from "node:fs";
 import path from "node:path";
 import { suite, test } from "node:test";
 import { onTerminal } from "../../support/ctl/on-terminal.ts";
@@ -138,6 +146,34 @@ suite("logagent audit", () => {
       stderr,
       /a\.log \(\w+\): 4 pending bytes cannot be shipped: no agent is running, and the file is missing;/,
     );
+  });
+
+  test("warns of unshipped lines that a symlink or a rotation has put outside allow", async () => {
+    await using store = await startLogstore();
+    const logs = temporaryFolder("logs");
+    await using agent = await startAgent({
+      endpoint: store.endpoint,
+      sink: { type: "file", path: temporaryFolder("out") },
+      more: { allow: [`${logs}/*.log`] },
+    });
+    await using client = openClient(store.endpoint);
+    const file = path.join(logs, "a.log");
+    writeFileSync(file, "one\n");
+    await putConfig(client, agent, [{ path: `${logs}/*.log`, topic: "t" }]);
+    await eventually(async () => assert.equal((await printed(agent)).totals.acked, 4));
+    await agent.running().stop();
+    const blocked = async () => {
+      const { code, stderr } = await audit(agent);
+      assert.equal(code, 0, stderr);
+      return [...stderr.matchAll(/^warning: (\S+) is outside allow/gm)].map(([, name]) => name).sort();
+    };
+
+    renameSync(file, `${file}.1`);
+    assert.deepEqual(await blocked(), []);
+    appendFileSync(`${file}.1`, "two\n");
+    writeFileSync(`${logs}/b.txt`, "three\n");
+    symlinkSync(`${logs}/b.txt`, `${logs}/b.log`);
+    assert.deepEqual(await blocked(), [`${file}.1`, `${logs}/b.log`]);
   });
 
   test("exits 1 if no agent has ever run, and 2 on a usage error", async () => {
