@@ -38,7 +38,7 @@ export class KafkajsDestination implements Destination {
   readonly #closing = new AbortController();
   readonly #admin = new SharedPromise(() => this.#connectAdmin());
   readonly #producers = new Map<string, SharedPromise<Producer>>();
-  #clusterId: string | undefined;
+  #hasReportedCluster = false;
 
   constructor(options: KafkaOptions, deps: SinkDeps) {
     this.#options = options;
@@ -61,9 +61,6 @@ export class KafkajsDestination implements Destination {
 
   async describe(topic: string): Promise<TopicInfo> {
     const partitions = await this.#withAdmin(`Cannot get the metadata of topic ${topic}`, async (admin) => {
-      // Only once, because kafkajs fetches the metadata of all topics for it. A cluster without an ID returns null.
-      this.#clusterId ??= (await admin.describeCluster()).clusterId ?? "";
-      this.#deps.onCluster?.(this.#clusterId);
       try {
         return await partitionsOf(admin, topic);
       } catch (error) {
@@ -74,6 +71,7 @@ export class KafkajsDestination implements Destination {
       this.#deps.logger.info({ topic }, "topic created");
       return await partitionsOf(admin, topic);
     });
+    if (!this.#hasReportedCluster) await this.#reportCluster();
     const replicas = Math.min(...partitions.map((partition) => partition.replicas.length));
     return topicInfo(topic, { partitions: partitions.length, replicas }, await this.#config(topic));
   }
@@ -119,6 +117,20 @@ export class KafkajsDestination implements Destination {
     this.#closing.abort();
     const clients = [this.#admin, ...this.#producers.values()].map((shared) => shared.take());
     await Promise.all(clients.map((client) => client && disconnect(client)));
+  }
+
+  /** kafkajs fetches the metadata of all topics for this, and fails if any partition has no leader. That must not stop a delivery. */
+  async #reportCluster(): Promise<void> {
+    try {
+      const { clusterId } = await this.#withAdmin("Cannot get the cluster ID", (admin) =>
+        admin.describeCluster(),
+      );
+      // A cluster without an ID returns null.
+      this.#deps.onCluster?.(clusterId ?? "");
+      this.#hasReportedCluster = true;
+    } catch (error) {
+      this.#deps.logger.debug({ reason: errorMessage(error) }, "cannot get the ID of the Kafka cluster");
+    }
   }
 
   async #config(topic: string): Promise<TopicConfig> {

@@ -6,6 +6,7 @@ import { MessageBatch } from "../../../../../logagent/outputs/kafkajs/message-ba
 import { RecordedFile, testDeps } from "../recorded-file.ts";
 import { sinkOptions } from "../sink-options.ts";
 
+const LEADER_NOT_AVAILABLE = 5;
 const UNKNOWN_TOPIC_OR_PARTITION = 3;
 const TOPIC_AUTHORIZATION_FAILED = 29;
 const COORDINATOR_NOT_AVAILABLE = 15;
@@ -29,6 +30,7 @@ class FakeBrokers implements Disposable {
   /** Runs on each metadata request, to make it hang or fail. */
   onMetadata: (() => Promise<never>) | undefined;
   configFailure: Error | undefined;
+  clusterFailure: Error | undefined;
   sent = 0;
   readonly #mocks = [
     mock.method(kafkajs.Kafka.prototype, "admin", () => this.#admin() as never),
@@ -39,8 +41,8 @@ class FakeBrokers implements Disposable {
     for (const { mock: each } of this.#mocks) each.restore();
   }
 
-  destination(): KafkajsDestination {
-    return new KafkajsDestination(sinkOptions({ brokers: ["k:9092"] }), testDeps());
+  destination(onCluster?: (id: string) => void): KafkajsDestination {
+    return new KafkajsDestination(sinkOptions({ brokers: ["k:9092"] }), { ...testDeps(), onCluster });
   }
 
   #client(clients: FakeClient[]) {
@@ -64,7 +66,10 @@ class FakeBrokers implements Disposable {
     const client = this.#client(this.admins);
     return {
       ...client,
-      describeCluster: async () => ({ clusterId: "fake" }),
+      describeCluster: async () => {
+        if (this.clusterFailure !== undefined) throw this.clusterFailure;
+        return { clusterId: "fake" };
+      },
       fetchTopicMetadata: async ({ topics: [topic = ""] }: { readonly topics: readonly string[] }) => {
         await this.onMetadata?.();
         await new Promise((resolve) => setImmediate(resolve));
@@ -101,6 +106,20 @@ async function send(destination: KafkajsDestination, topic: string): Promise<voi
 }
 
 suite("KafkajsDestination", () => {
+  test("describe() works while another topic has no leader, and reports the cluster once it can", async () => {
+    using brokers = new FakeBrokers();
+    const clusters: string[] = [];
+    const destination = brokers.destination((id) => clusters.push(id));
+    brokers.topics.add("there");
+    brokers.clusterFailure = refusal(LEADER_NOT_AVAILABLE);
+    assert.equal((await destination.describe("there")).partitions, 1);
+    brokers.clusterFailure = undefined;
+    await destination.describe("there");
+    await destination.describe("there");
+    assert.deepEqual(clusters, ["fake"]);
+    await destination.close();
+  });
+
   test("describe() keeps the shared admin client if a topic is missing or its config is unreadable", async () => {
     using brokers = new FakeBrokers();
     const { topics, admins } = brokers;
