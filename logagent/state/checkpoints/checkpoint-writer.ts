@@ -6,7 +6,6 @@ import type { Logger } from "../../../base/log/logger.ts";
 export const CHECKPOINT_INTERVAL_MS = 1_000;
 /** Lines are usually sent at whole seconds. Progress is written this much later, so that a crash rarely repeats them. */
 export const ACKS_TAKE_MS = 200;
-export const CHECKPOINT_RETRY_MS = 5_000;
 /**
  * Every write rewrites all checkpoints, about 500 bytes per file. This limit on the average rate (about 2% of a core)
  * makes the interval grow above 4,000 files.
@@ -41,7 +40,7 @@ export interface CheckpointWriterOptions {
 
 /**
  * Schedules checkpoint writes: one at a time, rate limited, each covering all changes made before it starts. A failed
- * write is logged, exposed as `failure`, and retried.
+ * write is logged, exposed as `failure`, and retried at the usual interval.
  */
 export class CheckpointWriter {
   readonly #options: CheckpointWriterOptions;
@@ -74,8 +73,7 @@ export class CheckpointWriter {
   /** Schedules a write within about a second, or later if the store is large. */
   touch(): void {
     this.#version += 1;
-    if (!this.#scheduled)
-      void this.#schedule(this.#failure === undefined ? this.#limiter.untilProgressMs : CHECKPOINT_RETRY_MS);
+    if (!this.#scheduled) void this.#schedule();
   }
 
   refreshAfter(ageMs: number): void {
@@ -110,12 +108,11 @@ export class CheckpointWriter {
     await this.persisted();
   }
 
-  async #schedule(afterMs: number): Promise<void> {
+  async #schedule(): Promise<void> {
     if (this.#scheduled || this.#closing.signal.aborted) return;
     this.#scheduled = true;
-    await sleepUnlessAborted(this.#options.clock, afterMs, this.#closing);
-    while (this.#limiter.expectsWriteForIds && !this.#closing.signal.aborted)
-      await sleepUnlessAborted(this.#options.clock, this.#limiter.untilProgressMs, this.#closing);
+    do await sleepUnlessAborted(this.#options.clock, this.#limiter.untilProgressMs, this.#closing);
+    while (this.#limiter.expectsWriteForIds && !this.#closing.signal.aborted);
     this.#scheduled = false;
     // close() does its own write.
     if (!this.#closing.signal.aborted) await this.persisted();
@@ -146,7 +143,7 @@ export class CheckpointWriter {
         logger.error({ path, err: error }, "checkpoints cannot be written; a restart would send lines again");
       }
       this.#failure = failure;
-      void this.#schedule(CHECKPOINT_RETRY_MS);
+      void this.#schedule();
     }
     this.#writingVersion = 0;
     // Even after a failure: shipping continues, at the cost of different ids after a crash.

@@ -635,34 +635,6 @@ suite("not yet true: a copytruncate loses no line", () => {
   );
 });
 
-suite("not yet true: a loss is still reported after a restart", () => {
-  knownFault(
-    "if the data disk had room only between two attempts to write the file's first checkpoint",
-    "unseen bytes are shipped or reported as a possible loss",
-    "The run logs the loss, but saves nothing about the file. It could retry the write as soon as there is room.",
-    {
-      barriers: "periodic",
-      ops: [
-        { op: "fill data disk" },
-        { op: "append" },
-        { op: "stop" },
-        { op: "start" },
-        { op: "poll", ms: 50 },
-        { op: "poll" },
-        { op: "free data disk" },
-        { op: "poll" },
-        { op: "poll" },
-        { op: "poll" },
-        { op: "truncate" },
-        { op: "fill data disk" },
-        { op: "stop" },
-        append,
-      ],
-      inotify: { isFlat: true },
-    },
-  );
-});
-
 suite("not yet true: every file gets its turn", () => {
   knownFault(
     "if two preallocated files have unfinished events, and only one may be open",

@@ -1106,3 +1106,25 @@ test("no padding is reported as lost if a preallocated log is copied and truncat
       ],
     });
 });
+
+test("a loss is still reported after a restart, if the data disk had room for only three seconds", () =>
+  assertHolds({
+    barriers: "periodic",
+    ops: [
+      { op: "fill data disk" },
+      { op: "append" },
+      { op: "stop" },
+      { op: "start" },
+      { op: "poll", ms: 50 },
+      { op: "poll" },
+      { op: "free data disk" },
+      { op: "poll" },
+      { op: "poll" },
+      { op: "poll" },
+      { op: "truncate" },
+      { op: "fill data disk" },
+      { op: "stop" },
+      append,
+    ],
+    inotify: { isFlat: true },
+  }));

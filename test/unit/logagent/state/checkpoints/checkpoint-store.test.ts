@@ -35,7 +35,6 @@ import { CheckpointStore } from "../../../../../logagent/state/checkpoints/check
 import {
   ACKS_TAKE_MS,
   CHECKPOINT_INTERVAL_MS,
-  CHECKPOINT_RETRY_MS,
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
 import { CrashingDisk } from "../../../../support/faults/crashing-disk.ts";
@@ -284,7 +283,7 @@ suite("checkpoints on disk", () => {
         [50],
       );
       isFull = false;
-      clock.advance(CHECKPOINT_RETRY_MS);
+      clock.advance(CHECKPOINT_INTERVAL_MS);
       await quiet(disk);
       assert.equal(store.failure, undefined);
       assert.equal(store.failure, undefined);
@@ -298,7 +297,7 @@ suite("checkpoints on disk", () => {
       store.create(fields("/var/log/a"));
       await store.persisted();
       assert.notEqual(store.failure, undefined);
-      clock.advance(CHECKPOINT_RETRY_MS);
+      clock.advance(CHECKPOINT_INTERVAL_MS);
       await quiet(disk);
       assert.equal(store.failure, undefined);
       assert.equal([...(await open()).all()].length, 1);
