@@ -1128,3 +1128,85 @@ test("a loss is still reported after a restart, if the data disk had room for on
     ],
     inotify: { isFlat: true },
   }));
+
+suite("a file that is renamed while no task has the events is no possible loss of another, ended log", () => {
+  test("that was rotated before its first scan", () =>
+    assertHolds({
+      glob: "app-*.log",
+      barriers: "periodic",
+      ops: [
+        { op: "append", log: "app-job11x.log" },
+        { op: "rotate", log: "app-job11x.log", noCreate: true },
+        { op: "poll" },
+        { op: "stop" },
+        { op: "append", log: "app-job58x.log" },
+        { op: "rename", log: "app-job58x.log" },
+      ],
+      inotify: { isFlat: true },
+    }));
+
+  test("that was compressed during a scan", () =>
+    assertHolds({
+      barriers: "periodic",
+      ops: [
+        { op: "poll" },
+        { op: "append", log: "app-job9x.log" },
+        {
+          op: "poll",
+          afterCalls: 14,
+          during: [{ op: "rotate", log: "app-job9x.log", noCreate: true }, { op: "compress" }],
+        },
+        { op: "poll" },
+        { op: "append", log: "app-job25x.log" },
+        { op: "delete", log: "app-job25x.log" },
+        { op: "poll" },
+        { op: "append" },
+        { op: "rename", to: "old/moved-0x" },
+        { op: "change rules" },
+      ],
+      inotify: { queueMax: 4, isFlat: true },
+    }));
+
+  test("with a rotated name", () =>
+    assertHolds({
+      glob: "*.log*",
+      tickMs: 0,
+      barriers: "urgent",
+      ops: [
+        { op: "append", log: "b.log" },
+        { op: "copytruncate", log: "b.log" },
+        { op: "poll" },
+        { op: "poll", ms: 2500 },
+        { op: "compress" },
+        { op: "crash" },
+        { op: "append", log: "app-job29x.log" },
+        { op: "rename", log: "app-job29x.log" },
+      ],
+      inotify: { wakes: "after the poll", isFlat: true },
+    }));
+
+  test("with random rotated names", () =>
+    assertHolds({
+      naming: "random",
+      tickMs: 0,
+      barriers: "urgent",
+      ops: [
+        { op: "append", log: "b.log" },
+        { op: "poll", during: [{ op: "copytruncate", log: "b.log", gap: true }] },
+        { op: "poll" },
+        { op: "poll" },
+        { op: "append", log: "app-job69x.log" },
+        {
+          op: "poll",
+          afterCalls: 25,
+          during: [{ op: "rotate", log: "app-job69x.log", noCreate: true }, { op: "compress" }],
+        },
+        { op: "poll" },
+        { op: "poll" },
+        { op: "crash" },
+        { op: "append", log: "app-job98x.log" },
+        { op: "rotate", log: "app-job98x.log", noCreate: true },
+      ],
+      inotify: { wakes: "after the poll", queueMax: 10 },
+    }));
+});

@@ -232,6 +232,8 @@ export class MissedFiles {
     if (last === active?.checkpoint || (target !== undefined && dirname(path) !== dirname(target)))
       return false;
     if (target === undefined && this.#eventsCover(history.path)) return false;
+    // No program opens its next log under a rotated name.
+    if (this.#search.isRotatedName(history.path) && !isNamedAlike(file, history)) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const isMoved =
       wasRenamed(stats) ||
@@ -250,8 +252,9 @@ export class MissedFiles {
     if (!hasUsableTimes) return isMoved || msOf(stats.ctimeNs) <= lastLeftByMs;
     const { fromMs, toMs } = isMoved ? intervalOfFile(file) : between(stats.birthtimeNs, stats.ctimeNs);
     // Programs save their state by renaming too, and a running agent has seen whether the path stayed empty.
-    const isUnwatched = options.isFirst && !isDone(last);
-    if (!isUnwatched && fromMs > lastLeftByMs + REOPEN_MS && !isNamedAlike(file, history)) return false;
+    const reopenedByMs = lastLeftByMs + REOPEN_MS;
+    const isUnwatched = options.isFirst && !isDone(last) && last.seenAtMs < reopenedByMs;
+    if (!isUnwatched && fromMs > reopenedByMs && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
   }
 
