@@ -21,6 +21,7 @@ import { protectsText } from "../../../pipeline/rules/selection.ts";
 import type { PipelineInput } from "../../../pipeline/rules/types.ts";
 import { type Checkpoint, isDone } from "../../../state/checkpoints/checkpoint.ts";
 import { DirectoryView } from "../rotation/directory-view.ts";
+import { wasAtPath } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { Streams } from "../task/streams.ts";
 import { readPreceding, type Shipment } from "./read-chunk.ts";
@@ -245,10 +246,15 @@ async function readTail(file: NamedFile, limits: OpenLimits, abort: Abortable): 
 /** A damaged archive has no place in the order, nor has a file that was empty when last seen. */
 function mayBeBetween(one: Checkpoint, previous: Checkpoint | undefined, next: Checkpoint): boolean {
   const { startedAtMs, foundAtMs = 0 } = one;
-  if (one === next) return false;
-  if (foundAtMs >= (next.foundAtMs ?? Number.POSITIVE_INFINITY))
+  if (one === next || (previous !== undefined && isInOlderFile(one, previous))) return false;
+  if (foundAtMs >= (next.foundAtMs ?? Number.POSITIVE_INFINITY) && !isInOlderFile(one, next))
     return one.isCompressed === true && hasLoss(one);
   return startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0);
+}
+
+/** A truncation may be noticed only after the next file was found. A copy's creation time says nothing about its stream. */
+function isInOlderFile(one: Checkpoint, other: Checkpoint): boolean {
+  return one.birthtimeNs < other.birthtimeNs && wasAtPath(one) && wasAtPath(other);
 }
 
 function hasLoss({ account }: Checkpoint): boolean {

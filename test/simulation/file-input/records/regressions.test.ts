@@ -347,3 +347,20 @@ test("a repair closes the gaps of rejected records in two routes", () =>
     barriers: "urgent",
     ops: [{ op: "append", lines: 4 }, ackAll, { op: "append", lines: 3 }, poll, { op: "reject" }],
   }));
+
+test("the mask after a truncation that is noticed late does not move on to a later file", () => {
+  const log = "current";
+  const nextFile = [
+    { op: "rotate", log },
+    { op: "append", log, lines: 3 },
+  ] as const;
+  return assertHolds({
+    glob: log,
+    format: "text",
+    isContainer: true,
+    rules: { redact: true },
+    barriers: "urgent",
+    inotify: { wakes: "after the poll", isFlat: true },
+    ops: [{ op: "append", log, lines: 2000 }, poll, { op: "truncate", log }, ...nextFile, poll, ...nextFile],
+  });
+});
