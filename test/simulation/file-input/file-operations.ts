@@ -127,7 +127,9 @@ export class FileOperations {
     const old = inode.content;
     switch (op.op) {
       case "rotate":
-        if (!isSymlink(path)) world.rename(path, this.#freeRotatedName(path));
+        if (!isSymlink(path))
+          world[op.byLink === true ? "link" : "rename"](path, this.#freeRotatedName(path));
+        if (!isSymlink(path) && op.byLink === true) world.unlink(path);
         if (op.noCreate !== true) this.#create(path);
         if (op.repeat === true) this.#repeat(old, world.at(path));
         break;

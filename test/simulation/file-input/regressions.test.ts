@@ -1210,3 +1210,15 @@ suite("a file that is renamed while no task has the events is no possible loss o
       inotify: { wakes: "after the poll", queueMax: 10 },
     }));
 });
+
+suite("two rotations by hard link between two polls raise no alarm", () => {
+  const byLink = { op: "rotate", byLink: true } as const;
+  const ops = [...shipped, append, byLink, append, byLink, append];
+  for (const naming of ["numbered", "dated", "cyclic"] satisfies Settings["naming"][])
+    for (const glob of ["*.log", "*.log*"]) {
+      test(`with ${naming} names and ${glob}`, () =>
+        assertHolds({ naming, glob, ops }, { isLossless: true }));
+      test(`with ${naming} names, ${glob} and inotify`, () =>
+        assertHolds({ naming, glob, ops, barriers: "periodic", inotify: {} }, { isLossless: true }));
+    }
+});

@@ -127,7 +127,7 @@ export class MissedFiles {
     const mayHaveMissed =
       doubtful.length > 0 ||
       !this.#explainByMoves(newSuspects, history) ||
-      this.#wasOverrun(checkpoints, candidates);
+      (await this.#wasOverrun(checkpoints, candidates));
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
@@ -191,8 +191,8 @@ export class MissedFiles {
   }
 
   /** Whether rotation has replaced all known rotated files with new ones. It may then have deleted new ones too. */
-  #wasOverrun(checkpoints: readonly Checkpoint[], candidates: readonly Candidate[]): boolean {
-    const { places, origins } = this.#search;
+  async #wasOverrun(checkpoints: readonly Checkpoint[], candidates: readonly Candidate[]): Promise<boolean> {
+    const { places, origins, view } = this.#search;
     const newer = candidates.flatMap((file) =>
       file.origin.kind === "new" && isRotated(file) ? file.origin : [],
     );
@@ -210,7 +210,13 @@ export class MissedFiles {
       const hasCopy = origins.hasCopy(one) || unread.some(({ stats }) => hasMtimeOf(stats, one));
       return (place?.kind === "gone" || isUnlinked) && !hasCopy;
     };
-    return newer.length > 0 && known.length > 0 && known.every(isDeleted);
+    if (newer.length === 0 || known.length === 0 || !known.every(isDeleted)) return false;
+    // After `link` and `unlink`, the kernel shows an open file as deleted although it has another name.
+    for (const one of known.filter((one) => places.get(one)?.kind === "open")) {
+      const found = await view.locate(one);
+      if (found !== "gone" && found !== "unknown") return false;
+    }
+    return true;
   }
 
   /** Whether a file with a generated name may be a copy that was made before a truncation that no poll saw. */
