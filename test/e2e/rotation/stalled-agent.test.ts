@@ -42,8 +42,9 @@ async function start(
     watcher.close();
     await fixture[Symbol.asyncDispose]();
   });
+  const exec = (command: string) => execSync(command, { cwd: fixture.path(""), stdio: "pipe" });
   async function run(command: string, { polls = 8, everyMs = 1_000 } = {}): Promise<void> {
-    execSync(command, { cwd: fixture.path(""), stdio: "pipe" });
+    exec(command);
     for (let poll = 0; poll < polls; poll += 1) {
       fixture.clock.advance(everyMs);
       watcher.drain();
@@ -57,6 +58,7 @@ async function start(
   await run(before, { polls: 2 });
   return {
     run,
+    exec,
     tasks,
     /** Hands the first task a barrier, and returns it with the logs that have not passed it. */
     async watermark() {
@@ -136,6 +138,27 @@ suite("rotations by hard link raise no alarm", () => {
       await agent.run(`echo 1 > a.log; sleep 0.05; ${copy}; sleep 0.05; echo 2 >> a.log; rm a.log`);
       assert.deepEqual(agent.losses(), ["a.log unknown: gone before it was opened"]);
     });
+});
+
+suite("an unseen rotated file arrives once from its archive, without an alarm, if logrotate's shred", () => {
+  const rotate = "for i in 1 2; do sleep 0.03; mv a.log a.log.$((3 - i)); sleep 0.03; echo $i > a.log; done";
+  for (const [state, shred] of Object.entries({
+    "has overwritten it": "gzip -k a.log.1; shred a.log.1",
+    "has emptied it": "gzip -k a.log.1; : > a.log.1",
+  }))
+    for (const when of ["before", "during"])
+      test(`${state} ${when} the scan`, async (t) => {
+        const agent = await start(t, { before: "echo 0 > a.log" });
+        const { plan } = ScanPlanner.prototype;
+        const { mock } = t.mock.method(ScanPlanner.prototype, "plan");
+        mock.mockImplementationOnce(function (this: ScanPlanner, options) {
+          if (when === "during") agent.exec(shred);
+          return plan.call(this, options);
+        });
+        await agent.run(when === "before" ? `${rotate}; ${shred}` : rotate, { polls: 1 });
+        await agent.run("rm a.log.1", { polls: 15 });
+        assert.deepEqual([agent.lines(), agent.warnings()], [["0", "1", "2"], []]);
+      });
 });
 
 suite("a possible loss names a new file that", () => {

@@ -209,11 +209,10 @@ export class NameEvidence {
     if (isIgnoredByAge(entry, { mtimeMs: msOf(stats.mtimeNs), nowMs: deps.clock.wallMs(), isKnown: false }))
       return true;
     const renamed = { path, stats, logPath };
-    const needsHash = stats.birthtimeNs === 0n;
-    const head = needsHash
-      ? context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined))
-      : undefined;
+    const head = context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined));
     const fingerprint = head ?? NO_BYTES;
+    // Only a hash links a file to its archive once `shred` has overwritten it.
+    const needsHash = stats.birthtimeNs === 0n || file.hasArchive;
     if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
     const newOwner = this.#newOwnerOf(logPath);
     // That entry's scan finds a file that is still at its path.

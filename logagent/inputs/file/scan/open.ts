@@ -320,6 +320,9 @@ function resumePlain(
     streams.dispatch(checkpoint, { kind: "opened", owner: context.ownerFor(checkpoint), file: opened });
     checkpoints.touch(checkpoint);
   }
+  // `shred` finally empties the file.
+  const isEmptied = !isKnown && last !== undefined && probe.size === 0;
+  if (isEmptied && isCertainlyRotated(file.path, stream)) streams.dispatch(checkpoint, { kind: "ended" });
   if (last === undefined && isActive) warnIfMirrored(stream, probe, streams);
   streams.noteDirectory(checkpoint, realPath);
   // No hash shows whether a file that was empty has had other streams since. Undefined: the directory does not tell either.
