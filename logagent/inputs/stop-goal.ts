@@ -34,3 +34,8 @@ export function startingBacklog(problems: readonly Problem[]): Backlog {
   const errors = problems.filter(mayHideLines);
   return { bytes: undefined, isPending: errors.length === 0, errors };
 }
+
+/** Whether the agent is about to exit, and no later run will ship what this one leaves. */
+export function isLastRun(goal: StopGoal | undefined): boolean {
+  return goal !== undefined && goal.kind !== "restart";
+}

@@ -24,6 +24,7 @@ import {
   isUnreadCompressed,
   stableKeyOf,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { isLastRun } from "../../stop-goal.ts";
 import { byAge, wasRotatedBefore } from "../stream/age.ts";
 import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
@@ -343,8 +344,8 @@ export class CandidateSearch {
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
     const isEmptyLog = isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0;
     // If no later run will ship the file, a few duplicates are better than waiting.
-    const isLastRun = (context.deps.stopGoal?.()?.kind ?? "restart") !== "restart";
-    if (isEmptyLog || (mayBeOwnLog && isLastRun && file.stats.size <= REPEAT_BYTES_MAX)) {
+    const cannotWait = isLastRun(context.deps.stopGoal?.()) && file.stats.size <= REPEAT_BYTES_MAX;
+    if (isEmptyLog || (mayBeOwnLog && cannotWait)) {
       const ageMs = context.deps.clock.wallMs() - msOf(createdNs(file.stats));
       return Math.abs(ageMs) < TRUNCATION_FOLLOWS_MS ? CHANGING : origin;
     }

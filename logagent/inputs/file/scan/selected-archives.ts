@@ -29,6 +29,7 @@ import {
   isUnreadCompressed,
   NO_BYTES,
 } from "../../../state/checkpoints/checkpoint.ts";
+import { isLastRun } from "../../stop-goal.ts";
 import type { Candidate, Findings, MatchedFile } from "../rotation/findings.ts";
 import type { Place } from "../stream/age.ts";
 import { continues } from "../stream/compare.ts";
@@ -155,7 +156,7 @@ export class SelectedArchives {
           this.#keepOwed(archive, findings);
           timing.nextSearchMs = 0;
           // A stop fixes its targets by size, which the archive doesn't have yet.
-          if ((deps.stopGoal?.()?.kind ?? "restart") !== "restart") findings.racedPaths.add(path);
+          if (isLastRun(deps.stopGoal?.())) findings.racedPaths.add(path);
           break;
         case "report":
           this.#keepOwed(archive, findings);
