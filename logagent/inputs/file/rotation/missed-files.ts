@@ -1,4 +1,3 @@
-import { readSync } from "node:fs";
 import { basename, dirname, extname, join, parse } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statOpenFile } from "../../../../base/fs/file-stats.ts";
@@ -13,6 +12,7 @@ import {
 } from "../../../../base/patterns/rotated-names.ts";
 import { toListedFile } from "../../../files/directory-cache.ts";
 import { wasDeletedAt } from "../../../files/open.ts";
+import { bytesAt } from "../../../files/probe.ts";
 import { statOf } from "../../../files/stat.ts";
 import {
   createdNs,
@@ -312,10 +312,7 @@ export class MissedFiles {
   /** rotating-file-stream lists the rotated files of `app.log` in `app.log.txt`. People rename logs to that name too. */
   #listsRotatedFiles(file: NamedFile, log: string): boolean {
     if (file.path !== `${log}.txt`) return false;
-    const bytes = Buffer.alloc(PATH_BYTES_MAX);
-    const head = this.#search.context.peek(file, ({ fd }) =>
-      bytes.toString("utf8", 0, readSync(fd, bytes, { position: 0 })),
-    );
+    const head = this.#search.context.peek(file, ({ fd }) => bytesAt(fd, 0, PATH_BYTES_MAX).toString());
     // The list is empty while it is rewritten.
     if (head === "") return true;
     const listed = head?.split("\n", 1)[0]?.replace(dirname(log), "") ?? "";
