@@ -159,3 +159,17 @@ test("nothing shows that a row is the rest of a line, if the file with its start
   assert.notDeepEqual(cut, []);
   assert.deepEqual(cut, await diskAfter("F"));
 });
+
+test("nothing shows which log a moved file was, if a second rotation has hidden the time of the first", async () => {
+  const rotate = { op: "rotate" } as const;
+  const log = "app-job1x.log";
+  const run = (steps: readonly Operation[]) => {
+    const ops = [...stopped, ...steps.flatMap((step) => [wait, step]), wait, rotate];
+    return simulate({ pauseMs: 0, ops }, { takesSnapshots: true });
+  };
+  const ofJob = await run([{ op: "wait", ms: 0 }, { ...write("two"), log }, { op: "rename", log }, rotate]);
+  const ofLog = await run([{ ...rotate, noCreate: true }, write("two"), { op: "rename" }, { op: "create" }]);
+  assert.notDeepEqual(ofJob.snapshots, []);
+  assert.deepEqual(ofJob.snapshots, ofLog.snapshots.slice(0, ofJob.snapshots.length));
+  assert.deepEqual([ofLog.violation, ofLog.losses], [undefined, 1]);
+});

@@ -182,6 +182,22 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
+    "if a job's log is created and renamed just before two rotations of another log, while no task has the events",
+    "a possible loss is reported only if one was possible",
+    "The job's lines are missing, but the loss record names the other log. exceptions.test.ts has the same disk with a real loss of that log.",
+    {
+      ops: [
+        ...shipped,
+        stop,
+        { op: "append", log: "app-job1x.log" },
+        { op: "rename", log: "app-job1x.log" },
+        rotate,
+        rotate,
+      ],
+      inotify: {},
+    },
+  );
+  knownFault(
     "if a job's log is created and renamed while its entry is removed, just before another log is rotated",
     "a possible loss is reported only if one was possible",
     "No task got the events, and by its times the job's file may have been at the other log's path.",
