@@ -198,23 +198,6 @@ suite("not yet true: there is no false alarm", () => {
     },
   );
   knownFault(
-    "if a job's log is created and renamed while its entry is removed, just before another log is rotated",
-    "a possible loss is reported only if one was possible",
-    "No task got the events, and by its times the job's file may have been at the other log's path.",
-    {
-      barriers: "periodic",
-      ops: [
-        { op: "poll" },
-        { op: "create" },
-        { op: "remove entry" },
-        { op: "append", log: "app-job22x.log" },
-        { op: "poll", during: [{ op: "rename", log: "app-job22x.log", to: "done-22x" }] },
-        { op: "rotate" },
-      ],
-      inotify: { wakes: "after the poll" },
-    },
-  );
-  knownFault(
     "if a file that was never readable is reopened and renamed, without creation times",
     "a range is reported only if it was lost",
     "Nothing identifies the file, so it should report only a possible loss.",

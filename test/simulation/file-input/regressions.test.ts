@@ -1222,3 +1222,35 @@ suite("two rotations by hard link between two polls raise no alarm", () => {
         assertHolds({ naming, glob, ops, barriers: "periodic", inotify: {} }, { isLossless: true }));
     }
 });
+
+suite("a renamed file is no possible loss of a log that was never seen at its path", () => {
+  test("if that log's rotated file was at the path meanwhile", () =>
+    assertHolds({
+      barriers: "periodic",
+      ops: [
+        { op: "poll" },
+        { op: "create" },
+        { op: "remove entry" },
+        { op: "append", log: "app-job22x.log" },
+        { op: "poll", during: [{ op: "rename", log: "app-job22x.log", to: "done-22x" }] },
+        { op: "rotate" },
+      ],
+      inotify: { wakes: "after the poll" },
+    }));
+
+  test("if it is older than that log", () =>
+    assertHolds({
+      barriers: "urgent",
+      inotify: { wakes: "after the poll" },
+      ops: [
+        poll,
+        poll,
+        { op: "crash", afterDiskCalls: 23 },
+        { op: "append", log: "app-job27x.log" },
+        { op: "rename", log: "app-job27x.log" },
+        { op: "create" },
+        { op: "change rules" },
+        rotate,
+      ],
+    }));
+});

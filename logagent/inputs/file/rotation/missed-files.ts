@@ -257,6 +257,9 @@ export class MissedFiles {
       last.birthtimeNs !== 0n && !isFuture(lastAtPathMs(last), context.deps.clock.wallMs());
     if (!hasUsableTimes) return isMoved || msOf(stats.ctimeNs) <= lastLeftByMs;
     const { fromMs, toMs } = isMoved ? intervalOfFile(file) : between(stats.birthtimeNs, stats.ctimeNs);
+    // Nothing shows that the log existed before its first known file.
+    const precedesLog = !wasAtPath(last) && stats.birthtimeNs < last.birthtimeNs;
+    if (precedesLog && !isNamedAlike(file, history)) return false;
     // Programs save their state by renaming too, and a running agent has seen whether the path stayed empty.
     const reopenedByMs = lastLeftByMs + REOPEN_MS;
     const isUnwatched = options.isFirst && !isDone(last) && last.seenAtMs < reopenedByMs;
@@ -274,18 +277,22 @@ export class MissedFiles {
   }
 
   #knownIntervals({ path, checkpoints, active }: PathFacts): readonly Interval[] {
+    const { places } = this.#search;
     const intervals = checkpoints.filter(wasAtPath).map((checkpoint) => {
-      const place = this.#search.places.get(checkpoint);
+      const place = places.get(checkpoint);
       const file = fileOfPlace(place);
       // If it was deleted without a rotation, its ctime is when it left the path.
       const wasRemoved = place?.kind === "open" && wasDeletedAt(place.fd, path);
       if (file !== undefined) return intervalOfFile(wasRemoved ? { ...file, path } : file);
       return { fromMs: msOf(checkpoint.birthtimeNs), toMs: lastAtPathMs(checkpoint) };
     });
+    const unseen = [
+      ...(this.#candidates.get(path) ?? []).filter(isRotated),
+      ...checkpoints.flatMap((one) => (wasAtPath(one) ? [] : (fileOfPlace(places.get(one)) ?? []))),
+    ];
     // A copy was never at the path.
-    for (const file of this.#candidates.get(path) ?? [])
-      if (isRotated(file) && (wasRenamed(file.stats) || isCompressedName(file.path)))
-        intervals.push(intervalOfFile(file));
+    for (const file of unseen)
+      if (wasRenamed(file.stats) || isCompressedName(file.path)) intervals.push(intervalOfFile(file));
     if (active !== undefined)
       intervals.push({ fromMs: msOf(active.place.stats.birthtimeNs), toMs: Number.POSITIVE_INFINITY });
     return intervals;
