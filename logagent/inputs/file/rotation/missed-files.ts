@@ -54,6 +54,7 @@ const PLAIN_PATH = /^[\p{L}\p{N}_./:@+-]+$/u;
 const STATE_FILE = /\.(?:pid|lock|lck|state|rotationinfo)$|(?:config\.v2|hostconfig)\.json\d*$/;
 /** `app.log.2` or `app.2.log` was probably renamed more than once. */
 const SHIFTED = /\.(?:[2-9]|[1-9]\d)(?:\.[a-z]+)?$/;
+const COUNTER = /\.\d\d?$/;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
@@ -238,8 +239,7 @@ export class MissedFiles {
     if (last === active?.checkpoint || (target !== undefined && dirname(path) !== dirname(target)))
       return false;
     if (target === undefined && this.#eventsCover(history.path)) return false;
-    // No program opens its next log under a rotated name.
-    if (this.#search.isRotatedName(history.path) && !isNamedAlike(file, history)) return false;
+    if (this.#isVacatedCounter(history) && !isNamedAlike(file, history)) return false;
     // A late write hides a rename, and the targets of a symlink keep their names.
     const isMoved =
       wasRenamed(stats) ||
@@ -265,6 +265,11 @@ export class MissedFiles {
     const isUnwatched = options.isFirst && !isDone(last) && last.seenAtMs < reopenedByMs;
     if (!isUnwatched && fromMs > reopenedByMs && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
+  }
+
+  /** Whether the path is another log's `app.log.1`, and has no file. A dated name may be a log of its own. */
+  #isVacatedCounter({ path, active }: History): boolean {
+    return active === undefined && COUNTER.test(path) && this.#search.isRotatedName(path);
   }
 
   /** Whether inotify has shown all files at a path since the last search, so that no file is suspected for its timestamps. */
