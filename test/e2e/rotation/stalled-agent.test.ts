@@ -34,9 +34,11 @@ async function start(
   // Files have the kernel's times.
   t.mock.method(fixture.clock, "wallMs", Date.now);
   const deps = { ...fixture.deps, stopGoal, allow: compileAllowList([fixture.path(allow)]) };
-  const tasks = entries.map(
-    (one) => new TailTask(fixture.entry({ ...one, path: fixture.path(one.path) }), deps, scheduler),
-  );
+  const startTasks = () =>
+    entries.map(
+      (one) => new TailTask(fixture.entry({ ...one, path: fixture.path(one.path) }), deps, scheduler),
+    );
+  const tasks = startTasks();
   t.after(async () => {
     for (const task of tasks) await task.stop({ drain: false, signal: t.signal });
     watcher.close();
@@ -60,6 +62,12 @@ async function start(
     run,
     exec,
     tasks,
+    async runWhileStopped(command: string) {
+      for (const task of tasks.splice(0)) await task.stop({ drain: false, signal: t.signal });
+      exec(command);
+      tasks.push(...startTasks());
+      await run(":", { polls: 20 });
+    },
     /** Hands the first task a barrier, and returns it with the logs that have not passed it. */
     async watermark() {
       const { source } = tasks[0]!;
@@ -159,6 +167,32 @@ suite("an unseen rotated file arrives once from its archive, without an alarm, i
         await agent.run("rm a.log.1", { polls: 15 });
         assert.deepEqual([agent.lines(), agent.warnings()], [["0", "1", "2"], []]);
       });
+});
+
+suite("a file with a generated name that came and went while no task ran is a possible loss", () => {
+  const slowly = (...commands: readonly string[]) => commands.map((one) => `sleep 0.05; ${one}`).join("; ");
+  const missed = "unknown: another file may have been at the path";
+
+  test("if it was the target of an idle symlink", async (t) => {
+    const agent = await start(t, { before: "echo 0 > run-kqzx.out; ln -s run-kqzx.out a.log" });
+    await agent.run("sleep 1.3", { polls: 20 });
+    await agent.runWhileStopped(
+      slowly(
+        "echo 1 > run-bmwe.out; ln -sfn run-bmwe.out a.log",
+        "echo 2 > run-hpvt.out; ln -sfn run-hpvt.out a.log",
+      ),
+    );
+    assert.deepEqual([agent.lines(), agent.losses()], [["0", "2"], [`a.log ${missed}`]]);
+  });
+
+  test("if its log is named like a rotated file of another", async (t) => {
+    const agent = await start(t, { before: "echo 0 > web-2.log; echo x > web.log" });
+    await agent.run(slowly("echo y >> web.log"));
+    await agent.runWhileStopped(
+      slowly("mv web-2.log done-kqzx", "echo 1 > web-2.log", "mv web-2.log done-bmwe", "echo 2 > web-2.log"),
+    );
+    assert.deepEqual(agent.losses(), [`web-2.log ${missed}`]);
+  });
 });
 
 suite("a possible loss names a new file that", () => {

@@ -262,7 +262,8 @@ export class MissedFiles {
     if (precedesLog && !isNamedAlike(file, history)) return false;
     // Programs save their state by renaming too, and a running agent has seen whether the path stayed empty.
     const reopenedByMs = lastLeftByMs + REOPEN_MS;
-    const isUnwatched = options.isFirst && !isDone(last) && last.seenAtMs < reopenedByMs;
+    const wasSeenEmpty = last.leftAtMs !== undefined && last.seenAtMs >= reopenedByMs;
+    const isUnwatched = options.isFirst && !isDone(last) && !wasSeenEmpty;
     if (!isUnwatched && fromMs > reopenedByMs && !isNamedAlike(file, history)) return false;
     return !this.#knownIntervals(history).some((known) => known.fromMs < toMs && fromMs < known.toMs);
   }
