@@ -164,6 +164,15 @@ suite("not yet true: a file that was rotated unseen is shipped or reported", () 
 
 suite("not yet true: there is no false alarm", () => {
   knownFault(
+    "if a log is rotated twice by hard link before the agent has opened the second file",
+    "a possible loss is reported only if one was possible",
+    "A copy, a write and a deletion raise the same events, and the times of the two files don't tell them apart.",
+    {
+      ops: [...shipped, append, { ...rotate, byLink: true }, append, { ...rotate, byLink: true }, append],
+      inotify: {},
+    },
+  );
+  knownFault(
     "if another log is created and moved away just before a rotation and a late write, while no agent runs",
     "a possible loss is reported only if one was possible",
     "The write hides when the log left its path, so the moved file may have been there.",

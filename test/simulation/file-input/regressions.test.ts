@@ -1215,12 +1215,9 @@ suite("two rotations by hard link between two polls raise no alarm", () => {
   const byLink = { op: "rotate", byLink: true } as const;
   const ops = [...shipped, append, byLink, append, byLink, append];
   for (const naming of ["numbered", "dated", "cyclic"] satisfies Settings["naming"][])
-    for (const glob of ["*.log", "*.log*"]) {
+    for (const glob of ["*.log", "*.log*"])
       test(`with ${naming} names and ${glob}`, () =>
         assertHolds({ naming, glob, ops }, { isLossless: true }));
-      test(`with ${naming} names, ${glob} and inotify`, () =>
-        assertHolds({ naming, glob, ops, barriers: "periodic", inotify: {} }, { isLossless: true }));
-    }
 });
 
 suite("a renamed file is no possible loss of a log that was never seen at its path", () => {

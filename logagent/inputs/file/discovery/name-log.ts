@@ -60,8 +60,6 @@ export class NameLog {
   readonly #byPath = new Map<string, TrackedFile>();
   /** The files that have an archive, by its path without the extension. */
   readonly #byArchiveSource = new Map<string, TrackedFile>();
-  /** By path: the new and untouched files that are named after a tracked file. Each is a hard link or a copy. */
-  readonly #secondNames = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** The cookie of the last rename of a temporary file. */
@@ -108,7 +106,6 @@ export class NameLog {
       this.#change(hint);
       return;
     }
-    this.#secondNames.clear();
     if (hint.kind === "overflow") this.#completeSinceMs.clear();
     else this.#completeSinceMs.delete(hint.path);
     for (const file of this.#byPath.values())
@@ -133,25 +130,15 @@ export class NameLog {
     file.state = "moved";
   }
 
-  /** Follows the files that `link` and `unlink` have rotated. A copy raises the same events, so `isLink` has to ask the disk. */
-  followLinks(isLink: (path: string, deletedPath: string) => boolean): void {
-    for (const [path, file] of this.#secondNames) {
-      if (file.state !== "deleted") continue;
-      this.#secondNames.delete(path);
-      if (this.#files.has(file) && isLink(path, file.path)) this.#continueAt(file, path);
-    }
-  }
-
-  /** Forgets the renames, the archives and the second names of removed files. */
+  /** Forgets the renames and the archives of removed files. */
   prune(): void {
-    for (const byName of [this.#byArchiveSource, this.#secondNames])
-      for (const [path, file] of byName) if (!this.#files.has(file)) byName.delete(path);
+    for (const [path, file] of this.#byArchiveSource)
+      if (!this.#files.has(file)) this.#byArchiveSource.delete(path);
     for (const [cookie, { files }] of this.#renames)
       if (!files.some((file) => this.#files.has(file))) this.#renames.delete(cookie);
   }
 
   #change({ path, change, isFolder = false, cookie = 0 }: NameHint): void {
-    if (change !== undefined) this.#secondNames.delete(path);
     if (change === "moved-from") this.#beginRename(path, { cookie, isFolder });
     else if (change === "moved-to") this.#endRename(path, { cookie, isFolder });
     else if (change !== undefined && !isFolder) {
@@ -161,24 +148,18 @@ export class NameLog {
     }
   }
 
+  /** multilog renames `current` to `previous`, links that to its final name, and unlinks it. Any other link looks like a copy. */
   #create(path: string): void {
-    this.#track(path, "created");
-    if (this.#byPath.size === 0 || isCompressedName(path)) return;
-    for (const log of unambiguousActivePaths(path)) {
-      // multilog renames `current` to `previous`, links that to its final name, and unlinks it.
-      const previous = basename(log) === "current" && this.#byPath.get(join(dirname(log), "previous"));
-      const active = this.#byPath.get(log);
-      if (previous && previous.state === "named") this.#continueAt(previous, path);
-      else if (active !== undefined) this.#secondNames.set(path, active);
+    const previous = this.#byPath.get(join(dirname(path), "previous"));
+    const isFinalName =
+      previous?.state === "named" &&
+      !isCompressedName(path) &&
+      unambiguousActivePaths(path).includes(join(dirname(path), "current"));
+    if (!isFinalName) this.#track(path, "created");
+    else {
+      this.#byPath.delete(previous.path);
+      this.#place(previous, path);
     }
-  }
-
-  /** `path` is a hard link of the file. If the glob matches it, it has been tracked as a new file. */
-  #continueAt(file: TrackedFile, path: string): void {
-    const twin = this.#byPath.get(path);
-    if (twin !== undefined) this.remove(twin);
-    if (this.#byPath.get(file.path) === file) this.#byPath.delete(file.path);
-    this.#place(file, path);
   }
 
   #beginRename(from: string, { cookie, isFolder }: Required<Pick<NameHint, "cookie" | "isFolder">>): void {

@@ -18,19 +18,11 @@ import {
   unambiguousActivePaths,
 } from "../../../../base/patterns/rotated-names.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
-import { folderMtimeNs } from "../../../files/directory-cache.ts";
 import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
-import {
-  createdNs,
-  fileKeyOf,
-  KERNEL_TICK_MS,
-  msOf,
-  type NamedFile,
-  wasRenamed,
-} from "../../../files/times.ts";
+import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -114,7 +106,6 @@ export class NameEvidence {
 
   afterScan({ racedPaths }: Findings, { hasSearched }: { readonly hasSearched: boolean }): void {
     const log = this.#log;
-    this.#drain();
     const isCovered = ({ lastEvent, logPath, path }: TrackedFile) =>
       lastEvent <= this.#scannedEvents && !racedPaths.has(logPath) && !racedPaths.has(path);
     for (const file of [...log.files])
@@ -320,19 +311,6 @@ export class NameEvidence {
 
   #drain(): void {
     this.#streams.watches?.drain();
-    this.#log.followLinks((path, deletedPath) => this.#isLink(path, deletedPath));
-  }
-
-  /** Whether a file has all lines of a deleted log. An earlier copy would lack those that were written after it. */
-  #isLink(path: string, deletedPath: string): boolean {
-    const stats = this.#statOf(path);
-    // `cp -p` sets an mtime from before the copy.
-    if (stats === undefined || stats.mtimeNs < stats.birthtimeNs) return false;
-    // `unlink` changes the ctime of the other names, but that doesn't show in the kernel tick of the last write.
-    if (wasRenamed(stats)) return true;
-    const next = this.#statOf(deletedPath);
-    const deletedByNs = next === undefined ? folderMtimeNs(dirname(deletedPath)) : createdNs(next);
-    return Math.abs(msOf(deletedByNs ?? 0n) - msOf(stats.ctimeNs)) < KERNEL_TICK_MS;
   }
 }
 
