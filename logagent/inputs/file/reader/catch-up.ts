@@ -1,6 +1,6 @@
 import { mayHideLines, problem } from "../../../../conf/diagnostics/problems.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
-import type { Backlog, StopGoal } from "../../stop-goal.ts";
+import { type Backlog, isLastRun, type StopGoal } from "../../stop-goal.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { metadataWaitProblems } from "../task/missing-metadata.ts";
@@ -114,7 +114,7 @@ export class CatchUp {
 
   /** Such a file has no checkpoint, so it is in no byte count. After a restart, the next run ships it. */
   get #possibleCopies(): Backlog["errors"] {
-    if (this.goal.kind === "restart") return [];
+    if (!isLastRun(this.goal)) return [];
     const waiting = [...this.#shipping.streams.all.filter(({ waitsAsCopy }) => waitsAsCopy)];
     return waiting.map(({ logPath }) => problem("waiting-as-copy", { path: logPath }));
   }

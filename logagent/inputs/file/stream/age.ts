@@ -23,7 +23,7 @@ export type Place =
   | ({ readonly kind: "moved" } & NamedFile)
   /** Inside this compressed file, or in this file of the disk buffer. */
   | ({ readonly kind: "compressed" } & NamedFile)
-  /** In a copy of the active file: `copytruncate` is between its two steps. */
+  /** In a copy of a file that still exists. If that is the active file, `copytruncate` may be between its two steps. */
   | ({ readonly kind: "copying"; readonly mayBeOwnLog: boolean } & NamedFile)
   /** In none of the directories that are searched. */
   | { readonly kind: "gone" }
