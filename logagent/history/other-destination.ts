@@ -10,14 +10,15 @@ export function otherDestinationAt(
   { readAtMs, clusterId }: { readonly readAtMs: number; readonly clusterId: string | undefined },
 ): string | undefined {
   const destination = deliveries?.destinations.at(readAtMs);
-  if (destination === undefined) return undefined;
+  if (deliveries === undefined || destination === undefined) return undefined;
   if (destination.type === "file") return `the directory ${destination.path}`;
   if (destination.type === "stdout") return "standard output";
-  const latest = deliveries?.destinations.latest;
+  const { latest } = deliveries.destinations;
   const verifiedId = clusterId ?? (latest?.type === "kafka" ? latest.clusterId : undefined);
   if (destination.clusterId === verifiedId) return undefined;
   const { sink } = config;
   // A cluster that was rebuilt at its addresses has lost its records, and a repair must be able to send them.
-  const wasRebuilt = sink.clusterId !== "any" && pinnedId(destination, sink.brokers) !== undefined;
+  const pin = { ...destination, brokers: deliveries.destinations.brokersOf(destination.clusterId) };
+  const wasRebuilt = sink.clusterId !== "any" && pinnedId(pin, sink.brokers) !== undefined;
   return wasRebuilt ? undefined : `the Kafka cluster ${destination.clusterId}`;
 }

@@ -20,7 +20,7 @@ export interface SinkOptions extends Readonly<Omit<SinkConfig, "brokers">> {
 
 export interface SinkDeps extends ClientDeps {
   readonly observer?: SinkObserver | undefined;
-  /** Called with the ID of a Kafka cluster before the sink sends lines to it. Calls can repeat. */
+  /** Called with the ID of a Kafka cluster, before the sink sends lines to it if the ID is available. Calls can repeat. */
   readonly onCluster?: ((clusterId: string) => void) | undefined;
   /** When partial batches are sent. The sink's inputs share this schedule. Undefined: as soon as possible. */
   readonly flush?: FlushSchedule | undefined;

@@ -94,8 +94,10 @@ export class DeliveryLog {
   /** When each file begins. Undefined if it doesn't exist. */
   #previousSinceMs: number | undefined;
   #sinceMs: number;
-  /** The acknowledged lines were read before this time. */
+  /** The lines that the logged destinations have acknowledged were read before this time. */
   #ackedUntilMs: number;
+  /** A sink may learn its first destination only after it has sent lines to it. */
+  #hasDestination = false;
   /** The length of the current file, without a write that is in progress. */
   #bytes = 0;
   /** Until the files of earlier runs are read, nothing is written. */
@@ -173,7 +175,7 @@ export class DeliveryLog {
    */
   add(segment: FileSegment, entry?: FileEntry): void {
     this.#isDirty = true;
-    this.#ackedUntilMs = Math.max(this.#ackedUntilMs, segment.lastMs + 1);
+    if (this.#hasDestination) this.#ackedUntilMs = Math.max(this.#ackedUntilMs, segment.lastMs + 1);
     this.#addCommitted(this.#sent.acknowledged(segment));
     const last = this.#open.get(segment.file);
     const extendsLast = last !== undefined && last.entry === entry && fitsInto(last.segment, segment);
@@ -182,8 +184,9 @@ export class DeliveryLog {
     this.#open.set(segment.file, { segment: open, entry, line: undefined });
   }
 
-  /** Call this before the destination acknowledges a line. It also gets the lines that are read already, and still wait. */
+  /** The destination gets the lines that no earlier one has acknowledged, including those that are read already. */
   setDestination(destination: LoggedDestination): void {
+    this.#hasDestination = true;
     if (!this.destinations.add({ sinceMs: this.#ackedUntilMs, destination })) return;
     this.closeSegments();
     this.#isDirty = true;

@@ -58,6 +58,13 @@ export class DestinationLog {
     return (this.#periods.findLast(({ sinceMs }) => sinceMs <= readAtMs) ?? this.#periods[0])?.destination;
   }
 
+  /** All addresses under which a Kafka cluster has got lines. */
+  brokersOf(clusterId: string): string[] {
+    return this.#periods.flatMap(({ destination: one }) =>
+      one.type === "kafka" && one.clusterId === clusterId ? one.brokers : [],
+    );
+  }
+
   /** Calls must not overlap. Throws disk errors. */
   async flush(): Promise<void> {
     const periods = this.#periods;

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { systemClock } from "../../../../base/async/clock.ts";
 import { nodeDisk } from "../../../../base/fs/node-disk.ts";
 import { createLogger } from "../../../../base/log/logger.ts";
+import { otherDestinationAt } from "../../../../logagent/history/other-destination.ts";
 import { reconciled } from "../../../../logagent/history/reconcile.ts";
 import type { ShippedFile } from "../../../../logagent/outputs/output.ts";
 import { DeliveryLog } from "../../../../logagent/state/deliveries/delivery-log.ts";
@@ -379,6 +380,33 @@ test("a destination gets the lines that the previous one has not acknowledged, a
     (await collected(reader.segments())).map(({ firstMs }) => third.destinations.at(firstMs)),
     [STDOUT, cluster("a"), cluster("b")],
   );
+});
+
+test("a destination that is learned late gets the lines since the start", async () => {
+  const { time, open } = fixture();
+  const first = await open();
+  first.setDestination(STDOUT);
+  await first.flush();
+  time.nowMs = 5_000;
+  const second = await open(true);
+  const { firstMs } = segment(10, 20);
+  second.add(segment(10, 20));
+  second.setDestination(cluster("a"));
+  assert.deepEqual(second.destinations.at(firstMs), cluster("a"));
+});
+
+test("a cluster that has moved is rebuilt if another one has its last address", async () => {
+  const { open } = fixture();
+  const deliveries = await open();
+  deliveries.setDestination({ ...cluster("a"), brokers: ["old:9092"] });
+  deliveries.add(segment(0, 10));
+  deliveries.setDestination(cluster("a"));
+  const earlier = (brokers: readonly string[]) =>
+    otherDestinationAt({ deliveries, config: { sink: { brokers, clusterId: "auto" } } } as never, {
+      readAtMs: segment(0, 10).firstMs,
+      clusterId: "b",
+    });
+  assert.deepEqual([earlier(["kafka:9092"]), earlier(["new:9092"])], [undefined, "the Kafka cluster a"]);
 });
 
 test("lines without a logged destination belong to the first one that is known", async () => {
