@@ -47,8 +47,8 @@ export async function readNewest(options: {
   return { content: EMPTY_CONTENT, isLost: damaged > 0 };
 }
 
-/** Renames the current checkpoint file to the previous one, and writes a new one. Returns its size in bytes. */
-export async function writeNewest(disk: Disk, folder: string, content: readonly Buffer[]): Promise<number> {
+/** Renames the current checkpoint file to the previous one, and writes a new one. */
+export async function writeNewest(disk: Disk, folder: string, content: readonly Buffer[]): Promise<void> {
   const path = join(folder, CURRENT_FILE);
   try {
     await disk.rename(path, join(folder, PREVIOUS_FILE));
@@ -57,7 +57,6 @@ export async function writeNewest(disk: Disk, folder: string, content: readonly 
     if (errorCode(error) !== "ENOENT") throw error;
   }
   await writeFileAtomically(disk, path, content);
-  return content.reduce((bytes, part) => bytes + part.byteLength, 0);
 }
 
 /** Wraps an I/O error (not corruption) with the path and kind of the file, which the system error lacks. */

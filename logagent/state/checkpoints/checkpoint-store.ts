@@ -21,7 +21,7 @@ import {
 import { type CheckpointContent, encodeInSteps, newEncodingCache, snapshotOf } from "./checkpoint-codec.ts";
 import { CURRENT_FILE, readNewest, writeNewest } from "./checkpoint-file.ts";
 import { CheckpointIndex } from "./checkpoint-index.ts";
-import { CheckpointWriter } from "./checkpoint-writer.ts";
+import { CheckpointWriter, type WriteOptions } from "./checkpoint-writer.ts";
 import { SkipJournal } from "./skip-journal.ts";
 import { idRangesOf, pastOf, streamIdOf } from "./stream-ids.ts";
 import { Tombstones } from "./tombstones.ts";
@@ -367,7 +367,7 @@ export class CheckpointStore implements AsyncDisposable {
     return this.close();
   }
 
-  async #write(how: { readonly isLast: boolean; readonly isRetry: boolean }): Promise<number> {
+  async #write(how: WriteOptions): Promise<void> {
     const { folder, disk, clock } = this.#options;
     const lastLoss = this.#losses.state.last;
     const content = snapshotOf(
@@ -386,13 +386,13 @@ export class CheckpointStore implements AsyncDisposable {
       for (const hook of await Promise.allSettled(this.onSnapshot.map((run) => run())))
         if (hook.status === "rejected") throw hook.reason;
     const parts = await runInSlices({ clock, later: systemLater })(encodeInSteps(content, this.#cache));
+    how.onEncoded(parts.reduce((bytes, part) => bytes + part.byteLength, 0));
     // The folder may have been deleted while the agent was running.
     if (how.isRetry) await disk.makeFolder(folder);
     await this.#losses.flush();
     await this.skips.flush();
-    const bytes = await writeNewest(disk, folder, parts);
+    await writeNewest(disk, folder, parts);
     this.#losses.saved(lastLoss);
-    return bytes;
   }
 }
 

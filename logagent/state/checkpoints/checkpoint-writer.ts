@@ -22,6 +22,15 @@ const REFRESH_BYTES_MAX = 256 * 1024;
 /** The limit on writes that start ahead of their schedule although no line waits for them. */
 export const EARLY_WRITES = { burst: 16, everyMs: 5_000 } as const;
 
+export interface WriteOptions {
+  /** The writer is closing. */
+  readonly isLast: boolean;
+  /** The previous write failed. */
+  readonly isRetry: boolean;
+  /** Takes the size of the state. Encoding costs the same if the write then fails, so the rate limit covers retries too. */
+  readonly onEncoded: (bytes: number) => void;
+}
+
 export interface CheckpointWriterOptions {
   /** For messages only. */
   readonly path: string;
@@ -29,11 +38,8 @@ export interface CheckpointWriterOptions {
   readonly logger: Logger;
   /** Runs before each write. This hook's changes are included in that write. */
   readonly prepare: () => Promise<void>;
-  /**
-   * Writes the current state and returns its size in bytes. `isLast`: the writer is closing. `isRetry`: the previous
-   * write failed. Throws on I/O errors.
-   */
-  readonly write: (how: { readonly isLast: boolean; readonly isRetry: boolean }) => Promise<number>;
+  /** Writes the current state. Throws on I/O errors. */
+  readonly write: (how: WriteOptions) => Promise<void>;
   /** Called when the write of this version has finished or failed. */
   readonly onFinished: (version: number) => void;
 }
@@ -53,6 +59,7 @@ export class CheckpointWriter {
   #running: Promise<void> = Promise.resolve();
   #queued: Promise<void> | undefined;
   #scheduled = false;
+  #encodedBytes = 0;
   #failure: string | undefined;
 
   constructor(options: CheckpointWriterOptions) {
@@ -132,8 +139,11 @@ export class CheckpointWriter {
     const version = this.#version;
     this.#writingVersion = version;
     const isRetry = this.#failure !== undefined;
+    const onEncoded = (bytes: number) => {
+      this.#encodedBytes = bytes;
+    };
     try {
-      this.#limiter.wrote(await write({ isLast: this.#closing.signal.aborted, isRetry }));
+      await write({ isLast: this.#closing.signal.aborted, isRetry, onEncoded });
       this.#durableVersion = version;
       if (isRetry) logger.info({ path }, "checkpoints written after an earlier failure");
       this.#failure = undefined;
@@ -143,8 +153,9 @@ export class CheckpointWriter {
         logger.error({ path, err: error }, "checkpoints cannot be written; a restart would send lines again");
       }
       this.#failure = failure;
-      void this.#schedule();
     }
+    this.#limiter.wrote(this.#encodedBytes);
+    if (this.#failure !== undefined) void this.#schedule();
     this.#writingVersion = 0;
     // Even after a failure: shipping continues, at the cost of different ids after a crash.
     onFinished(version);

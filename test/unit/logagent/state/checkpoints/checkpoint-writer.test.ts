@@ -27,11 +27,13 @@ import {
   CHECKPOINT_BYTES_PER_SECOND_MAX,
   CHECKPOINT_INTERVAL_MAX_MS,
   CHECKPOINT_INTERVAL_MS,
+  CheckpointWriter,
   EARLY_WRITES,
   NEW_ID_BYTES_PER_SECOND_MAX,
   WriteRateLimiter,
 } from "../../../../../logagent/state/checkpoints/checkpoint-writer.ts";
 import { ManualClock } from "../../../../support/fakes/manual-clock.ts";
+import { SettlingClock } from "../../../../support/fakes/settling-clock.ts";
 import { seededRandom } from "../../../../support/simulation/seeded-random.ts";
 
 const FILES = 2_000;
@@ -245,3 +247,23 @@ class FastClock extends ManualClock {
     return super.monotonicMs();
   }
 }
+
+test("a large store that has never been written is retried at the interval for its size", async () => {
+  const clock = new SettlingClock();
+  let attempts = 0;
+  const writer = new CheckpointWriter({
+    path: "checkpoints",
+    clock,
+    logger: pino({ level: "silent" }),
+    prepare: async () => undefined,
+    write: async ({ onEncoded }) => {
+      attempts += 1;
+      onEncoded(10 * CHECKPOINT_BYTES_PER_SECOND_MAX);
+      throw new Error("ENOSPC: no space left");
+    },
+    onFinished: () => undefined,
+  });
+  writer.touch();
+  for (let second = 0; second < 25; second += 1) await clock.advance(1_000);
+  assert.equal(attempts, 3);
+});

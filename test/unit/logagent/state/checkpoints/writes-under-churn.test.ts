@@ -16,7 +16,7 @@ test("under churn the write for new IDs replaces that for progress, which resume
     clock,
     logger: recordedLog().log,
     prepare: async () => undefined,
-    write: async () => writes.push(clock.monotonicMs() - startMs),
+    write: async () => void writes.push(clock.monotonicMs() - startMs),
     onFinished: () => undefined,
   });
   for (let ms = 50; ms <= 9_100; ms += 50) {
