@@ -1,6 +1,6 @@
-import { mayHideLines, problem } from "../../../../conf/diagnostics/problems.ts";
+import { mayHideLines } from "../../../../conf/diagnostics/problems.ts";
 import { nextFlushMs, timeoutsOfFile } from "../../../pipeline/rules/flush-timeouts.ts";
-import { type Backlog, isLastRun, type StopGoal } from "../../stop-goal.ts";
+import type { Backlog, StopGoal } from "../../stop-goal.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Stream } from "../stream/stream.ts";
 import { metadataWaitProblems } from "../task/missing-metadata.ts";
@@ -90,11 +90,7 @@ export class CatchUp {
       this.#hurry(stream);
     }
     const isKnown = bytes > 0 || targets.size === 0;
-    return {
-      bytes: isKnown ? bytes : undefined,
-      isPending: isPending && !this.#isLeftToLimit,
-      errors: [...errors, ...this.#possibleCopies],
-    };
+    return { bytes: isKnown ? bytes : undefined, isPending: isPending && !this.#isLeftToLimit, errors };
   }
 
   /** Call this when the files are closed. Bytes that were written during a stop remain too. */
@@ -110,13 +106,6 @@ export class CatchUp {
     const { problems, metadata } = this.#shipping.context;
     const waits = metadataWaitProblems(this.#shipping.streams);
     return [...problems.all, ...waits, ...(metadata?.problems ?? [])].filter(mayHideLines);
-  }
-
-  /** Such a file has no checkpoint, so it is in no byte count. After a restart, the next run ships it. */
-  get #possibleCopies(): Backlog["errors"] {
-    if (!isLastRun(this.goal)) return [];
-    const waiting = [...this.#shipping.streams.all.filter(({ waitsAsCopy }) => waitsAsCopy)];
-    return waiting.map(({ logPath }) => problem("waiting-as-copy", { path: logPath }));
   }
 
   get #isLeftToLimit(): boolean {
