@@ -855,15 +855,6 @@ const FILES = {
       `${path} is not read until ${older ?? "its rotated files"} ${older === undefined ? "are" : "is"} finished`,
     advice: "wait for the backlog to be shipped, or raise the entry's rateLimit",
   },
-  "waiting-as-copy": {
-    severity: "warning",
-    hidesLines: "until-fixed",
-    summary:
-      "`--once` or a final stop has left out a new file that equals the start of a similarly named log, because `copytruncate` may be writing it.",
-    message: ({ path }: AtPath) =>
-      `${path} is not shipped yet, because it equals the start of another log and may be a copy of it`,
-    advice: "run the agent again when the file is 10 minutes old, or exclude the file if it is a copy",
-  },
   "skip-not-stored": {
     severity: "warning",
     hidesLines: "no",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { appendFileSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { host } from "./standalone-host.ts";
@@ -78,16 +78,14 @@ suite("run --once", () => {
     await run(/export\.log is compressed/);
   });
 
-  test("fails for a new log that waits as a possible copy, until it differs [slow]", async () => {
+  test("ships a large new log that equals the start of its neighbor [slow]", async () => {
     const { log, run, shipped } = job();
     const start = "a line that both logs have\n".repeat(400);
     writeFileSync(log("app.log"), `${start}1\n`);
     await run();
     writeFileSync(log("app2.log"), start);
-    await run(/app2\.log is not shipped yet/);
-    appendFileSync(log("app2.log"), "2\n");
     await run();
-    assert.ok(shipped("a").endsWith(`${start}2\n`));
+    assert.ok(shipped("a").endsWith(`${start}1\n${start}`));
   });
 
   test("fails again for a file that it has read in the wrong encoding [slow]", async () => {

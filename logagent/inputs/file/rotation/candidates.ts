@@ -52,7 +52,7 @@ import {
   originOfActiveCopy,
   TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
-import { COPY_TAKES_MS, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+import { COPY_TAKES_MS, copiedAtMs, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
 /** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
 const COPY_WAIT_MS = 60_000;
@@ -343,15 +343,14 @@ export class CandidateSearch {
     const mayBeOwnLog = isMatched && !file.name.isAppended;
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
     const isEmptyLog = isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0;
-    // If no later run will ship the file, a few duplicates are better than waiting.
-    const cannotWait = isLastRun(context.deps.stopGoal?.()) && file.stats.size <= REPEAT_BYTES_MAX;
-    if (isEmptyLog || (mayBeOwnLog && cannotWait)) {
-      const ageMs = context.deps.clock.wallMs() - msOf(createdNs(file.stats));
-      return Math.abs(ageMs) < TRUNCATION_FOLLOWS_MS ? CHANGING : origin;
-    }
     // `cp -p` sets an mtime from before the copy.
     const { size, mtimeNs, birthtimeNs } = file.stats;
     const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
+    // If no later run will ship the file, duplicates are better than waiting.
+    if (isEmptyLog || (mayBeOwnLog && isLastRun(context.deps.stopGoal?.())))
+      return Math.abs(context.deps.clock.wallMs() - copiedAtMs(file.stats)) < TRUNCATION_FOLLOWS_MS
+        ? CHANGING
+        : origin;
     // Outside a blind window, the log was not truncated unseen.
     const ofCopy =
       !mayBeNew && mayBeSlowCopy(file, source)
