@@ -127,9 +127,7 @@ export class FileOperations {
     const old = inode.content;
     switch (op.op) {
       case "rotate":
-        if (!isSymlink(path))
-          world[op.byLink === true ? "link" : "rename"](path, this.#freeRotatedName(path));
-        if (!isSymlink(path) && op.byLink === true) world.unlink(path);
+        if (!isSymlink(path)) this.#rotate(path, inode, op.by);
         if (op.noCreate !== true) this.#create(path);
         if (op.repeat === true) this.#repeat(old, world.at(path));
         break;
@@ -164,6 +162,16 @@ export class FileOperations {
         world.copyUp(inode, { keepsIno: op.keepsIno === true });
         this.#append(inode, {});
     }
+  }
+
+  #rotate(path: string, inode: Inode, by: "link" | "copy" | undefined): void {
+    const world = this.#world;
+    const to = this.#freeRotatedName(path);
+    if (by === "copy") {
+      world.copy(inode, to);
+      world.closeWriter(inode);
+    } else world[by ?? "rename"](path, to);
+    if (by !== undefined) world.unlink(path);
   }
 
   /** The uncompressed log files that are not at a log's path, including deleted ones that are still open. */

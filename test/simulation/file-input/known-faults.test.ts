@@ -168,9 +168,15 @@ suite("not yet true: there is no false alarm", () => {
     "a possible loss is reported only if one was possible",
     "A copy, a write and a deletion raise the same events, and the times of the two files don't tell them apart.",
     {
-      ops: [...shipped, append, { ...rotate, byLink: true }, append, { ...rotate, byLink: true }, append],
+      ops: [...shipped, append, { ...rotate, by: "link" }, append, { ...rotate, by: "link" }, append],
       inotify: {},
     },
+  );
+  knownFault(
+    "if a log is rotated by `cp` and `rm`, and the copy is renamed before the next poll",
+    "a possible loss is reported only if one was possible",
+    "The rename hides that the copy had its name before the log was deleted, so it is shipped as an unseen file.",
+    { ops: [...shipped, { ...rotate, by: "copy" }, { op: "wait", ms: 25 }, rotate] },
   );
   knownFault(
     "if another log is created and moved away just before a rotation and a late write, while no agent runs",

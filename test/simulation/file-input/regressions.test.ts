@@ -1,5 +1,5 @@
 import { suite, test } from "node:test";
-import type { Settings } from "./scenario.ts";
+import type { Operation, Settings } from "./scenario.ts";
 import {
   ackAll,
   append,
@@ -1212,12 +1212,40 @@ suite("a file that is renamed while no task has the events is no possible loss o
 });
 
 suite("two rotations by hard link between two polls raise no alarm", () => {
-  const byLink = { op: "rotate", byLink: true } as const;
+  const byLink = { op: "rotate", by: "link" } as const;
   const ops = [...shipped, append, byLink, append, byLink, append];
   for (const naming of ["numbered", "dated", "cyclic"] satisfies Settings["naming"][])
     for (const glob of ["*.log", "*.log*"])
       test(`with ${naming} names and ${glob}`, () =>
         assertHolds({ naming, glob, ops }, { isLossless: true }));
+});
+
+suite("a rotation by `cp` and `rm` repeats no line, and raises no alarm", () => {
+  const byCopy = { op: "rotate", by: "copy" } as const;
+  const idle = [poll, ackAll, ...Array.from({ length: 3 }, () => ({ op: "poll", ms: 40_000 }) as const)];
+  const histories: Record<string, readonly Operation[]> = {
+    "of a shipped log": [...shipped, byCopy, append, ...idle, byCopy, append, ...idle],
+    "of a log with unread lines": [...shipped, append, byCopy, append, ...idle],
+    "of an empty log": [{ op: "create" }, poll, byCopy, append, ...idle],
+    "that leaves the path empty": [...shipped, append, { ...byCopy, noCreate: true }, ...idle, append],
+    "before a restart": [...shipped, byCopy, append, poll, ackAll, poll, stop, start, ...idle],
+  };
+  for (const [name, ops] of Object.entries(histories))
+    for (const glob of ["*.log", "*.log*"])
+      for (const mode of [{}, { inotify: {} }])
+        test(`${name}, with ${glob}, ${"inotify" in mode ? "watched" : "polled"}`, () =>
+          assertHolds({ glob, ops, ...mode }, { isLossless: true }));
+
+  test("its unshipped lines come from the copy after a crash", () =>
+    assertHolds({
+      ops: [...shipped, { op: "brokers down" }, append, poll, byCopy, poll, poll, { op: "crash" }],
+    }));
+
+  test("a later file with the same lines is still shipped", () =>
+    assertHolds({
+      naming: "dated",
+      ops: [...shipped, { op: "wait", ms: 25 }, { ...byCopy, repeat: true }, { op: "wait", ms: 25 }, rotate],
+    }));
 });
 
 suite("a renamed file is no possible loss of a log that was never seen at its path", () => {

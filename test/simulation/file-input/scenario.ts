@@ -136,8 +136,8 @@ export type FileOperation =
   | Op<"begin line" | "end line">
   /** With `ifOpen`, only the program that has the file open writes to it. No program has a copy open. */
   | Op<"append to rotated", AtRotated & Text & { ifOpen: boolean }>
-  /** `repeat` writes the old file's lines to the new one again. `byLink` replaces `rename` with `link` and `unlink`. No seed sets it. */
-  | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean; byLink: boolean }>
+  /** `repeat` writes the old file's lines to the new one again. `by` replaces `rename` with that step and `unlink`. No seed sets it. */
+  | Op<"rotate", AtLog & { noCreate: boolean; repeat: boolean; by: "link" | "copy" }>
   /** `gap` writes a line between the copy and the truncation. `ofTarget` names the copy after a symlink's target. */
   | Op<"copytruncate", AtLog & { gap: boolean; ofTarget: boolean; repeat: boolean }>
   /** `keep` is the share of the bytes that remain. `refill` then appends lines up to that multiple of the old size. `repeat` is `job > a.log`. */

@@ -309,6 +309,7 @@ export class CandidateSearch {
       ? mayBeNew || hasNewArchive || orphans.length > 0
       : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
     const place = (named: Named) => this.#placedName(named, logPath);
+    const isUnsureName = () => mayBeUnrelated({ name: place(file), isCompressed }, known.map(place));
     const origin = mustRead
       ? await origins.of({
           ...file,
@@ -317,7 +318,7 @@ export class CandidateSearch {
           hasNewArchive,
           rivals: unknown,
           active: active?.checkpoint && active.place,
-          mayBeUnrelated: mayBeUnrelated({ name: place(file), isCompressed }, known.map(place)),
+          mayBeUnrelated: isUnsureName(),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;
@@ -327,20 +328,24 @@ export class CandidateSearch {
         return { ...origin, mayBeCopy: true };
       if (!mayBeNew) return NEW;
     }
-    const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isCompressed;
-    if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, active?.place)))
-      return DUPLICATE;
     if (origin.kind !== "new") return origin;
+    const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
+    const mayBeOwnLog = isMatched && !file.name.isAppended;
+    if (!isCompressed && (mayBeNew || (isMatched && !mayBeOwnLog))) {
+      const query = { ...file, active: active?.place, mayBeUnrelated: mayBeOwnLog || isUnsureName() };
+      for (const checkpoint of facts.checkpoints) {
+        const copy = origins.asCopyOfRotated(query, checkpoint);
+        if (copy !== undefined) return copy;
+      }
+    }
     const logs = [...(active?.checkpoint === undefined ? [] : [active.place]), ...this.renamedFiles(facts)];
     if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
     if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
-    const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
     const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context));
     if (source === undefined) return origin;
-    const mayBeOwnLog = isMatched && !file.name.isAppended;
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
     const isEmptyLog = isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0;
     // `cp -p` sets an mtime from before the copy.

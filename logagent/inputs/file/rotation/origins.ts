@@ -17,7 +17,7 @@ import {
 } from "../../../files/digest.ts";
 import { contentOf, FINGERPRINT_BYTES } from "../../../files/hash.ts";
 import { mayRenumber } from "../../../files/mounts.ts";
-import { currentPath, type OpenedFile, openAgain } from "../../../files/open.ts";
+import { currentPath, type OpenedFile, openAgain, wasDeletedAt } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { fileErrorProblem } from "../../../files/problems.ts";
 import { statOf } from "../../../files/stat.ts";
@@ -169,37 +169,43 @@ export class Origins {
     );
   }
 
-  /** Whether a plain file is a copy of a rotated file that the agent still has: an old backup, or the work of `renamecopy`. */
-  isCopyOfRotated(file: NamedFile, checkpoint: Checkpoint, active: NamedFile | undefined): boolean {
+  /**
+   * Undefined unless a plain file is a copy of a rotated file that the agent still has: an old backup, or the work of `renamecopy`,
+   * or of `cp` and `rm`.
+   */
+  asCopyOfRotated(
+    file: NamedFile & Pick<Query, "active" | "mayBeUnrelated">,
+    checkpoint: Checkpoint,
+  ): Origin | undefined {
     const place = this.#places.get(checkpoint);
-    if (
-      file.stats.size === 0n ||
-      file.stats.birthtimeNs === 0n ||
-      !wasAtPath(checkpoint) ||
-      checkpoint.truncatedBy !== undefined
-    )
-      return false;
-    const test = (fd: number) => {
+    if (place?.kind !== "open" && place?.kind !== "moved") return undefined;
+    const { stats, active, mayBeUnrelated } = file;
+    if (stats.birthtimeNs === 0n || !wasAtPath(checkpoint) || checkpoint.truncatedBy !== undefined)
+      return undefined;
+    return readPlace(place, this.#context, (fd): Origin | undefined => {
       const { size, nlink, birthtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
-      if (
-        file.stats.birthtimeNs < birthtimeNs ||
-        file.stats.birthtimeNs > ctimeNs + BigInt(TRUNCATION_FOLLOWS_MS) * NS_PER_MS
-      )
-        return false;
-      // Otherwise it may have been at the path, and have got the same lines from a nightly job.
-      const isBackup =
-        file.stats.size > REPEAT_BYTES_MAX && file.stats.size < size && file.stats.mtimeNs <= ctimeNs;
+      const copiedByNs = ctimeNs + BigInt(TRUNCATION_FOLLOWS_MS) * NS_PER_MS;
+      if (stats.birthtimeNs < birthtimeNs || stats.birthtimeNs > copiedByNs) return undefined;
+      // Unless one of these holds, it may have been at the path, and have got the same lines from a nightly job.
+      const isBackup = stats.size > REPEAT_BYTES_MAX && stats.size < size && stats.mtimeNs <= ctimeNs;
       const isTemporary = nlink === 0n || currentPath(fd)?.endsWith(".tmp") === true;
       const isMoved =
-        isTemporary && !wasRenamed(file.stats) && file.stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
-      return (
-        (isBackup || isMoved) &&
-        this.#context.peek(file, (copy) => beginsWith(fd, digestOfFile(copy.fd, Number(copy.stats.size))))
-      );
-    };
-    return (
-      (place?.kind === "open" || place?.kind === "moved") && readPlace(place, this.#context, test) === true
-    );
+        isTemporary &&
+        stats.size > 0n &&
+        !wasRenamed(stats) &&
+        stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
+      const precedesDeletion = nlink === 0n && stats.ctimeNs <= ctimeNs && !mayBeUnrelated;
+      if (!isBackup && !isMoved && !(precedesDeletion && wasDeletedAt(fd, checkpoint.path))) return undefined;
+      const digest = this.#context.peek(file, (copy) => {
+        const digest = digestOfFile(copy.fd, Number(copy.stats.size));
+        return beginsWith(fd, digest) ? digest : undefined;
+      });
+      if (digest === undefined) return undefined;
+      if (precedesDeletion) this.#index.copies.set(checkpoint, file.path);
+      // Until the deleted file is shipped, the next run may have to resume in the copy.
+      const isSpare = precedesDeletion && checkpoint.offset >= digest.size;
+      return isSpare ? { kind: "copy", checkpoint, digest, isOriginalGone: false } : DUPLICATE;
+    });
   }
 
   /** Call this for the oldest file first. Rejects with the signal's reason. */

@@ -121,8 +121,10 @@ function applyCopy(
   }
   invariant(digest !== undefined, "a plain copy has a digest");
   const { size, tail } = digest;
-  const file = size < sentTo ? undefined : { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) };
-  streams.dispatch(checkpoint, { kind: "copyFound", end: digest, file, atMs: deps.clock.wallMs() });
+  const resumes = isOriginalGone && size >= sentTo;
+  const file = resumes ? { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) } : undefined;
+  if (isOriginalGone)
+    streams.dispatch(checkpoint, { kind: "copyFound", end: digest, file, atMs: deps.clock.wallMs() });
   if (file !== undefined) {
     findings.scanResults.delete(checkpoint.id);
     addFileResult(copy, checkpoint, findings);

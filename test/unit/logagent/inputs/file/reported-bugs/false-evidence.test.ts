@@ -277,6 +277,18 @@ test("logrotate's renamecopy repeats no line", async () => {
   assert.deepEqual([log.fixture.sink.lines(), losses(log.fixture)], [log.all(), []]);
 });
 
+for (const name of ["app2.log", "app.2.log"])
+  test(`${name} is no copy of app.log because it has the same lines when that is deleted`, async () => {
+    await using log = await open();
+    await log.write();
+    const running = await log.start("*.log");
+    writeFileSync(log.path(name), text(log.all()));
+    await kernelTick();
+    rmSync(log.path("app.log"));
+    await log.fixture.run(running, 3 * SETTLED_MS);
+    assert.deepEqual(log.fixture.sink.lines(), [...log.all(), ...log.all()]);
+  });
+
 test("a PID file that is written together with the next log raises no alarm", async () => {
   await using log = await open();
   await log.write();
