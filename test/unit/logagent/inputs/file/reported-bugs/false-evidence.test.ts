@@ -289,6 +289,22 @@ for (const name of ["app2.log", "app.2.log"])
     assert.deepEqual(log.fixture.sink.lines(), [...log.all(), ...log.all()]);
   });
 
+test("the archive of another entry's log is no rotated file of a log that left its path just before", async () => {
+  await using log = await open();
+  const { fixture } = log;
+  await log.write();
+  const running = await log.start();
+  await fixture.stop(running);
+  renameSync(log.path("app.log"), log.path("app.log.1"));
+  await kernelTick();
+  writeFileSync(log.path("job.log"), "done\n");
+  const ofJob = await log.start("job.log");
+  await fixture.stop(ofJob);
+  compress(log.path("job.log"), "gz");
+  await log.start("app.log", SETTLED_MS);
+  assert.deepEqual([fixture.sink.lines(), losses(fixture)], [[...log.all(), "done"], []]);
+});
+
 test("a PID file that is written together with the next log raises no alarm", async () => {
   await using log = await open();
   await log.write();
