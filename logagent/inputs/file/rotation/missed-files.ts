@@ -354,12 +354,13 @@ export class MissedFiles {
     const { view, context, findings } = this.#search;
     const { searchedAtMs } = this.#search.options;
     const nowMs = context.deps.clock.wallMs();
-    const isLog = (log: string) =>
-      statOf(log) !== undefined ||
+    const isOfOtherEntry = (log: string) =>
       [...context.deps.checkpoints.ofPath(log)].some(({ entry }) => entry !== context.entry.path);
     const isOfOtherLog = (path: string) =>
       unambiguousActivePaths(path).some(
-        (log) => isLog(log) && !this.#candidates.get(log)?.some((one) => one.path === path),
+        (log) =>
+          (statOf(log) !== undefined || (isCompressedName(path) && isOfOtherEntry(log))) &&
+          !this.#candidates.get(log)?.some((one) => one.path === path),
       );
     return (
       (await view.list(folder)).files

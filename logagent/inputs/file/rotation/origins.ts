@@ -24,6 +24,7 @@ import { statOf } from "../../../files/stat.ts";
 import {
   fileKeyOf,
   hasMtimeOf,
+  keepsMtime,
   lastWriteNs,
   mayBeGrowing,
   msOf,
@@ -183,7 +184,7 @@ export class Origins {
     if (stats.birthtimeNs === 0n || !wasAtPath(checkpoint) || checkpoint.truncatedBy !== undefined)
       return undefined;
     return readPlace(place, this.#context, (fd): Origin | undefined => {
-      const { size, nlink, birthtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
+      const { size, nlink, birthtimeNs, mtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
       const copiedByNs = ctimeNs + BigInt(TRUNCATION_FOLLOWS_MS) * NS_PER_MS;
       if (stats.birthtimeNs < birthtimeNs || stats.birthtimeNs > copiedByNs) return undefined;
       // Unless one of these holds, it may have been at the path, and have got the same lines from a nightly job.
@@ -194,16 +195,26 @@ export class Origins {
         stats.size > 0n &&
         !wasRenamed(stats) &&
         stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
-      const precedesDeletion = nlink === 0n && stats.ctimeNs <= ctimeNs && !mayBeUnrelated;
-      if (!isBackup && !isMoved && !(precedesDeletion && wasDeletedAt(fd, checkpoint.path))) return undefined;
+      // A late write or the removal of another link also advances a deleted file's ctime, so a renamed file doesn't count.
+      const hasFirstName = !wasRenamed(stats) || keepsMtime(stats);
+      // A new log that is empty or has only a header also equals the start of the deleted file.
+      const mayBeWholeCopy = stats.size === size || (stats.size > 0n && mtimeNs >= stats.birthtimeNs);
+      const isCopiedAndDeleted =
+        nlink === 0n &&
+        stats.ctimeNs <= ctimeNs &&
+        hasFirstName &&
+        mayBeWholeCopy &&
+        !mayBeUnrelated &&
+        wasDeletedAt(fd, checkpoint.path);
+      if (!isBackup && !isMoved && !isCopiedAndDeleted) return undefined;
       const digest = this.#context.peek(file, (copy) => {
         const digest = digestOfFile(copy.fd, Number(copy.stats.size));
         return beginsWith(fd, digest) ? digest : undefined;
       });
       if (digest === undefined) return undefined;
-      if (precedesDeletion) this.#index.copies.set(checkpoint, file.path);
+      if (isCopiedAndDeleted) this.#index.copies.set(checkpoint, file.path);
       // Until the deleted file is shipped, the next run may have to resume in the copy.
-      const isSpare = precedesDeletion && checkpoint.offset >= digest.size;
+      const isSpare = isCopiedAndDeleted && checkpoint.offset >= digest.size;
       return isSpare ? { kind: "copy", checkpoint, digest, isOriginalGone: false } : DUPLICATE;
     });
   }

@@ -2,8 +2,11 @@
 import assert from "node:assert/strict";
 import fs, {
   appendFileSync,
+  closeSync,
   copyFileSync,
+  linkSync,
   mkdirSync,
+  openSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -20,6 +23,7 @@ import {
   compress,
   copyTruncate,
   kernelTick,
+  linesAt,
   losses,
   numbered,
   openCase,
@@ -288,6 +292,70 @@ for (const name of ["app2.log", "app.2.log"])
     await log.fixture.run(running, 3 * SETTLED_MS);
     assert.deepEqual(log.fixture.sink.lines(), [...log.all(), ...log.all()]);
   });
+
+for (const header of [[], numbered("app", 0, 1)])
+  test(`a new log with ${header.length} header lines keeps its path if the log before it is deleted`, async () => {
+    await using log = await open();
+    await log.write(10, "app.log.0");
+    const running = await log.start("app.log.*");
+    writeFileSync(log.path("app.log.1"), text(header));
+    await kernelTick();
+    rmSync(log.path("app.log.0"));
+    await log.fixture.run(running, 5_000);
+    appendFileSync(log.path("app.log.1"), "next\n");
+    await log.fixture.run(running, 3 * SETTLED_MS);
+    assert.deepEqual(linesAt(log.fixture, "app.log.1"), [...header, "next"]);
+  });
+
+test("a later file with the same lines is no copy of a deleted log that is still written", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start();
+  const writer = openSync(log.path("app.log"), "a");
+  rmSync(log.path("app.log"));
+  await kernelTick();
+  writeFileSync(log.path("app.log"), text(log.all()));
+  await kernelTick();
+  renameSync(log.path("app.log"), log.path("app.log.1"));
+  writeFileSync(log.path("app.log"), "");
+  await kernelTick();
+  appendFileSync(writer, "late\n");
+  closeSync(writer);
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual(log.fixture.sink.lines(), [...log.all(), "late", ...log.all()]);
+});
+
+test("a later file with the same lines is no copy of a log whose last link is then removed", async () => {
+  await using log = await open();
+  await log.write();
+  const running = await log.start();
+  for (const date of ["20270101", "20270102"]) {
+    linkSync(log.path("app.log"), log.path(`app.log-${date}`));
+    rmSync(log.path("app.log"));
+    writeFileSync(log.path("app.log"), date === "20270101" ? text(log.all()) : "");
+    await kernelTick();
+  }
+  rmSync(log.path("app.log-20270101"));
+  await log.fixture.run(running, SETTLED_MS);
+  assert.deepEqual(log.fixture.sink.lines(), [...log.all(), ...log.all()]);
+});
+
+test("an unseen file is reported although it is named after a former entry's deleted log", async () => {
+  await using log = await open();
+  const { fixture } = log;
+  await log.write(1, "job.log");
+  await fixture.stop(await log.start("job.log"));
+  rmSync(log.path("job.log"));
+  await log.write();
+  const running = await whileDown(fixture, await log.start(), async () => {
+    for (const name of ["saved.txt", "job.log.1"]) {
+      renameSync(log.path("app.log"), log.path(name));
+      await log.write();
+    }
+  });
+  await fixture.run(running, SETTLED_MS);
+  assert.equal(losses(fixture).length, 1);
+});
 
 test("the archive of another entry's log is no rotated file of a log that left its path just before", async () => {
   await using log = await open();
