@@ -122,7 +122,7 @@ export interface Checkpoint extends FileIdentity, Lifecycle {
   readonly archiveStamp?: string;
   /** For such an archive that is still unread: its compressed size when it was found to be damaged. */
   readonly damagedSize?: number;
-  /** The file is a copy of the start of the stream with this ID, which was shipped further before its truncation. */
+  /** The file is a copy of the start of the stream with this ID, and was shipped from the original. */
   readonly copyOf?: string;
   /** The mtime when the file was last seen. A file server's clock may differ from ours. */
   readonly writtenAtMs?: number;

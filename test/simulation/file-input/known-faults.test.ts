@@ -179,6 +179,21 @@ suite("not yet true: there is no false alarm", () => {
     { ops: [...shipped, { ...rotate, by: "copy" }, { op: "wait", ms: 25 }, rotate] },
   );
   knownFault(
+    "if a log is rotated by `cp` and `rm`, and the copy is compressed at once",
+    "a possible loss is reported only if one was possible",
+    "The archive has the mtime of the copy, so it looks like a later file with the same lines.",
+    {
+      ops: [
+        ...[...shipped, { op: "poll", ms: 5_000 } as const],
+        ...[
+          { ...rotate, by: "copy", noCreate: true } as const,
+          { op: "wait", ms: 25 } as const,
+          { op: "compress" } as const,
+        ],
+      ],
+    },
+  );
+  knownFault(
     "if another log is created and moved away just before a rotation and a late write, while no agent runs",
     "a possible loss is reported only if one was possible",
     "The write hides when the log left its path, so the moved file may have been there.",

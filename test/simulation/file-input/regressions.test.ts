@@ -1221,20 +1221,33 @@ suite("two rotations by hard link between two polls raise no alarm", () => {
 });
 
 suite("a rotation by `cp` and `rm` repeats no line, and raises no alarm", () => {
-  const byCopy = { op: "rotate", by: "copy" } as const;
-  const idle = [poll, ackAll, ...Array.from({ length: 3 }, () => ({ op: "poll", ms: 40_000 }) as const)];
+  // The next file is created in a later kernel tick than the copy.
+  const byCopy = { op: "rotate", by: "copy", noCreate: true } as const;
+  const next = [{ op: "wait", ms: 25 }, append] as const;
+  const idle = [poll, ackAll, ...Array.from({ length: 4 }, () => ({ op: "poll", ms: 20_000 }) as const)];
+  const large = [{ op: "append", lines: 450 }, poll, ackAll, poll] as const;
   const histories: Record<string, readonly Operation[]> = {
-    "of a shipped log": [...shipped, byCopy, append, ...idle, byCopy, append, ...idle],
-    "of a log with unread lines": [...shipped, append, byCopy, append, ...idle],
-    "of an empty log": [{ op: "create" }, poll, byCopy, append, ...idle],
-    "that leaves the path empty": [...shipped, append, { ...byCopy, noCreate: true }, ...idle, append],
-    "before a restart": [...shipped, byCopy, append, poll, ackAll, poll, stop, start, ...idle],
+    "of a shipped log": [...large, byCopy, ...next, ...idle],
+    "of a log with unread lines": [...large, append, byCopy, ...next, ...idle],
+    "that leaves the path empty": [...large, append, byCopy, ...idle, append],
+    "before a restart": [...large, byCopy, ...next, poll, ackAll, poll, stop, start, ...idle],
   };
-  for (const [name, ops] of Object.entries(histories))
-    for (const glob of ["*.log", "*.log*"])
-      for (const mode of [{}, { inotify: {} }])
-        test(`${name}, with ${glob}, ${"inotify" in mode ? "watched" : "polled"}`, () =>
+  for (const mode of [{}, { inotify: {} }]) {
+    const how = "inotify" in mode ? "watched" : "polled";
+    for (const [name, ops] of Object.entries(histories))
+      for (const glob of ["*.log", "*.log*"])
+        test(`${name}, with ${glob}, ${how}`, () =>
           assertHolds({ glob, ops, ...mode }, { isLossless: true }));
+    for (const [name, ops] of Object.entries({ small: shipped, empty: [{ op: "create" } as const, poll] }))
+      test(`of a log that is ${name}, ${how}`, () =>
+        assertHolds({ ops: [...ops, byCopy, ...next, ...idle], ...mode }, { isLossless: true }));
+  }
+
+  test("a replay finds the withheld lines in the copy, although some were unread at the rotation", () => {
+    const lines = { op: "append", lines: 8 } as const;
+    const ops = [lines, poll, ackAll, poll, lines, byCopy, ...next, ...idle, ...idle];
+    return assertHolds({ format: "text", rules: { oneIn: 2 }, ops: [...ops, { op: "replay withheld" }] });
+  });
 
   test("its unshipped lines come from the copy after a crash", () =>
     assertHolds({
@@ -1244,7 +1257,13 @@ suite("a rotation by `cp` and `rm` repeats no line, and raises no alarm", () => 
   test("a later file with the same lines is still shipped", () =>
     assertHolds({
       naming: "dated",
-      ops: [...shipped, { op: "wait", ms: 25 }, { ...byCopy, repeat: true }, { op: "wait", ms: 25 }, rotate],
+      ops: [
+        ...shipped,
+        { op: "wait", ms: 25 },
+        { ...byCopy, noCreate: false, repeat: true },
+        { op: "wait", ms: 25 },
+        rotate,
+      ],
     }));
 });
 

@@ -309,7 +309,6 @@ export class CandidateSearch {
       ? mayBeNew || hasNewArchive || orphans.length > 0
       : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
     const place = (named: Named) => this.#placedName(named, logPath);
-    const isUnsureName = () => mayBeUnrelated({ name: place(file), isCompressed }, known.map(place));
     const origin = mustRead
       ? await origins.of({
           ...file,
@@ -318,7 +317,7 @@ export class CandidateSearch {
           hasNewArchive,
           rivals: unknown,
           active: active?.checkpoint && active.place,
-          mayBeUnrelated: isUnsureName(),
+          mayBeUnrelated: mayBeUnrelated({ name: place(file), isCompressed }, known.map(place)),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;
@@ -328,24 +327,22 @@ export class CandidateSearch {
         return { ...origin, mayBeCopy: true };
       if (!mayBeNew) return NEW;
     }
+    const ofDeleted = origin.kind === "new" && !isCompressed ? this.#asCopyOfDeleted(file, facts) : undefined;
+    if (ofDeleted !== undefined) return ofDeleted;
+    const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isCompressed;
+    if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, active?.place)))
+      return DUPLICATE;
     if (origin.kind !== "new") return origin;
-    const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
-    const mayBeOwnLog = isMatched && !file.name.isAppended;
-    if (!isCompressed && (mayBeNew || (isMatched && !mayBeOwnLog))) {
-      const query = { ...file, active: active?.place, mayBeUnrelated: mayBeOwnLog || isUnsureName() };
-      for (const checkpoint of facts.checkpoints) {
-        const copy = origins.asCopyOfRotated(query, checkpoint);
-        if (copy !== undefined) return copy;
-      }
-    }
     const logs = [...(active?.checkpoint === undefined ? [] : [active.place]), ...this.renamedFiles(facts)];
     if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
     if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
+    const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
     const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context));
     if (source === undefined) return origin;
+    const mayBeOwnLog = isMatched && !file.name.isAppended;
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
     const isEmptyLog = isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0;
     // `cp -p` sets an mtime from before the copy.
@@ -362,6 +359,19 @@ export class CandidateSearch {
         ? DUPLICATE
         : originOfActiveCopy({ size: Number(size), madeNs }, source, context);
     return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
+  }
+
+  /** Another log may have the same lines, so the name must be a rotated one. If the glob matches it, so must more than a header. */
+  #asCopyOfDeleted(file: Unknown, { path, checkpoints }: PathFacts): Origin | undefined {
+    const name = this.#placedName(file, path);
+    if (mayBeUnrelated({ name, isCompressed: false }, [])) return undefined;
+    const isMatched = this.findings.scanResults.has(fileKeyOf(file.stats));
+    const isLarge = file.stats.size > REPEAT_BYTES_MAX;
+    if (isMatched ? !(name.isAppended && isLarge) : !(name.isAppended || isLarge)) return undefined;
+    return checkpoints
+      .values()
+      .map((one) => this.origins.ofDeletedLog(file, one))
+      .find((origin) => origin !== undefined);
   }
 
   /** Collects the facts for `classify`. `beside` has all files in the log's directory that are named after it. */

@@ -3,7 +3,7 @@ import { errorCode, unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { beginsWith, type Digest } from "../../../files/digest.ts";
 import { contentOf, hashOf } from "../../../files/hash.ts";
-import { currentPath } from "../../../files/open.ts";
+import { currentPath, wasDeletedAt } from "../../../files/open.ts";
 import {
   createdNs,
   type FileStamp,
@@ -42,13 +42,28 @@ export interface Copy {
 /** Where a stream is: in an open file, or where the search found it. `isDeleted` is from before any directory was listed. */
 export type PlaceOrFd =
   | Place
-  | { readonly kind: "open"; readonly fd: number; readonly isDeleted: boolean; readonly isAtRisk: boolean }
+  | {
+      readonly kind: "open";
+      readonly fd: number;
+      readonly isDeleted: boolean;
+      readonly isAtRisk: boolean;
+      readonly isOverwritten: boolean;
+    }
   /** The file is read from a copy in the data directory, which says nothing about the files of its log. */
   | { readonly kind: "decompressed" };
 
 /** Whether the stream's file is deleted and does not fit into the disk buffer. An archive of it would be a safe copy. */
 export function needsArchive(place: PlaceOrFd | undefined): boolean {
   return place?.kind === "open" && place.isAtRisk;
+}
+
+/** Whether the stream's file is open, and was deleted at its log's path instead of being rotated. */
+export function isDeletedLog(
+  checkpoint: Checkpoint,
+  place: PlaceOrFd | undefined,
+): place is Extract<PlaceOrFd, { kind: "open" }> {
+  const isDeleted = place?.kind === "open" && place.isDeleted && wasAtPath(checkpoint);
+  return isDeleted && wasDeletedAt(place.fd, checkpoint.path);
 }
 
 /** The current name of the stream's file, if it has one. */

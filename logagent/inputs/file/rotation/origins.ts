@@ -17,11 +17,12 @@ import {
 } from "../../../files/digest.ts";
 import { contentOf, FINGERPRINT_BYTES } from "../../../files/hash.ts";
 import { mayRenumber } from "../../../files/mounts.ts";
-import { currentPath, type OpenedFile, openAgain, wasDeletedAt } from "../../../files/open.ts";
+import { currentPath, type OpenedFile, openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { fileErrorProblem } from "../../../files/problems.ts";
 import { statOf } from "../../../files/stat.ts";
 import {
+  type FileStamp,
   fileKeyOf,
   hasMtimeOf,
   keepsMtime,
@@ -40,6 +41,7 @@ import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import {
   type Copy,
+  isDeletedLog,
   matchesCheckpoint,
   matchesOpenFile,
   matchesStream,
@@ -76,7 +78,7 @@ export type Origin =
       readonly startsAlike?: boolean;
     }
   /**
-   * A backup or an unfinished copy of a file that still exists. The original is shipped instead. `mayBeOwnLog`: the glob matches
+   * A backup or an unfinished copy of a file that still exists or is open. The original is shipped instead. `mayBeOwnLog`: the glob matches
    * it, and its name could be another log's, as `app2.log` could.
    */
   | { readonly kind: "duplicate"; readonly isOfActive?: true; readonly mayBeOwnLog?: true }
@@ -170,53 +172,53 @@ export class Origins {
     );
   }
 
-  /**
-   * Undefined unless a plain file is a copy of a rotated file that the agent still has: an old backup, or the work of `renamecopy`,
-   * or of `cp` and `rm`.
-   */
-  asCopyOfRotated(
-    file: NamedFile & Pick<Query, "active" | "mayBeUnrelated">,
-    checkpoint: Checkpoint,
-  ): Origin | undefined {
+  /** Whether a plain file is a copy of a rotated file that the agent still has: an old backup, or the work of `renamecopy`. */
+  isCopyOfRotated(file: NamedFile, checkpoint: Checkpoint, active: NamedFile | undefined): boolean {
     const place = this.#places.get(checkpoint);
-    if (place?.kind !== "open" && place?.kind !== "moved") return undefined;
-    const { stats, active, mayBeUnrelated } = file;
-    if (stats.birthtimeNs === 0n || !wasAtPath(checkpoint) || checkpoint.truncatedBy !== undefined)
-      return undefined;
-    return readPlace(place, this.#context, (fd): Origin | undefined => {
-      const { size, nlink, birthtimeNs, mtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
-      const copiedByNs = ctimeNs + BigInt(TRUNCATION_FOLLOWS_MS) * NS_PER_MS;
-      if (stats.birthtimeNs < birthtimeNs || stats.birthtimeNs > copiedByNs) return undefined;
-      // Unless one of these holds, it may have been at the path, and have got the same lines from a nightly job.
-      const isBackup = stats.size > REPEAT_BYTES_MAX && stats.size < size && stats.mtimeNs <= ctimeNs;
+    if (
+      file.stats.size === 0n ||
+      file.stats.birthtimeNs === 0n ||
+      !wasAtPath(checkpoint) ||
+      checkpoint.truncatedBy !== undefined
+    )
+      return false;
+    const test = (fd: number) => {
+      const { size, nlink, birthtimeNs, ctimeNs } = fstatSync(fd, { bigint: true });
+      if (
+        file.stats.birthtimeNs < birthtimeNs ||
+        file.stats.birthtimeNs > ctimeNs + BigInt(TRUNCATION_FOLLOWS_MS) * NS_PER_MS
+      )
+        return false;
+      // Otherwise it may have been at the path, and have got the same lines from a nightly job.
+      const isBackup =
+        file.stats.size > REPEAT_BYTES_MAX && file.stats.size < size && file.stats.mtimeNs <= ctimeNs;
       const isTemporary = nlink === 0n || currentPath(fd)?.endsWith(".tmp") === true;
       const isMoved =
-        isTemporary &&
-        stats.size > 0n &&
-        !wasRenamed(stats) &&
-        stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
-      // A late write or the removal of another link also advances a deleted file's ctime, so a renamed file doesn't count.
-      const hasFirstName = !wasRenamed(stats) || keepsMtime(stats);
-      // A new log that is empty or has only a header also equals the start of the deleted file.
-      const mayBeWholeCopy = stats.size === size || (stats.size > 0n && mtimeNs >= stats.birthtimeNs);
-      const isCopiedAndDeleted =
-        nlink === 0n &&
-        stats.ctimeNs <= ctimeNs &&
-        hasFirstName &&
-        mayBeWholeCopy &&
-        !mayBeUnrelated &&
-        wasDeletedAt(fd, checkpoint.path);
-      if (!isBackup && !isMoved && !isCopiedAndDeleted) return undefined;
-      const digest = this.#context.peek(file, (copy) => {
-        const digest = digestOfFile(copy.fd, Number(copy.stats.size));
-        return beginsWith(fd, digest) ? digest : undefined;
-      });
-      if (digest === undefined) return undefined;
-      if (isCopiedAndDeleted) this.#index.copies.set(checkpoint, file.path);
-      // Until the deleted file is shipped, the next run may have to resume in the copy.
-      const isSpare = isCopiedAndDeleted && checkpoint.offset >= digest.size;
-      return isSpare ? { kind: "copy", checkpoint, digest, isOriginalGone: false } : DUPLICATE;
+        isTemporary && !wasRenamed(file.stats) && file.stats.birthtimeNs >= (active?.stats.birthtimeNs ?? 0n);
+      return (
+        (isBackup || isMoved) &&
+        this.#context.peek(file, (copy) => beginsWith(fd, digestOfFile(copy.fd, Number(copy.stats.size))))
+      );
+    };
+    return (
+      (place?.kind === "open" || place?.kind === "moved") && readPlace(place, this.#context, test) === true
+    );
+  }
+
+  /** Undefined unless a plain file is what `cp` and `rm` have left of a log that the agent still has open. Remembers the copy. */
+  ofDeletedLog(file: NamedFile, checkpoint: Checkpoint): Origin | undefined {
+    const place = this.#places.get(checkpoint);
+    if (!isDeletedLog(checkpoint, place) || this.hasCopy(checkpoint)) return undefined;
+    const digest = this.#context.peek(file, ({ fd, stats }) => {
+      if (!precedesDeletion(stats, fstatSync(place.fd, { bigint: true }))) return undefined;
+      const digest = digestOfFile(fd, Number(stats.size));
+      return beginsWith(place.fd, digest) ? digest : undefined;
     });
+    if (digest === undefined) return undefined;
+    this.#index.copies.set(checkpoint, file.path);
+    // Until the deleted file is shipped, the next run may have to resume in the copy.
+    if (checkpoint.offset < digest.size) return DUPLICATE;
+    return { kind: "copy", checkpoint, digest, isOriginalGone: false };
   }
 
   /** Call this for the oldest file first. Rejects with the signal's reason. */
@@ -420,6 +422,16 @@ export function originOfActiveCopy(
   if (stats.mtimeNs > copy.madeNs + NS_PER_MS && Number(stats.size) === copy.size) return doubtful;
   if (stats.mtimeNs < copy.madeNs || copy.size > REPEAT_BYTES_MAX) return BACKUP;
   return Math.abs(deps.clock.wallMs() - msOf(copy.madeNs)) < TRUNCATION_FOLLOWS_MS ? CHANGING : doubtful;
+}
+
+/** Whether a file was written under its present name while the deleted one was at the log's path. It was then never there itself. */
+function precedesDeletion(copy: FileStamp, deleted: FileStamp): boolean {
+  // A late write or the removal of another link also advances a deleted file's ctime, so a renamed file doesn't count.
+  const hasFirstName = !wasRenamed(copy) || keepsMtime(copy);
+  // A new log that has only a header also equals the start of the deleted file.
+  const mayBeWhole = copy.size === deleted.size || (copy.size > 0n && deleted.mtimeNs >= copy.birthtimeNs);
+  const isInTime = copy.birthtimeNs >= deleted.birthtimeNs && copy.ctimeNs <= deleted.ctimeNs;
+  return copy.birthtimeNs !== 0n && isInTime && hasFirstName && mayBeWhole;
 }
 
 function isStillThere({ path, stats }: NamedFile): boolean {

@@ -33,7 +33,7 @@ import {
   type ScanResult,
   type SearchOptions,
 } from "./findings.ts";
-import { needsArchive, type PlaceOrFd } from "./match-copy.ts";
+import { isDeletedLog, needsArchive, type PlaceOrFd } from "./match-copy.ts";
 import { MissedFiles } from "./missed-files.ts";
 import { DatedTargets, findOtherArchives, LearnedNames } from "./other-names.ts";
 import { findVacantPaths } from "./vacant-paths.ts";
@@ -75,6 +75,7 @@ export async function search(findings: Findings, streams: Streams, options: Sear
       (checkpoint) =>
         places.get(checkpoint)?.kind === "gone" ||
         needsArchive(places.get(checkpoint)) ||
+        isDeletedLog(checkpoint, places.get(checkpoint)) ||
         isUnreadCompressed(checkpoint),
     );
     const hasNewCandidate =
@@ -209,7 +210,13 @@ function placeOfOpen(file: OpenFile, { deps }: SourceContext): PlaceOrFd {
   if (file.isDecompressed) return { kind: "decompressed" };
   const isAtRisk =
     file.checkpoint.archiveKey === undefined && deps.registry.buffer.riskOf(file) !== undefined;
-  return { kind: "open", fd: file.fd, isDeleted: file.path === undefined, isAtRisk };
+  return {
+    kind: "open",
+    fd: file.fd,
+    isDeleted: file.path === undefined,
+    isAtRisk,
+    isOverwritten: file.usage === "overwritten",
+  };
 }
 
 async function placeOf(

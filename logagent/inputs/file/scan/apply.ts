@@ -6,6 +6,7 @@ import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
+import type { Digest } from "../../../files/digest.ts";
 import { hashOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -120,27 +121,33 @@ function applyCopy(
     return;
   }
   invariant(digest !== undefined, "a plain copy has a digest");
-  const { size, tail } = digest;
-  const resumes = isOriginalGone && size >= sentTo;
-  const file = resumes ? { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) } : undefined;
+  const file =
+    isOriginalGone && digest.size >= sentTo
+      ? { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) }
+      : undefined;
   if (isOriginalGone)
     streams.dispatch(checkpoint, { kind: "copyFound", end: digest, file, atMs: deps.clock.wallMs() });
-  if (file !== undefined) {
-    findings.scanResults.delete(checkpoint.id);
-    addFileResult(copy, checkpoint, findings);
-    return;
-  }
-  // The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped.
+  if (file !== undefined) findings.scanResults.delete(checkpoint.id);
+  addFileResult(
+    copy,
+    file === undefined ? skipCopy(copy, { checkpoint, digest }, streams) : checkpoint,
+    findings,
+  );
+}
+
+/** The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped. */
+function skipCopy(
+  copy: Candidate,
+  { checkpoint, digest: { size, tail } }: { readonly checkpoint: Checkpoint; readonly digest: Digest },
+  streams: Streams,
+): Checkpoint {
   const fingerprint = size < checkpoint.fingerprint.length ? tail : checkpoint.fingerprint;
   const past = pastOf(checkpoint, size);
   const original = { ...past, copyOf: past.formerIds.at(-1)?.id ?? checkpoint.id };
-  const own = createUnseen(
-    copy,
-    { fingerprint, seen: size, furthest: { to: size, tail }, ...original },
-    context,
-  );
+  const content = { fingerprint, seen: size, furthest: { to: size, tail }, ...original };
+  const own = createUnseen(copy, content, streams.context);
   streams.dispatch(own, { kind: "skipped", tail });
-  addFileResult(copy, own, findings);
+  return own;
 }
 
 /**
