@@ -1,6 +1,10 @@
 import { basename, dirname, isAbsolute, join, parse, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
-import { unambiguousActivePaths, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isNamedAfter,
+  unambiguousActivePaths,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import { rotatedMatcher } from "../../../files/glob-walk.ts";
 import { statOf } from "../../../files/stat.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -27,7 +31,9 @@ export class DeclaredFiles {
 
   /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */
   ownerOf(path: string, logPath: string): "own" | "other" | "shared" {
-    if (path === logPath || this.#isNamedAfterOtherLog(path, logPath)) return "other";
+    if (path === logPath) return "other";
+    if (this.#isNamedAfterOtherLog(path, logPath))
+      return isNamedAfter(path, { log: logPath }) ? "shared" : "other";
     const rivals = this.#rivals(path, logPath);
     // A wildcard in the entry's file name may also match logs that the agent has not seen yet.
     if (rivals.length === 0 && basename(this.#context.entry.path) === basename(logPath)) return "own";

@@ -41,6 +41,7 @@ import {
 } from "./findings.ts";
 import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
+import { findOverwrittenCopy } from "./overwritten-copy.ts";
 import { copiedAtMs } from "./quick-search.ts";
 
 /** A search evaluates at most this many new files per directory. */
@@ -125,8 +126,12 @@ export class MissedFiles {
         origin: NEW,
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
+    const copiedSinceMs = Math.max(options.searchedAtMs, lastAtPathMs(last));
+    const overwritten = await findOverwrittenCopy(this.#search, facts, copiedSinceMs);
+    if (overwritten !== undefined && isUnreported(overwritten)) files.push(overwritten);
     const mayHaveMissed =
       doubtful.length > 0 ||
+      overwritten !== undefined ||
       !this.#explainByMoves(newSuspects, history) ||
       (await this.#wasOverrun(checkpoints, candidates));
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.

@@ -43,11 +43,12 @@ export async function findVacantPaths(
     identity.birthtimeNs === 0n || msOf(identity.birthtimeNs) >= searchedAtMs;
   // A file that the glob matches is shipped under its own name.
   const isRotatedName = ({ name, path }: NameMatch) =>
-    name.suffix !== "" &&
-    // With `*.log`, `old/app-20270101.log` was more likely written as `app-20270101.log`.
-    (name.isAppended || literalPaths.length > 0) &&
-    !mayBeUnrelated({ name, isCompressed: false }, []) &&
-    !context.matches(uncompressedPath(path));
+    name.suffix === ""
+      ? literalPaths.includes(uncompressedPath(path))
+      : // With `*.log`, `old/app-20270101.log` was more likely written as `app-20270101.log`.
+        (name.isAppended || literalPaths.length > 0) &&
+        !mayBeUnrelated({ name, isCompressed: false }, []) &&
+        !context.matches(uncompressedPath(path));
   // The file at a path may be another log's, which was renamed. One that came after the scan does not count.
   const wasVacant = (stats: BigIntStats | undefined) =>
     stats === undefined ||

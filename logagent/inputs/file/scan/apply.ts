@@ -25,6 +25,8 @@ import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";
 import type { Origin } from "../rotation/origins.ts";
 import { copiedAtMs } from "../rotation/quick-search.ts";
 import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
+import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import { isIdle } from "../stream/idle-rule.ts";
 import type { Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
@@ -102,7 +104,11 @@ function applyCopy(
   const hasAll = (digest?.size ?? seen) >= seen;
   // The gap of a file that is "gone" closes when the file is back, which this one is about to be.
   const isGone = truncatedBy === undefined || truncatedBy === "gone while nobody held it";
-  if (truncatedBy === undefined ? mayBeRepeat === true : hasAll && mayBeOutdated(copy, checkpoint))
+  const mayHaveMissed =
+    truncatedBy === undefined
+      ? mayBeRepeat === true || (isOriginalGone && outlivedCopy(checkpoint, copy, context))
+      : hasAll && mayBeOutdated(copy, checkpoint);
+  if (mayHaveMissed)
     streams.dispatch(checkpoint, {
       kind: "streamsMissed",
       reason: isGone ? "another file may have been at the path" : truncatedBy,
@@ -161,6 +167,14 @@ function mayBeOutdated(
   const copiedMs = Math.ceil(copiedAtMs(stats));
   if (copiedMs < Math.max(writtenAtMs, foundAtMs - KERNEL_TICK_MS)) return true;
   return copiedMs === writtenAtMs && leftAtMs !== undefined;
+}
+
+/** Whether a deleted log was still at its path after the copy was made, so that the copy doesn't show where it ended. */
+function outlivedCopy(checkpoint: Checkpoint, { stats }: NamedFile, { deps }: SourceContext): boolean {
+  // A file in the disk buffer was open when it was deleted.
+  if (deps.registry.buffer.copies.endOf(checkpoint) > 0) return false;
+  const mayHaveGrown = checkpoint.writes === "expected" && !isIdle(checkpoint, deps.clock.wallMs());
+  return mayHaveGrown && wasAtPath(checkpoint) && copiedAtMs(stats) < lastAtPathMs(checkpoint);
 }
 
 /** A rotated file that no poll has seen. */

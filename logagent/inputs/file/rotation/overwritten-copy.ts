@@ -1,0 +1,82 @@
+// A script may write each copy over the last one: `cp app.log app.log.1`, or `gzip -c app.log > app.log.1.gz`. That file keeps its
+// creation time, and perhaps a checkpoint, so the search doesn't take it for a new rotated file.
+
+import { closeSync } from "node:fs";
+import { errorCode } from "../../../../base/errors.ts";
+import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import { archiveHead } from "../../../files/digest.ts";
+import { isText } from "../../../files/formats.ts";
+import { FINGERPRINT_BYTES, isSameBytes } from "../../../files/hash.ts";
+import { openAgain } from "../../../files/open.ts";
+import { bytesAt } from "../../../files/probe.ts";
+import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
+import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import type { CandidateSearch } from "./candidates.ts";
+import { isCertainlyRotated } from "./classify.ts";
+import { headBeforeWindow, type PathFacts } from "./findings.ts";
+
+/**
+ * The log's newest copy, if it was written into an older file since `sinceMs`, and has no stream that the agent knows. It is not
+ * shipped, because a redaction job leaves the same file.
+ */
+export async function findOverwrittenCopy(
+  search: CandidateSearch,
+  facts: PathFacts,
+  sinceMs: number,
+): Promise<NamedFile | undefined> {
+  const { checkpoints, active } = facts;
+  if (active !== undefined && headBeforeWindow(active).length > 0) return undefined;
+  const checkpointsOf = ({ stats }: NamedFile) =>
+    checkpoints.filter((one) => [stableKeyOf(one), one.archiveKey].includes(stableKeyOf(stats)));
+  const isOverwritten = (file: NamedFile) =>
+    file.stats.birthtimeNs !== 0n &&
+    msOf(file.stats.mtimeNs) >= sinceMs &&
+    (msOf(file.stats.birthtimeNs) < sinceMs || checkpointsOf(file).length > 0);
+  // `app.log.2` gets the older copy, perhaps in the same kernel tick as `app.log.1`.
+  const [copy] = (await rotatedFiles(search, facts))
+    .filter(isOverwritten)
+    .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs) || (a.path < b.path ? -1 : 1));
+  if (copy === undefined) return undefined;
+  // The log is emptied or replaced after it is copied.
+  if (active !== undefined && active.place.stats.mtimeNs < copy.stats.mtimeNs) return undefined;
+  const own = checkpointsOf(copy);
+  // The first lines of an empty file are shipped as late writes.
+  if (own.some(({ fingerprint }) => fingerprint.length === 0)) return undefined;
+  // Some programs write to a name with a suffix, and never to the log's path.
+  if (active === undefined && own.length === 0 && !isCompressedName(copy.path)) return undefined;
+  const head = await headOf(copy, search);
+  return head === undefined || checkpoints.some((one) => beginsStream(head, one, search)) ? undefined : copy;
+}
+
+/** A file that the glob matches as a log of its own is shipped under that name. */
+async function rotatedFiles({ view, findings }: CandidateSearch, facts: PathFacts): Promise<NamedFile[]> {
+  return (await view.namedAfter(facts, []))
+    .filter(({ path, name }) => name.isDeclared === true || isCertainlyRotated(path, { logPath: facts.path }))
+    .filter(({ identity }) => findings.scanResults.get(fileKeyOf(identity))?.place.kind !== "live")
+    .flatMap((match) => view.stat(match) ?? []);
+}
+
+/** Undefined if the file has no lines, as after `shred`, or is unreadable. */
+async function headOf(file: NamedFile, { context, options }: CandidateSearch): Promise<Buffer | undefined> {
+  const opened = openAgain(file, context.openLimits);
+  if (opened.kind !== "open") return undefined;
+  try {
+    if (!isCompressedName(file.path))
+      return file.stats.size > 0n && isText(opened.fd) ? bytesAt(opened.fd, 0, FINGERPRINT_BYTES) : undefined;
+    const { head, isIntact } = await archiveHead(opened.fd, options);
+    return isIntact && head.length > 0 ? head : undefined;
+  } catch (error) {
+    if (options.signal.aborted || errorCode(error) === undefined) throw error;
+    return undefined;
+  } finally {
+    closeSync(opened.fd);
+  }
+}
+
+function beginsStream(head: Buffer, checkpoint: Checkpoint, { places }: CandidateSearch): boolean {
+  const { fingerprint } = checkpoint;
+  const place = places.get(checkpoint);
+  // The new content of an open file has got a checkpoint too, but is skipped.
+  if (place?.kind === "open" && place.isOverwritten) return false;
+  return fingerprint.length > 0 && isSameBytes(fingerprint, head.subarray(0, fingerprint.length));
+}

@@ -1,0 +1,115 @@
+// Rotation by shell scripts, while no agent runs. Each line is shipped, or there is a loss record.
+import assert from "node:assert/strict";
+import { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { Scenario } from "./scenario.ts";
+import { copyTruncate, kernelTick, losses } from "./tail-case.ts";
+
+type Script = (path: (name: string) => string) => void;
+
+/** `gzip -c`. */
+const gzipTo = (from: string, to: string) => writeFileSync(to, gzipSync(readFileSync(from)));
+
+suite("a script that writes each copy over the last one", () => {
+  const scripts: Record<string, Script> = {
+    cp: (path) => copyTruncate(path("app.log"), path("app.log.1")),
+    "cp with two names": (path) => {
+      if (existsSync(path("app.log.1"))) copyFileSync(path("app.log.1"), path("app.log.2"));
+      copyTruncate(path("app.log"), path("app.log.1"));
+    },
+    "gzip -c and rm": (path) => {
+      gzipTo(path("app.log"), path("app.log.1.gz"));
+      rmSync(path("app.log"));
+    },
+  };
+  for (const [name, script] of Object.entries(scripts)) {
+    const night = async (scenario: Scenario, { isSeen }: { readonly isSeen: boolean }) => {
+      await scenario.write("app.log");
+      if (isSeen) await scenario.settle();
+      script((file) => scenario.fixture.path(file));
+      await kernelTick();
+      if (isSeen) await scenario.settle();
+    };
+
+    test(`${name}: a copy of lines that the agent never saw is reported once`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.start("app.log");
+      await night(scenario, { isSeen: true });
+      await scenario.whileDown(() => night(scenario, { isSeen: false }));
+      for (let search = 0; search < 6; search += 1) await scenario.settle();
+      await scenario.whileDown(kernelTick);
+      await scenario.settle();
+      assert.equal(losses(scenario.fixture).length, 1);
+    });
+
+    test(`${name}: so is one that is made between two polls`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.start("app.log");
+      await night(scenario, { isSeen: true });
+      await night(scenario, { isSeen: false });
+      for (let search = 0; search < 6; search += 1) await scenario.settle();
+      assert.equal(losses(scenario.fixture).length, 1);
+    });
+
+    test(`${name}: a copy of lines that the agent has seen raises no alarm`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.start("app.log");
+      for (let nights = 0; nights < 4; nights += 1) await night(scenario, { isSeen: true });
+      await scenario.whileDown(kernelTick);
+      await scenario.settle();
+      assert.deepEqual(losses(scenario.fixture), []);
+    });
+  }
+});
+
+test("a log that is created and compressed in place before the agent has ever seen it is shipped", async () => {
+  await using scenario = await Scenario.open();
+  await scenario.start("app.log");
+  await scenario.whileDown(async () => {
+    await scenario.write("app.log");
+    await scenario.move("app.log", "app.log.gz");
+  });
+  await scenario.assertShipped();
+});
+
+suite("a log that is deleted some time after its compressed backup", () => {
+  const run = async (scenario: Scenario) => {
+    const log = scenario.fixture.path("app.log");
+    await scenario.start("app.log");
+    gzipTo(log, `${log}-20270101.gz`);
+    await kernelTick();
+    await kernelTick();
+    await scenario.whileDown(async () => rmSync(log));
+  };
+
+  test("may have had more lines", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await run(scenario);
+    await scenario.assertShipped({ lossRecords: 1 });
+  });
+
+  test("is no loss if it was idle", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    const twoHoursAgo = Date.now() / 1_000 - 7_200;
+    utimesSync(scenario.fixture.path("app.log"), twoHoursAgo, twoHoursAgo);
+    await run(scenario);
+    await scenario.assertShipped();
+  });
+});
+
+test("a file of the rotated glob that could also be another entry's archive is a possible loss", async () => {
+  await using scenario = await Scenario.open();
+  scenario.fixture.owners.add(scenario.fixture.path("other/app-2.log"));
+  await scenario.write("cur/app.log");
+  await scenario.start("cur/app.log", { rotated: scenario.fixture.path("arc/app-*") });
+  await scenario.whileDown(async () => {
+    await scenario.move("cur/app.log", "arc/app-1.log.gz");
+    await scenario.writeForeign("cur/app.log");
+    await scenario.move("cur/app.log", "arc/app-2.log.gz");
+    await scenario.write("cur/app.log");
+  });
+  await scenario.assertShipped({ lossRecords: 1 });
+});
