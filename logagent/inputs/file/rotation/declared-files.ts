@@ -32,8 +32,11 @@ export class DeclaredFiles {
   /** Whose a matched file is. `shared`: its name fits several logs equally well, or none of them. */
   ownerOf(path: string, logPath: string): "own" | "other" | "shared" {
     if (path === logPath) return "other";
-    if (this.#isNamedAfterOtherLog(path, logPath))
-      return isNamedAfter(path, { log: logPath }) ? "shared" : "other";
+    if (this.#isNamedAfterOtherLog(path, logPath)) {
+      // `app-2.log.gz` fits both `app.log` and `app-2.log`. With a suffix, as in `app-2-20270101.log.gz`, the longer name wins.
+      const hasSuffix = unambiguousActivePaths(uncompressedPath(path)).length > 0;
+      return !hasSuffix && isNamedAfter(path, { log: logPath }) ? "shared" : "other";
+    }
     const rivals = this.#rivals(path, logPath);
     // A wildcard in the entry's file name may also match logs that the agent has not seen yet.
     if (rivals.length === 0 && basename(this.#context.entry.path) === basename(logPath)) return "own";

@@ -3,16 +3,17 @@
 
 import { closeSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
-import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressedName, isDate } from "../../../../base/patterns/rotated-names.ts";
 import { archiveHead } from "../../../files/digest.ts";
 import { isText } from "../../../files/formats.ts";
-import { FINGERPRINT_BYTES, isSameBytes } from "../../../files/hash.ts";
+import { FINGERPRINT_BYTES, hashOf, isSameBytes } from "../../../files/hash.ts";
 import { openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
 import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { isCertainlyRotated } from "./classify.ts";
+import type { NameMatch } from "./directory-view.ts";
 import { headBeforeWindow, type PathFacts } from "./findings.ts";
 
 /**
@@ -45,14 +46,23 @@ export async function findOverwrittenCopy(
   // Some programs write to a name with a suffix, and never to the log's path.
   if (active === undefined && own.length === 0 && !isCompressedName(copy.path)) return undefined;
   const head = await headOf(copy, search);
-  return head === undefined || checkpoints.some((one) => beginsStream(head, one, search)) ? undefined : copy;
+  if (head === undefined || checkpoints.some((one) => beginsStream(head, one, search))) return undefined;
+  const isBackupOfActive =
+    active !== undefined && search.context.startsWith(active.place, hashOf(head)) === true;
+  return isBackupOfActive ? undefined : copy;
 }
 
-/** A file that the glob matches as a log of its own is shipped under that name. */
+/** The log's rotated files, without those that may be logs of their own. */
 async function rotatedFiles({ view, findings }: CandidateSearch, facts: PathFacts): Promise<NamedFile[]> {
+  const mayBeOwnLog = (match: NameMatch) => {
+    const result = findings.scanResults.get(fileKeyOf(match.identity));
+    if (result !== undefined) return result.place.kind === "live" || result.logPath !== facts.path;
+    // A script gives each dated copy a new name, but a library appends to its dated log all day.
+    return isDate(match.name.suffix) && !isCompressedName(match.path);
+  };
   return (await view.namedAfter(facts, []))
     .filter(({ path, name }) => name.isDeclared === true || isCertainlyRotated(path, { logPath: facts.path }))
-    .filter(({ identity }) => findings.scanResults.get(fileKeyOf(identity))?.place.kind !== "live")
+    .filter((match) => !mayBeOwnLog(match))
     .flatMap((match) => view.stat(match) ?? []);
 }
 

@@ -9,7 +9,7 @@ import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
 import type { Digest } from "../../../files/digest.ts";
 import { hashOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
-import { fileKeyOf, KERNEL_TICK_MS, msOf, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, KERNEL_TICK_MS, keepsMtime, msOf, type NamedFile } from "../../../files/times.ts";
 import {
   type Checkpoint,
   identityOf,
@@ -174,7 +174,9 @@ function outlivedCopy(checkpoint: Checkpoint, { stats }: NamedFile, { deps }: So
   // A file in the disk buffer was open when it was deleted.
   if (deps.registry.buffer.copies.endOf(checkpoint) > 0) return false;
   const mayHaveGrown = checkpoint.writes === "expected" && !isIdle(checkpoint, deps.clock.wallMs());
-  return mayHaveGrown && wasAtPath(checkpoint) && copiedAtMs(stats) < lastAtPathMs(checkpoint);
+  // gzip creates its archive first, and sets the log's mtime on it last, so only the ctime shows when it finished.
+  const finishedAtMs = keepsMtime(stats) ? msOf(stats.ctimeNs) : copiedAtMs(stats);
+  return mayHaveGrown && wasAtPath(checkpoint) && finishedAtMs < lastAtPathMs(checkpoint);
 }
 
 /** A rotated file that no poll has seen. */

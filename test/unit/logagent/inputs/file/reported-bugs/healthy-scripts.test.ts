@@ -1,0 +1,78 @@
+// Histories that resemble a script which copies lines away, although every line is shipped.
+import { readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { suite, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { Scenario } from "./scenario.ts";
+import { kernelTick, rotate } from "./tail-case.ts";
+
+suite("no copy was written over an older one", () => {
+  test("if a dated log with a similar name is written during a rotation", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.writeForeign("app-2027-01-01.log");
+    await scenario.start("app.log");
+    await scenario.writeForeign("app-2027-01-01.log");
+    rotate(scenario.fixture, "app.log", 1);
+    await scenario.assertShipped();
+  });
+
+  test("if a program still writes to app.log.1, which the glob matches, when that is renamed", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log.1");
+    writeFileSync(scenario.fixture.path("app.log"), "");
+    await scenario.start("app.log*");
+    await scenario.write("app.log.1");
+    rotate(scenario.fixture, "app.log", 2);
+    await scenario.assertShipped();
+  });
+
+  for (const backup of ["app.log.1", "app.log.1.gz"])
+    test(`if ${backup} is a backup of lines that are still in the log`, async () => {
+      await using scenario = await Scenario.open();
+      const log = scenario.fixture.path("app.log");
+      await scenario.writeForeign(backup);
+      writeFileSync(log, "");
+      await kernelTick();
+      await scenario.start("app.log");
+      await scenario.whileDown(async () => {
+        await scenario.write("app.log");
+        const lines = readFileSync(log);
+        writeFileSync(scenario.fixture.path(backup), backup.endsWith(".gz") ? gzipSync(lines) : lines);
+        await scenario.write("app.log");
+      });
+      await scenario.assertShipped();
+    });
+});
+
+test("a log is no possible loss if the agent stops while gzip compresses it", async () => {
+  await using scenario = await Scenario.open();
+  const log = scenario.fixture.path("app.log");
+  await scenario.write("app.log");
+  await scenario.start("app.log");
+  writeFileSync(`${log}.gz`, "");
+  await kernelTick();
+  await kernelTick();
+  await scenario.settle();
+  await scenario.whileDown(async () => {
+    const { atime, mtimeMs } = statSync(log);
+    writeFileSync(`${log}.gz`, gzipSync(readFileSync(log)));
+    utimesSync(`${log}.gz`, atime, new Date(Math.floor(mtimeMs)));
+    rmSync(log);
+  });
+  await scenario.assertShipped();
+});
+
+test("the dated archive of app2.log is no possible loss of app.log, whose rotated glob matches it", async () => {
+  await using scenario = await Scenario.open();
+  await scenario.write("app.log");
+  await scenario.writeForeign("app2.log");
+  await scenario.start("app.log", { rotated: "old/*" });
+  await scenario.whileDown(async () => {
+    await scenario.writeForeign("app2.log");
+    for (const name of ["app", "app2"]) {
+      await scenario.move(`${name}.log`, `old/${name}-20270101.log.gz`);
+      writeFileSync(scenario.fixture.path(`${name}.log`), "");
+    }
+  });
+  await scenario.assertShipped();
+});
