@@ -10,7 +10,7 @@ import { FINGERPRINT_BYTES, hashOf, isSameBytes } from "../../../files/hash.ts";
 import { openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
-import { type Checkpoint, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { isCertainlyRotated } from "./classify.ts";
 import type { NameMatch } from "./directory-view.ts";
@@ -41,8 +41,9 @@ export async function findOverwrittenCopy(
   // The log is emptied or replaced after it is copied.
   if (active !== undefined && active.place.stats.mtimeNs < copy.stats.mtimeNs) return undefined;
   const own = checkpointsOf(copy);
-  // The first lines of an empty file are shipped as late writes.
-  if (own.some(({ fingerprint }) => fingerprint.length === 0)) return undefined;
+  // The first lines of an empty file are shipped as late writes, but a finished archive is not read again.
+  const willBeRead = (one: Checkpoint) => !(isCompressedName(copy.path) && isDone(one));
+  if (own.some((one) => one.fingerprint.length === 0 && willBeRead(one))) return undefined;
   // Some programs write to a name with a suffix, and never to the log's path.
   if (active === undefined && own.length === 0 && !isCompressedName(copy.path)) return undefined;
   const head = await headOf(copy, search);

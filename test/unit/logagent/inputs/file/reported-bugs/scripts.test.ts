@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { TRUNCATION_FOLLOWS_MS } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import { Scenario } from "./scenario.ts";
 import { copyTruncate, kernelTick, losses } from "./tail-case.ts";
 
@@ -61,6 +63,28 @@ suite("a script that writes each copy over the last one", () => {
       assert.deepEqual(losses(scenario.fixture), []);
     });
   }
+});
+
+test("unseen lines are reported if their archive is written over that of an empty log", async () => {
+  await using scenario = await Scenario.open();
+  const log = scenario.fixture.path("app.log");
+  const script = async () => {
+    gzipTo(log, `${log}.1.gz`);
+    writeFileSync(log, "");
+    await kernelTick();
+  };
+  writeFileSync(log, "");
+  await scenario.start("app.log");
+  await script();
+  // Until then, the agent leaves a copy of the start of the log alone.
+  await sleep(TRUNCATION_FOLLOWS_MS);
+  for (let search = 0; search < 6; search += 1) await scenario.settle();
+  await scenario.whileDown(async () => {
+    await scenario.write("app.log");
+    await script();
+  });
+  for (let search = 0; search < 6; search += 1) await scenario.settle();
+  assert.equal(losses(scenario.fixture).length, 1);
 });
 
 test("a log that is created and compressed in place before the agent has ever seen it is shipped", async () => {
