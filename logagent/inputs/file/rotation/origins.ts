@@ -209,6 +209,8 @@ export class Origins {
   ofDeletedLog(file: NamedFile, checkpoint: Checkpoint): Origin | undefined {
     const place = this.#places.get(checkpoint);
     if (!isDeletedLog(checkpoint, place) || this.hasCopy(checkpoint)) return undefined;
+    // Each search asks about all of the log's old rotated files, so don't open those.
+    if (file.stats.birthtimeNs < checkpoint.birthtimeNs) return undefined;
     const digest = this.#context.peek(file, ({ fd, stats }) => {
       if (!precedesDeletion(stats, fstatSync(place.fd, { bigint: true }))) return undefined;
       const digest = digestOfFile(fd, Number(stats.size));

@@ -27,6 +27,8 @@ export async function findOverwrittenCopy(
 ): Promise<NamedFile | undefined> {
   const { checkpoints, active } = facts;
   if (active !== undefined && headBeforeWindow(active).length > 0) return undefined;
+  // An empty log is searched again and again, so don't stat its rotated files unless it was written.
+  if (active !== undefined && msOf(active.place.stats.mtimeNs) < sinceMs) return undefined;
   const checkpointsOf = ({ stats }: NamedFile) =>
     checkpoints.filter((one) => [stableKeyOf(one), one.archiveKey].includes(stableKeyOf(stats)));
   const isOverwritten = (file: NamedFile) =>
