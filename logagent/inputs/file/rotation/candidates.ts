@@ -361,13 +361,15 @@ export class CandidateSearch {
     return ofCopy.kind === "duplicate" && mayBeOwnLog ? { ...ofCopy, mayBeOwnLog } : ofCopy;
   }
 
-  /** Another log may have the same lines, so the name must be a rotated one. If the glob matches it, so must more than a header. */
+  /** Undefined unless the file is the copy of a log that `cp` and `rm` have rotated. */
   #asCopyOfDeleted(file: Unknown, { path, checkpoints }: PathFacts): Origin | undefined {
     const name = this.#placedName(file, path);
     if (mayBeUnrelated({ name, isCompressed: false }, [])) return undefined;
     const isMatched = this.findings.scanResults.has(fileKeyOf(file.stats));
     const isLarge = file.stats.size > REPEAT_BYTES_MAX;
-    if (isMatched ? !(name.isAppended && isLarge) : !(name.isAppended || isLarge)) return undefined;
+    // Another log may have the same header or the same lines, and a file that the glob matches is more likely such a log.
+    const isUnlikelyOwnLog = isMatched ? name.isAppended && isLarge : name.isAppended || isLarge;
+    if (!isUnlikelyOwnLog) return undefined;
     return checkpoints
       .values()
       .map((one) => this.origins.ofDeletedLog(file, one))

@@ -47,7 +47,8 @@ export type PlaceOrFd =
       readonly fd: number;
       readonly isDeleted: boolean;
       readonly isAtRisk: boolean;
-      readonly isOverwritten: boolean;
+      /** The stream has replaced that of a rotated file. */
+      readonly isSkipped: boolean;
     }
   /** The file is read from a copy in the data directory, which says nothing about the files of its log. */
   | { readonly kind: "decompressed" };

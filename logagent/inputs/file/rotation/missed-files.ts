@@ -360,8 +360,8 @@ export class MissedFiles {
     const { searchedAtMs } = this.#search.options;
     const nowMs = context.deps.clock.wallMs();
     const isOfOtherEntry = (log: string) =>
-      [...context.deps.checkpoints.ofPath(log)].some(({ entry }) => entry !== context.entry.path);
-    const isOfOtherLog = (path: string) =>
+      context.isForeign(log) && [...context.deps.checkpoints.ofPath(log)].length > 0;
+    const isNamedAfterOtherLog = (path: string) =>
       unambiguousActivePaths(path).some(
         (log) =>
           (statOf(log) !== undefined || (isCompressedName(path) && isOfOtherEntry(log))) &&
@@ -377,7 +377,9 @@ export class MissedFiles {
         .filter((file) => !this.#search.isKnown(file) && !findings.scanResults.has(fileKeyOf(file.identity)))
         // The file was created after this scan matched the glob, and the next one ships it.
         .filter(({ path }) => !context.matches(path))
-        .filter(({ path }) => !STATE_FILE.test(path) && !context.isForeign(path) && !isOfOtherLog(path))
+        .filter(
+          ({ path }) => !STATE_FILE.test(path) && !context.isForeign(path) && !isNamedAfterOtherLog(path),
+        )
         .take(NEW_FILES_MAX)
         .flatMap((file) => [view.stat(file) ?? []].flat())
         .toArray()

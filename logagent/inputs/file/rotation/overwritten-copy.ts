@@ -11,6 +11,7 @@ import { openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
+import { wasAtPath } from "../stream/blind-window.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { isCertainlyRotated } from "./classify.ts";
 import type { NameMatch } from "./directory-view.ts";
@@ -25,34 +26,55 @@ export async function findOverwrittenCopy(
   facts: PathFacts,
   sinceMs: number,
 ): Promise<NamedFile | undefined> {
-  const { checkpoints, active } = facts;
-  if (active !== undefined && headBeforeWindow(active).length > 0) return undefined;
+  const { active } = facts;
+  // A log that still has more than a header from before has not been emptied.
+  if (active !== undefined && headBeforeWindow(active).length === FINGERPRINT_BYTES) return undefined;
   // An empty log is searched again and again, so don't stat its rotated files unless it was written.
   if (active !== undefined && msOf(active.place.stats.mtimeNs) < sinceMs) return undefined;
-  const checkpointsOf = ({ stats }: NamedFile) =>
-    checkpoints.filter((one) => [stableKeyOf(one), one.archiveKey].includes(stableKeyOf(stats)));
-  const isOverwritten = (file: NamedFile) =>
+  const copy = copyByTimes(await rotatedFiles(search, facts), facts, sinceMs);
+  return copy !== undefined && (await hasUnknownLines(copy, facts, search)) ? copy : undefined;
+}
+
+/** The last of the old files that were written since `sinceMs`, if the other files' times fit a copy of the log. */
+function copyByTimes(files: readonly NamedFile[], facts: PathFacts, sinceMs: number): NamedFile | undefined {
+  const isReused = (file: NamedFile) =>
     file.stats.birthtimeNs !== 0n &&
     msOf(file.stats.mtimeNs) >= sinceMs &&
-    (msOf(file.stats.birthtimeNs) < sinceMs || checkpointsOf(file).length > 0);
+    (msOf(file.stats.birthtimeNs) < sinceMs || checkpointsOf(file, facts).length > 0);
   // `app.log.2` gets the older copy, perhaps in the same kernel tick as `app.log.1`.
-  const [copy] = (await rotatedFiles(search, facts))
-    .filter(isOverwritten)
+  const [copy] = files
+    .filter(isReused)
     .sort((a, b) => Number(b.stats.mtimeNs - a.stats.mtimeNs) || (a.path < b.path ? -1 : 1));
   if (copy === undefined) return undefined;
+  const copiedNs = copy.stats.mtimeNs;
   // The log is emptied or replaced after it is copied.
-  if (active !== undefined && active.place.stats.mtimeNs < copy.stats.mtimeNs) return undefined;
-  const own = checkpointsOf(copy);
+  if (facts.active !== undefined && facts.active.place.stats.mtimeNs < copiedNs) return undefined;
+  // If a known file was renamed afterwards, the script has only made room for it: `cp app.log.1 app.log.2; mv app.log app.log.1`.
+  const wasRenamedLater = (file: NamedFile) =>
+    file !== copy && file.stats.ctimeNs >= copiedNs && checkpointsOf(file, facts).some(wasAtPath);
+  return files.some(wasRenamedLater) ? undefined : copy;
+}
+
+async function hasUnknownLines(copy: NamedFile, facts: PathFacts, search: CandidateSearch): Promise<boolean> {
+  const { checkpoints, active } = facts;
+  const own = checkpointsOf(copy, facts);
+  const isArchive = isCompressedName(copy.path);
   // The first lines of an empty file are shipped as late writes, but a finished archive is not read again.
-  const willBeRead = (one: Checkpoint) => !(isCompressedName(copy.path) && isDone(one));
-  if (own.some((one) => one.fingerprint.length === 0 && willBeRead(one))) return undefined;
+  if (own.some((one) => one.fingerprint.length === 0 && !(isArchive && isDone(one)))) return false;
   // Some programs write to a name with a suffix, and never to the log's path.
-  if (active === undefined && own.length === 0 && !isCompressedName(copy.path)) return undefined;
+  if (active === undefined && own.length === 0 && !isArchive) return false;
   const head = await headOf(copy, search);
-  if (head === undefined || checkpoints.some((one) => beginsStream(head, one, search))) return undefined;
+  if (head === undefined) return false;
   const isBackupOfActive =
     active !== undefined && search.context.startsWith(active.place, hashOf(head)) === true;
-  return isBackupOfActive ? undefined : copy;
+  return (
+    !isBackupOfActive &&
+    !checkpoints.some((one) => one !== active?.checkpoint && beginsStream(head, one, search))
+  );
+}
+
+function checkpointsOf({ stats }: NamedFile, { checkpoints }: PathFacts): readonly Checkpoint[] {
+  return checkpoints.filter((one) => [stableKeyOf(one), one.archiveKey].includes(stableKeyOf(stats)));
 }
 
 /** The log's rotated files, without those that may be logs of their own. */
@@ -89,7 +111,7 @@ async function headOf(file: NamedFile, { context, options }: CandidateSearch): P
 function beginsStream(head: Buffer, checkpoint: Checkpoint, { places }: CandidateSearch): boolean {
   const { fingerprint } = checkpoint;
   const place = places.get(checkpoint);
-  // The new content of an open file has got a checkpoint too, but is skipped.
-  if (place?.kind === "open" && place.isOverwritten) return false;
+  // The new content of an open file has got a checkpoint too, but is not shipped.
+  if (place?.kind === "open" && place.isSkipped) return false;
   return fingerprint.length > 0 && isSameBytes(fingerprint, head.subarray(0, fingerprint.length));
 }

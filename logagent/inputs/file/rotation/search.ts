@@ -215,7 +215,7 @@ function placeOfOpen(file: OpenFile, { deps }: SourceContext): PlaceOrFd {
     fd: file.fd,
     isDeleted: file.path === undefined,
     isAtRisk,
-    isOverwritten: file.usage === "overwritten",
+    isSkipped: file.usage === "overwritten",
   };
 }
 

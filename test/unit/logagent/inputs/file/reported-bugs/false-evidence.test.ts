@@ -340,22 +340,25 @@ test("a later file with the same lines is no copy of a log whose last link is th
   assert.deepEqual(log.fixture.sink.lines(), [...log.all(), ...log.all()]);
 });
 
-test("an unseen file is reported although it is named after a former entry's deleted log", async () => {
-  await using log = await open();
-  const { fixture } = log;
-  await log.write(1, "job.log");
-  await fixture.stop(await log.start("job.log"));
-  rmSync(log.path("job.log"));
-  await log.write();
-  const running = await whileDown(fixture, await log.start(), async () => {
-    for (const name of ["saved.txt", "job.log.1"]) {
-      renameSync(log.path("app.log"), log.path(name));
-      await log.write();
-    }
+for (const isCompressed of [false, true])
+  test(`an unseen ${isCompressed ? "archive" : "file"} is reported although it is named after a former entry's log`, async () => {
+    await using log = await open();
+    const { fixture } = log;
+    await log.write(1, "job.log");
+    await fixture.stop(await log.start("job.log"));
+    fixture.owners.setOrder([]);
+    rmSync(log.path("job.log"));
+    await log.write();
+    const running = await whileDown(fixture, await log.start(), async () => {
+      for (const name of ["saved.txt", "job.log.1"]) {
+        renameSync(log.path("app.log"), log.path(name));
+        await log.write();
+      }
+      if (isCompressed) compress(log.path("job.log.1"), "gz");
+    });
+    await fixture.run(running, SETTLED_MS);
+    assert.equal(losses(fixture).length, 1);
   });
-  await fixture.run(running, SETTLED_MS);
-  assert.equal(losses(fixture).length, 1);
-});
 
 test("the archive of another entry's log is no rotated file of a log that left its path just before", async () => {
   await using log = await open();

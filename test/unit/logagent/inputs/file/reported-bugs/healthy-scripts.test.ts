@@ -1,5 +1,5 @@
 // Histories that resemble a script which copies lines away, although every line is shipped.
-import { readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Scenario } from "./scenario.ts";
@@ -23,6 +23,17 @@ suite("no copy was written over an older one", () => {
     await scenario.start("app.log*");
     await scenario.write("app.log.1");
     rotate(scenario.fixture, "app.log", 2);
+    await scenario.assertShipped();
+  });
+
+  test("if the script copies an older file to make room for the renamed log", async () => {
+    await using scenario = await Scenario.open();
+    for (const name of ["app.log.2", "app.log.1"]) await scenario.writeForeign(name, `old ${name}`);
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await kernelTick();
+    copyFileSync(scenario.fixture.path("app.log.1"), scenario.fixture.path("app.log.2"));
+    rotate(scenario.fixture, "app.log", 1);
     await scenario.assertShipped();
   });
 

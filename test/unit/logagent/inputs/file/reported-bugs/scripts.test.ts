@@ -87,6 +87,26 @@ test("unseen lines are reported if their archive is written over that of an empt
   assert.equal(losses(scenario.fixture).length, 1);
 });
 
+test("unseen lines after a header are reported if their copy is written over an older one", async () => {
+  await using scenario = await Scenario.open();
+  const night = async () => {
+    copyTruncate(scenario.fixture.path("app.log"), scenario.fixture.path("app.log.1"));
+    await scenario.write("app.log", "time,message");
+  };
+  await scenario.write("app.log", "time,message");
+  await scenario.write("app.log");
+  await scenario.start("app.log");
+  await night();
+  await scenario.settle();
+  assert.deepEqual(losses(scenario.fixture), []);
+  await scenario.whileDown(async () => {
+    await scenario.write("app.log");
+    await night();
+  });
+  await scenario.settle();
+  assert.equal(losses(scenario.fixture).length, 1);
+});
+
 test("a log that is created and compressed in place before the agent has ever seen it is shipped", async () => {
   await using scenario = await Scenario.open();
   await scenario.start("app.log");
