@@ -74,7 +74,8 @@ async function hasUnknownLines(copy: NamedFile, facts: PathFacts, search: Candid
 }
 
 function checkpointsOf({ stats }: NamedFile, { checkpoints }: PathFacts): readonly Checkpoint[] {
-  return checkpoints.filter((one) => [stableKeyOf(one), one.archiveKey].includes(stableKeyOf(stats)));
+  const key = stableKeyOf(stats);
+  return checkpoints.filter((one) => stableKeyOf(one) === key || one.archiveKey === key);
 }
 
 /** The log's rotated files, without those that may be logs of their own. */

@@ -127,18 +127,13 @@ function applyCopy(
     return;
   }
   invariant(digest !== undefined, "a plain copy has a digest");
-  const file =
-    isOriginalGone && digest.size >= sentTo
-      ? { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) }
-      : undefined;
-  if (isOriginalGone)
+  const resumes = isOriginalGone && digest.size >= sentTo;
+  if (isOriginalGone) {
+    const file = resumes ? { ...identityOf(stats), mtimeMs: msOf(stats.mtimeNs) } : undefined;
     streams.dispatch(checkpoint, { kind: "copyFound", end: digest, file, atMs: deps.clock.wallMs() });
-  if (file !== undefined) findings.scanResults.delete(checkpoint.id);
-  addFileResult(
-    copy,
-    file === undefined ? skipCopy(copy, { checkpoint, digest }, streams) : checkpoint,
-    findings,
-  );
+  }
+  if (resumes) findings.scanResults.delete(checkpoint.id);
+  addFileResult(copy, resumes ? checkpoint : skipCopy(copy, { checkpoint, digest }, streams), findings);
 }
 
 /** The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped. */
