@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { KafkaMessage } from "kafkajs";
 import type { Random } from "../../../base/random.ts";
 import { type KafkaServer, withAdmin } from "../../support/kafka/broker.ts";
+import { TopicReader } from "../../support/kafka/topic-reader.ts";
 import { eventually } from "../../support/process.ts";
 import { copiesOf, sizesIn } from "./copies.ts";
 import { type Evidence, LogAccount, type LogStats } from "./log-account.ts";
@@ -12,7 +13,6 @@ import { MODES, type Mode, type ModeName } from "./modes.ts";
 import { RestartableAgent } from "./restartable-agent.ts";
 import type { RotationFixture } from "./rotation-fixture.ts";
 import { startWriter } from "./running-writer.ts";
-import { TopicReader } from "./topic-reader.ts";
 import type { WriterManifest } from "./written-log.ts";
 
 /**

@@ -1,6 +1,6 @@
-import kafkajs, { type KafkaMessage } from "kafkajs";
+import type { KafkaMessage } from "kafkajs";
 import { withAdmin } from "./broker.ts";
-import "./kafkajs-zstd.ts";
+import { TopicReader } from "./topic-reader.ts";
 
 export interface ConsumedRecord {
   readonly partition: number;
@@ -22,10 +22,6 @@ export interface ConsumeOptions {
   readonly timeoutMs?: number;
 }
 
-const { Kafka, logLevel } = kafkajs;
-
-let groups = 0;
-
 /**
  * Reads a topic from the beginning with kafkajs, which shares no code with our sink. Each partition's records are in
  * offset order.
@@ -37,49 +33,33 @@ export async function consumeAll(options: ConsumeOptions): Promise<ConsumedRecor
   const missing = until === undefined ? await partitionEnds(brokers, topic) : undefined;
   if (missing?.size === 0) return [];
 
-  groups += 1;
-  const kafka = new Kafka({ brokers: [...brokers], clientId: "logagent-tests", logLevel: logLevel.NOTHING });
-  const consumer = kafka.consumer({
-    groupId: `logagent-tests-${process.pid}-${Date.now()}-${groups}`,
-    maxWaitTimeInMs: 100,
-    maxBytesPerPartition: 8 * 1024 * 1024,
-  });
   const records: ConsumedRecord[] = [];
   const done = Promise.withResolvers<void>();
   // May be rejected while the consumer still connects.
   done.promise.catch(() => undefined);
-  const timer = setTimeout(() => {
+  let lastCrash: Error | undefined;
+  using _timer = setTimeout(() => {
     const rest =
       missing === undefined ? "" : `, partitions not at their end: ${[...missing.keys()].join(", ")}`;
-    done.reject(
-      new Error(
-        `Topic ${topic} cannot be read to the end in ${timeoutMs} ms: ${records.length} records${rest}`,
-      ),
-    );
+    const message = `Topic ${topic} cannot be read to the end in ${timeoutMs} ms: ${records.length} records${rest}`;
+    done.reject(new Error(message, { cause: lastCrash }));
   }, timeoutMs);
-  try {
-    consumer.on(consumer.events.CRASH, ({ payload }) => {
-      if (!payload.restart) done.reject(payload.error);
-    });
-    await consumer.connect();
-    await consumer.subscribe({ topics: [topic], fromBeginning: true });
-    await consumer.run({
-      autoCommit: false,
-      eachBatchAutoResolve: true,
-      eachBatch: async ({ batch }) => {
-        for (const message of batch.messages) records.push(toRecord(batch.partition, message));
-        if (Number(batch.lastOffset()) + 1 >= (missing?.get(batch.partition) ?? Number.POSITIVE_INFINITY)) {
-          missing?.delete(batch.partition);
-        }
-        if (missing?.size === 0 || until?.(records) === true) done.resolve();
-      },
-    });
-    await done.promise;
-    return records;
-  } finally {
-    clearTimeout(timer);
-    await consumer.disconnect();
-  }
+  await using _reader = await TopicReader.start({
+    brokers,
+    topic,
+    onRecord: (partition, message) => void records.push(toRecord(partition, message)),
+    onProgress: (partition, nextOffset) => {
+      if (nextOffset >= (missing?.get(partition) ?? Number.POSITIVE_INFINITY)) missing?.delete(partition);
+      if (missing?.size === 0 || until?.(records) === true) done.resolve();
+    },
+    onCrash: (error) => {
+      lastCrash = error;
+      // A restart doesn't help with a codec that kafkajs lacks.
+      if (error.name === "KafkaJSNotImplemented") done.reject(error);
+    },
+  });
+  await done.promise;
+  return records;
 }
 
 /** The end offset of each non-empty partition. */

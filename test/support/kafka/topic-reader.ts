@@ -1,39 +1,47 @@
 import kafkajs, { type Consumer, type KafkaMessage } from "kafkajs";
-import "../../support/kafka/kafkajs-zstd.ts";
+import "./kafkajs-zstd.ts";
 
 export interface TopicReaderOptions {
   readonly brokers: readonly string[];
   readonly topic: string;
+  /** Gets each record once, and each partition's in offset order. */
   readonly onRecord: (partition: number, message: KafkaMessage) => void;
+  /** Called after each batch. The offset also counts transaction markers. */
+  readonly onProgress?: (partition: number, nextOffset: number) => void;
+  readonly onCrash?: (error: Error) => void;
 }
 
 const RESTART_MS = 1_000;
 
 let groups = 0;
 
-/** Streams a topic from its beginning with kafkajs, which shares no code with our sink. */
+/** Streams a topic from its beginning with kafkajs, which shares no code with our sink. It restarts after each crash. */
 export class TopicReader implements AsyncDisposable {
   /** Why the consumer has crashed, each time. */
   readonly errors: string[] = [];
   readonly #consumer: Consumer;
   #restart: NodeJS.Timeout | undefined;
+  #isDisposed = false;
 
   constructor(consumer: Consumer) {
     this.#consumer = consumer;
   }
 
-  static async start({ brokers, topic, onRecord }: TopicReaderOptions): Promise<TopicReader> {
+  static async start(options: TopicReaderOptions): Promise<TopicReader> {
+    const { brokers, topic, onRecord, onProgress, onCrash } = options;
     groups += 1;
     const { Kafka, logLevel } = kafkajs;
-    const kafka = new Kafka({ brokers: [...brokers], clientId: "rotation", logLevel: logLevel.NOTHING });
+    const kafka = new Kafka({
+      brokers: [...brokers],
+      clientId: "logagent-tests",
+      logLevel: logLevel.NOTHING,
+    });
     const consumer = kafka.consumer({
-      groupId: `rotation-${process.pid}-${Date.now()}-${groups}`,
+      groupId: `logagent-tests-${process.pid}-${Date.now()}-${groups}`,
       maxWaitTimeInMs: 100,
       maxBytesPerPartition: 8 * 1024 * 1024,
     });
     const reader = new TopicReader(consumer);
-    await consumer.connect();
-    await consumer.subscribe({ topics: [topic], fromBeginning: true });
     const next = new Map<number, number>();
     const run = () =>
       consumer.run({
@@ -46,18 +54,28 @@ export class TopicReader implements AsyncDisposable {
             next.set(batch.partition, offset + 1);
             onRecord(batch.partition, message);
           }
+          onProgress?.(batch.partition, Number(batch.lastOffset()) + 1);
         },
       });
     // kafkajs stops silently after some errors that a restarted broker causes, such as a missing group coordinator.
     consumer.on(consumer.events.CRASH, ({ payload }) => {
       reader.errors.push(String(payload.error));
-      if (!payload.restart) reader.#restart = setTimeout(run, RESTART_MS);
+      onCrash?.(payload.error);
+      if (!payload.restart && !reader.#isDisposed) reader.#restart = setTimeout(run, RESTART_MS);
     });
-    await run();
+    try {
+      await consumer.connect();
+      await consumer.subscribe({ topics: [topic], fromBeginning: true });
+      await run();
+    } catch (error) {
+      await reader[Symbol.asyncDispose]();
+      throw error;
+    }
     return reader;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
     clearTimeout(this.#restart);
     await this.#consumer.disconnect();
   }
