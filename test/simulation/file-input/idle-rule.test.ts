@@ -84,6 +84,21 @@ suite("the idle rule", () => {
       assert.equal((await simulate({ ops: [...before, remove] })).losses, 1);
   });
 
+  test("has the same limits for a numbered log, whose writer may not have moved on to the next number", async () => {
+    const worker = { log: "app-1.log" };
+    const idleWorker = [{ ...append, ...worker }, { op: "create", log: "app-2.log" } as const, poll];
+    const overwrite = [
+      { ...truncate, ...worker },
+      { ...append, ...worker },
+    ];
+    for (const before of [
+      [ackAll, poll, hour, stop, wait(60_000)],
+      [hour, { op: "crash" }],
+    ] as const)
+      await assertHolds({ ops: [...idleWorker, ...before, { ...append, ...worker }, ...overwrite] });
+    await assertHolds({ ops: [...idleWorker, ackAll, poll, hour, stop, ...overwrite] }, { isLossless: true });
+  });
+
   test("takes what from: end has skipped as shipped", () =>
     assertHolds({ from: "end", ops: [append, hour, append, truncate] }, { isLossless: true }));
 

@@ -848,26 +848,6 @@ suite("not yet true: no line arrives behind the watermark", () => {
   );
 });
 
-suite("not yet true: only the idle rule excuses a write to an idle log", () => {
-  knownFault(
-    "if the log is numbered, its successor exists, and it is unobserved for over a minute",
-    "the watermark passes only lines that are accounted for",
-    "It takes the log for one of a cycle of names, whose reuse during a stop must raise no alarm. See the guide's rare cases.",
-    {
-      barriers: "periodic",
-      ops: [
-        { op: "append", log: "app-1.log" },
-        poll,
-        { op: "create", log: "app-2.log" },
-        { op: "poll", ms: 3_600_000 },
-        { op: "wait", ms: 61_000 },
-        { op: "append", log: "app-1.log" },
-        { op: "truncate", log: "app-1.log" },
-      ],
-    },
-  );
-});
-
 suite("not yet true: the gap of a removed entry closes when its lines arrive", () => {
   knownFault(
     "if a full data disk and a crash have erased its checkpoint",

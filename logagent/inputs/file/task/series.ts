@@ -140,8 +140,10 @@ export class Series {
     if (beganAtMs(next.before) > beganAtMs(next) || !hasEndedBefore(file, next)) return undefined;
     // `app.log.1` may also be a copy. Then it was not written after `app.log`.
     const isCyclicWriter = APPENDED_NUMBER.test(next.file.stream.logPath) && next.file.mtimeMs > file.mtimeMs;
-    const isCyclic = isReused(next) || nowMs - file.grownAtMs >= IDLE_MS || isCyclicWriter;
-    return isCyclic || !mayBeOfWorker(next.before, next) ? { isCyclic } : undefined;
+    const isCyclic = isReused(next) || isCyclicWriter;
+    // Idleness is no evidence of a cycle. The idle rule decides whether the first reuse of a name is a loss.
+    const isIdle = nowMs - file.grownAtMs >= IDLE_MS;
+    return isCyclic || isIdle || !mayBeOfWorker(next.before, next) ? { isCyclic } : undefined;
   }
 
   remove(file: OpenFile): void {

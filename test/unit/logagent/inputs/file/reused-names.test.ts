@@ -6,7 +6,8 @@ import { KERNEL_TICK_MS } from "../../../../../logagent/files/times.ts";
 import { compareAges, UNKNOWN_AGE } from "../../../../../logagent/inputs/file/stream/age.ts";
 import { losses, openCase } from "./reported-bugs/tail-case.ts";
 
-const DAY_MS = 24 * 3_600_000;
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
 
 test("a log that is truncated when its name is reused, as PostgreSQL does, loses nothing", async () => {
   await using fixture = await openCase();
@@ -34,12 +35,16 @@ test("hourly names may be reused during a pause, once the agent has seen their f
     await sleep(2 * KERNEL_TICK_MS);
     writeFileSync(fixture.path(`db-${hour}.log`), `${line}\n`);
   };
+  let hours = 0;
+  fixture.clock.wallMs = () => Date.now() + hours * HOUR_MS;
   const first = fixture.start(entry);
   for (const hour of ["00", "01", "02"]) {
     await write(hour, hour);
     await fixture.run(first, 2_000);
-    fixture.clock.advance(DAY_MS / 24);
+    fixture.clock.advance(HOUR_MS);
+    hours += 1;
   }
+  await fixture.run(first, 2_000);
   await fixture.stop(first);
   await write("00", "next day");
   const second = fixture.start(entry);
