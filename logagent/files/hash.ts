@@ -27,6 +27,11 @@ export function isSameBytes(expected: BytesHash, bytes: Buffer): boolean {
   return bytes.byteLength === expected.length && hashOf(bytes).hash === expected.hash;
 }
 
+/** Whether `bytes` start with the bytes that were hashed. */
+export function beginsWithHash(bytes: Buffer, expected: BytesHash): boolean {
+  return isSameBytes(expected, bytes.subarray(0, expected.length));
+}
+
 /** The hash of the TAIL_BYTES before `offset`, or of all when there are fewer. Throws what `read` throws. */
 export function hashBefore(file: FileBytes, offset: number): BytesHash {
   const length = Math.min(TAIL_BYTES, offset);

@@ -261,6 +261,8 @@ export class FileOperations {
     switch (this.#naming) {
       case "numbered":
         return this.#shift(path);
+      case "reused":
+        return `${path}.1`;
       case "subfolder":
         return this.#shift(join(dirname(path), "old", basename(path)));
       case "dated":

@@ -366,6 +366,16 @@ suite("not yet true: there is no false alarm", () => {
 
 suite("not yet true: a file keeps its id", () => {
   knownFault(
+    "if it is copied over a file that the glob has matched as a log, and compressed at once",
+    "a line has one file id",
+    "It ships the deleted copy as that log's next stream, although it has the checkpoint's hashes.",
+    {
+      glob: "*.log*",
+      naming: "reused",
+      ops: [append, copytruncate, append, poll, copytruncate, { op: "compress" }],
+    },
+  );
+  knownFault(
     "if it is copied up and then renamed",
     "a line has one file id",
     "It does not recognize the file, although it has the checkpoint's hashes.",
@@ -406,6 +416,16 @@ suite("not yet true: a file keeps its id", () => {
 });
 
 suite("not yet true: the files of a log keep their order", () => {
+  knownFault(
+    "if a log is deleted, and the next one is copied over a copy that is still open",
+    "the files of a log arrive in order",
+    "The new copy takes the place of the old one, although the deleted file came between them.",
+    {
+      naming: "reused",
+      ops: [poll, append, copytruncate, append, poll, { op: "delete" }, append, copytruncate],
+      inotify: {},
+    },
+  );
   knownFault(
     "if a deleted file holds the last descriptor",
     "the files of a log arrive in order",
@@ -482,6 +502,17 @@ suite("not yet true: the files of a log keep their order", () => {
 });
 
 suite("not yet true: seen bytes are shipped or in a loss record", () => {
+  knownFault(
+    "if a copy that was written over an open one is overwritten again before the next search",
+    "seen bytes are shipped or in a loss record",
+    "It closes the copy for that search, and then reports only a possible loss for the bytes that it has seen there.",
+    {
+      naming: "reused",
+      hasImage: true,
+      ops: [poll, copytruncate, append, poll, poll, append, copytruncate, append, poll, copytruncate],
+      inotify: {},
+    },
+  );
   knownFault(
     "if a file is rewritten while its first page is unreadable",
     "seen bytes are shipped or in a loss record",

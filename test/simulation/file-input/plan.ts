@@ -170,6 +170,14 @@ export function idleScenarioOf(seed: number, delivery: Settings["delivery"]): Sc
   return withinSupportedConditions({ ...scenario, ops });
 }
 
+/** The supported scenario of a seed, rotated by `cp a.log a.log.1; : > a.log`. Half of the seeds have inotify. */
+export function scriptedScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
+  const scenario = flatMapOperations(scenarioOf(seed, delivery), (op) =>
+    op.op === "rotate" ? [{ ...op, op: "copytruncate" }] : [op],
+  );
+  return withinSupportedConditions({ ...scenario, naming: "reused", ...(seed % 4 < 2 && { inotify: {} }) });
+}
+
 /** The ordinary scenario of a seed, with an outage that fills the disk buffer, and then a time of unreadable state. */
 export function unreadableScenarioOf(seed: number, delivery: Settings["delivery"]): Scenario {
   const scenario = ordinaryScenarioOf(seed, delivery);

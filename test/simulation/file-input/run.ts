@@ -5,6 +5,7 @@ import {
   idleScenarioOf,
   ordinaryScenarioOf,
   scenarioOf,
+  scriptedScenarioOf,
   supportedScenarioOf,
   unreadableScenarioOf,
   watchedScenarioOf,
@@ -39,6 +40,8 @@ const { values } = parseArgs({
     supported: { type: "boolean", default: false },
     /** Supported histories in which the agent has inotify. */
     watched: { type: "boolean", default: false },
+    /** Supported histories in which a script writes each copy of a log over the last one. */
+    scripted: { type: "boolean", default: false },
     whole: { type: "boolean", default: false },
     /** Stop after this many failures. */
     failures: { type: "string", default: "10" },
@@ -57,7 +60,7 @@ const NO_TOTAL = {
 };
 
 const delivery = parseDelivery(values.delivery);
-const variant = (["watched", "idle", "unreadable", "ordinary", "supported"] as const).find(
+const variant = (["watched", "scripted", "idle", "unreadable", "ordinary", "supported"] as const).find(
   (name) => values[name],
 );
 const totalPath =
@@ -67,6 +70,7 @@ const totalPath =
 const generate = variant
   ? {
       watched: watchedScenarioOf,
+      scripted: scriptedScenarioOf,
       idle: idleScenarioOf,
       ordinary: ordinaryScenarioOf,
       unreadable: unreadableScenarioOf,

@@ -15,8 +15,11 @@ export interface Settings {
   /** A container runtime wraps the lines in the CRI format, and splits some into rows. */
   readonly isContainer: boolean;
   readonly rules: Rules;
-  /** What rotation calls the old file: `a.log.1`, `a.log-20270101`, `a.log.1` to `a.log.3` in turn, `a-5f3e….txt`, or `old/a.log.1`. */
-  readonly naming: "numbered" | "dated" | "cyclic" | "random" | "subfolder";
+  /**
+   * What rotation calls the old file: `a.log.1`, `a.log-20270101`, `a.log.1` to `a.log.3` in turn, `a-5f3e….txt`, `old/a.log.1`, or
+   * always `a.log.1`, which a copy overwrites in place.
+   */
+  readonly naming: "numbered" | "dated" | "cyclic" | "random" | "subfolder" | "reused";
   /** The number of unrelated files next to the logs. */
   readonly otherFiles: number;
   readonly hasBirthTimes: boolean;

@@ -203,6 +203,7 @@ export class World {
     inode.ctimeNs = this.#nowNs();
   }
 
+  /** Like `cp`, which writes into a file that is already at the path. */
   copy(inode: Inode, path: string): void {
     this.#copy(inode, path, "copy", inode.content.bytes);
   }
@@ -321,7 +322,8 @@ export class World {
   }
 
   #copy({ content, pastPaths }: Inode, path: string, kind: Source["kind"], bytes: Buffer): Inode {
-    const copy = this.create(path, content.log);
+    const copy = this.at(path) ?? this.create(path, content.log);
+    if (copy.content.size > 0) this.truncate(copy, 0);
     for (const past of pastPaths) copy.pastPaths.add(past);
     this.#write(copy, bytes);
     inherit(copy.content, { kind, content, length: content.size });

@@ -4,17 +4,19 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs } from "../../../files/directory-cache.ts";
 import {
+  beginsWithHash,
   contentOf,
   FINGERPRINT_BYTES,
   firstSize,
   hashAfterHole,
   hashBefore,
+  hashOf,
   hashUnlessHole,
   holdsBefore,
   longerHead,
   TAIL_BYTES,
 } from "../../../files/hash.ts";
-import { descriptorOf, type FileBytes, isNoise } from "../../../files/probe.ts";
+import { bytesAt, descriptorOf, type FileBytes, isNoise } from "../../../files/probe.ts";
 import { wasRenamed } from "../../../files/times.ts";
 import {
   type Checkpoint,
@@ -26,10 +28,11 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
-import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
-import { lastAtPathMs } from "../stream/blind-window.ts";
+import { isCopiedSince, logsOfMatchedCopy, mayHaveCopy } from "../rotation/quick-search.ts";
+import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { isIdle } from "../stream/idle-rule.ts";
+import type { SourceContext } from "../task/context.ts";
 import { createSuccessor } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
 import { takeFilledHoles } from "./late-fills.ts";
@@ -49,6 +52,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
     if (poll.touched) replaceStream(file, "rewritten in place", streams);
     return;
   }
+  if (file.usage === "reused") return;
 
   const isWritten = isWrittenUnseen(checkpoint, file.mtimeMs);
   // Between two polls, an empty file may have been filled, copied and truncated.
@@ -89,10 +93,8 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
 export function replaceStream(file: OpenFile, reason: LossReason, streams: Streams): void {
   const { context } = streams;
   const { checkpoint: before, usage } = file;
-  const isOverwrite =
-    reason === "rewritten in place"
-      ? isOverwritten(file)
-      : unlessSystemError(() => isShredded(file)) === true;
+  const nextUsage = usageAfterReplacement(file, reason, streams);
+  const isOverwrite = nextUsage === "overwritten";
   const noise = isOverwrite ? hashBefore(file.fd, file.size) : NO_BYTES;
   const wasIdle = usage === "in use" && isIdle(before, context.deps.clock.wallMs());
   const wasQuiet = wasIdle || wasAtRest(file);
@@ -115,7 +117,7 @@ export function replaceStream(file: OpenFile, reason: LossReason, streams: Strea
   const mayBeCopied = usage !== "overwritten" && mayHaveCopy(before, context, path);
   // If no poll saw a byte of the stream, its copy is shipped as a stream of its own.
   const isComplete = wasQuiet || (mayBeCopied && before.seen === 0 && file.failedReads === 0);
-  file.usage = isOverwrite ? "overwritten" : "in use";
+  file.usage = nextUsage;
   streams.switchTo(file, successor);
   truncate(before, { reason, isComplete, mayBeCopied, successor }, streams);
   if (mayBeCopied) streams.awaitSearch(file.stream, { waits: true });
@@ -237,14 +239,44 @@ function usageOf(file: OpenFile, nowMs: number): Usage {
   return nowMs - file.grownAtMs >= ROTATE_QUIET_MS ? "at rest" : "rotated";
 }
 
+/** Throws what `read` throws, unless the file has shrunk: that shows its replacement without a read. */
+function usageAfterReplacement(file: OpenFile, reason: LossReason, { context }: Streams): Usage {
+  const decide = (): Usage => {
+    if (isShredded(file)) return "overwritten";
+    const logs = file.usage === "overwritten" ? [] : logsCopiedTo(file, context);
+    // Lines that the log is not known to have had are shipped from here, because the next copy may soon replace them.
+    if (logs.length > 0) return logs.some((log) => mayHaveLinesOf(log, file, context)) ? "reused" : "in use";
+    return reason === "rewritten in place" && isOverwritten(file) ? "overwritten" : "in use";
+  };
+  return reason === "rewritten in place" ? decide() : (unlessSystemError(decide) ?? "in use");
+}
+
+/** The logs that a script may copy to this file: it is named after them, and the agent has never seen it at their paths. */
+function logsCopiedTo(file: OpenFile, context: SourceContext): readonly string[] {
+  const { checkpoint, stream } = file;
+  if (file.path === undefined || checkpoint.birthtimeNs === 0n || hasSecondName(file)) return [];
+  if (stream.isActive) return logsOfMatchedCopy(checkpoint, context);
+  return !wasAtPath(checkpoint) && hasRotatedName(file) ? [stream.logPath] : [];
+}
+
+/** Whether a file starts like the log, or like one of its earlier streams. An empty file does: `cp` has just begun. */
+function mayHaveLinesOf(log: string, { fd, checkpoint }: OpenFile, context: SourceContext): boolean {
+  const head = bytesAt(fd, 0, FINGERPRINT_BYTES);
+  const isOfStream = (one: Checkpoint) =>
+    one !== checkpoint && one.fingerprint.length > 0 && beginsWithHash(head, one.fingerprint);
+  return (
+    head.length === 0 ||
+    [...context.deps.checkpoints.ofPath(log)].some(isOfStream) ||
+    context.startsWith(log, hashOf(head)) === true
+  );
+}
+
 /** Whether a file was rotated before it was rewritten. It then has no new lines: it was shredded or redacted. */
 function isOverwritten(file: OpenFile): boolean {
   const wasRotated = file.usage !== "in use";
   // If it was renamed after the write, it may have been back at its path.
   const mayHaveReturned = () => isWrittenUnseen(file.checkpoint, file.mtimeMs) && wasRenamed(file.stamp());
-  return (
-    (wasRotated && hasRotatedName(file) && !hasSecondName(file) && !mayHaveReturned()) || isShredded(file)
-  );
+  return wasRotated && hasRotatedName(file) && !hasSecondName(file) && !mayHaveReturned();
 }
 
 /** Whether it is a rotated file with random bytes. The glob may have first matched it under its rotated name. */

@@ -15,6 +15,10 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   if (stamp !== undefined) noteStamp(file, stamp, context);
   const atMs = clock.wallMs();
   pollOnceMore(file, streams);
+  if (file.usage === "reused") {
+    discardFile(file, streams);
+    return;
+  }
   const { checkpoint, stream, isDeleted } = file;
   if (stream.pendingSearch?.waitsUntilMs !== undefined) stream.lastClose = undefined;
   // Other files may have been at the path since a rotated file left it. Only a search can rule that out.
@@ -36,7 +40,7 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   else registry.release(file);
 }
 
-/** Closes a file that has turned out to have no lines, and removes its checkpoint. */
+/** Closes a file that has turned out to have no lines of its own, and removes its checkpoint. */
 export function discardFile(file: OpenFile, streams: Streams): void {
   streams.close(file);
   streams.dispatch(file.checkpoint, { kind: "forgotten" });

@@ -50,7 +50,9 @@ export type Usage =
   /** The file is rotated, and has not been written since. */
   | "at rest"
   /** The file was rotated and then shredded or redacted, so it gets no more lines. */
-  | "overwritten";
+  | "overwritten"
+  /** A script may have written a log's next copy over it. It is closed unread, so that a search finds out what it holds. */
+  | "reused";
 
 /** Why a file in a pod's volume has to be closed. An open descriptor keeps the kubelet from unmounting the volume. */
 export type Eviction =

@@ -133,7 +133,7 @@ export class FileRegistry {
    */
   checkpointsOf(identity: FileIdentity): readonly Checkpoint[] {
     const isElsewhere = (checkpoint: Checkpoint) => {
-      const open = this.#files.get(keyOf(checkpoint))?.file;
+      const open = this.fileOf(checkpoint);
       const path = open === undefined ? checkpoint.path : currentPath(open.fd);
       const stats = path === undefined ? checkpoint : statOf(path);
       return stats !== undefined && keyOf(stats) === keyOf(checkpoint);
@@ -143,6 +143,11 @@ export class FileRegistry {
     return found.filter(
       (one) => one.dev === identity.dev || ((own ?? one).path === one.path && !isElsewhere(one)),
     );
+  }
+
+  /** The open file with this device and inode number, of any task. */
+  fileOf(identity: FileIdentity): OpenFile | undefined {
+    return this.#files.get(keyOf(identity))?.file;
   }
 
   isOpenElsewhere(identity: FileIdentity, task: object): boolean {

@@ -9,7 +9,7 @@ import {
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import type { ListedFile } from "../../../files/directory-cache.ts";
-import { contentOf, isSameBytes } from "../../../files/hash.ts";
+import { beginsWithHash, contentOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
 import { createdNs, fileKeyOf, hasMtimeOf, keepsMtime, msOf, type NamedFile } from "../../../files/times.ts";
@@ -52,7 +52,7 @@ import {
   originOfActiveCopy,
   TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
-import { COPY_TAKES_MS, copiedAtMs, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+import { COPY_TAKES_MS, copiedAtMs, isReplaced, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
 
 /** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
 const COPY_WAIT_MS = 60_000;
@@ -213,6 +213,7 @@ export class CandidateSearch {
       if (hasMovedOn && name.suffix !== "" && context.matches(uncompressedPath(match.path))) continue;
       if (isCompressedName(match.path)) findings.archivedPaths.add(path);
       if (name.suffix !== "" && ownKeys.has(stableKeyOf(identity))) known.push(match);
+      if (wasTruncated && this.isOpenAndReplaced(match)) findings.racedPaths.add(path);
       if (this.isKnown(match) && !(wasTruncated && this.#isOverwritten(scanResult))) continue;
       // `app.log.1.gz` belongs to `app.log`, even if the glob once matched `app.log.1` as a log of its own.
       if (name.suffix === "" && this.isRotatedName(path)) continue;
@@ -252,11 +253,21 @@ export class CandidateSearch {
     return logPath === log.path || this.#linkTarget(logPath) !== undefined;
   }
 
+  /** A poll has to end the old stream of an open file, and close it. Only then can the file turn out to be a copy. */
+  isOpenAndReplaced(match: ListedFile): boolean {
+    const open = this.context.deps.registry.fileOf(match.identity);
+    const file = open?.failedReads === 0 ? this.view.stat(match) : undefined;
+    return open !== undefined && file !== undefined && isReplaced(open.checkpoint, file, this.context);
+  }
+
   /** `cp app.log app.log.1` overwrites the previous copy. Without creation times, a copy may also reuse a deleted file's inode. */
   #isOverwritten(scanResult: ScanResult | undefined): boolean {
     const { checkpoint, place } = scanResult ?? {};
-    if (checkpoint === undefined || place?.kind !== "moved") return false;
-    if (this.places.get(checkpoint)?.kind !== "moved") return false;
+    if (checkpoint === undefined || (place?.kind !== "moved" && place?.kind !== "live")) return false;
+    if (this.context.deps.registry.fileOf(place.stats) !== undefined) return false;
+    if (this.places.get(checkpoint)?.kind !== place.kind) return false;
+    if (isReplaced(checkpoint, place, this.context)) return true;
+    if (place.kind === "live") return false;
     if (isWrittenAgain(checkpoint, place.stats)) return true;
     if (checkpoint.birthtimeNs !== 0n) return false;
     return !isDistinct(checkpoint) || this.context.startsWith(place, checkpoint.fingerprint) === false;
@@ -422,9 +433,7 @@ export class CandidateSearch {
     const { origin, path } = file;
     if (origin.kind !== "new" || fingerprint.length === 0) return undefined;
     if (!isCompressedName(path)) return this.context.startsWith(file, fingerprint);
-    return origin.head.length === 0
-      ? undefined
-      : isSameBytes(fingerprint, origin.head.subarray(0, fingerprint.length));
+    return origin.head.length === 0 ? undefined : beginsWithHash(origin.head, fingerprint);
   }
 
   /** Postpones the unknown files along with their log. Otherwise they would start as new logs under their rotated names. */
@@ -457,7 +466,9 @@ export class CandidateSearch {
       if (place?.kind !== "live" && place?.kind !== "open" && place?.kind !== "moved") return "skipped";
       // A poll has found the truncation since this search located the file.
       if (checkpoint.truncatedBy !== undefined) return "truncated";
-      const isFinished = place.kind === "moved" && isDone(checkpoint);
+      // `cp app.log.1 app.log.2` makes room for the next copy, which then overwrites a finished file.
+      const isFinished =
+        place.kind === "moved" && isDone(checkpoint) && !isWrittenAgain(checkpoint, place.stats);
       if (!isActive && (isFinished || place.kind === "live")) return "skipped";
       const isIntact = readPlace(place, this.context, (fd) => continues(checkpoint, contentOf(fd)));
       return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";

@@ -76,6 +76,8 @@ export type Origin =
       readonly emptyOrphan?: Checkpoint | undefined;
       /** The file matches a stream's hashes, but they cover too little to outweigh its doubtful name. */
       readonly startsAlike?: boolean;
+      /** It was written over an older copy, whose checkpoint the file may still have. */
+      readonly isOverOlder?: true;
     }
   /**
    * A backup or an unfinished copy of a file that still exists or is open. The original is shipped instead. `mayBeOwnLog`: the glob matches

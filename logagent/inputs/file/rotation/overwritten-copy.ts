@@ -4,43 +4,70 @@
 import { closeSync } from "node:fs";
 import { errorCode } from "../../../../base/errors.ts";
 import { isCompressedName, isDate } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressed } from "../../../files/decompress.ts";
 import { archiveHead } from "../../../files/digest.ts";
 import { isText } from "../../../files/formats.ts";
-import { FINGERPRINT_BYTES, hashOf, isSameBytes } from "../../../files/hash.ts";
+import { beginsWithHash, FINGERPRINT_BYTES, hashOf } from "../../../files/hash.ts";
 import { openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, mayBeGrowing, msOf, type NamedFile } from "../../../files/times.ts";
 import { type Checkpoint, isDone, stableKeyOf } from "../../../state/checkpoints/checkpoint.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
 import type { CandidateSearch } from "./candidates.ts";
 import { isCertainlyRotated } from "./classify.ts";
 import type { NameMatch } from "./directory-view.ts";
-import { headBeforeWindow, type PathFacts } from "./findings.ts";
+import { headBeforeWindow, type IsInWindow, type PathFacts } from "./findings.ts";
+import { isReplaced } from "./quick-search.ts";
+
+/** A copy that may have lines which the agent has not seen. `head` is undefined if it can't be read, and so can't be shipped. */
+export interface OverwrittenCopy extends NamedFile {
+  readonly head: Buffer | undefined;
+}
 
 /**
- * The log's newest copy, if it was written into an older file since `sinceMs`, and has no stream that the agent knows. It is not
- * shipped, because a redaction job leaves the same file.
+ * The log's newest copy, if it was written into an older file since `sinceMs`, and has no stream that the agent knows. If that file
+ * is changing, the log is postponed to the next search.
  */
 export async function findOverwrittenCopy(
   search: CandidateSearch,
   facts: PathFacts,
-  sinceMs: number,
-): Promise<NamedFile | undefined> {
+  { sinceMs, isInWindow }: { readonly sinceMs: number; readonly isInWindow: IsInWindow },
+): Promise<OverwrittenCopy | undefined> {
   const { active } = facts;
   // A log that still has more than a header from before has not been emptied.
   if (active !== undefined && headBeforeWindow(active).length === FINGERPRINT_BYTES) return undefined;
   // An empty log is searched again and again, so don't stat its rotated files unless it was written.
   if (active !== undefined && msOf(active.place.stats.mtimeNs) < sinceMs) return undefined;
-  const copy = copyByTimes(await rotatedFiles(search, facts), facts, sinceMs);
-  return copy !== undefined && (await hasUnknownLines(copy, facts, search)) ? copy : undefined;
-}
-
-/** The last of the old files that were written since `sinceMs`, if the other files' times fit a copy of the log. */
-function copyByTimes(files: readonly NamedFile[], facts: PathFacts, sinceMs: number): NamedFile | undefined {
   const isReused = (file: NamedFile) =>
     file.stats.birthtimeNs !== 0n &&
     msOf(file.stats.mtimeNs) >= sinceMs &&
-    (msOf(file.stats.birthtimeNs) < sinceMs || checkpointsOf(file, facts).length > 0);
+    (!isInWindow(file) || checkpointsOf(file, facts).length > 0);
+  const copy = copyByTimes(await rotatedFiles(search, facts), facts, isReused);
+  if (copy === undefined || !mayHaveUnknownLines(copy, facts)) return undefined;
+  // The file may be the copy of a stream whose truncation no poll has recorded yet.
+  const awaitsPoll =
+    search.isOpenAndReplaced({ path: copy.path, identity: copy.stats }) ||
+    (active?.checkpoint !== undefined && isReplaced(active.checkpoint, active.place, search.context));
+  const start = awaitsPoll ? CHANGING : await startOf(copy, search);
+  switch (start.kind) {
+    case "changing":
+      search.findings.racedPaths.add(facts.path);
+      return undefined;
+    case "no lines":
+      return undefined;
+    case "unreadable":
+      return { ...copy, head: undefined };
+    case "lines":
+      return isUnknownStream(start.head, facts, search) ? { ...copy, head: start.head } : undefined;
+  }
+}
+
+/** The last of the reused files, if the other files' times fit a copy of the log. */
+function copyByTimes(
+  files: readonly NamedFile[],
+  facts: PathFacts,
+  isReused: (file: NamedFile) => boolean,
+): NamedFile | undefined {
   // `app.log.2` gets the older copy, perhaps in the same kernel tick as `app.log.1`.
   const [copy] = files
     .filter(isReused)
@@ -55,22 +82,23 @@ function copyByTimes(files: readonly NamedFile[], facts: PathFacts, sinceMs: num
   return files.some(wasRenamedLater) ? undefined : copy;
 }
 
-async function hasUnknownLines(copy: NamedFile, facts: PathFacts, search: CandidateSearch): Promise<boolean> {
-  const { checkpoints, active } = facts;
+function mayHaveUnknownLines(copy: NamedFile, facts: PathFacts): boolean {
   const own = checkpointsOf(copy, facts);
   const isArchive = isCompressedName(copy.path);
   // The first lines of an empty file are shipped as late writes, but a finished archive is not read again.
   if (own.some((one) => one.fingerprint.length === 0 && !(isArchive && isDone(one)))) return false;
   // Some programs write to a name with a suffix, and never to the log's path.
-  if (active === undefined && own.length === 0 && !isArchive) return false;
-  const head = await headOf(copy, search);
-  if (head === undefined) return false;
-  const isBackupOfActive =
-    active !== undefined && search.context.startsWith(active.place, hashOf(head)) === true;
-  return (
-    !isBackupOfActive &&
-    !checkpoints.some((one) => one !== active?.checkpoint && beginsStream(head, one, search))
-  );
+  return facts.active !== undefined || own.length > 0 || isArchive;
+}
+
+function isUnknownStream(head: Buffer, { checkpoints, active }: PathFacts, search: CandidateSearch): boolean {
+  if (active !== undefined) {
+    // A copy of the log starts with the log's header. A file that a job has redacted in place doesn't.
+    if (!beginsWithHash(head, headBeforeWindow(active))) return false;
+    const isBackup = search.context.startsWith(active.place, hashOf(head)) === true;
+    if (isBackup) return false;
+  }
+  return !checkpoints.some((one) => one !== active?.checkpoint && beginsStream(head, one, search));
 }
 
 function checkpointsOf({ stats }: NamedFile, { checkpoints }: PathFacts): readonly Checkpoint[] {
@@ -92,20 +120,29 @@ async function rotatedFiles({ view, findings }: CandidateSearch, facts: PathFact
     .flatMap((match) => view.stat(match) ?? []);
 }
 
-/** Undefined if the file has no lines, as after `shred`, or is unreadable. */
-async function headOf(file: NamedFile, { context, options }: CandidateSearch): Promise<Buffer | undefined> {
+/** A file that `shred` has overwritten has no lines. */
+type Start =
+  | { readonly kind: "lines"; readonly head: Buffer }
+  | { readonly kind: "no lines" | "changing" | "unreadable" };
+
+const CHANGING: Start = { kind: "changing" };
+
+async function startOf(file: NamedFile, { context, options }: CandidateSearch): Promise<Start> {
   const opened = openAgain(file, context.openLimits);
-  if (opened.kind !== "open") return undefined;
+  if (opened.kind !== "open") return opened.kind === "gone" ? CHANGING : { kind: "unreadable" };
+  const { fd, stats } = opened;
   try {
-    if (!isCompressedName(file.path))
-      return file.stats.size > 0n && isText(opened.fd) ? bytesAt(opened.fd, 0, FINGERPRINT_BYTES) : undefined;
-    const { head, isIntact } = await archiveHead(opened.fd, options);
-    return isIntact && head.length > 0 ? head : undefined;
+    const { head, isIntact } = isCompressedName(file.path)
+      ? await archiveHead(fd, options)
+      : { head: bytesAt(fd, 0, isText(fd) ? FINGERPRINT_BYTES : 0), isIntact: true };
+    if (isIntact) return head.length > 0 ? { kind: "lines", head } : { kind: "no lines" };
+    if (mayBeGrowing(stats, context.deps.clock.wallMs())) return CHANGING;
+    return { kind: isCompressed(fd) ? "unreadable" : "no lines" };
   } catch (error) {
     if (options.signal.aborted || errorCode(error) === undefined) throw error;
-    return undefined;
+    return { kind: "unreadable" };
   } finally {
-    closeSync(opened.fd);
+    closeSync(fd);
   }
 }
 
@@ -114,5 +151,5 @@ function beginsStream(head: Buffer, checkpoint: Checkpoint, { places }: Candidat
   const place = places.get(checkpoint);
   // The new content of an open file has got a checkpoint too, but is not shipped.
   if (place?.kind === "open" && place.isSkipped) return false;
-  return fingerprint.length > 0 && isSameBytes(fingerprint, head.subarray(0, fingerprint.length));
+  return fingerprint.length > 0 && beginsWithHash(head, fingerprint);
 }

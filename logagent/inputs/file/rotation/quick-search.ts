@@ -2,8 +2,13 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { unlessSystemError } from "../../../../base/errors.ts";
 import { statFile } from "../../../../base/fs/file-stats.ts";
-import { isCompressedName, isNamedAfter } from "../../../../base/patterns/rotated-names.ts";
+import {
+  isCompressedName,
+  isNamedAfter,
+  unambiguousActivePaths,
+} from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../../../files/directory-cache.ts";
+import { contentOf } from "../../../files/hash.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type FileStamp, msOf, type NamedFile } from "../../../files/times.ts";
@@ -15,6 +20,7 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
 import { isFuture, lastAtPathMs, wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
+import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 
 /** A copy is made right before its file is truncated. A large one takes this long at most. */
@@ -41,7 +47,7 @@ export function mayHaveCopy(
   const isCandidate = (file: NamedFile) =>
     mayBeCopyByTime(file.stats, withComparableTimes(checkpoint, deps.clock.wallMs())) &&
     (isCompressedName(file.path) ||
-      checkpointsOf(file).every((known) => known !== checkpoint && isWrittenAgain(known, file.stats)));
+      checkpointsOf(file).every((known) => known !== checkpoint && mayBeReplaced(known, file, context)));
   return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts, nowAt) !== false;
 }
 
@@ -71,6 +77,18 @@ export function isCopiedSince(
   return isFound ?? (foldersOf(checkpoint).some(hasNewName) ? undefined : false);
 }
 
+/**
+ * The logs that a log may be only a copy of, which was already there when the glob first matched it. `rotatelogs -n` does write to
+ * names such as `app.log.1`, but is seen to cycle through them.
+ */
+export function logsOfMatchedCopy(checkpoint: Checkpoint, { deps }: SourceContext): readonly string[] {
+  if (checkpoint.birthtimeNs === 0n || hasEndedInPlace(checkpoint)) return [];
+  const isOfEntry = ({ entry }: Checkpoint) => entry === checkpoint.entry;
+  return unambiguousActivePaths(checkpoint.path).filter((log) =>
+    [...deps.checkpoints.ofPath(log)].some(isOfEntry),
+  );
+}
+
 /** An older copy belongs to an earlier stream, even if it has the same bytes. */
 export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boolean {
   const createdMs = msOf(checkpoint.birthtimeNs);
@@ -82,6 +100,18 @@ export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boole
 /** When a copy was made. It may have been written into an older file. */
 export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
   return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
+}
+
+/** Whether a known file may have got other content, as from `cp app.log app.log.1`. */
+function mayBeReplaced(checkpoint: Checkpoint, file: NamedFile, context: SourceContext): boolean {
+  return isWrittenAgain(checkpoint, file.stats) || isReplaced(checkpoint, file, context);
+}
+
+/** Whether a file no longer has its checkpoint's bytes, or is about to be closed for that reason. */
+export function isReplaced(checkpoint: Checkpoint, file: NamedFile, context: SourceContext): boolean {
+  if (context.deps.registry.fileOf(file.stats)?.usage === "reused") return true;
+  if (!isWrittenUnseen(checkpoint, msOf(file.stats.mtimeNs))) return false;
+  return context.peek(file, ({ fd }) => continues(checkpoint, contentOf(fd))) === false;
 }
 
 /** Whether a file was written after it had been fully shipped. */

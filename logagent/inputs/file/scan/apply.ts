@@ -82,16 +82,7 @@ function applyCopy(
   const { deps, totals, logger } = context;
   const { path, stats } = copy;
   const isArchive = isCompressedName(path);
-  for (const earlier of deps.registry.checkpointsOf(stats)) {
-    if (earlier.isCompressed === true) streams.dispatch(earlier, { kind: "forgotten" });
-    else if (isArchive) continue;
-    else {
-      // The copy was written over this stream's file.
-      const ending = { isComplete: isDone(earlier), mayBeCopied: false, successor: undefined };
-      truncate(earlier, { reason: "gone while nobody held it", ...ending }, streams);
-    }
-    findings.scanResults.delete(earlier.id);
-  }
+  endEarlierStreams(copy, findings, streams);
   // No tool can see the lines between a copy and the truncation. Usually there are none, so there is no loss record.
   if (checkpoint.truncatedBy !== undefined && checkpoint.writes === "expected") {
     totals.lossesUnknown += 1;
@@ -136,6 +127,19 @@ function applyCopy(
   addFileResult(copy, resumes ? checkpoint : skipCopy(copy, { checkpoint, digest }, streams), findings);
 }
 
+/** Ends the streams that a file had before a copy was written over it. */
+function endEarlierStreams({ path, stats }: NamedFile, findings: Findings, streams: Streams): void {
+  for (const earlier of streams.context.deps.registry.checkpointsOf(stats)) {
+    if (earlier.isCompressed === true) streams.dispatch(earlier, { kind: "forgotten" });
+    else if (isCompressedName(path)) continue;
+    else {
+      const ending = { isComplete: isDone(earlier), mayBeCopied: false, successor: undefined };
+      truncate(earlier, { reason: "gone while nobody held it", ...ending }, streams);
+    }
+    findings.scanResults.delete(earlier.id);
+  }
+}
+
 /** The whole copy was already sent from the original. A checkpoint of its own keeps it from being shipped. */
 function skipCopy(
   copy: Candidate,
@@ -178,6 +182,7 @@ function outlivedCopy(checkpoint: Checkpoint, { stats }: NamedFile, { deps }: So
 function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams): void {
   const { context } = streams;
   const { path, stats, origin } = candidate;
+  if (origin.kind === "new" && origin.isOverOlder === true) endEarlierStreams(candidate, findings, streams);
   if (!isCompressedName(path)) {
     addFileResult(candidate, undefined, findings);
     return;

@@ -35,9 +35,9 @@ import type { NewlyOpen } from "../registry/open-file.ts";
 import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
-import { isCopiedSince, mayHaveCopy } from "../rotation/quick-search.ts";
+import { isCopiedSince, logsOfMatchedCopy, mayHaveCopy } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
-import { neverAtPathMs } from "../stream/blind-window.ts";
+import { neverAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -290,7 +290,7 @@ function resumePlain(
   const { isActive, skipTo } = opening.stream;
   const before = registry.checkpointsOf(stats);
   const last = before.at(-1);
-  const logPath = pathOfNewStream(opening, last);
+  const logPath = pathOfNewStream(opening, last, context);
   const wasBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
   const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
   const formerHead = headBeforeWindow({ checkpoint: last });
@@ -392,13 +392,15 @@ function endReplaced(
 function pathOfNewStream(
   { stream, file: { path, stats } }: Opening,
   last: Checkpoint | undefined,
+  context: SourceContext,
 ): string | undefined {
   const { logPath, isActive, isMatched } = stream;
-  if (isActive || last === undefined) return logPath;
+  if (last === undefined) return logPath;
+  if (isActive) return logsOfMatchedCopy(last, context).length > 0 ? undefined : logPath;
   const isRotatedName = isCertainlyRotated(path, { logPath });
-  // A finished copy is overwritten by the next copy, or by a job that redacts it.
-  if (isRotatedName)
-    return isDone(last) && last.leftAtMs !== undefined && last.seen > 0 ? undefined : logPath;
+  // A copy or a finished file is overwritten by the next copy, or by a job that redacts it.
+  const hasNoWriter = !wasAtPath(last) || (isDone(last) && last.leftAtMs !== undefined);
+  if (isRotatedName) return hasNoWriter && last.seen > 0 ? undefined : logPath;
   // Without creation times, another program's file may have reused the inode.
   if (stats.birthtimeNs !== 0n) return logPath;
   return isMatched ? path : undefined;

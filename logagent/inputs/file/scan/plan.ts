@@ -96,7 +96,7 @@ function decideOnFile(
   }
   if (checkpoint !== undefined) {
     if (Number(stats.size) !== checkpoint.offset) return UNSHIPPED;
-    if (!isMatched && !isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)))
+    if (!isMatched && isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)))
       return { action: "open", why: "written since it was last read" };
     if (!isMatched && !isDone(checkpoint) && Math.abs(wallMs - msOf(stats.ctimeNs)) < REOPEN_TAKES_MS)
       return { action: "open", why: "just rotated, so the application may still be writing to it" };

@@ -169,7 +169,7 @@ export class SourceContext {
   }
 
   /** Whether a plain file starts with these bytes. Undefined if it is unreadable. */
-  startsWith(file: NamedFile, head: BytesHash): boolean | undefined {
+  startsWith(file: string | NamedFile, head: BytesHash): boolean | undefined {
     return this.peek(file, ({ fd }) => holdsBefore(fd, head, head.length));
   }
 

@@ -37,6 +37,18 @@ suite("no copy was written over an older one", () => {
     await scenario.assertShipped();
   });
 
+  test("if a job redacts the older copy in place, and a small log is then written", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.writeForeign("app.log.1", "password=hunter2");
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await scenario.whileDown(async () => {
+      writeFileSync(scenario.fixture.path("app.log.1"), "password=*******\n");
+      await scenario.write("app.log");
+    });
+    await scenario.assertShipped();
+  });
+
   for (const backup of ["app.log.1", "app.log.1.gz"])
     test(`if ${backup} is a backup of lines that are still in the log`, async () => {
       await using scenario = await Scenario.open();

@@ -1,9 +1,11 @@
 // Rotation by shell scripts, while no agent runs. Each line is shipped, or there is a loss record.
 import assert from "node:assert/strict";
-import { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import fs, { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { CodedError } from "../../../../../../base/errors.ts";
 import { TRUNCATION_FOLLOWS_MS } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import { Scenario } from "./scenario.ts";
 import { copyTruncate, kernelTick, losses } from "./tail-case.ts";
@@ -34,15 +36,14 @@ suite("a script that writes each copy over the last one", () => {
       if (isSeen) await scenario.settle();
     };
 
-    test(`${name}: a copy of lines that the agent never saw is reported once`, async () => {
+    test(`${name}: a copy of lines that the agent never saw is shipped, with one possible loss`, async () => {
       await using scenario = await Scenario.open();
       await scenario.start("app.log");
       await night(scenario, { isSeen: true });
       await scenario.whileDown(() => night(scenario, { isSeen: false }));
       for (let search = 0; search < 6; search += 1) await scenario.settle();
       await scenario.whileDown(kernelTick);
-      await scenario.settle();
-      assert.equal(losses(scenario.fixture).length, 1);
+      await scenario.assertShipped({ lossRecords: 1 });
     });
 
     test(`${name}: so is one that is made between two polls`, async () => {
@@ -50,8 +51,7 @@ suite("a script that writes each copy over the last one", () => {
       await scenario.start("app.log");
       await night(scenario, { isSeen: true });
       await night(scenario, { isSeen: false });
-      for (let search = 0; search < 6; search += 1) await scenario.settle();
-      assert.equal(losses(scenario.fixture).length, 1);
+      await scenario.assertShipped({ lossRecords: 1 });
     });
 
     test(`${name}: a copy of lines that the agent has seen raises no alarm`, async () => {
@@ -59,13 +59,73 @@ suite("a script that writes each copy over the last one", () => {
       await scenario.start("app.log");
       for (let nights = 0; nights < 4; nights += 1) await night(scenario, { isSeen: true });
       await scenario.whileDown(kernelTick);
+      await scenario.assertShipped();
+    });
+
+    // A log that is deleted while no agent runs is a possible loss.
+    if (name.endsWith("rm")) continue;
+    test(`${name}: nor if it is made while no agent runs`, async () => {
+      await using scenario = await Scenario.open();
+      await scenario.start("app.log");
+      await night(scenario, { isSeen: true });
+      await scenario.write("app.log");
       await scenario.settle();
-      assert.deepEqual(losses(scenario.fixture), []);
+      await scenario.whileDown(async () => script((file) => scenario.fixture.path(file)));
+      await scenario.assertShipped();
     });
   }
+
+  test("a copy of unseen lines that can't be read is a possible loss", async (t) => {
+    await using scenario = await Scenario.open();
+    const log = scenario.fixture.path("app.log");
+    await scenario.writeForeign("app.log.1");
+    writeFileSync(log, "");
+    await kernelTick();
+    await scenario.start("app.log");
+    const { openSync } = fs;
+    try {
+      await scenario.whileDown(async () => {
+        await scenario.writeForeign("app.log");
+        copyTruncate(log, `${log}.1`);
+        await kernelTick();
+        t.mock.method(fs, "openSync", (...args: Parameters<typeof openSync>) => {
+          if (args[0] === `${log}.1`) throw new CodedError("EACCES", "permission denied");
+          return openSync(...args);
+        });
+        syncBuiltinESMExports();
+      });
+      await scenario.assertShipped({ lossRecords: 1 });
+    } finally {
+      t.mock.restoreAll();
+      syncBuiltinESMExports();
+    }
+  });
+
+  for (const glob of ["app.log", "app.log*"])
+    test(`a slow copy over one that is older than the entry ${glob} is not shipped again`, async () => {
+      await using scenario = await Scenario.open();
+      const log = scenario.fixture.path("app.log");
+      const twoHoursAgo = Date.now() / 1_000 - 7_200;
+      writeFileSync(log, "");
+      await (glob === "app.log" ? scenario.writeForeign("app.log.1") : scenario.write("app.log.1"));
+      utimesSync(`${log}.1`, twoHoursAgo, twoHoursAgo);
+      await scenario.start(glob);
+      for (let nights = 0; nights < 2; nights += 1) {
+        for (let line = 0; line < 3; line += 1)
+          await scenario.write("app.log", `${nights} ${line} `.padEnd(4_000, "x"));
+        await scenario.settle();
+        for (const bytes of [0, 500, 5_000, undefined]) {
+          writeFileSync(`${log}.1`, readFileSync(log).subarray(0, bytes));
+          await scenario.settle();
+        }
+        writeFileSync(log, "");
+        await scenario.settle();
+      }
+      await scenario.assertShipped();
+    });
 });
 
-test("unseen lines are reported if their archive is written over that of an empty log", async () => {
+test("unseen lines are shipped if their archive is written over that of an empty log", async () => {
   await using scenario = await Scenario.open();
   const log = scenario.fixture.path("app.log");
   const script = async () => {
@@ -83,11 +143,10 @@ test("unseen lines are reported if their archive is written over that of an empt
     await scenario.write("app.log");
     await script();
   });
-  for (let search = 0; search < 6; search += 1) await scenario.settle();
-  assert.equal(losses(scenario.fixture).length, 1);
+  await scenario.assertShipped({ lossRecords: 1 });
 });
 
-test("unseen lines after a header are reported if their copy is written over an older one", async () => {
+test("unseen lines after a header are shipped if their copy is written over an older one", async () => {
   await using scenario = await Scenario.open();
   const night = async () => {
     copyTruncate(scenario.fixture.path("app.log"), scenario.fixture.path("app.log.1"));
@@ -105,6 +164,7 @@ test("unseen lines after a header are reported if their copy is written over an 
   });
   await scenario.settle();
   assert.equal(losses(scenario.fixture).length, 1);
+  assert.ok(scenario.fixture.sink.lines().includes("line 3"));
 });
 
 test("a log that is created and compressed in place before the agent has ever seen it is shipped", async () => {

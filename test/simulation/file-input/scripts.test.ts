@@ -1,0 +1,67 @@
+// Rotation by `cp a.log a.log.1; : > a.log`, which writes each copy into the file of the last one.
+import assert from "node:assert/strict";
+import { suite, test } from "node:test";
+import { seedCount } from "../../support/seed-count.ts";
+import { invariantOf } from "../../support/simulation/violation.ts";
+import { scriptedScenarioOf } from "./plan.ts";
+import type { Operation } from "./scenario.ts";
+import { ackAll, append, assertHolds, copytruncate, poll, shipped, start, stop } from "./scenario-test.ts";
+import { report, shrink } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
+
+const SEEDS = seedCount({ ci: 20, all: 100 });
+/** The seeds that meet a fault of known-faults.test.ts, with the invariant that they must break. */
+const KNOWN_FAULTS: Readonly<Record<number, string>> = { 29: "the files of a log arrive in order" };
+
+const hour = { op: "poll", ms: 3_600_000 } as const;
+const settle = [poll, ackAll, { op: "poll", ms: 3_000 } as const, ackAll, poll, ackAll, poll];
+const night: Operation[] = [...shipped, hour, poll, ...shipped, copytruncate, ...settle];
+
+for (const watching of [{}, { inotify: {} }])
+  for (const glob of ["*.log", "*.log*"])
+    suite(`a copy over the last one, with ${glob}${watching.inotify ? " and inotify" : ""}`, () => {
+      const settings = { ...watching, glob, naming: "reused" } as const;
+
+      test("is no loss, night after night", () =>
+        assertHolds({ ...settings, ops: [...night, ...night, ...night] }, { isLossless: true }));
+
+      test("is no loss if the first copy is older than the entry", () =>
+        assertHolds(
+          { ...settings, ops: [stop, append, copytruncate, append, start, ...night, ...night] },
+          { isLossless: true },
+        ));
+
+      for (const [when, pause] of [
+        ["while the agent runs", poll],
+        ["while no agent runs", stop],
+      ] as const)
+        test(`is shipped after an outage of two nights, if it is made ${when}`, () =>
+          assertHolds({
+            ...settings,
+            ops: [
+              ...[
+                ...night,
+                { op: "brokers down" } as const,
+                append,
+                poll,
+                copytruncate,
+                append,
+                poll,
+                poll,
+                hour,
+              ],
+              ...[append, poll, pause, append, copytruncate, append, start, poll, poll],
+            ],
+          }));
+    });
+
+for (const delivery of ["at-least-once", "exactly-once"] as const)
+  test(`${SEEDS} seeds with such copies keep the invariants, ${delivery} [slow]`, async () => {
+    for (let seed = 1; seed <= SEEDS; seed += 1) {
+      const outcome = await simulate(scriptedScenarioOf(seed, delivery));
+      const known = delivery === "at-least-once" ? KNOWN_FAULTS[seed] : undefined;
+      if (known !== undefined) assert.equal(invariantOf(outcome.violation), known, `seed ${seed}`);
+      else if (outcome.violation !== undefined)
+        assert.fail(`seed ${seed} --scripted\n${report(await shrink(outcome))}`);
+    }
+  });
