@@ -4,13 +4,11 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs } from "../../../files/directory-cache.ts";
 import {
-  beginsWithHash,
   contentOf,
   FINGERPRINT_BYTES,
   firstSize,
   hashAfterHole,
   hashBefore,
-  hashOf,
   hashUnlessHole,
   holdsBefore,
   longerHead,
@@ -28,7 +26,7 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import type { OpenFile, Poll, Usage } from "../registry/open-file.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
-import { isCopiedSince, logsOfMatchedCopy, mayHaveCopy } from "../rotation/quick-search.ts";
+import { isCopiedSince, mayBeMatchedCopy, mayHaveCopy, startsLikeLog } from "../rotation/quick-search.ts";
 import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import { isIdle } from "../stream/idle-rule.ts";
@@ -52,7 +50,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
     if (poll.touched) replaceStream(file, "rewritten in place", streams);
     return;
   }
-  if (file.usage === "reused") return;
+  if (file.usage === "copied over") return;
 
   const isWritten = isWrittenUnseen(checkpoint, file.mtimeMs);
   // Between two polls, an empty file may have been filled, copied and truncated.
@@ -73,7 +71,7 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   if (poll.appended !== undefined) file.readAhead = poll;
   if (poll.touched)
     for (const from of takeFilledHoles(file)) streams.dispatch(checkpoint, { kind: "holeFilled", from });
-  file.usage = usageOf(file, poll.atMs);
+  file.usage = file.usage === "emptied" ? usageOfCopy(file, streams.context) : usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
   if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
   const { context } = streams;
@@ -243,32 +241,28 @@ function usageOf(file: OpenFile, nowMs: number): Usage {
 function usageAfterReplacement(file: OpenFile, reason: LossReason, { context }: Streams): Usage {
   const decide = (): Usage => {
     if (isShredded(file)) return "overwritten";
-    const logs = file.usage === "overwritten" ? [] : logsCopiedTo(file, context);
-    // Lines that the log is not known to have had are shipped from here, because the next copy may soon replace them.
-    if (logs.length > 0) return logs.some((log) => mayHaveLinesOf(log, file, context)) ? "reused" : "in use";
+    if (file.usage !== "overwritten" && mayGetCopies(file, context)) return usageOfCopy(file, context);
     return reason === "rewritten in place" && isOverwritten(file) ? "overwritten" : "in use";
   };
   return reason === "rewritten in place" ? decide() : (unlessSystemError(decide) ?? "in use");
 }
 
-/** The logs that a script may copy to this file: it is named after them, and the agent has never seen it at their paths. */
-function logsCopiedTo(file: OpenFile, context: SourceContext): readonly string[] {
+/** Whether a script may copy a log to this file: it is named after the log, and the agent has never seen it at that path. */
+function mayGetCopies(file: OpenFile, context: SourceContext): boolean {
   const { checkpoint, stream } = file;
-  if (file.path === undefined || checkpoint.birthtimeNs === 0n || hasSecondName(file)) return [];
-  if (stream.isActive) return logsOfMatchedCopy(checkpoint, context);
-  return !wasAtPath(checkpoint) && hasRotatedName(file) ? [stream.logPath] : [];
+  if (file.path === undefined || checkpoint.birthtimeNs === 0n || hasSecondName(file)) return false;
+  return stream.isActive
+    ? mayBeMatchedCopy(checkpoint, context)
+    : !wasAtPath(checkpoint) && hasRotatedName(file);
 }
 
-/** Whether a file starts like the log, or like one of its earlier streams. An empty file does: `cp` has just begun. */
-function mayHaveLinesOf(log: string, { fd, checkpoint }: OpenFile, context: SourceContext): boolean {
+/** Lines that the log is not known to have had are shipped from this file, because the next copy may soon replace them. */
+function usageOfCopy({ fd, checkpoint, stream }: OpenFile, context: SourceContext): Usage {
   const head = bytesAt(fd, 0, FINGERPRINT_BYTES);
-  const isOfStream = (one: Checkpoint) =>
-    one !== checkpoint && one.fingerprint.length > 0 && beginsWithHash(head, one.fingerprint);
-  return (
-    head.length === 0 ||
-    [...context.deps.checkpoints.ofPath(log)].some(isOfStream) ||
-    context.startsWith(log, hashOf(head)) === true
-  );
+  // `cp` may have just begun. But an active file may be a log after all, and must keep a checkpoint.
+  if (head.length === 0) return stream.isActive ? "emptied" : "copied over";
+  const logs = stream.isActive ? unambiguousActivePaths(stream.logPath) : [stream.logPath];
+  return startsLikeLog(head, { logs, except: checkpoint }, context) ? "copied over" : "in use";
 }
 
 /** Whether a file was rotated before it was rewritten. It then has no new lines: it was shredded or redacted. */

@@ -15,7 +15,7 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   if (stamp !== undefined) noteStamp(file, stamp, context);
   const atMs = clock.wallMs();
   pollOnceMore(file, streams);
-  if (file.usage === "reused") {
+  if (file.usage === "copied over") {
     discardFile(file, streams);
     return;
   }
@@ -76,6 +76,10 @@ export function closeEvicted(file: OpenFile, streams: Streams): void {
   const { registry, clock } = streams.context.deps;
   const sizeWhenDue = file.sizeWhenDue ?? file.size;
   pollOnceMore(file, streams);
+  if (file.usage === "copied over") {
+    discardFile(file, streams);
+    return;
+  }
   const { checkpoint, cursor, eviction } = file;
   streams.close(file);
   const savedTo = Math.max(cursor.offset, registry.buffer.copies.endOf(checkpoint));

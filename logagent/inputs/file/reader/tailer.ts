@@ -135,7 +135,7 @@ export class Tailer {
 
   /** Starts shipping a file to its end. `flush` says whether to include an unfinished last line or record. */
   ship(file: OpenFile, flush: Flush): void {
-    if (this.#signal.aborted || this.lastFiles?.has(file) === false || file.usage === "reused") return;
+    if (this.#signal.aborted || this.lastFiles?.has(file) === false || file.usage === "copied over") return;
     if (!this.#shipping.topicTurns.mayShip(file)) return;
     const { stream, checkpoint, cursor } = file;
     if (stream.state === "lingering") this.#warnLate(file);
@@ -283,7 +283,7 @@ export class Tailer {
   #advance(file: OpenFile, nowMs: number): void {
     const streams = this.#streams;
     const { stream, cursor } = file;
-    if (file.usage === "reused" || (file.size > cursor.offset && this.#hasNoLines(file))) {
+    if (file.usage === "copied over" || (file.size > cursor.offset && this.#hasNoLines(file))) {
       if (cursor.acks.isSettled && !this.isScanning) discardFile(file, streams);
     } else if (stream.isLeaving) {
       // The next task must find the oldest file first.

@@ -51,8 +51,10 @@ export type Usage =
   | "at rest"
   /** The file was rotated and then shredded or redacted, so it gets no more lines. */
   | "overwritten"
+  /** The file is active and empty, but its first bytes may show that a script is copying another log to it. */
+  | "emptied"
   /** A script may have written a log's next copy over it. It is closed unread, so that a search finds out what it holds. */
-  | "reused";
+  | "copied over";
 
 /** Why a file in a pod's volume has to be closed. An open descriptor keeps the kubelet from unmounting the volume. */
 export type Eviction =

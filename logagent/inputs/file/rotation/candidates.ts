@@ -52,7 +52,14 @@ import {
   originOfActiveCopy,
   TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
-import { COPY_TAKES_MS, copiedAtMs, isReplaced, isWrittenAgain, mayBeCopyByTime } from "./quick-search.ts";
+import {
+  COPY_TAKES_MS,
+  copiedAtMs,
+  isCopyWrittenAgain,
+  isReplaced,
+  isWrittenAgain,
+  mayBeCopyByTime,
+} from "./quick-search.ts";
 
 /** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
 const COPY_WAIT_MS = 60_000;
@@ -468,7 +475,7 @@ export class CandidateSearch {
       if (checkpoint.truncatedBy !== undefined) return "truncated";
       // `cp app.log.1 app.log.2` makes room for the next copy, which then overwrites a finished file.
       const isFinished =
-        place.kind === "moved" && isDone(checkpoint) && !isWrittenAgain(checkpoint, place.stats);
+        place.kind === "moved" && isDone(checkpoint) && !isCopyWrittenAgain(checkpoint, place.stats);
       if (!isActive && (isFinished || place.kind === "live")) return "skipped";
       const isIntact = readPlace(place, this.context, (fd) => continues(checkpoint, contentOf(fd)));
       return isIntact === undefined ? "unreadable" : isIntact ? "intact" : "truncated";

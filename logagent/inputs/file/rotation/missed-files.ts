@@ -41,7 +41,7 @@ import {
 } from "./findings.ts";
 import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
-import { findOverwrittenCopy, type OverwrittenCopy } from "./overwritten-copy.ts";
+import { findOverwrittenCopy } from "./overwritten-copy.ts";
 import { copiedAtMs } from "./quick-search.ts";
 
 /** A search evaluates at most this many new files per directory. */
@@ -62,9 +62,12 @@ const MAY_HAVE_BEEN_AT_PATH: Classification = {
   why: "its name is not recognized, but its timestamps fit a rotation that the agent did not see",
 };
 
-const OVER_OLDER_COPY: Classification = {
-  kind: "rotated",
-  why: "it has a rotated name, and got new lines just before the log was emptied",
+const OVER_OLDER_COPY: Pick<Candidate, "origin" | "classification"> = {
+  origin: { ...NEW, isOverOlder: true },
+  classification: {
+    kind: "rotated",
+    why: "it was a copy of the log, and got new lines before the log was emptied",
+  },
 };
 
 /** A time that one file certainly spent at the log's path, in milliseconds since the Unix epoch. */
@@ -84,8 +87,8 @@ interface History extends PathFacts {
 }
 
 /**
- * Reports a possible loss if a path may have had lines that are not shipped, and names the files that may hold them. It ships
- * nothing, because such a file may be another program's.
+ * Reports a possible loss if a path may have had lines that are not shipped, and names the files that may hold them. Such a file
+ * may be another program's, so it is not shipped, unless it has held a copy of the log before.
  */
 export class MissedFiles {
   readonly #search: CandidateSearch;
@@ -133,8 +136,10 @@ export class MissedFiles {
       });
     const sinceMs = Math.max(options.searchedAtMs, lastAtPathMs(last));
     const overwritten = await findOverwrittenCopy(this.#search, facts, { sinceMs, isInWindow });
-    const isUnshipped = overwritten !== undefined && !this.#ship(overwritten, path);
-    if (isUnshipped && isUnreported(overwritten)) files.push(overwritten);
+    // Even if it is shipped, earlier copies may have been overwritten unseen.
+    if (overwritten?.action === "ship")
+      findings.candidates.push({ ...overwritten, ...OVER_OLDER_COPY, logPath: path });
+    else if (overwritten !== undefined && isUnreported(overwritten)) files.push(overwritten);
     const mayHaveMissed =
       doubtful.length > 0 ||
       overwritten !== undefined ||
@@ -148,15 +153,6 @@ export class MissedFiles {
     const isCovered = getsLossRecord && isMissing && !hasSuccessor;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
-  }
-
-  /** Returns false if the copy can't be shipped. Either way, earlier copies may have been overwritten unseen. */
-  #ship({ head, ...copy }: OverwrittenCopy, logPath: string): boolean {
-    const { findings, context } = this.#search;
-    if (head === undefined || context.deps.registry.fileOf(copy.stats) !== undefined) return false;
-    const origin = { kind: "new", head, isOverOlder: true } as const;
-    findings.candidates.push({ ...copy, logPath, origin, classification: OVER_OLDER_COPY });
-    return true;
   }
 
   /**

@@ -19,9 +19,11 @@ import type { NameMatch } from "./directory-view.ts";
 import { headBeforeWindow, type IsInWindow, type PathFacts } from "./findings.ts";
 import { isReplaced } from "./quick-search.ts";
 
-/** A copy that may have lines which the agent has not seen. `head` is undefined if it can't be read, and so can't be shipped. */
+type Active = NonNullable<PathFacts["active"]>;
+
 export interface OverwrittenCopy extends NamedFile {
-  readonly head: Buffer | undefined;
+  /** `report`: it is unreadable, or it may only have been appended to, touched or redacted. */
+  readonly action: "ship" | "report";
 }
 
 /**
@@ -33,21 +35,18 @@ export async function findOverwrittenCopy(
   facts: PathFacts,
   { sinceMs, isInWindow }: { readonly sinceMs: number; readonly isInWindow: IsInWindow },
 ): Promise<OverwrittenCopy | undefined> {
-  const { active } = facts;
+  // An empty log is searched again and again, so don't stat its rotated files unless it was written.
+  if (facts.active !== undefined && msOf(facts.active.place.stats.mtimeNs) < sinceMs) return undefined;
+  const active = facts.active && withoutReplacedStream(facts.active, search);
   // A log that still has more than a header from before has not been emptied.
   if (active !== undefined && headBeforeWindow(active).length === FINGERPRINT_BYTES) return undefined;
-  // An empty log is searched again and again, so don't stat its rotated files unless it was written.
-  if (active !== undefined && msOf(active.place.stats.mtimeNs) < sinceMs) return undefined;
   const isReused = (file: NamedFile) =>
     file.stats.birthtimeNs !== 0n &&
     msOf(file.stats.mtimeNs) >= sinceMs &&
     (!isInWindow(file) || checkpointsOf(file, facts).length > 0);
   const copy = copyByTimes(await rotatedFiles(search, facts), facts, isReused);
   if (copy === undefined || !mayHaveUnknownLines(copy, facts)) return undefined;
-  // The file may be the copy of a stream whose truncation no poll has recorded yet.
-  const awaitsPoll =
-    search.isOpenAndReplaced({ path: copy.path, identity: copy.stats }) ||
-    (active?.checkpoint !== undefined && isReplaced(active.checkpoint, active.place, search.context));
+  const awaitsPoll = search.isOpenAndReplaced({ path: copy.path, identity: copy.stats });
   const start = awaitsPoll ? CHANGING : await startOf(copy, search);
   switch (start.kind) {
     case "changing":
@@ -56,10 +55,25 @@ export async function findOverwrittenCopy(
     case "no lines":
       return undefined;
     case "unreadable":
-      return { ...copy, head: undefined };
+      // A known file that can't be read is a problem, which holds the watermark.
+      return checkpointsOf(copy, facts).length > 0 ? undefined : { ...copy, action: "report" };
     case "lines":
-      return isUnknownStream(start.head, facts, search) ? { ...copy, head: start.head } : undefined;
+      if (!isUnknownStream(start.head, { ...facts, active }, search)) return undefined;
+      return { ...copy, action: heldEarlierCopy(copy, facts, search) ? "ship" : "report" };
   }
+}
+
+/** After a restart, the search comes before the poll that records a truncation. */
+function withoutReplacedStream(active: Active, { context }: CandidateSearch): Active {
+  const isNew = active.checkpoint !== undefined && isReplaced(active.checkpoint, active.place, context);
+  return isNew ? { ...active, checkpoint: undefined } : active;
+}
+
+/** Whether the agent has known other bytes in this closed, plain file, as a copy of the log. */
+function heldEarlierCopy(copy: NamedFile, facts: PathFacts, { context }: CandidateSearch): boolean {
+  if (isCompressedName(copy.path) || context.deps.registry.fileOf(copy.stats) !== undefined) return false;
+  const own = checkpointsOf(copy, facts);
+  return own.length > 0 && !own.some(wasAtPath);
 }
 
 /** The last of the reused files, if the other files' times fit a copy of the log. */

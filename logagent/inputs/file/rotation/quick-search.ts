@@ -8,7 +8,7 @@ import {
   unambiguousActivePaths,
 } from "../../../../base/patterns/rotated-names.ts";
 import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../../../files/directory-cache.ts";
-import { contentOf } from "../../../files/hash.ts";
+import { beginsWithHash, contentOf, hashOf } from "../../../files/hash.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type FileStamp, msOf, type NamedFile } from "../../../files/times.ts";
@@ -47,7 +47,10 @@ export function mayHaveCopy(
   const isCandidate = (file: NamedFile) =>
     mayBeCopyByTime(file.stats, withComparableTimes(checkpoint, deps.clock.wallMs())) &&
     (isCompressedName(file.path) ||
-      checkpointsOf(file).every((known) => known !== checkpoint && mayBeReplaced(known, file, context)));
+      checkpointsOf(file).every(
+        (known) =>
+          known !== checkpoint && (isWrittenAgain(known, file.stats) || isReplaced(known, file, context)),
+      ));
   return someRotatedFile(checkpoint, isCandidate, deps.scans.mounts, nowAt) !== false;
 }
 
@@ -78,15 +81,29 @@ export function isCopiedSince(
 }
 
 /**
- * The logs that a log may be only a copy of, which was already there when the glob first matched it. `rotatelogs -n` does write to
- * names such as `app.log.1`, but is seen to cycle through them.
+ * A glob such as `app.log*` matches an existing `app.log.1` as a log, although it may be a copy of `app.log`. Returns false once the
+ * agent has seen a program log to the file, as `rotatelogs -n` does.
  */
-export function logsOfMatchedCopy(checkpoint: Checkpoint, { deps }: SourceContext): readonly string[] {
-  if (checkpoint.birthtimeNs === 0n || hasEndedInPlace(checkpoint)) return [];
-  const isOfEntry = ({ entry }: Checkpoint) => entry === checkpoint.entry;
-  return unambiguousActivePaths(checkpoint.path).filter((log) =>
-    [...deps.checkpoints.ofPath(log)].some(isOfEntry),
-  );
+export function mayBeMatchedCopy(checkpoint: Checkpoint, { deps }: SourceContext): boolean {
+  const { path, birthtimeNs, writtenAtMs = 0, foundAtMs = 0 } = checkpoint;
+  const hasWriter = writtenAtMs > Math.ceil(foundAtMs) || hasEndedInPlace(checkpoint);
+  const isOfEntry = (log: string) =>
+    [...deps.checkpoints.ofPath(log)].some(({ entry }) => entry === checkpoint.entry);
+  return birthtimeNs !== 0n && !hasWriter && unambiguousActivePaths(path).some(isOfEntry);
+}
+
+/** Whether a file's first bytes are those of one of these logs, or of an earlier stream at its path. */
+export function startsLikeLog(
+  head: Buffer,
+  { logs, except }: { readonly logs: readonly string[]; readonly except: Checkpoint },
+  context: SourceContext,
+): boolean {
+  const isOfStream = (one: Checkpoint) =>
+    one !== except && one.fingerprint.length > 0 && beginsWithHash(head, one.fingerprint);
+  const isOfLog = (log: string) =>
+    [...context.deps.checkpoints.ofPath(log)].some(isOfStream) ||
+    context.startsWith(log, hashOf(head)) === true;
+  return head.length > 0 && logs.some(isOfLog);
 }
 
 /** An older copy belongs to an earlier stream, even if it has the same bytes. */
@@ -102,14 +119,10 @@ export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number
   return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
 }
 
-/** Whether a known file may have got other content, as from `cp app.log app.log.1`. */
-function mayBeReplaced(checkpoint: Checkpoint, file: NamedFile, context: SourceContext): boolean {
-  return isWrittenAgain(checkpoint, file.stats) || isReplaced(checkpoint, file, context);
-}
-
-/** Whether a file no longer has its checkpoint's bytes, or is about to be closed for that reason. */
+/** Whether a file no longer has its checkpoint's bytes, or may be closed for that reason at its next poll. */
 export function isReplaced(checkpoint: Checkpoint, file: NamedFile, context: SourceContext): boolean {
-  if (context.deps.registry.fileOf(file.stats)?.usage === "reused") return true;
+  const usage = context.deps.registry.fileOf(file.stats)?.usage;
+  if (usage === "copied over" || (usage === "emptied" && file.stats.size > 0n)) return true;
   if (!isWrittenUnseen(checkpoint, msOf(file.stats.mtimeNs))) return false;
   return context.peek(file, ({ fd }) => continues(checkpoint, contentOf(fd))) === false;
 }
@@ -117,6 +130,11 @@ export function isReplaced(checkpoint: Checkpoint, file: NamedFile, context: Sou
 /** Whether a file was written after it had been fully shipped. */
 export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
   return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
+}
+
+/** Whether a finished copy was written again, as by the next `cp app.log app.log.1`. Its size may be the same. */
+export function isCopyWrittenAgain(checkpoint: Checkpoint, stats: FileStamp): boolean {
+  return !wasAtPath(checkpoint) && isWrittenAgain(checkpoint, stats);
 }
 
 /**

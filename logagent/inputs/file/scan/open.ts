@@ -7,10 +7,10 @@ import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts"
 import { decompress, isCompressed, whyUnreadable } from "../../../files/decompress.ts";
 import { digestOfFile } from "../../../files/digest.ts";
 import { isText } from "../../../files/formats.ts";
-import { contentOf } from "../../../files/hash.ts";
+import { contentOf, FINGERPRINT_BYTES } from "../../../files/hash.ts";
 import { hasUnstableInodes } from "../../../files/mounts.ts";
 import { type OpenedFile, openAgain } from "../../../files/open.ts";
-import { type FileBytes, isNoise, lastLineStart, Probe } from "../../../files/probe.ts";
+import { bytesAt, type FileBytes, isNoise, lastLineStart, Probe } from "../../../files/probe.ts";
 import { fileErrorProblem } from "../../../files/problems.ts";
 import {
   fileKeyOf,
@@ -35,7 +35,7 @@ import type { NewlyOpen } from "../registry/open-file.ts";
 import type { Orphan } from "../registry/registry.ts";
 import { isCertainlyRotated } from "../rotation/classify.ts";
 import { headBeforeWindow } from "../rotation/findings.ts";
-import { isCopiedSince, logsOfMatchedCopy, mayHaveCopy } from "../rotation/quick-search.ts";
+import { isCopiedSince, mayBeMatchedCopy, mayHaveCopy, startsLikeLog } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
@@ -290,7 +290,8 @@ function resumePlain(
   const { isActive, skipTo } = opening.stream;
   const before = registry.checkpointsOf(stats);
   const last = before.at(-1);
-  const logPath = pathOfNewStream(opening, last, context);
+  const logPath =
+    isActive && holdsMatchedCopy(fd, last, context) ? undefined : pathOfNewStream(opening, last);
   const wasBlank = before.every(({ fingerprint }) => fingerprint.length === 0);
   const checkedMtimeMs = last?.writtenAtMs ?? Math.ceil(msOf(file.stats.mtimeNs));
   const formerHead = headBeforeWindow({ checkpoint: last });
@@ -392,11 +393,9 @@ function endReplaced(
 function pathOfNewStream(
   { stream, file: { path, stats } }: Opening,
   last: Checkpoint | undefined,
-  context: SourceContext,
 ): string | undefined {
   const { logPath, isActive, isMatched } = stream;
-  if (last === undefined) return logPath;
-  if (isActive) return logsOfMatchedCopy(last, context).length > 0 ? undefined : logPath;
+  if (isActive || last === undefined) return logPath;
   const isRotatedName = isCertainlyRotated(path, { logPath });
   // A copy or a finished file is overwritten by the next copy, or by a job that redacts it.
   const hasNoWriter = !wasAtPath(last) || (isDone(last) && last.leftAtMs !== undefined);
@@ -404,6 +403,16 @@ function pathOfNewStream(
   // Without creation times, another program's file may have reused the inode.
   if (stats.birthtimeNs !== 0n) return logPath;
   return isMatched ? path : undefined;
+}
+
+/** Whether a script may have copied another log over the file of this one. Only a search can tell. */
+function holdsMatchedCopy(fd: number, last: Checkpoint | undefined, context: SourceContext): boolean {
+  if (last === undefined || !mayBeMatchedCopy(last, context)) return false;
+  const head = unlessSystemError(() => bytesAt(fd, 0, FINGERPRINT_BYTES));
+  return (
+    head !== undefined &&
+    startsLikeLog(head, { logs: unambiguousActivePaths(last.path), except: last }, context)
+  );
 }
 
 /** Returns false if the first bytes have changed. */

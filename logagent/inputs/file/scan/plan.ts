@@ -3,6 +3,7 @@ import { msOf, type NamedFile, sameStamp } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { ScanResult } from "../rotation/findings.ts";
+import { isCopyWrittenAgain } from "../rotation/quick-search.ts";
 import type { Stream } from "../stream/stream.ts";
 
 /** A program opens its next log within this time of the rename. */
@@ -96,8 +97,10 @@ function decideOnFile(
   }
   if (checkpoint !== undefined) {
     if (Number(stats.size) !== checkpoint.offset) return UNSHIPPED;
-    if (!isMatched && isWrittenUnseen(checkpoint, msOf(stats.mtimeNs)))
-      return { action: "open", why: "written since it was last read" };
+    const isWritten = isDone(checkpoint)
+      ? isCopyWrittenAgain(checkpoint, stats)
+      : isWrittenUnseen(checkpoint, msOf(stats.mtimeNs));
+    if (!isMatched && isWritten) return { action: "open", why: "written since it was last read" };
     if (!isMatched && !isDone(checkpoint) && Math.abs(wallMs - msOf(stats.ctimeNs)) < REOPEN_TAKES_MS)
       return { action: "open", why: "just rotated, so the application may still be writing to it" };
     return isMatched ? { action: "open", why: "fully shipped, watching for new lines" } : SHIPPED;

@@ -28,7 +28,7 @@ test("a log that is truncated when its name is reused, as PostgreSQL does, loses
   await fixture.stop(running);
 });
 
-test("hourly names may be reused during a pause, once the agent has seen their files idle", async () => {
+test("hourly names may be reused during a restart, once the agent has seen their files idle", async () => {
   await using fixture = await openCase();
   const entry = { path: fixture.path("db-*.log") };
   const write = async (hour: string, line: string) => {

@@ -1,9 +1,18 @@
 // Histories that resemble a script which copies lines away, although every line is shipped.
-import { copyFileSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import assert from "node:assert/strict";
+import {
+  appendFileSync,
+  copyFileSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Scenario } from "./scenario.ts";
-import { kernelTick, rotate } from "./tail-case.ts";
+import { denyOpening, kernelTick, rotate } from "./tail-case.ts";
 
 suite("no copy was written over an older one", () => {
   test("if a dated log with a similar name is written during a rotation", async () => {
@@ -47,6 +56,46 @@ suite("no copy was written over an older one", () => {
       await scenario.write("app.log");
     });
     await scenario.assertShipped();
+  });
+
+  test("if a renamed log becomes unreadable after its last lines", async (t) => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await scenario.write("app.log");
+    await scenario.move("app.log", "app.log.1");
+    using _denied = denyOpening(t, scenario.fixture.path("app.log.1"));
+    await scenario.write("app.log");
+    await scenario.assertShipped();
+  });
+
+  test("if a renamed log is redacted to the same length while no agent runs", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log", "password=1");
+    await scenario.start("app.log");
+    await scenario.move("app.log", "app.1.log");
+    await scenario.write("app.log");
+    await scenario.assertShipped();
+    for (let search = 0; search < 12; search += 1) await scenario.settle();
+    await scenario.whileDown(async () => writeFileSync(scenario.fixture.path("app.1.log"), "password=*\n"));
+    await scenario.assertShipped();
+  });
+
+  test("if a worker empties its own log, which is named like one", async () => {
+    await using scenario = await Scenario.open();
+    await scenario.write("app.log");
+    await scenario.write("app.log.1");
+    const worker = scenario.fixture.path("app.log.1");
+    const twoHoursAgo = Date.now() / 1_000 - 7_200;
+    utimesSync(worker, twoHoursAgo, twoHoursAgo);
+    await scenario.start("app.log*");
+    writeFileSync(worker, "");
+    await scenario.settle();
+    await scenario.whileDown(async () => {
+      await scenario.writeForeign("app.log.1");
+      rmSync(worker);
+    });
+    await scenario.assertShipped({ lossRecords: 1 });
   });
 
   for (const backup of ["app.log.1", "app.log.1.gz"])
@@ -98,4 +147,21 @@ test("the dated archive of app2.log is no possible loss of app.log, whose rotate
     }
   });
   await scenario.assertShipped();
+});
+
+test("a file that a script appends each night's lines to is not shipped", async () => {
+  await using scenario = await Scenario.open();
+  const log = scenario.fixture.path("app.log");
+  await scenario.writeForeign("app.log.1");
+  writeFileSync(log, "");
+  await kernelTick();
+  await scenario.start("app.log");
+  for (let nights = 0; nights < 3; nights += 1) {
+    await scenario.write("app.log");
+    await scenario.settle();
+    appendFileSync(`${log}.1`, readFileSync(log));
+    writeFileSync(log, "");
+    await scenario.settle();
+  }
+  assert.deepEqual(scenario.fixture.sink.lines(), ["line 0", "line 1", "line 2"]);
 });

@@ -1,14 +1,12 @@
 // Rotation by shell scripts, while no agent runs. Each line is shipped, or there is a loss record.
 import assert from "node:assert/strict";
-import fs, { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { syncBuiltinESMExports } from "node:module";
+import { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
-import { CodedError } from "../../../../../../base/errors.ts";
 import { TRUNCATION_FOLLOWS_MS } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import { Scenario } from "./scenario.ts";
-import { copyTruncate, kernelTick, losses } from "./tail-case.ts";
+import { copyTruncate, denyOpening, kernelTick, losses } from "./tail-case.ts";
 
 type Script = (path: (name: string) => string) => void;
 
@@ -36,14 +34,21 @@ suite("a script that writes each copy over the last one", () => {
       if (isSeen) await scenario.settle();
     };
 
-    test(`${name}: a copy of lines that the agent never saw is shipped, with one possible loss`, async () => {
+    const isPlain = name.startsWith("cp");
+    const assertReported = async (scenario: Scenario) => {
+      if (isPlain) await scenario.assertShipped({ lossRecords: 1 });
+      else await scenario.settle();
+      assert.equal(losses(scenario.fixture).length, 1);
+    };
+
+    test(`${name}: a copy of lines that the agent never saw is reported once${isPlain ? ", and shipped" : ""}`, async () => {
       await using scenario = await Scenario.open();
       await scenario.start("app.log");
       await night(scenario, { isSeen: true });
       await scenario.whileDown(() => night(scenario, { isSeen: false }));
       for (let search = 0; search < 6; search += 1) await scenario.settle();
       await scenario.whileDown(kernelTick);
-      await scenario.assertShipped({ lossRecords: 1 });
+      await assertReported(scenario);
     });
 
     test(`${name}: so is one that is made between two polls`, async () => {
@@ -51,7 +56,8 @@ suite("a script that writes each copy over the last one", () => {
       await scenario.start("app.log");
       await night(scenario, { isSeen: true });
       await night(scenario, { isSeen: false });
-      await scenario.assertShipped({ lossRecords: 1 });
+      for (let search = 0; search < 6; search += 1) await scenario.settle();
+      await assertReported(scenario);
     });
 
     test(`${name}: a copy of lines that the agent has seen raises no alarm`, async () => {
@@ -63,7 +69,7 @@ suite("a script that writes each copy over the last one", () => {
     });
 
     // A log that is deleted while no agent runs is a possible loss.
-    if (name.endsWith("rm")) continue;
+    if (!isPlain) continue;
     test(`${name}: nor if it is made while no agent runs`, async () => {
       await using scenario = await Scenario.open();
       await scenario.start("app.log");
@@ -82,23 +88,31 @@ suite("a script that writes each copy over the last one", () => {
     writeFileSync(log, "");
     await kernelTick();
     await scenario.start("app.log");
-    const { openSync } = fs;
-    try {
-      await scenario.whileDown(async () => {
-        await scenario.writeForeign("app.log");
-        copyTruncate(log, `${log}.1`);
-        await kernelTick();
-        t.mock.method(fs, "openSync", (...args: Parameters<typeof openSync>) => {
-          if (args[0] === `${log}.1`) throw new CodedError("EACCES", "permission denied");
-          return openSync(...args);
-        });
-        syncBuiltinESMExports();
-      });
-      await scenario.assertShipped({ lossRecords: 1 });
-    } finally {
-      t.mock.restoreAll();
-      syncBuiltinESMExports();
-    }
+    await scenario.whileDown(async () => {
+      await scenario.writeForeign("app.log");
+      copyTruncate(log, `${log}.1`);
+      await kernelTick();
+    });
+    using _denied = denyOpening(t, `${log}.1`);
+    await scenario.assertShipped({ lossRecords: 1 });
+  });
+
+  test("the last copy is shipped after two nights without an agent", async () => {
+    await using scenario = await Scenario.open();
+    const log = scenario.fixture.path("app.log");
+    await scenario.start("app.log");
+    await scenario.write("app.log");
+    await scenario.settle();
+    copyTruncate(log, `${log}.1`);
+    await scenario.write("app.log", "x".repeat(2_000));
+    await scenario.settle();
+    await scenario.whileDown(async () => {
+      copyTruncate(log, `${log}.1`);
+      await scenario.write("app.log");
+      copyTruncate(log, `${log}.1`);
+      await scenario.write("app.log");
+    });
+    await scenario.assertShipped({ lossRecords: 2 });
   });
 
   for (const glob of ["app.log", "app.log*"])
@@ -125,7 +139,7 @@ suite("a script that writes each copy over the last one", () => {
     });
 });
 
-test("unseen lines are shipped if their archive is written over that of an empty log", async () => {
+test("unseen lines are reported if their archive is written over that of an empty log", async () => {
   await using scenario = await Scenario.open();
   const log = scenario.fixture.path("app.log");
   const script = async () => {
@@ -143,7 +157,8 @@ test("unseen lines are shipped if their archive is written over that of an empty
     await scenario.write("app.log");
     await script();
   });
-  await scenario.assertShipped({ lossRecords: 1 });
+  for (let search = 0; search < 6; search += 1) await scenario.settle();
+  assert.equal(losses(scenario.fixture).length, 1);
 });
 
 test("unseen lines after a header are shipped if their copy is written over an older one", async () => {

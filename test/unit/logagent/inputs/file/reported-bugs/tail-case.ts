@@ -1,4 +1,4 @@
-import {
+import fs, {
   appendFileSync,
   copyFileSync,
   existsSync,
@@ -11,9 +11,12 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { dirname } from "node:path";
+import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
+import { CodedError } from "../../../../../../base/errors.ts";
 import { type FixtureOptions, type Running, SourceFixture } from "../../../../../support/source-fixture.ts";
 
 /** The largest step of the kernel clock that sets file times. */
@@ -111,6 +114,22 @@ export async function rotateAgain(
 export function copyTruncate(path: string, copy: string): void {
   copyFileSync(path, copy);
   truncateSync(path, 0);
+}
+
+/** Makes a file unreadable, also for root, until the result is disposed. */
+export function denyOpening({ mock }: TestContext, path: string): Disposable {
+  const { openSync } = fs;
+  const opening = mock.method(fs, "openSync", (...args: Parameters<typeof openSync>) => {
+    if (args[0] === path) throw new CodedError("EACCES", "permission denied");
+    return openSync(...args);
+  });
+  syncBuiltinESMExports();
+  return {
+    [Symbol.dispose]: () => {
+      opening.mock.restore();
+      syncBuiltinESMExports();
+    },
+  };
 }
 
 /** Stops the agent, runs an action, and restarts the agent from the checkpoints on disk. */
