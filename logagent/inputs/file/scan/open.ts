@@ -536,8 +536,14 @@ function maySkipNewLines(checkpoint: Checkpoint, context: SourceContext): boolea
 }
 
 /** The same inode number may be on another device, or at another path of a mount that generates its numbers. */
-function isOfOtherFile(other: Checkpoint, { path, stats }: ProbedFile, { deps }: SourceContext): boolean {
-  if (other.dev !== stats.dev) return true;
+function isOfOtherFile(
+  other: Checkpoint,
+  { path, stats, logPath }: ProbedFile,
+  { deps }: SourceContext,
+): boolean {
+  // A reboot can change the device number. If that kept a replaced stream from ending, each search would wait for it.
+  if (other.dev !== stats.dev)
+    return logPath === undefined ? stats.birthtimeNs === 0n : logPath !== other.path;
   if (stats.birthtimeNs !== 0n || other.path === path) return false;
   const mount = deps.scans.mounts.mountOf(path);
   return mount !== undefined && hasUnstableInodes(mount);

@@ -4,7 +4,15 @@ import { dirname } from "node:path";
 import { afterEach, suite, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { real, watchFs } from "../../../../simulation/file-input/watched-fs.ts";
-import { linesAt, losses, openCase, SETTLED_MS, whileDown } from "./reported-bugs/tail-case.ts";
+import {
+  copyTruncate,
+  kernelTick,
+  linesAt,
+  losses,
+  openCase,
+  SETTLED_MS,
+  whileDown,
+} from "./reported-bugs/tail-case.ts";
 
 /** The device of each file, by its real inode number. */
 const devices = new Map<bigint, bigint>();
@@ -128,3 +136,34 @@ suite("without creation times", () => {
     assert.equal(fixture.registry.descriptors.waiting, 0);
   });
 });
+
+for (const nightsBefore of [0, 1])
+  test(`a log is shipped if copytruncate makes ${nightsBefore === 0 ? "a new" : "its second"} copy during a reboot that changes the device number`, async (t) => {
+    await using fixture = await openCase();
+    t.after(() => watchFs(undefined));
+    const log = fixture.path("app.log");
+    const lines: string[] = [];
+    const write = async () => {
+      await kernelTick();
+      lines.push(`line ${lines.length}`);
+      appendFileSync(log, `${lines.at(-1)}\n`);
+    };
+    await write();
+    let running = fixture.start({ path: log });
+    await fixture.run(running, SETTLED_MS);
+    if (nightsBefore > 0) {
+      copyTruncate(log, `${log}.1`);
+      await write();
+      await fixture.run(running, SETTLED_MS);
+    }
+    running = await whileDown(fixture, running, async () => {
+      await write();
+      copyTruncate(log, `${log}.1`);
+      await write();
+      watchFs({
+        looked: (stats) => Object.assign(stats, { dev: typeof stats.dev === "bigint" ? 901n : 901 }),
+      });
+    });
+    await fixture.run(running, 2 * SETTLED_MS);
+    assert.deepEqual([fixture.sink.lines(), losses(fixture)], [lines, []]);
+  });
