@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Operation, Scenario } from "./scenario.ts";
 import {
@@ -11,6 +12,7 @@ import {
   start,
   stop,
 } from "./scenario-test.ts";
+import { simulate } from "./simulation.ts";
 
 const down = { op: "brokers down" } as const;
 const seconds = (count: number): Operation[] => Array.from({ length: count }, () => poll);
@@ -46,6 +48,16 @@ suite("during an outage, the file input", () => {
         ...[{ op: "append to rotated" } as const, ...idleMinute, stop],
       ],
     }));
+
+  test("ships the copy of a small deleted file, whenever it crashes after the next write", async () => {
+    const buffered = [down, append, poll, { op: "delete", staysOpen: true } as const, ...seconds(6)];
+    for (let afterDiskCalls = 1; afterDiskCalls <= 15; afterDiskCalls += 1) {
+      const { violation, deliveries } = await simulate({
+        ops: [...buffered, { op: "append to rotated" }, { op: "crash", afterDiskCalls }],
+      });
+      assert.deepEqual([violation, deliveries], [undefined, 1], `after ${afterDiskCalls} calls`);
+    }
+  });
 
   test("reports a target that its symlink had while the agent was stopped, after a buffered one", () => {
     const log = "current";

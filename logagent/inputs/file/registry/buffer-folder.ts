@@ -12,7 +12,6 @@ import type { NamedFile } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { readError } from "../../../state/checkpoints/checkpoint-file.ts";
 import { streamIdOf } from "../../../state/checkpoints/stream-ids.ts";
-import { compare } from "../stream/compare.ts";
 import { extendChecksums } from "./buffer-checksums.ts";
 import { BufferedCopy } from "./buffered-copy.ts";
 import type { NewlyOpen, OpenFile } from "./open-file.ts";
@@ -109,7 +108,7 @@ export class BufferFolder {
         end.size,
         checkpoint,
       );
-      if (end.size >= sentTo && compare(checkpoint, buffered.content(probe.size)) !== "different")
+      if (end.size >= sentTo && buffered.isOf(checkpoint, probe.size))
         copy = {
           probe,
           archiveMtimeMs: probe.mtimeMs,

@@ -3,7 +3,8 @@ import type { ByteRange } from "../../../../base/byte-ranges.ts";
 import { mayExist } from "../../../../base/fs/file-stats.ts";
 import { type Content, holdsBefore } from "../../../files/hash.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, hashesOf } from "../../../state/checkpoints/checkpoint.ts";
+import { compare } from "../stream/compare.ts";
 import {
   BLOCK_BYTES,
   type ChecksummedFile,
@@ -32,8 +33,16 @@ export class BufferedCopy {
     this.#hadLoss = account.lost > 0;
   }
 
-  /** For a comparison with the checkpoint. A hash that fails because of a damaged block doesn't condemn the other blocks. */
-  content(fileSize: number): Content {
+  /** Whether it has bytes of the checkpoint's stream. */
+  isOf(checkpoint: Checkpoint, fileSize: number): boolean {
+    // The fingerprint of a small file may have grown since it was copied. Then only the copy's name and checksums can vouch for it.
+    const isBeforeAllHashes = hashesOf(checkpoint).every(({ to }) => to > fileSize);
+    if (isBeforeAllHashes && hasChecksumBefore(this.#file, fileSize)) return true;
+    return compare(checkpoint, this.#content(fileSize)) !== "different";
+  }
+
+  /** A hash that fails because of a damaged block doesn't condemn the other blocks. */
+  #content(fileSize: number): Content {
     const file = this.#file;
     return {
       size: fileSize,

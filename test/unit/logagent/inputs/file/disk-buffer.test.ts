@@ -252,6 +252,25 @@ suite("the disk buffer", () => {
     assert.deepEqual([mode & 0o777, statSync(host.bufferFolder).mode & 0o777], [0o600, 0o700]);
   });
 
+  test("ships a copy of under 1 KiB, although the file grew after it was made", async () => {
+    await using host = await Host.open({ shipped: 0 });
+    const fd = openSync(host.path, "a");
+    await host.deleteUnshipped(3);
+    await host.wait(5);
+    host.write(2, fd);
+    closeSync(fd);
+    host.fixture.clock.advance(1_000);
+    await host.running.source.poll();
+    await host.fixture.checkpoints.persisted();
+    await host.kill();
+    await host.start();
+    await host.assertShips(host.written.slice(0, 3));
+    assert.deepEqual(
+      host.losses.filter(([, to]) => to !== "unknown"),
+      [[3 * LINE_BYTES, 5 * LINE_BYTES, "gone while nobody held it"]],
+    );
+  });
+
   test("follows a writer that appends to the deleted file", async () => {
     await using host = await Host.open();
     const fd = openSync(host.path, "a");
