@@ -358,7 +358,10 @@ export class CandidateSearch {
     const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
-    const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context));
+    // `cp` may be writing into a file that is older than the log. If it isn't, a matched file is only delayed.
+    const mayBeOverOlder = isMatched && file.name.isAppended && file.stats.mtimeNs > file.stats.birthtimeNs;
+    const beganNs = mayBeOverOlder ? file.stats.mtimeNs : file.stats.birthtimeNs;
+    const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context, beganNs));
     if (source === undefined) return origin;
     const mayBeOwnLog = isMatched && !file.name.isAppended;
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.

@@ -28,7 +28,7 @@ import { ageOf, compareAges, type Place } from "../stream/age.ts";
 import { wasAtPath } from "../stream/blind-window.ts";
 import { acknowledgedPart, compare, continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
-import { copiedAtMs, mayBeCopyByTime } from "./quick-search.ts";
+import { mayBeCopyByTime, streamCopiedAtMs } from "./quick-search.ts";
 
 /** Logs of one program start alike. A shorter fingerprint counts only for files that are named after the checkpoint's path. */
 export const KNOWN_BYTES_MIN = 64;
@@ -241,9 +241,10 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   const { fingerprint, foundAtMs = 0 } = checkpoint;
   const isNewer = isHole(fingerprint)
     ? msOf(stats.mtimeNs) > foundAtMs
-    : copiedAtMs(stats) >= foundAtMs - KERNEL_TICK_MS;
+    : streamCopiedAtMs(stats, checkpoint) >= foundAtMs - KERNEL_TICK_MS;
   const mayBeShorter = isTruncated && isNewer;
-  const isAfterLastWrite = copiedAtMs(stats) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
+  const isAfterLastWrite =
+    streamCopiedAtMs(stats, checkpoint) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
   if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
   if (!isInTime || digest === undefined) return isInTime;

@@ -122,9 +122,11 @@ export class MissedFiles {
     const isUnreported = (file: NamedFile) =>
       !checkpoints.some(({ unclear }) => unclear?.includes(file.path));
     // Each rotation may give its copy or archive the same name.
+    const needsReport = (file: NamedFile) =>
+      isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs;
     const doubtful = candidates
       .filter((file) => isUntraceable(file) || (isInWindow(file) && mayBeRepeated(file, facts)))
-      .filter((file) => isUnreported(file) || copiedAtMs(file.stats) >= options.searchedAtMs);
+      .filter(needsReport);
     const newSuspects = suspects.filter(isUnreported);
     const files = [...doubtful, ...newSuspects];
     for (const file of files)
@@ -134,7 +136,7 @@ export class MissedFiles {
         origin: NEW,
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
-    const sinceMs = Math.max(options.searchedAtMs, lastAtPathMs(last));
+    const sinceMs = Math.max(coveredUntilMs(facts, options.searchedAtMs), lastAtPathMs(last));
     const overwritten = await findOverwrittenCopy(this.#search, facts, { sinceMs, isInWindow });
     // Even if it is shipped, earlier copies may have been overwritten unseen.
     if (overwritten?.action === "ship")
@@ -142,7 +144,7 @@ export class MissedFiles {
     else if (overwritten !== undefined && isUnreported(overwritten)) files.push(overwritten);
     const mayHaveMissed =
       doubtful.length > 0 ||
-      overwritten !== undefined ||
+      (overwritten !== undefined && needsReport(overwritten)) ||
       !this.#explainByMoves(newSuspects, history) ||
       (await this.#wasOverrun(checkpoints, candidates));
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
@@ -396,6 +398,13 @@ export class MissedFiles {
         .toArray()
     );
   }
+}
+
+/** After a stall, a search may have passed over an open log just before a poll found it truncated. */
+function coveredUntilMs({ active }: PathFacts, searchedAtMs: number): number {
+  const checkpoint = active?.checkpoint;
+  const hasWindow = checkpoint?.leftAtMs !== undefined && wasAtPath(checkpoint);
+  return hasWindow ? Math.min(searchedAtMs, lastAtPathMs(checkpoint)) : searchedAtMs;
 }
 
 /** The stream that a missed file would follow. One that was seen at the path is the best evidence, but any rotated file will do. */

@@ -405,10 +405,15 @@ export class Origins {
 }
 
 /** Whether a file is a copy of the start of the active file: a backup, or `copytruncate` between its two steps. */
-export function isCopyOfActive(file: NamedFile, active: NamedFile, context: SourceContext): boolean {
+export function isCopyOfActive(
+  file: NamedFile,
+  active: NamedFile,
+  context: SourceContext,
+  madeNs = file.stats.birthtimeNs,
+): boolean {
   const repeats = ({ fd, stats }: OpenedFile) =>
     context.peek(active, (other) => beginsWith(other.fd, digestOfFile(fd, Number(stats.size))));
-  return file.stats.birthtimeNs > active.stats.birthtimeNs && context.peek(file, repeats) === true;
+  return madeNs > active.stats.birthtimeNs && context.peek(file, repeats) === true;
 }
 
 /**

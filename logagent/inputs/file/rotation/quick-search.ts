@@ -11,7 +11,7 @@ import { folderMtimeNs, foldersOf, SUBFOLDERS_MAX } from "../../../files/directo
 import { beginsWithHash, contentOf, hashOf } from "../../../files/hash.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { statOf } from "../../../files/stat.ts";
-import { type FileStamp, msOf, type NamedFile } from "../../../files/times.ts";
+import { type FileStamp, hasMtimeOf, msOf, type NamedFile } from "../../../files/times.ts";
 import {
   type Checkpoint,
   hasEndedInPlace,
@@ -111,12 +111,20 @@ export function mayBeCopyByTime(stats: FileStamp, checkpoint: Checkpoint): boole
   const createdMs = msOf(checkpoint.birthtimeNs);
   // The creation time says nothing if the clock was set back after it.
   const earliestMs = isFuture(createdMs, checkpoint.seenAtMs) ? 0 : createdMs;
-  return copiedAtMs(stats) >= Math.max(earliestMs, lastAtPathMs(checkpoint) - COPY_TAKES_MS);
+  return (
+    streamCopiedAtMs(stats, checkpoint) >= Math.max(earliestMs, lastAtPathMs(checkpoint) - COPY_TAKES_MS)
+  );
 }
 
 /** When a copy was made. It may have been written into an older file. */
 export function copiedAtMs({ birthtimeNs, mtimeNs, ctimeNs }: FileStamp): number {
   return Math.max(msOf(birthtimeNs || ctimeNs), msOf(mtimeNs));
+}
+
+/** When a stream was copied to a file. `cp -p` gives an older file the stream's mtime, so that only its ctime shows this. */
+export function streamCopiedAtMs(stats: FileStamp, checkpoint: Checkpoint): number {
+  const isOlderFile = stats.birthtimeNs !== 0n && stats.birthtimeNs < stats.mtimeNs;
+  return isOlderFile && hasMtimeOf(stats, checkpoint) ? msOf(stats.ctimeNs) : copiedAtMs(stats);
 }
 
 /** Whether a file no longer has its checkpoint's bytes, or may be closed for that reason at its next poll. */

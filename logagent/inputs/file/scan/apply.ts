@@ -23,7 +23,7 @@ import { ROTATE_QUIET_MS, truncate } from "../reader/check-content.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { Candidate, Findings, ScanResult } from "../rotation/findings.ts";
 import type { Origin } from "../rotation/origins.ts";
-import { copiedAtMs } from "../rotation/quick-search.ts";
+import { copiedAtMs, streamCopiedAtMs } from "../rotation/quick-search.ts";
 import { ageOf, type Place, UNKNOWN_AGE } from "../stream/age.ts";
 import { lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
 import { isIdle } from "../stream/idle-rule.ts";
@@ -159,11 +159,9 @@ function skipCopy(
  * Whether a log may have had other lines between its copy and the truncation that the agent saw: it was written after the copy was
  * made, or first seen after that. Equal times count only in a blind window.
  */
-function mayBeOutdated(
-  { stats }: NamedFile,
-  { writtenAtMs = 0, foundAtMs = 0, leftAtMs }: Checkpoint,
-): boolean {
-  const copiedMs = Math.ceil(copiedAtMs(stats));
+function mayBeOutdated({ stats }: NamedFile, checkpoint: Checkpoint): boolean {
+  const { writtenAtMs = 0, foundAtMs = 0, leftAtMs } = checkpoint;
+  const copiedMs = Math.ceil(streamCopiedAtMs(stats, checkpoint));
   if (copiedMs < Math.max(writtenAtMs, foundAtMs - KERNEL_TICK_MS)) return true;
   return copiedMs === writtenAtMs && leftAtMs !== undefined;
 }

@@ -1,9 +1,11 @@
 // Rotation by shell scripts, while no agent runs. Each line is shipped, or there is a loss record.
 import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
 import { copyFileSync, existsSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { suite, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
+import { SEARCH_MS } from "../../../../../../logagent/inputs/file/discovery/scan-schedule.ts";
 import { TRUNCATION_FOLLOWS_MS } from "../../../../../../logagent/inputs/file/rotation/origins.ts";
 import { Scenario } from "./scenario.ts";
 import { copyTruncate, denyOpening, kernelTick, losses } from "./tail-case.ts";
@@ -97,6 +99,38 @@ suite("a script that writes each copy over the last one", () => {
     await scenario.assertShipped({ lossRecords: 1 });
   });
 
+  test("the last copy is reported after two nights of a stall, in which the older one was copied on", async () => {
+    await using scenario = await Scenario.open();
+    const path = (name: string) => scenario.fixture.path(name);
+    await scenario.writeForeign("app.log.1");
+    await scenario.write("app.log", "x".repeat(10_000));
+    await scenario.start("app.log");
+    for (const day of ["a", "b"]) {
+      await scenario.write("app.log", day.repeat(10_000));
+      scripts["cp with two names"]!(path);
+    }
+    await scenario.write("app.log");
+    scenario.fixture.clock.advance(2 * SEARCH_MS);
+    for (let search = 0; search < 6; search += 1) await scenario.settle();
+    assert.equal(losses(scenario.fixture).length, 1);
+  });
+
+  for (const name of ["cp", "cp with two names"])
+    test(`${name}, with -p: a log that was written before the agent started raises no alarm`, async () => {
+      await using scenario = await Scenario.open();
+      const shift = name === "cp" ? "" : "cp -p app.log.1 app.log.2;";
+      await scenario.writeForeign("app.log.1");
+      await scenario.start("app.log");
+      for (let nights = 0; nights < 3; nights += 1) {
+        await scenario.whileDown(() => scenario.write("app.log"));
+        await scenario.settle();
+        await kernelTick();
+        execSync(`${shift} cp -p app.log app.log.1; : > app.log`, { cwd: scenario.fixture.path("/") });
+        await scenario.settle();
+      }
+      await scenario.assertShipped();
+    });
+
   test("the last copy is shipped after two nights without an agent", async () => {
     await using scenario = await Scenario.open();
     const log = scenario.fixture.path("app.log");
@@ -120,8 +154,8 @@ suite("a script that writes each copy over the last one", () => {
       await using scenario = await Scenario.open();
       const log = scenario.fixture.path("app.log");
       const twoHoursAgo = Date.now() / 1_000 - 7_200;
-      writeFileSync(log, "");
       await (glob === "app.log" ? scenario.writeForeign("app.log.1") : scenario.write("app.log.1"));
+      writeFileSync(log, "");
       utimesSync(`${log}.1`, twoHoursAgo, twoHoursAgo);
       await scenario.start(glob);
       for (let nights = 0; nights < 2; nights += 1) {
