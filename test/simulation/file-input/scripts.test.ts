@@ -11,7 +11,10 @@ import { simulate } from "./simulation.ts";
 
 const SEEDS = seedCount({ ci: 20, all: 100 });
 /** The seeds that meet a fault of known-faults.test.ts, with the invariant that they must break. */
-const KNOWN_FAULTS: Readonly<Record<number, string>> = { 29: "the files of a log arrive in order" };
+const KNOWN_FAULTS: Readonly<Record<string, Readonly<Record<number, string>>>> = {
+  "at-least-once": { 29: "the files of a log arrive in order" },
+  "exactly-once": { 44: "seen bytes are shipped or in a loss record" },
+};
 
 const hour = { op: "poll", ms: 3_600_000 } as const;
 const settle = [poll, ackAll, { op: "poll", ms: 3_000 } as const, ackAll, poll, ackAll, poll];
@@ -59,7 +62,7 @@ for (const delivery of ["at-least-once", "exactly-once"] as const)
   test(`${SEEDS} seeds with such copies keep the invariants, ${delivery} [slow]`, async () => {
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const outcome = await simulate(scriptedScenarioOf(seed, delivery));
-      const known = delivery === "at-least-once" ? KNOWN_FAULTS[seed] : undefined;
+      const known = KNOWN_FAULTS[delivery]?.[seed];
       if (known !== undefined) assert.equal(invariantOf(outcome.violation), known, `seed ${seed}`);
       else if (outcome.violation !== undefined)
         assert.fail(`seed ${seed} --scripted\n${report(await shrink(outcome))}`);

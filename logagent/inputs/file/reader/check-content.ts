@@ -71,7 +71,10 @@ export function checkContent(file: OpenFile, poll: Poll, streams: Streams): void
   if (poll.appended !== undefined) file.readAhead = poll;
   if (poll.touched)
     for (const from of takeFilledHoles(file)) streams.dispatch(checkpoint, { kind: "holeFilled", from });
-  file.usage = file.usage === "emptied" ? usageOfCopy(file, streams.context) : usageOf(file, poll.atMs);
+  file.usage =
+    file.usage === "emptied" && stream.isActive
+      ? usageOfCopy(file, streams.context)
+      : usageOf(file, poll.atMs);
   if (wasEmpty) file.size = checkpoint.seen;
   if (!wasEmpty && !(mayRepeat && stream.isActive)) return;
   const { context } = streams;

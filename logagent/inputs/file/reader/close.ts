@@ -14,11 +14,7 @@ export function closeFile(file: OpenFile, streams: Streams, stamp?: FileStamp): 
   const { checkpoints, clock, registry } = context.deps;
   if (stamp !== undefined) noteStamp(file, stamp, context);
   const atMs = clock.wallMs();
-  pollOnceMore(file, streams);
-  if (file.usage === "copied over") {
-    discardFile(file, streams);
-    return;
-  }
+  if (pollOnceMore(file, streams) === "discarded") return;
   const { checkpoint, stream, isDeleted } = file;
   if (stream.pendingSearch?.waitsUntilMs !== undefined) stream.lastClose = undefined;
   // Other files may have been at the path since a rotated file left it. Only a search can rule that out.
@@ -75,11 +71,7 @@ export function evict(file: OpenFile, streams: Streams): void {
 export function closeEvicted(file: OpenFile, streams: Streams): void {
   const { registry, clock } = streams.context.deps;
   const sizeWhenDue = file.sizeWhenDue ?? file.size;
-  pollOnceMore(file, streams);
-  if (file.usage === "copied over") {
-    discardFile(file, streams);
-    return;
-  }
+  if (pollOnceMore(file, streams) === "discarded") return;
   const { checkpoint, cursor, eviction } = file;
   streams.close(file);
   const savedTo = Math.max(cursor.offset, registry.buffer.copies.endOf(checkpoint));
@@ -138,7 +130,7 @@ function noteStamp(file: OpenFile, stamp: FileStamp, { settings }: SourceContext
 }
 
 /** The file may have changed since the last poll. */
-function pollOnceMore(file: OpenFile, streams: Streams): void {
+function pollOnceMore(file: OpenFile, streams: Streams): "open" | "discarded" {
   try {
     checkContent(file, file.poll(streams.context.deps.clock.monotonicMs()), streams);
     observeEnd(file.fd, file.size, file.checkpoint, streams);
@@ -146,4 +138,7 @@ function pollOnceMore(file: OpenFile, streams: Streams): void {
     if (errorCode(error) === undefined) throw error;
     streams.pollFailed(file);
   }
+  if (file.usage !== "copied over") return "open";
+  discardFile(file, streams);
+  return "discarded";
 }

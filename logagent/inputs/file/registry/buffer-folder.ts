@@ -34,7 +34,7 @@ type Stream = Pick<Checkpoint, "id" | "streamId">;
 
 /**
  * The files of the disk buffer. Each stream has one sparse file that is named after its stream ID, and has the stream's bytes at
- * their own offsets. It is just one more copy of the stream: the checkpoint's hashes identify it, so it needs no index.
+ * their own offsets. It is just one more copy of the stream: its name and the checkpoint identify it, so it needs no index.
  * A file of the same name in a second folder has its checksums.
  */
 export class BufferFolder {
@@ -93,7 +93,7 @@ export class BufferFolder {
     return stats && { path: join(this.path, id), stats };
   }
 
-  /** Opens a stream's copy. Undefined if it ends before `sentTo`, or fails the checkpoint's hashes. Throws disk errors. */
+  /** Opens a stream's copy. Undefined if it ends before `sentTo`, or has other bytes. Throws disk errors. */
   open(
     checkpoint: Checkpoint,
     sentTo: number,

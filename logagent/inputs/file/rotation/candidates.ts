@@ -26,7 +26,13 @@ import {
 } from "../../../state/checkpoints/checkpoint.ts";
 import { isLastRun } from "../../stop-goal.ts";
 import { byAge, wasRotatedBefore } from "../stream/age.ts";
-import { isCreatedSince, lastAtPathMs, wasAtPath } from "../stream/blind-window.ts";
+import {
+  isCopyWrittenAgain,
+  isCreatedSince,
+  isWrittenAgain,
+  lastAtPathMs,
+  wasAtPath,
+} from "../stream/blind-window.ts";
 import { continues, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 import { type Classification, classify, mayBeUnrelated, type PlacedName } from "./classify.ts";
@@ -52,14 +58,7 @@ import {
   originOfActiveCopy,
   TRUNCATION_FOLLOWS_MS,
 } from "./origins.ts";
-import {
-  COPY_TAKES_MS,
-  copiedAtMs,
-  isCopyWrittenAgain,
-  isReplaced,
-  isWrittenAgain,
-  mayBeCopyByTime,
-} from "./quick-search.ts";
+import { COPY_TAKES_MS, copiedAtMs, isReplaced, mayBeCopyByTime } from "./quick-search.ts";
 
 /** A matched file that starts like the active file is ignored for at least this long, in case a truncation follows. */
 const COPY_WAIT_MS = 60_000;
@@ -358,17 +357,18 @@ export class CandidateSearch {
     const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
-    // `cp` may be writing into a file that is older than the log. If it isn't, a matched file is only delayed.
-    const mayBeOverOlder = isMatched && file.name.isAppended && file.stats.mtimeNs > file.stats.birthtimeNs;
-    const beganNs = mayBeOverOlder ? file.stats.mtimeNs : file.stats.birthtimeNs;
-    const source = logs.find((log) => mayWaitFor(log) && isCopyOfActive(file, log, context, beganNs));
+    // `cp -p` sets an mtime from before the copy.
+    const { size, mtimeNs, birthtimeNs } = file.stats;
+    const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
+    // `cp` may be writing into a file that is older than the log. A small one may be a log with the same header, and must not wait.
+    const mayBeOverOlder = isMatched && file.name.isAppended && (size === 0n || size > REPEAT_BYTES_MAX);
+    const source = logs.find(
+      (log) => mayWaitFor(log) && isCopyOfActive(file, log, context, mayBeOverOlder ? madeNs : birthtimeNs),
+    );
     if (source === undefined) return origin;
     const mayBeOwnLog = isMatched && !file.name.isAppended;
     // An empty `app2.log` is more likely a new log. Until it is open, no event reports its first line.
     const isEmptyLog = isMatched && file.stats.size === 0n && unambiguousActivePaths(file.path).length === 0;
-    // `cp -p` sets an mtime from before the copy.
-    const { size, mtimeNs, birthtimeNs } = file.stats;
-    const madeNs = mtimeNs > birthtimeNs ? mtimeNs : birthtimeNs;
     // If no later run will ship the file, duplicates are better than waiting.
     if (isEmptyLog || (mayBeOwnLog && isLastRun(context.deps.stopGoal?.())))
       return Math.abs(context.deps.clock.wallMs() - copiedAtMs(file.stats)) < TRUNCATION_FOLLOWS_MS

@@ -136,7 +136,7 @@ export class MissedFiles {
         origin: NEW,
         classification: MAY_HAVE_BEEN_AT_PATH,
       });
-    const sinceMs = Math.max(coveredUntilMs(facts, options.searchedAtMs), lastAtPathMs(last));
+    const sinceMs = Math.max(searchedUntilMs(facts, options.searchedAtMs), lastAtPathMs(last));
     const overwritten = await findOverwrittenCopy(this.#search, facts, { sinceMs, isInWindow });
     // Even if it is shipped, earlier copies may have been overwritten unseen.
     if (overwritten?.action === "ship")
@@ -400,8 +400,11 @@ export class MissedFiles {
   }
 }
 
-/** After a stall, a search may have passed over an open log just before a poll found it truncated. */
-function coveredUntilMs({ active }: PathFacts, searchedAtMs: number): number {
+/**
+ * The time up to which searches have covered a path. After a stall, one may have passed over the open log just before a poll found
+ * it truncated.
+ */
+function searchedUntilMs({ active }: PathFacts, searchedAtMs: number): number {
   const checkpoint = active?.checkpoint;
   const hasWindow = checkpoint?.leftAtMs !== undefined && wasAtPath(checkpoint);
   return hasWindow ? Math.min(searchedAtMs, lastAtPathMs(checkpoint)) : searchedAtMs;

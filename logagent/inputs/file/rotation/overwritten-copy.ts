@@ -55,8 +55,9 @@ export async function findOverwrittenCopy(
     case "no lines":
       return undefined;
     case "unreadable":
-      // A known file that can't be read is a problem, which holds the watermark.
-      return checkpointsOf(copy, facts).length > 0 ? undefined : { ...copy, action: "report" };
+      // A known plain file that can't be read is a problem, which holds the watermark.
+      if (!isCompressedName(copy.path) && checkpointsOf(copy, facts).length > 0) return undefined;
+      return { ...copy, action: "report" };
     case "lines":
       if (!isUnknownStream(start.head, { ...facts, active }, search)) return undefined;
       return { ...copy, action: heldEarlierCopy(copy, facts, search) ? "ship" : "report" };

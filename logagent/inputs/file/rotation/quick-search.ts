@@ -12,14 +12,15 @@ import { beginsWithHash, contentOf, hashOf } from "../../../files/hash.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { statOf } from "../../../files/stat.ts";
 import { type FileStamp, hasMtimeOf, msOf, type NamedFile } from "../../../files/times.ts";
-import {
-  type Checkpoint,
-  hasEndedInPlace,
-  isDone,
-  isWrittenUnseen,
-} from "../../../state/checkpoints/checkpoint.ts";
+import { type Checkpoint, hasEndedInPlace, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { CheckpointStore } from "../../../state/checkpoints/checkpoint-store.ts";
-import { isFuture, lastAtPathMs, wasAtPath, withComparableTimes } from "../stream/blind-window.ts";
+import {
+  isFuture,
+  isWrittenAgain,
+  lastAtPathMs,
+  wasAtPath,
+  withComparableTimes,
+} from "../stream/blind-window.ts";
 import { continues } from "../stream/compare.ts";
 import type { SourceContext } from "../task/context.ts";
 
@@ -133,16 +134,6 @@ export function isReplaced(checkpoint: Checkpoint, file: NamedFile, context: Sou
   if (usage === "copied over" || (usage === "emptied" && file.stats.size > 0n)) return true;
   if (!isWrittenUnseen(checkpoint, msOf(file.stats.mtimeNs))) return false;
   return context.peek(file, ({ fd }) => continues(checkpoint, contentOf(fd))) === false;
-}
-
-/** Whether a file was written after it had been fully shipped. */
-export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
-  return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
-}
-
-/** Whether a finished copy was written again, as by the next `cp app.log app.log.1`. Its size may be the same. */
-export function isCopyWrittenAgain(checkpoint: Checkpoint, stats: FileStamp): boolean {
-  return !wasAtPath(checkpoint) && isWrittenAgain(checkpoint, stats);
 }
 
 /**

@@ -541,9 +541,11 @@ function isOfOtherFile(
   { path, stats, logPath }: ProbedFile,
   { deps }: SourceContext,
 ): boolean {
-  // A reboot can change the device number. If that kept a replaced stream from ending, each search would wait for it.
-  if (other.dev !== stats.dev)
-    return logPath === undefined ? stats.birthtimeNs === 0n : logPath !== other.path;
+  if (other.dev !== stats.dev) {
+    // A reboot can change the device number. If that kept a replaced stream from ending, each search would wait for it.
+    const isLeftToSearch = logPath === undefined && stats.birthtimeNs !== 0n;
+    return logPath !== other.path && !isLeftToSearch;
+  }
   if (stats.birthtimeNs !== 0n || other.path === path) return false;
   const mount = deps.scans.mounts.mountOf(path);
   return mount !== undefined && hasUnstableInodes(mount);

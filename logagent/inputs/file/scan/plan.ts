@@ -3,7 +3,7 @@ import { msOf, type NamedFile, sameStamp } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { isDone, isWrittenUnseen } from "../../../state/checkpoints/checkpoint.ts";
 import type { ScanResult } from "../rotation/findings.ts";
-import { isCopyWrittenAgain } from "../rotation/quick-search.ts";
+import { isCopyWrittenAgain } from "../stream/blind-window.ts";
 import type { Stream } from "../stream/stream.ts";
 
 /** A program opens its next log within this time of the rename. */

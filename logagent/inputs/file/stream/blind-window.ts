@@ -1,8 +1,16 @@
 import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
-import { createdNs, KERNEL_TICK_MS, msOf, type NamedFile, NS_PER_MS } from "../../../files/times.ts";
+import {
+  createdNs,
+  type FileStamp,
+  KERNEL_TICK_MS,
+  msOf,
+  type NamedFile,
+  NS_PER_MS,
+} from "../../../files/times.ts";
 import {
   type Checkpoint,
   type FileIdentity,
+  isDone,
   isWrittenUnseen,
 } from "../../../state/checkpoints/checkpoint.ts";
 import { REPEAT_BYTES_MAX } from "./compare.ts";
@@ -79,6 +87,16 @@ export function mayBeArchiveOf(
   const { startedAtMs = Number.POSITIVE_INFINITY, writtenAtMs = Number.POSITIVE_INFINITY } = checkpoint;
   const isOfStream = Math.ceil(msOf(stats.mtimeNs)) >= Math.floor(Math.min(startedAtMs, writtenAtMs));
   return isCompressedName(path) && isOfStream && stats.mtimeNs < active.stats.mtimeNs;
+}
+
+/** Whether a file was written after it had been fully shipped. */
+export function isWrittenAgain(checkpoint: Checkpoint, { mtimeNs }: FileStamp): boolean {
+  return isDone(checkpoint) && isWrittenUnseen(checkpoint, msOf(mtimeNs));
+}
+
+/** Whether a finished copy was written again, as by the next `cp app.log app.log.1`. Its size may be the same. */
+export function isCopyWrittenAgain(checkpoint: Checkpoint, stats: FileStamp): boolean {
+  return !wasAtPath(checkpoint) && isWrittenAgain(checkpoint, stats);
 }
 
 /** Whether the agent saw the file at its log's path, and not only after rotation. */

@@ -9,10 +9,11 @@ import {
   utimesSync,
   writeFileSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { suite, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { Scenario } from "./scenario.ts";
-import { denyOpening, kernelTick, rotate } from "./tail-case.ts";
+import { denyOpening, kernelTick, losses, rotate } from "./tail-case.ts";
 
 suite("no copy was written over an older one", () => {
   test("if a dated log with a similar name is written during a rotation", async () => {
@@ -81,21 +82,41 @@ suite("no copy was written over an older one", () => {
     await scenario.assertShipped();
   });
 
-  test("if a worker empties its own log, which is named like one", async () => {
-    await using scenario = await Scenario.open();
-    await scenario.write("app.log");
-    await scenario.write("app.log.1");
-    const worker = scenario.fixture.path("app.log.1");
-    const twoHoursAgo = Date.now() / 1_000 - 7_200;
-    utimesSync(worker, twoHoursAgo, twoHoursAgo);
-    await scenario.start("app.log*");
-    writeFileSync(worker, "");
-    await scenario.settle();
-    await scenario.whileDown(async () => {
-      await scenario.writeForeign("app.log.1");
+  suite("if a worker overwrites its own log, which is named like one,", () => {
+    const overwrite = async (scenario: Scenario, text: string) => {
+      const worker = scenario.fixture.path("app.log.1");
+      const twoHoursAgo = Date.now() / 1_000 - 7_200;
+      await scenario.write("app.log.1");
+      await scenario.write("app.log", "banner");
+      utimesSync(worker, twoHoursAgo, twoHoursAgo);
+      await scenario.start("app.log*");
+      writeFileSync(worker, text);
+      await scenario.settle();
+      return worker;
+    };
+
+    for (const text of ["", "banner\n"])
+      test(`with ${JSON.stringify(text)}: its deletion during a stop is a possible loss`, async () => {
+        await using scenario = await Scenario.open();
+        const worker = await overwrite(scenario, text);
+        await scenario.whileDown(async () => {
+          await scenario.writeForeign("app.log.1");
+          rmSync(worker);
+        });
+        await scenario.settle();
+        assert.equal(losses(scenario.fixture).length, 1);
+      });
+
+    test("and writes to it after it is deleted", async () => {
+      await using scenario = await Scenario.open();
+      const worker = await overwrite(scenario, "");
+      await using writer = await open(worker, "a");
       rmSync(worker);
+      await scenario.settle();
+      await writer.write("late\n");
+      await scenario.settle();
+      assert.equal(scenario.fixture.sink.lines().at(-1), "late");
     });
-    await scenario.assertShipped({ lossRecords: 1 });
   });
 
   for (const backup of ["app.log.1", "app.log.1.gz"])

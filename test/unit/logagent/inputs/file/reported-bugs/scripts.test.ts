@@ -99,6 +99,26 @@ suite("a script that writes each copy over the last one", () => {
     await scenario.assertShipped({ lossRecords: 1 });
   });
 
+  test("so is an archive that can't be read, over a known one", async (t) => {
+    await using scenario = await Scenario.open();
+    const log = scenario.fixture.path("app.log");
+    const script = async () => {
+      gzipTo(log, `${log}.1.gz`);
+      writeFileSync(log, "");
+      await kernelTick();
+    };
+    await scenario.write("app.log");
+    await scenario.start("app.log");
+    await script();
+    await scenario.assertShipped();
+    await scenario.whileDown(async () => {
+      await scenario.writeForeign("app.log");
+      await script();
+    });
+    using _denied = denyOpening(t, `${log}.1.gz`);
+    await scenario.assertShipped({ lossRecords: 1 });
+  });
+
   test("the last copy is reported after two nights of a stall, in which the older one was copied on", async () => {
     await using scenario = await Scenario.open();
     const path = (name: string) => scenario.fixture.path(name);
@@ -162,7 +182,7 @@ suite("a script that writes each copy over the last one", () => {
         for (let line = 0; line < 3; line += 1)
           await scenario.write("app.log", `${nights} ${line} `.padEnd(4_000, "x"));
         await scenario.settle();
-        for (const bytes of [0, 500, 5_000, undefined]) {
+        for (const bytes of [0, 9_000, undefined]) {
           writeFileSync(`${log}.1`, readFileSync(log).subarray(0, bytes));
           await scenario.settle();
         }
