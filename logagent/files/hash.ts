@@ -78,7 +78,7 @@ export function hashAfterHole(
  */
 export function longerHead(file: FileBytes, known: BytesHash, length: number): BytesHash | undefined {
   const bytes = readScratch(file, 0, length);
-  return isSameBytes(known, bytes.subarray(0, known.length)) ? hashOf(bytes) : undefined;
+  return beginsWithHash(bytes, known) ? hashOf(bytes) : undefined;
 }
 
 /** A file as {@link compare} sees it. */

@@ -6,7 +6,7 @@ import { CodedError } from "../../base/errors.ts";
 import { getOrCompute } from "../../base/memoize.ts";
 import { unambiguousActivePaths } from "../../base/patterns/rotated-names.ts";
 import { excludedPaths } from "../../conf/collect/excluded-paths.ts";
-import { FINGERPRINT_BYTES, hashBefore, holdsBefore, isSameBytes } from "../files/hash.ts";
+import { beginsWithHash, FINGERPRINT_BYTES, hashBefore, holdsBefore } from "../files/hash.ts";
 import { mayRenumber } from "../files/mounts.ts";
 import { bytesAt } from "../files/probe.ts";
 import { msOf } from "../files/times.ts";
@@ -100,9 +100,7 @@ export async function startsLike(
 ): Promise<boolean> {
   if (checkpoints.length === 0) return false;
   const head = await readHead(candidate, options);
-  return checkpoints.some(({ fingerprint }) =>
-    isSameBytes(fingerprint, head.subarray(0, fingerprint.length)),
-  );
+  return checkpoints.some(({ fingerprint }) => beginsWithHash(head, fingerprint));
 }
 
 /**

@@ -239,12 +239,12 @@ export function matchesCheckpoint({ stats, digest }: Copy, checkpoint: Checkpoin
   // A short stream or a shorter copy leaves little to compare, so the copy must be newer than the checkpoint or its last write.
   // Every older rotated file matches a fingerprint of zeros, and may have been compressed later. Its mtime rules it out.
   const { fingerprint, foundAtMs = 0 } = checkpoint;
+  const copiedMs = streamCopiedAtMs(stats, checkpoint);
   const isNewer = isHole(fingerprint)
     ? msOf(stats.mtimeNs) > foundAtMs
-    : streamCopiedAtMs(stats, checkpoint) >= foundAtMs - KERNEL_TICK_MS;
+    : copiedMs >= foundAtMs - KERNEL_TICK_MS;
   const mayBeShorter = isTruncated && isNewer;
-  const isAfterLastWrite =
-    streamCopiedAtMs(stats, checkpoint) > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
+  const isAfterLastWrite = copiedMs > (checkpoint.writtenAtMs ?? Number.POSITIVE_INFINITY);
   if (isTruncated && !mayBeShorter && !isAfterLastWrite && checkpoint.fingerprint.length < KNOWN_BYTES_MIN)
     return false;
   if (!isInTime || digest === undefined) return isInTime;

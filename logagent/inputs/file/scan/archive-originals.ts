@@ -3,7 +3,7 @@
 
 import { isNamedAfter, unambiguousActivePaths } from "../../../../base/patterns/rotated-names.ts";
 import type { Digest } from "../../../files/digest.ts";
-import { hashOf, isSameBytes } from "../../../files/hash.ts";
+import { beginsWithHash, hashOf } from "../../../files/hash.ts";
 import type { OpenedFile } from "../../../files/open.ts";
 import { isAtItsPath } from "../../../files/stat.ts";
 import { hasMtimeOf, MTIME_ROUNDING_NS, msOf, type NamedFile } from "../../../files/times.ts";
@@ -105,7 +105,7 @@ export class ArchiveOriginals {
 
 /** Whether content that starts with `head` has the checkpoint's fingerprint. */
 export function fitsHead({ fingerprint }: Checkpoint, head: Buffer): boolean {
-  return fingerprint.length === 0 || isSameBytes(fingerprint, head.subarray(0, fingerprint.length));
+  return beginsWithHash(head, fingerprint);
 }
 
 /** A `copytruncate` copy is exempt, because logrotate gives its archive the earlier mtime of the log. */
