@@ -252,9 +252,13 @@ function mayBeBetween(one: Checkpoint, previous: Checkpoint | undefined, next: C
   return startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0);
 }
 
-/** A truncation may be noticed only after the next file was found. A copy's creation time says nothing about its stream. */
+/**
+ * A truncation may be noticed only after the next file was found. A copy's creation time says nothing about its stream, but a
+ * loss in an older file still comes before it.
+ */
 function isInOlderFile(one: Checkpoint, other: Checkpoint): boolean {
-  return one.birthtimeNs < other.birthtimeNs && wasAtPath(one) && wasAtPath(other);
+  const mayCompare = wasAtPath(one) && (wasAtPath(other) || one.followsLoss === true);
+  return mayCompare && one.birthtimeNs < other.birthtimeNs;
 }
 
 function hasLoss({ account }: Checkpoint): boolean {

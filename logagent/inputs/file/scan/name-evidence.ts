@@ -50,8 +50,6 @@ export class NameEvidence {
   #scannedEvents = 0;
   /** The new rotated files of this scan that no event has led to. */
   #foundBySearch: readonly FoundFile[] = [];
-  /** Orders the renamed files among the missed ones. */
-  readonly #firstEvents = new WeakMap<Checkpoint, number>();
   #missedFiles = 0;
   /** Monotonic. */
   #nextLossMs = Number.NEGATIVE_INFINITY;
@@ -247,9 +245,7 @@ export class NameEvidence {
   }
 
   #noteOrder({ firstEvent }: TrackedFile, stats: NamedFile["stats"]): void {
-    const checkpoint = this.#context.deps.registry.checkpointsOf(stats).at(-1);
-    if (checkpoint !== undefined && !this.#firstEvents.has(checkpoint))
-      this.#firstEvents.set(checkpoint, firstEvent);
+    this.#streams.noteArrival(this.#context.deps.registry.checkpointsOf(stats).at(-1), firstEvent);
   }
 
   #reportMissed(isMissed: (file: TrackedFile) => boolean): void {
@@ -262,7 +258,7 @@ export class NameEvidence {
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .filter(({ logPath }) => deps.scans.mounts.linkTarget(logPath) === undefined);
     for (const { logPath: path, firstEvent } of owed) {
-      this.#streams.noteMissedFile(path, (one) => (this.#firstEvents.get(one) ?? firstEvent) < firstEvent);
+      this.#streams.noteMissedFile(path, firstEvent);
       this.#containers.noteReported(path);
       const topic = topicOfFile(entry, path);
       const cause = `possible loss (${describeLossReason(REASON)})`;

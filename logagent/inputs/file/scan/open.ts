@@ -81,6 +81,7 @@ export interface Opening {
 export function openPlain(opening: Opening, streams: Streams): StepResult {
   const { context } = streams;
   const { stream, file } = opening;
+  const firstEvent = streams.names.at(file.path)?.firstEvent;
   const opened = openScanned(opening, streams);
   if ("state" in opened) return opened;
   let result: StepResult = { stream, state: "pending" };
@@ -89,6 +90,7 @@ export function openPlain(opening: Opening, streams: Streams): StepResult {
       return { stream, state: "changed" };
     if (isOpenElsewhere(opening, context) || isOwedByEarlierEntry(file, context)) return result;
     result = resumePlain(opened, opening, streams);
+    streams.noteArrival(result.stream.checkpoint, firstEvent);
     context.problems.clear(aboutOf(opening.stream, file));
   } catch (error) {
     if (errorCode(error) === undefined) throw error;

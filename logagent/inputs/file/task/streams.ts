@@ -43,6 +43,7 @@ export class Streams {
   /** By file key: the streams that are open, or have no checkpoint. */
   readonly #byFile = new Map<string, Stream>();
   readonly #paths = new Map<string, LogPath>();
+  readonly #firstEvents = new WeakMap<Checkpoint, number>();
   readonly #files = new Map<Stream, OpenFile>();
   /** Closed streams that still have bytes in flight. One that is reopened keeps its cursor. */
   readonly #draining = new Set<Stream>();
@@ -192,8 +193,15 @@ export class Streams {
     this.dispatch(checkpoint, { kind: "searchEnded", sentTo: this.sentTo(checkpoint), wasIdle });
   }
 
+  /** Keeps the number of the first inotify event of a stream's file, which orders it among the missed files. */
+  noteArrival(checkpoint: Checkpoint | undefined, firstEvent: number | undefined): void {
+    if (checkpoint !== undefined && firstEvent !== undefined && !this.#firstEvents.has(checkpoint))
+      this.#firstEvents.set(checkpoint, firstEvent);
+  }
+
   /** A file of this path is gone unread. Any later stream that has not started may follow it, or one that is yet to come. */
-  noteMissedFile(name: string, isOlder: (checkpoint: Checkpoint) => boolean): void {
+  noteMissedFile(name: string, firstEvent: number): void {
+    const isOlder = (one: Checkpoint) => (this.#firstEvents.get(one) ?? firstEvent) < firstEvent;
     const known = [...this.context.deps.checkpoints.ofPath(name)];
     const unsent = known.filter((one) => this.sentTo(one) === 0 && !isOlder(one));
     for (const checkpoint of unsent) this.dispatch(checkpoint, { kind: "predecessorLost" });

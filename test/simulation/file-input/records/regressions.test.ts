@@ -364,3 +364,28 @@ test("the mask after a truncation that is noticed late does not move on to a lat
     ops: [{ op: "append", log, lines: 2000 }, poll, { op: "truncate", log }, ...nextFile, poll, ...nextFile],
   });
 });
+
+test("the mask after a truncation goes to the next file, even if that was rotated unseen", () =>
+  assertHolds({
+    format: "text",
+    isContainer: true,
+    rules: { redact: true },
+    inotify: { wakes: "after the poll", isFlat: true },
+    ops: [
+      ...[{ op: "append" } as const, poll, { op: "truncate" } as const],
+      ...[rotate, { op: "append", lines: 2 } as const, rotate, { op: "append" } as const],
+    ],
+  }));
+
+test("a missed file does not mask the first line of the file before it", () =>
+  assertHolds({
+    format: "json",
+    isContainer: true,
+    rules: { redact: true },
+    inotify: { wakes: "at once" },
+    ops: [
+      ...[poll, { op: "append" } as const, poll, { op: "delete" } as const, { op: "append" } as const, poll],
+      ...[{ op: "delete" } as const, { op: "create" } as const],
+      { op: "poll", during: [{ op: "delete", log: "a.log", staysOpen: false }] },
+    ],
+  }));
