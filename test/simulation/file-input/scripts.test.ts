@@ -34,6 +34,16 @@ for (const watching of [{}, { inotify: {} }])
           { isLossless: true },
         ));
 
+      test("is shipped or reported if the first copy is older than the entry, and the log is then deleted", () =>
+        assertHolds({
+          ...settings,
+          barriers: "periodic",
+          ops: [
+            ...[stop, append, copytruncate, start, ...settle],
+            ...[append, copytruncate, append, copytruncate, { op: "delete" } as const],
+          ],
+        }));
+
       for (const [when, pause] of [
         ["while the agent runs", poll],
         ["while no agent runs", stop],

@@ -103,7 +103,8 @@ function mayHaveUnknownLines(copy: NamedFile, facts: PathFacts): boolean {
   // The first lines of an empty file are shipped as late writes, but a finished archive is not read again.
   if (own.some((one) => one.fingerprint.length === 0 && !(isArchive && isDone(one)))) return false;
   // Some programs write to a name with a suffix, and never to the log's path.
-  return facts.active !== undefined || own.length > 0 || isArchive;
+  const isPathInUse = facts.active !== undefined || facts.checkpoints.some(wasAtPath);
+  return isPathInUse || own.length > 0 || isArchive;
 }
 
 function isUnknownStream(head: Buffer, { checkpoints, active }: PathFacts, search: CandidateSearch): boolean {
