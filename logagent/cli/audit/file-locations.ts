@@ -1,7 +1,12 @@
 import { statSync } from "node:fs";
+import type { Abortable } from "../../../base/async/abort.ts";
+import { errorCode } from "../../../base/errors.ts";
+import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
 import type { Folders } from "../../files/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../files/locate.ts";
-import { BufferFolder } from "../../inputs/file/public.ts";
+import { hasMtimeOf, msOf } from "../../files/times.ts";
+import { listCandidates, startsLike } from "../../history/stored-files.ts";
+import { BufferFolder, type SourceContext } from "../../inputs/file/public.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** Where a checkpoint's content is now. A plain file has its size. */
@@ -41,6 +46,41 @@ export function withBuffered(
       return [checkpoint, size === 0 ? location : { kind: "buffered", size }];
     }),
   );
+}
+
+/**
+ * Adds the copies and archives that a rotation has made since the agent's last checkpoint, for the streams whose own file is gone
+ * or truncated. It compares only their first bytes and times, because the audit must not write a decompressed file.
+ */
+export async function withCopies(
+  locations: ReadonlyMap<Checkpoint, FileLocation>,
+  context: SourceContext,
+  options: Abortable,
+): Promise<ReadonlyMap<Checkpoint, FileLocation>> {
+  const lacksBytes = ({ offset, seen }: Checkpoint, location: FileLocation) =>
+    location.kind === "file" ? location.size < offset : location.kind === "gone" && seen > offset;
+  const wanted = [...locations].flatMap(([one, location]) =>
+    one.entry === context.entry.path && one.fingerprint.length > 0 && lacksBytes(one, location) ? one : [],
+  );
+  if (wanted.length === 0) return locations;
+  const byPath = Map.groupBy(wanted, ({ path }) => path);
+  const found = new Map(locations);
+  for (const copy of await listCandidates(context, (path) => byPath.has(path), options)) {
+    const { path, stats } = copy;
+    for (const checkpoint of copy.role === "live" ? [] : (byPath.get(copy.logPath) ?? [])) {
+      const isRecent = msOf(stats.mtimeNs) >= (checkpoint.writtenAtMs ?? 0) || hasMtimeOf(stats, checkpoint);
+      if (!isRecent || !(await startsLike(copy, [checkpoint], options).catch(asNoMatch))) continue;
+      const size = Number(stats.size);
+      found.set(checkpoint, isCompressedName(path) ? { kind: "archive" } : { kind: "file", path, size });
+    }
+  }
+  return found;
+}
+
+/** A damaged or unreadable file is no copy that an agent could ship. */
+function asNoMatch(error: unknown): false {
+  if (errorCode(error) === undefined) throw error;
+  return false;
 }
 
 /** The file may have moved since its folder was listed. */

@@ -12,13 +12,13 @@ import { rotatedMatcher } from "../../files/glob-walk.ts";
 import { MountTable } from "../../files/mounts.ts";
 import { openProblem } from "../../files/open.ts";
 import { type Inspection, inspect } from "../../inputs/file/commands/inspect.ts";
-import { ambiguousProblem, howToShip } from "../../inputs/file/public.ts";
+import { ambiguousProblem, howToShip, SourceContext } from "../../inputs/file/public.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { type AuditedLedger, ledgerText, readLedger } from "../audit/audit-ledger.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
-import { locateFiles, withBuffered } from "../audit/file-locations.ts";
+import { type FileLocation, locateFiles, withBuffered, withCopies } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
 import { configOption, loadConfig, MISSING_CONFIG, sinkOption } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
@@ -68,12 +68,7 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   const written = await readAccounts(dataPath(dataDir, "checkpoints"));
   const others = sinkNames(config).filter((name) => name !== sink);
   if (others.length > 0) printNote(`Auditing sink ${sink}. Use --sink for the others: ${others.join(", ")}`);
-  const mounts = new MountTable({ allowsNetwork: config.networkMounts });
-  const { entries, unshipped } = await searchLogFolders(config, sink, written.checkpoints.files);
-  const globs = new Map(entries.map(({ path, rotated }) => [path, rotated]));
-  const match = rotatedMatcher({ mounts, signal: NEVER });
-  const rotatedFoldersOf = async (one: Checkpoint) => (await match(globs.get(one.entry), one.path)).folders;
-  const located = await locateFiles(written.checkpoints.files, new DirectoryCache(mounts), rotatedFoldersOf);
+  const { located, unshipped } = await searchLogFolders(config, sink, written.checkpoints.files);
   const locations = withBuffered(located, dataPath(dataDir, "diskBuffer"));
   const accounts = audit(written, { locations, hasAgent });
   const result = { ...accounts, problems: [...accounts.problems, ...unshipped] };
@@ -95,16 +90,25 @@ async function run(flags: AuditFlags, command: Command): Promise<void> {
   throw new MultilineError("EAUDIT", ["Audit failed:", ...shown]);
 }
 
-/** Returns the agent's file entries, and a message for each rotated file that no agent has shipped or will ship. */
+/** Returns where each stream is, and a message for each rotated file that no agent has shipped or will ship. */
 async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: readonly Checkpoint[]) {
-  let entries: readonly FileEntry[] = [];
+  const mounts = new MountTable({ allowsNetwork: config.networkMounts });
+  const locate = (entries: readonly FileEntry[]) => {
+    const globs = new Map(entries.map(({ path, rotated }) => [path, rotated]));
+    const match = rotatedMatcher({ mounts, signal: NEVER });
+    const rotatedFoldersOf = async (one: Checkpoint) => (await match(globs.get(one.entry), one.path)).folders;
+    return locateFiles(checkpoints, new DirectoryCache(mounts), rotatedFoldersOf);
+  };
+  let located: ReadonlyMap<Checkpoint, FileLocation> | undefined;
   const unshipped: string[] = [];
   try {
     await using agent = await readAgent(config, sink);
-    if (agent === undefined) return { entries, unshipped };
-    entries = agent.entries.filter(isFileEntry);
+    if (agent === undefined) return { located: await locate([]), unshipped };
+    const entries = agent.entries.filter(isFileEntry);
+    located = await locate(entries);
     const byEntry = Map.groupBy(checkpoints, ({ entry }) => entry);
     for (const entry of entries.filter(readsHostFiles)) {
+      located = await withCopies(located, new SourceContext(entry, agent.deps), { signal: NEVER });
       const { steps, unclear, missed } = await inspect(entry, agent.deps);
       warnOfBlockedLogs(steps, agent.deps);
       unshipped.push(...messagesOf(unclear.map(ambiguousProblem)));
@@ -122,7 +126,7 @@ async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: 
     if (errorCode(error) === undefined) throw error;
     printNote(`warning: cannot search the log directories for missed files: ${errorMessage(error)}`);
   }
-  return { entries, unshipped };
+  return { located: located ?? (await locate([])), unshipped };
 }
 
 /** No row shows that `allow` blocks a file. Its lines are still on disk, so the audit doesn't fail. */

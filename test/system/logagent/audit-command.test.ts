@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execSync } from "node:child_process";
 import {
   appendFileSync,
   readFileSync,
@@ -147,6 +148,36 @@ suite("logagent audit", () => {
       /a\.log \(\w+\): 4 pending bytes cannot be shipped: no agent is running, and the file is missing;/,
     );
   });
+
+  for (const [state, sink, acked] of [
+    ["shipped", { type: "file", path: temporaryFolder("out") }, 4],
+    ["pending", { type: "kafka", brokers: ["127.0.0.1:1"] }, 0],
+  ] as const)
+    test(`passes if a log with ${state} lines was rotated while the agent was stopped, and a copy has them`, async () => {
+      await using store = await startLogstore();
+      await using agent = await startAgent({
+        endpoint: store.endpoint,
+        sink,
+        more: { shutdown: { drainMs: 0 } },
+      });
+      await using client = openClient(store.endpoint);
+      const run = (command: string) => execSync(command, { cwd: agent.logs });
+      run("echo one > a.log.2; touch -d yesterday a.log.2; echo one > a.log");
+      await putConfig(client, agent, [{ path: path.join(agent.logs, "a.log"), topic: "t" }]);
+      await eventually(async () => {
+        const { totals } = await printed(agent);
+        assert.deepEqual([totals.seen, totals.acked], [4, acked]);
+      });
+      await agent.running().stop();
+      const codeAfter = async (command: string) => {
+        run(command);
+        return (await audit(agent)).code;
+      };
+      const rotate = state === "shipped" ? "cp a.log a.log.1; : > a.log" : "mv a.log a.log.1; : > a.log";
+      assert.equal(await codeAfter(rotate), 0);
+      assert.equal(await codeAfter("gzip a.log.1"), 0);
+      assert.equal(await codeAfter("echo other | gzip > a.log.1.gz"), 1);
+    });
 
   test("warns of unshipped lines that a symlink or a rotation has put outside allow", async () => {
     await using store = await startLogstore();
