@@ -61,6 +61,19 @@ export function mayMatchBelow({ segments }: Glob, path: string): boolean {
   return true;
 }
 
+/** The glob with `folder` in place of its first components. Undefined unless these match it without `**`, and more follow. */
+export function patternIn({ segments }: Glob, folder: string): string | undefined {
+  const names = folder.split("/").slice(1);
+  const isNamed = (name: string, at: number) => {
+    const segment = segments[at];
+    return segment !== undefined && segment.kind !== "any-depth" && matchName(segment, name);
+  };
+  if (names.length >= segments.length || !names.every(isNamed)) return undefined;
+  const textOf = (one: Segment) =>
+    one.kind === "literal" ? one.name : one.kind === "wild" ? one.text : "**";
+  return [folder, ...segments.slice(names.length).map(textOf)].join("/");
+}
+
 export class GlobError extends CodedError<"EGLOB"> {
   /** The reason without the pattern, for messages that already name it. */
   readonly why: string;

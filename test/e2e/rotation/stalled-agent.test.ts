@@ -208,6 +208,35 @@ suite("a possible loss names a new file that", () => {
     });
 });
 
+suite("a directory that comes and goes unseen", () => {
+  const job = (folder: string) =>
+    `mkdir -p ${folder}; echo 1 > ${folder}/a.log; rm -r ${folder.split("/")[0]}`;
+  for (const [path, command, name] of [
+    ["*/*.log", job("j"), "*.log"],
+    ["*/*/a.log", job("j/k"), "a.log"],
+    ["*/a.log", `rm -r d; ${job("d")}; mkdir d`, "a.log"],
+  ] as const)
+    test(`is a possible loss of ${path}`, async (t) => {
+      const agent = await start(t, { entries: [{ path }], before: "mkdir d" });
+      await agent.run(command);
+      assert.deepEqual(agent.losses(), [`${name} unknown: gone before it was opened`]);
+    });
+
+  for (const [name, path, commands] of [
+    ["only ** matches it", "**/*.log", ["mkdir j; rmdir j"]],
+    ["the glob doesn't match it", "job-*/*.log", ["mkdir j; rmdir j"]],
+    ["it is excluded", "*/*.log", ["mkdir cache; rmdir cache"]],
+    ["it has a temporary name", "*/*.log", ["mkdir j.lock; rmdir j.lock; rmdir $(mktemp -d -p .)"]],
+    ["it is renamed", "*/*.log", ["mkdir j; echo 1 > j/a.log; mv j k"]],
+    ["a scan has entered it", "*/*.log", ["mkdir j; echo 1 > j/a.log", "rm -r j"]],
+  ] as const)
+    test(`is no loss if ${name}`, async (t) => {
+      const agent = await start(t, { entries: [{ path, excludePaths: ["/**/cache/**"] }] });
+      for (const command of commands) await agent.run(command);
+      assert.deepEqual(agent.losses(), []);
+    });
+});
+
 suite("there is no loss record after", () => {
   const logrotate = (options: string, times = 3) =>
     `printf '%s\\n' "$PWD/a.log {" 'rotate 9' ${options} '}' > ../conf; chmod 644 ../conf; for i in $(seq ${times}); do echo line $i >> a.log; sleep 0.03; LD_LIBRARY_PATH=${libraries.join(":")} ${program} -f -s ../state ../conf; done`;
@@ -240,6 +269,18 @@ suite("there is no loss record after", () => {
         assert.deepEqual(agent.losses(), []);
       });
   }
+
+  for (const [path, option] of [
+    ["*.log", "'extension .log'"],
+    ["**", "'olddir old'"],
+    ["**", "'olddir old' dateext"],
+  ] as const)
+    for (const before of ["echo 0 > a.log", ":"])
+      test(`the compression of a copy that ${path} matches, with ${option}, after \`${before}\``, async (t) => {
+        const agent = await start(t, { entries: [{ path }], before: `mkdir old; ${before}` });
+        await agent.run(logrotate(`copytruncate compress ${option}`, 1), { polls: 20 });
+        assert.deepEqual([agent.lines().at(-1), agent.losses()], ["line 1", []]);
+      });
 
   test("the end of a FIFO, a dangling symlink or an ignored file that a scan has seen", async (t) => {
     const agent = await start(t, { entries: [{ path: "*.log", ignoreOlderThanSeconds: 60 }] });

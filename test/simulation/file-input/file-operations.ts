@@ -144,6 +144,7 @@ export class FileOperations {
         break;
       case "delete":
         this.#delete(path, op);
+        if (op.withFolder === true) world.removeFolder(dirname(path));
         break;
       case "link":
       case "rename": {

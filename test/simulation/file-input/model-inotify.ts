@@ -81,6 +81,7 @@ export class ModelInotify implements Inotify {
         this.#push({ kind: "name", watch, change, name: basename(path), isFolder, cookie })
       );
     });
+    if (isFolder && from !== undefined) this.#end(from);
     if (inode === undefined) return;
     if (to !== undefined)
       this.#revealed.named(inode, { by: this, isRename, isQueued: !queued.includes(false) });

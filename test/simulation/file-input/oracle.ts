@@ -1,5 +1,6 @@
 // The invariants of the file input: the promises of docs/guides/delivery.md, logagent/inputs/file/rotation/README.md and docs/guides/consume.md.
 // What the agent owes follows from the History. What it did is known only from its outputs, which arrive in the methods below.
+import { matchesGlob } from "node:path";
 import type { LossRecord } from "../../../logagent/state/losses/loss.ts";
 import { Violation } from "../../support/simulation/violation.ts";
 import { ByteSet } from "./byte-set.ts";
@@ -369,7 +370,10 @@ export class Oracle {
   /** Call when the agent is idle. */
   checkLosses(): void {
     for (const loss of this.losses.slice(this.#checkedLosses)) {
-      const ofPath = this.#contents.filter(({ inode }) => inode.pastPaths.has(loss.path));
+      // The record of a missed directory has the pattern of its logs.
+      const ofPath = this.#contents.filter(({ inode }) =>
+        inode.pastPaths.values().some((path) => path === loss.path || matchesGlob(path, loss.path)),
+      );
       const detail = () => `${loss.file}:${loss.from}-${loss.to} (${loss.reason}) with ${ofPath}`;
       if (loss.to === "unknown")
         this.#check(

@@ -145,7 +145,8 @@ export type FileOperation =
   | Op<"copytruncate", AtLog & { gap: boolean; ofTarget: boolean; repeat: boolean }>
   /** `keep` is the share of the bytes that remain. `refill` then appends lines up to that multiple of the old size. `repeat` is `job > a.log`. */
   | Op<"truncate", AtLog & { keep: number; refill: number; repeat: boolean }>
-  | Op<"delete", AtLog & { staysOpen: boolean }>
+  /** `withFolder` also removes its directory, which must have no other file. No seed sets it. */
+  | Op<"delete", AtLog & { staysOpen: boolean; withFolder: boolean }>
   | Op<"delete rotated", AtRotated>
   | Op<"delete archives">
   /** A provider puts `NAME.gz` into the directory, with an old mtime. With `isPartial`, its second half follows at `write back`. */

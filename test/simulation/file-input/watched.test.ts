@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { supportedScenarioOf, watchedScenarioOf } from "./plan.ts";
-import { ackAll, append, assertHolds, poll, rotate, stop } from "./scenario-test.ts";
+import { ackAll, append, assertHolds, copytruncate, poll, rotate, shipped, stop } from "./scenario-test.ts";
 import { simulate } from "./simulation.ts";
 
 test("a seed replays", async () => {
@@ -385,3 +385,32 @@ test("a new log that the scan has found is not postponed for its rotation", () =
     ],
     inotify: { wakes: "after the poll" },
   }));
+
+for (const [name, between, losses] of [
+  ["is a possible loss if no scan has entered it", [], 1],
+  ["is no loss after a scan", [poll], 0],
+] as const)
+  test(`a job's directory that is deleted ${name}`, async () => {
+    const log = "job/out.log";
+    const ops = [
+      poll,
+      { ...append, log },
+      ...between,
+      { op: "delete", log, withFolder: true },
+      poll,
+    ] as const;
+    const outcome = await simulate({ glob: "*/*.log", inotify: {}, barriers: "urgent", ops });
+    assert.deepEqual([outcome.violation, outcome.losses], [undefined, losses]);
+  });
+
+test("a copy that the glob matches is no loss if it is compressed at once", () =>
+  assertHolds(
+    {
+      glob: "**",
+      naming: "subfolder",
+      inotify: {},
+      barriers: "periodic",
+      ops: [...shipped, poll, append, copytruncate, { op: "compress" }, append, poll],
+    },
+    { isLossless: true },
+  ));

@@ -280,6 +280,13 @@ export class World {
     this.forgetGone();
   }
 
+  removeFolder(folder: string): void {
+    real.rmdirSync(folder);
+    this.#folderChanges.delete(folder);
+    this.#notify({ from: folder, isFolder: true });
+    this.#namesChanged(folder);
+  }
+
   /** Creates or replaces a symlink atomically. */
   switchLink(path: string, target: string): void {
     real.symlinkSync(target, `${path}.new`);

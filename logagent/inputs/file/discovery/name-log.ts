@@ -46,7 +46,8 @@ export interface TrackedFile {
   state: Whereabouts;
   /** How it got to `logPath`. `earlier`: before the last scan, so it has a checkpoint unless the entry skips it. */
   arrival: "created" | "renamed" | "earlier";
-  hasArchive: boolean;
+  /** The path of the archive that appeared while the file existed. */
+  archive?: string | undefined;
   /** The numbers of its first and last event. */
   readonly firstEvent: number;
   lastEvent: number;
@@ -213,7 +214,7 @@ export class NameLog {
     }
     if (!this.#isLog(path)) return undefined;
     const numbers = { firstEvent: this.events, lastEvent: this.events };
-    const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
+    const file: TrackedFile = { logPath: path, path, state: "named", arrival, ...numbers };
     this.#files.add(file);
     this.#byPath.set(path, file);
     return file;
@@ -224,7 +225,7 @@ export class NameLog {
     const sources = arrival === "created" ? unambiguousActivePaths(archive) : [uncompressedPath(archive)];
     const [original] = sources.flatMap((path) => this.#byPath.get(path) ?? []);
     if (original === undefined) return;
-    original.hasArchive = true;
+    original.archive = archive;
     this.#byArchiveSource.set(uncompressedPath(archive), original);
   }
 
@@ -233,7 +234,7 @@ export class NameLog {
     const file = this.#byArchiveSource.get(path);
     this.#byArchiveSource.delete(path);
     if (file === undefined || file.path === path) return;
-    file.hasArchive = false;
+    file.archive = undefined;
     if (file.state === "archived" && file.path === file.logPath) file.state = "deleted";
   }
 
@@ -246,7 +247,7 @@ export class NameLog {
     if (path === `${file.logPath}~`) this.remove(file);
     else if (file.state === "unsure") file.state = "moved";
     // A rotated file may be compressed into a directory that is not watched.
-    else file.state = file.hasArchive || path !== file.logPath ? "archived" : "deleted";
+    else file.state = file.archive !== undefined || path !== file.logPath ? "archived" : "deleted";
   }
 }
 

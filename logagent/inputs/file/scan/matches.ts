@@ -2,7 +2,7 @@ import { basename, dirname, join, resolve } from "node:path";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { memoize } from "../../../../base/memoize.ts";
-import { compileGlob, type Glob, matchesAny } from "../../../../base/patterns/glob.ts";
+import { compileGlob, type Glob, matchesAny, patternIn } from "../../../../base/patterns/glob.ts";
 import { type ExcludedPaths, excludedPaths } from "../../../../conf/collect/excluded-paths.ts";
 import { type Problem, problem } from "../../../../conf/diagnostics/problems.ts";
 import { fileAt, findFiles, literalNameProblem, type WalkOptions } from "../../../files/glob-walk.ts";
@@ -66,6 +66,12 @@ export class GlobMatcher {
     const isExcluded = isFolder ? this.#excluded?.hasAllIn(path) : this.#excluded?.has(path);
     if (isExcluded === true) return false;
     return this.#hasWildFolders || this.matches(path);
+  }
+
+  /** The pattern of a directory's logs. Undefined if only `**` matches the directory, as it does any temporary one. */
+  logsIn(folder: string): string | undefined {
+    if (this.#excluded?.hasAllIn(folder) === true) return undefined;
+    return this.#globs.flatMap((glob) => patternIn(glob, folder) ?? [])[0];
   }
 
   matches(path: string): boolean {

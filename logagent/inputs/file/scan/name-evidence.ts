@@ -7,6 +7,8 @@
 //   closed, and outside `allow`               a loss record for its backlog
 //   moved out of sight, or maybe compressed   a possible loss, unless the search finds a new rotated file of its log
 //   deleted                                   a possible loss
+//
+// A directory of the glob that is deleted before a scan has entered it is a possible loss too.
 
 import { type BigIntStats, lstatSync } from "node:fs";
 import { basename, dirname } from "node:path";
@@ -16,6 +18,7 @@ import {
   isCompressedName,
   unambiguousActiveNames,
   unambiguousActivePaths,
+  uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { isText } from "../../../files/formats.ts";
@@ -27,12 +30,15 @@ import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
 import type { NameLog, TrackedFile } from "../discovery/name-log.ts";
+import { NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
+import type { GlobMatcher } from "./matches.ts";
 import { MissedContainers } from "./missed-containers.ts";
+import { hasStream } from "./skipped-archives.ts";
 
 /** An entry gets at most one loss record in this time for the files that inotify has reported. */
 const LOSS_EVERY_MS = 60_000;
@@ -42,6 +48,7 @@ const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctim
 type FoundFile = Pick<Candidate, "path" | "logPath" | "stats">;
 
 export class NameEvidence {
+  readonly newFolders: NewFolders;
   readonly #streams: Streams;
   readonly #context: SourceContext;
   readonly #log: NameLog;
@@ -54,7 +61,8 @@ export class NameEvidence {
   /** Monotonic. */
   #nextLossMs = Number.NEGATIVE_INFINITY;
 
-  constructor(streams: Streams) {
+  constructor(streams: Streams, pattern: GlobMatcher) {
+    this.newFolders = new NewFolders((folder) => pattern.logsIn(folder));
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
@@ -71,6 +79,7 @@ export class NameEvidence {
   beforeScan(): void {
     this.#drain();
     this.#scannedEvents = this.#log.events;
+    this.newFolders.beforeScan();
     for (const file of [...this.#log.files]) {
       if (!needsSearch(file)) continue;
       this.#context.timing.nextSearchMs = 0;
@@ -84,6 +93,7 @@ export class NameEvidence {
     for (const path of this.#containers.take({ mayWait: true })) this.#recordLoss(path);
     if (this.#containers.isWaiting) this.#context.timing.searchSoon();
     this.#drain();
+    for (const path of this.newFolders.takeMissed(folders)) this.#report(path);
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
     // A file that was rotated during this scan must be shipped before its successor. If the scan has missed it, the path is postponed.
@@ -132,6 +142,7 @@ export class NameEvidence {
   /** Call this after the task's last scan. No later task knows of the files that are left. */
   afterStop(): void {
     for (const path of this.#containers.take({ mayWait: false })) this.#recordLoss(path);
+    for (const path of this.newFolders.takeMissed([])) this.#report(path);
     this.#reportMissed(
       ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
     );
@@ -201,7 +212,7 @@ export class NameEvidence {
     const head = context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined));
     const fingerprint = head ?? NO_BYTES;
     // Only a hash links a file to its archive once `shred` has overwritten it.
-    const needsHash = stats.birthtimeNs === 0n || file.hasArchive;
+    const needsHash = stats.birthtimeNs === 0n || file.archive !== undefined;
     if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
     const newOwner = this.#newOwnerOf(logPath);
     // That entry's scan finds a file that is still at its path.
@@ -249,25 +260,37 @@ export class NameEvidence {
   }
 
   #reportMissed(isMissed: (file: TrackedFile) => boolean): void {
-    const { entry, deps, metadata } = this.#context;
+    const { deps, metadata } = this.#context;
     const gone = [...this.#log.files].filter(isMissed);
     for (const file of gone) this.#log.remove(file);
     // The search looks for the earlier targets of a symlink.
     const owed = gone
-      .filter((file) => file.arrival !== "earlier" && this.#isOwed(file))
+      .filter((file) => file.arrival !== "earlier" && this.#isOwed(file) && !this.#isInKnownArchive(file))
       .filter(({ logPath }) => metadata?.lookUp(logPath, true) !== "excluded")
       .filter(({ logPath }) => deps.scans.mounts.linkTarget(logPath) === undefined);
     for (const { logPath: path, firstEvent } of owed) {
       this.#streams.noteMissedFile(path, firstEvent);
       this.#containers.noteReported(path);
-      const topic = topicOfFile(entry, path);
-      const cause = `possible loss (${describeLossReason(REASON)})`;
-      // Without a loss record, the watermark still needs a gap. Each file gets its own, which a hand-over may close.
-      const file = `unopened ${deps.clock.wallMs()} ${this.#missedFiles++}`;
-      if (deps.clock.monotonicMs() < this.#nextLossMs)
-        deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic, path, file, cause });
-      else this.#recordLoss(path);
+      this.#report(path);
     }
+  }
+
+  #report(path: string): void {
+    const { entry, deps } = this.#context;
+    const topic = topicOfFile(entry, path);
+    const cause = `possible loss (${describeLossReason(REASON)})`;
+    // Without a loss record, the watermark still needs a gap. Each file gets its own, which a hand-over may close.
+    const file = `unopened ${deps.clock.wallMs()} ${this.#missedFiles++}`;
+    if (deps.clock.monotonicMs() < this.#nextLossMs)
+      deps.onMissing?.({ fate: "possibly-lost", entry: entry.path, topic, path, file, cause });
+    else this.#recordLoss(path);
+  }
+
+  /** Whether the search has accounted for a deleted file's own archive. That may be under another log, as for logrotate's copy. */
+  #isInKnownArchive({ state, path, archive }: TrackedFile): boolean {
+    if (state !== "archived" || archive === undefined || uncompressedPath(archive) !== path) return false;
+    const stats = this.#statOf(archive);
+    return stats !== undefined && hasStream({ path: archive, stats }, this.#context);
   }
 
   /** A loss record needs a stream, so the file gets one that ends at once. */

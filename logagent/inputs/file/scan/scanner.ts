@@ -49,7 +49,7 @@ export class Scanner {
     this.#context = streams.context;
     this.#streams = streams;
     this.planner = new ScanPlanner(streams);
-    this.evidence = new NameEvidence(streams);
+    this.evidence = new NameEvidence(streams, this.planner.pattern);
   }
 
   /** Files were renamed during the last scan, so the next one should follow soon. */

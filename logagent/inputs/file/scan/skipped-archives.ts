@@ -107,7 +107,7 @@ function mayBeRotated({ path, stats }: NamedFile, { deps }: SourceContext): bool
 }
 
 /** Whether a checkpoint accounts for the archive's lines. */
-function hasStream({ stats }: NamedFile, { entry, deps }: SourceContext): boolean {
+export function hasStream({ stats }: NamedFile, { entry, deps }: SourceContext): boolean {
   const key = stableKeyOf(stats);
   if (deps.registry.checkpointsOf(stats).some(({ isCompressed }) => isCompressed === true)) return true;
   return Iterator.from(deps.checkpoints.ofEntry(entry.path)).some(({ archiveKey }) => archiveKey === key);
