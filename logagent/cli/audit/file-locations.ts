@@ -1,12 +1,13 @@
-import { statSync } from "node:fs";
+import { closeSync, statSync } from "node:fs";
 import type { Abortable } from "../../../base/async/abort.ts";
-import { errorCode } from "../../../base/errors.ts";
 import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import { digestOfArchive, digestOfFile } from "../../files/digest.ts";
 import type { Folders } from "../../files/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../files/locate.ts";
+import { openAgain } from "../../files/open.ts";
 import { hasMtimeOf, msOf } from "../../files/times.ts";
-import { listCandidates, startsLike } from "../../history/stored-files.ts";
-import { BufferFolder, type SourceContext } from "../../inputs/file/public.ts";
+import { type Candidate, listCandidates } from "../../history/stored-files.ts";
+import { BufferFolder, continues, type SourceContext } from "../../inputs/file/public.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 
 /** Where a checkpoint's content is now. A plain file has its size. */
@@ -50,7 +51,7 @@ export function withBuffered(
 
 /**
  * Adds the copies and archives that a rotation has made since the agent's last checkpoint, for the streams whose own file is gone
- * or truncated. It compares only their first bytes and times, because the audit must not write a decompressed file.
+ * or truncated.
  */
 export async function withCopies(
   locations: ReadonlyMap<Checkpoint, FileLocation>,
@@ -67,20 +68,37 @@ export async function withCopies(
   const found = new Map(locations);
   for (const copy of await listCandidates(context, (path) => byPath.has(path), options)) {
     const { path, stats } = copy;
-    for (const checkpoint of copy.role === "live" ? [] : (byPath.get(copy.logPath) ?? [])) {
-      const isRecent = msOf(stats.mtimeNs) >= (checkpoint.writtenAtMs ?? 0) || hasMtimeOf(stats, checkpoint);
-      if (!isRecent || !(await startsLike(copy, [checkpoint], options).catch(asNoMatch))) continue;
-      const size = Number(stats.size);
-      found.set(checkpoint, isCompressedName(path) ? { kind: "archive" } : { kind: "file", path, size });
-    }
+    // An older file of the log may have the same lines.
+    const earlier = (byPath.get(copy.logPath) ?? []).filter(
+      (one) => msOf(stats.mtimeNs) >= (one.writtenAtMs ?? 0) || hasMtimeOf(stats, one),
+    );
+    if (copy.role === "live" || earlier.length === 0) continue;
+    const size = Number(stats.size);
+    for (const one of await streamsIn(copy, earlier, options))
+      found.set(one, isCompressedName(path) ? { kind: "archive" } : { kind: "file", path, size });
   }
   return found;
 }
 
-/** A damaged or unreadable file is no copy that an agent could ship. */
-function asNoMatch(error: unknown): false {
-  if (errorCode(error) === undefined) throw error;
-  return false;
+/** The streams of which a file or an archive has all seen bytes. */
+async function streamsIn(
+  file: Candidate,
+  checkpoints: readonly Checkpoint[],
+  options: Abortable,
+): Promise<readonly Checkpoint[]> {
+  const opened = openAgain(file, file.context.openLimits);
+  if (opened.kind !== "open") return [];
+  const { fd, stats } = opened;
+  try {
+    const digest = isCompressedName(file.path)
+      ? await digestOfArchive(fd, checkpoints, options)
+      : digestOfFile(fd, Number(stats.size));
+    return digest === undefined
+      ? []
+      : checkpoints.filter((one) => digest.size >= one.seen && continues(one, digest));
+  } finally {
+    closeSync(fd);
+  }
 }
 
 /** The file may have moved since its folder was listed. */

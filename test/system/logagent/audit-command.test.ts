@@ -150,7 +150,7 @@ suite("logagent audit", () => {
   });
 
   for (const [state, sink, acked] of [
-    ["shipped", { type: "file", path: temporaryFolder("out") }, 4],
+    ["shipped", { type: "file", path: temporaryFolder("out") }, 3893],
     ["pending", { type: "kafka", brokers: ["127.0.0.1:1"] }, 0],
   ] as const)
     test(`passes if a log with ${state} lines was rotated while the agent was stopped, and a copy has them`, async () => {
@@ -162,11 +162,11 @@ suite("logagent audit", () => {
       });
       await using client = openClient(store.endpoint);
       const run = (command: string) => execSync(command, { cwd: agent.logs });
-      run("echo one > a.log.2; touch -d yesterday a.log.2; echo one > a.log");
+      run("seq 1000 > a.log.2; touch -d yesterday a.log.2; seq 1000 > a.log");
       await putConfig(client, agent, [{ path: path.join(agent.logs, "a.log"), topic: "t" }]);
       await eventually(async () => {
         const { totals } = await printed(agent);
-        assert.deepEqual([totals.seen, totals.acked], [4, acked]);
+        assert.deepEqual([totals.seen, totals.acked], [3893, acked]);
       });
       await agent.running().stop();
       const codeAfter = async (command: string) => {
@@ -176,7 +176,12 @@ suite("logagent audit", () => {
       const rotate = state === "shipped" ? "cp a.log a.log.1; : > a.log" : "mv a.log a.log.1; : > a.log";
       assert.equal(await codeAfter(rotate), 0);
       assert.equal(await codeAfter("gzip a.log.1"), 0);
-      assert.equal(await codeAfter("echo other | gzip > a.log.1.gz"), 1);
+      for (const archive of [
+        "seq 999 | gzip",
+        "(seq 900; seq 5000 6000) | gzip",
+        "seq 1000 | gzip | head -c 1500",
+      ])
+        assert.equal(await codeAfter(`${archive} > a.log.1.gz`), 1, archive);
     });
 
   test("warns of unshipped lines that a symlink or a rotation has put outside allow", async () => {
