@@ -1,14 +1,17 @@
 // Real programs and the real inotify. The agent is stalled while a command runs.
 import assert from "node:assert/strict";
 import { execSync } from "node:child_process";
-import { basename } from "node:path";
+import { randomUUID } from "node:crypto";
+import { basename, relative } from "node:path";
 import { suite, type TestContext, test } from "node:test";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { compileAllowList } from "../../../logagent/files/open.ts";
 import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discovery/name-log.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
+import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sources.ts";
 import { ScanPlanner } from "../../../logagent/inputs/file/scan/planner.ts";
+import type { TailDeps } from "../../../logagent/inputs/file/task/context.ts";
 import type { StopGoal } from "../../../logagent/inputs/stop-goal.ts";
 import { ensureLogrotate } from "../../support/deps/programs.js";
 import { SourceFixture } from "../../support/source-fixture.ts";
@@ -33,7 +36,12 @@ async function start(
   const scheduler = { watcher, add: ignore, remove: ignore, requestTick: ignore };
   // Files have the kernel's times.
   t.mock.method(fixture.clock, "wallMs", Date.now);
-  const deps = { ...fixture.deps, stopGoal, allow: compileAllowList([fixture.path(allow)]) };
+  const deps: TailDeps = {
+    ...fixture.deps,
+    stopGoal,
+    openMetadata: (context) => openMetadataSource(context, undefined),
+    allow: compileAllowList([fixture.path(allow)]),
+  };
   const startTasks = () =>
     entries.map(
       (one) => new TailTask(fixture.entry({ ...one, path: fixture.path(one.path) }), deps, scheduler),
@@ -81,6 +89,7 @@ async function start(
     lines: () => fixture.sink.lines(),
     losses: () =>
       fixture.checkpoints.newestLosses.map(({ path, to, reason }) => `${basename(path)} ${to}: ${reason}`),
+    lostPaths: () => fixture.checkpoints.newestLosses.map(({ path }) => relative(fixture.path(""), path)),
     warnings: () => fixture.logged.filter(({ level }) => level >= 40),
   };
 }
@@ -209,32 +218,87 @@ suite("a possible loss names a new file that", () => {
 });
 
 suite("a directory that comes and goes unseen", () => {
-  const job = (folder: string) =>
-    `mkdir -p ${folder}; echo 1 > ${folder}/a.log; rm -r ${folder.split("/")[0]}`;
-  for (const [path, command, name] of [
-    ["*/*.log", job("j"), "*.log"],
-    ["*/*/a.log", job("j/k"), "a.log"],
-    ["*/a.log", `rm -r d; ${job("d")}; mkdir d`, "a.log"],
+  const job = (folder: string) => `mkdir -p ${folder}; echo 1 > ${folder}/a.log`;
+  for (const [path, command, pattern] of [
+    ["*/*.log", `${job("j")}; rm -r j`, "j/*.log"],
+    ["*/*/a.log", `${job("j/k")}; rm -r j`, "j/*/a.log"],
+    ["*/a.log", `rm -r d; ${job("d")}; rm -r d; mkdir d`, "d/a.log"],
+    ["j?/a.log", `${job("j1")}; mv j1 j2; rm -r j2`, "j2/a.log"],
+    ["j*/a.log", `${job("j1")}; mv j1 done`, "j1/a.log"],
   ] as const)
     test(`is a possible loss of ${path}`, async (t) => {
       const agent = await start(t, { entries: [{ path }], before: "mkdir d" });
       await agent.run(command);
-      assert.deepEqual(agent.losses(), [`${name} unknown: gone before it was opened`]);
+      assert.deepEqual(agent.lostPaths(), [pattern]);
     });
+
+  test("is reported only by the entry that would ship its logs", async (t) => {
+    const agent = await start(t, { entries: [{ path: "j*/a.log" }, { path: "*/a.log", topic: "u" }] });
+    await agent.run(`${job("j")}; rm -r j`);
+    assert.deepEqual(agent.lostPaths(), ["j/a.log"]);
+  });
+
+  test("is reported only for a selected pod", async (t) => {
+    const kubernetes = { namespaces: ["shop"], annotations: [], hints: false, timeoutMs: 1_000 };
+    const entries = [{ path: "var/log/pods/*/*/*.log", kubernetes }];
+    const agent = await start(t, { entries, before: "mkdir -p var/log/pods" });
+    const [other, shop] = ["other", "shop"].map((one) => `var/log/pods/${one}_p_${randomUUID()}`);
+    await agent.run(`mkdir ${other} ${shop}; rmdir ${other} ${shop}`);
+    assert.deepEqual(agent.lostPaths(), [`${shop}/*/*.log`]);
+  });
 
   for (const [name, path, commands] of [
     ["only ** matches it", "**/*.log", ["mkdir j; rmdir j"]],
     ["the glob doesn't match it", "job-*/*.log", ["mkdir j; rmdir j"]],
-    ["it is excluded", "*/*.log", ["mkdir cache; rmdir cache"]],
+    ["it or its logs are excluded", "*/*.log", ["mkdir cache spool; rmdir cache spool"]],
     ["it has a temporary name", "*/*.log", ["mkdir j.lock; rmdir j.lock; rmdir $(mktemp -d -p .)"]],
-    ["it is renamed", "*/*.log", ["mkdir j; echo 1 > j/a.log; mv j k"]],
-    ["a scan has entered it", "*/*.log", ["mkdir j; echo 1 > j/a.log", "rm -r j"]],
+    ["it is renamed", "*/*.log", [`${job("j")}; mv j k`]],
+    ["a scan has entered it", "*/*.log", [job("j"), "rm -r j"]],
+    ["a scan has entered it under another name", "*/*.log", [job("j"), "mv j k; rm -r k"]],
   ] as const)
     test(`is no loss if ${name}`, async (t) => {
-      const agent = await start(t, { entries: [{ path, excludePaths: ["/**/cache/**"] }] });
+      const agent = await start(t, {
+        entries: [{ path, excludePaths: ["/**/cache/**", "/**/spool/*.log"] }],
+      });
       for (const command of commands) await agent.run(command);
       assert.deepEqual(agent.losses(), []);
     });
+});
+
+suite("the rest of a secret is masked after a missed file", () => {
+  const entries = [
+    { path: "*.log", container: "cri" as const, redact: [{ pattern: "token=\\w+", replacement: "***" }] },
+  ];
+  const row = (text: string) => `echo 2027-01-01T00:00:00Z stdout ${text} >> 0.log`;
+  const rotate = (to: number) => `mv 0.log 0.log.20270101-00000${to}`;
+  const missed = [row("P token=abc"), "rm 0.log"];
+  const rest = [row("F SECRET"), row("F last")];
+  const cases = {
+    "that follows an empty one": [[rotate(1), ": > 0.log"], [rotate(2), ...missed], rest],
+    "between a compressed and an empty one": [
+      [rotate(1), row("F second"), rotate(2), ...missed, ": > 0.log", "gzip *2"],
+      [rotate(3), ...rest],
+    ],
+  };
+  for (const [name, rounds] of Object.entries(cases))
+    test(name, async (t) => {
+      const agent = await start(t, { entries, before: row("F first") });
+      for (const round of rounds) await agent.run(round.join("; sleep 0.03; "), { polls: 20 });
+      assert.deepEqual(agent.lines().slice(-2), ["***", "last"]);
+    });
+});
+
+test("a known archive does not stand for a file whose name it is given", async (t) => {
+  const agent = await start(t, { before: "echo 0 > a.log" });
+  await agent.run("mv a.log a.log.1; gzip a.log.1; : > a.log", { polls: 20 });
+  await agent.run("echo 1 > b.log; mv a.log.1.gz b.log.gz; rm b.log", { polls: 20 });
+  assert.deepEqual(agent.lostPaths(), ["b.log"]);
+});
+
+test("an archive does not stand for an earlier file whose archive it has replaced", async (t) => {
+  const agent = await start(t);
+  await agent.run("echo 1 > a.log; gzip a.log; sleep 0.03; echo 2 > a.log; gzip -f a.log", { polls: 20 });
+  assert.deepEqual([agent.lines(), agent.lostPaths()], [["2"], ["a.log"]]);
 });
 
 suite("there is no loss record after", () => {

@@ -371,9 +371,9 @@ export class Oracle {
   checkLosses(): void {
     for (const loss of this.losses.slice(this.#checkedLosses)) {
       // The record of a missed directory has the pattern of its logs.
-      const ofPath = this.#contents.filter(({ inode }) =>
-        inode.pastPaths.values().some((path) => path === loss.path || matchesGlob(path, loss.path)),
-      );
+      const isAbout = (path: string) =>
+        loss.path.includes("*") ? matchesGlob(path, loss.path) : path === loss.path;
+      const ofPath = this.#contents.filter(({ inode }) => inode.pastPaths.values().some(isAbout));
       const detail = () => `${loss.file}:${loss.from}-${loss.to} (${loss.reason}) with ${ofPath}`;
       if (loss.to === "unknown")
         this.#check(

@@ -46,8 +46,9 @@ export interface TrackedFile {
   state: Whereabouts;
   /** How it got to `logPath`. `earlier`: before the last scan, so it has a checkpoint unless the entry skips it. */
   arrival: "created" | "renamed" | "earlier";
-  /** The path of the archive that appeared while the file existed. */
-  archive?: string | undefined;
+  hasArchive: boolean;
+  /** The archive that was created under its name plus an extension, while that is still at this path. */
+  ownArchive?: string | undefined;
   /** The numbers of its first and last event. */
   readonly firstEvent: number;
   lastEvent: number;
@@ -61,6 +62,7 @@ export class NameLog {
   readonly #byPath = new Map<string, TrackedFile>();
   /** The files that have an archive, by its path without the extension. */
   readonly #byArchiveSource = new Map<string, TrackedFile>();
+  readonly #byOwnArchive = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
   /** The cookie of the last rename of a temporary file. */
@@ -133,13 +135,16 @@ export class NameLog {
 
   /** Forgets the renames and the archives of removed files. */
   prune(): void {
-    for (const [path, file] of this.#byArchiveSource)
-      if (!this.#files.has(file)) this.#byArchiveSource.delete(path);
+    for (const index of [this.#byOwnArchive, this.#byArchiveSource])
+      for (const [path, file] of index) if (!this.#files.has(file)) index.delete(path);
     for (const [cookie, { files }] of this.#renames)
       if (!files.some((file) => this.#files.has(file))) this.#renames.delete(cookie);
   }
 
   #change({ path, change, isFolder = false, cookie = 0 }: NameHint): void {
+    const compressed = this.#byOwnArchive.get(path);
+    this.#byOwnArchive.delete(path);
+    if (compressed !== undefined) compressed.ownArchive = undefined;
     if (change === "moved-from") this.#beginRename(path, { cookie, isFolder });
     else if (change === "moved-to") this.#endRename(path, { cookie, isFolder });
     else if (change !== undefined && !isFolder) {
@@ -214,7 +219,7 @@ export class NameLog {
     }
     if (!this.#isLog(path)) return undefined;
     const numbers = { firstEvent: this.events, lastEvent: this.events };
-    const file: TrackedFile = { logPath: path, path, state: "named", arrival, ...numbers };
+    const file: TrackedFile = { logPath: path, path, state: "named", arrival, hasArchive: false, ...numbers };
     this.#files.add(file);
     this.#byPath.set(path, file);
     return file;
@@ -225,8 +230,11 @@ export class NameLog {
     const sources = arrival === "created" ? unambiguousActivePaths(archive) : [uncompressedPath(archive)];
     const [original] = sources.flatMap((path) => this.#byPath.get(path) ?? []);
     if (original === undefined) return;
-    original.archive = archive;
+    original.hasArchive = true;
     this.#byArchiveSource.set(uncompressedPath(archive), original);
+    if (arrival !== "created" || uncompressedPath(archive) !== original.path) return;
+    original.ownArchive = archive;
+    this.#byOwnArchive.set(archive, original);
   }
 
   /** If `app.log.1` is deleted after `app.log.1.gz` has appeared, that archive is not of `app.log`. */
@@ -234,7 +242,7 @@ export class NameLog {
     const file = this.#byArchiveSource.get(path);
     this.#byArchiveSource.delete(path);
     if (file === undefined || file.path === path) return;
-    file.archive = undefined;
+    file.hasArchive = false;
     if (file.state === "archived" && file.path === file.logPath) file.state = "deleted";
   }
 
@@ -247,7 +255,7 @@ export class NameLog {
     if (path === `${file.logPath}~`) this.remove(file);
     else if (file.state === "unsure") file.state = "moved";
     // A rotated file may be compressed into a directory that is not watched.
-    else file.state = file.archive !== undefined || path !== file.logPath ? "archived" : "deleted";
+    else file.state = file.hasArchive || path !== file.logPath ? "archived" : "deleted";
   }
 }
 

@@ -252,13 +252,13 @@ function mayBeBetween(one: Checkpoint, previous: Checkpoint | undefined, next: C
   return startedAtMs === undefined && foundAtMs >= (previous?.foundAtMs ?? 0);
 }
 
-/**
- * A truncation may be noticed only after the next file was found. A copy's creation time says nothing about its stream, but a
- * loss in an older file still comes before it.
- */
+/** A truncation may be noticed only after the next file was found. A copy's creation time says nothing about its stream. */
 function isInOlderFile(one: Checkpoint, other: Checkpoint): boolean {
-  const mayCompare = wasAtPath(one) && (wasAtPath(other) || one.followsLoss === true);
-  return mayCompare && one.birthtimeNs < other.birthtimeNs;
+  if (one.birthtimeNs >= other.birthtimeNs || !wasAtPath(one)) return false;
+  // A plain file that was rotated unseen is no copy of an earlier stream if it began after the truncation.
+  const beganLater =
+    other.isCompressed !== true && (other.startedAtMs ?? 0) > (one.writtenAtMs ?? Number.POSITIVE_INFINITY);
+  return wasAtPath(other) || (one.followsLoss === true && beganLater);
 }
 
 function hasLoss({ account }: Checkpoint): boolean {

@@ -15,6 +15,7 @@ import { isSystemBinary } from "../../../files/system-binaries.ts";
 import { type FileStamp, fileKeyOf, type NamedFile, sameStamp } from "../../../files/times.ts";
 import type { FileIdentity } from "../../../state/checkpoints/checkpoint.ts";
 import type { Problems } from "../../shared/problems.ts";
+import { isTemporaryName } from "../discovery/name-log.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { MatchedFile } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
@@ -68,9 +69,9 @@ export class GlobMatcher {
     return this.#hasWildFolders || this.matches(path);
   }
 
-  /** The pattern of a directory's logs. Undefined if only `**` matches the directory, as it does any temporary one. */
+  /** The pattern of a directory's logs. Undefined if it has a temporary name, or if only `**` matches it. */
   logsIn(folder: string): string | undefined {
-    if (this.#excluded?.hasAllIn(folder) === true) return undefined;
+    if (isTemporaryName(folder) || this.#excluded?.hasAllIn(folder) === true) return undefined;
     return this.#globs.flatMap((glob) => patternIn(glob, folder) ?? [])[0];
   }
 

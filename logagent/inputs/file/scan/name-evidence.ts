@@ -18,7 +18,6 @@ import {
   isCompressedName,
   unambiguousActiveNames,
   unambiguousActivePaths,
-  uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
 import { describeLossReason } from "../../../../conf/diagnostics/loss-reasons.ts";
 import { isText } from "../../../files/formats.ts";
@@ -93,7 +92,7 @@ export class NameEvidence {
     for (const path of this.#containers.take({ mayWait: true })) this.#recordLoss(path);
     if (this.#containers.isWaiting) this.#context.timing.searchSoon();
     this.#drain();
-    for (const path of this.newFolders.takeMissed(folders)) this.#report(path);
+    this.#reportMissedFolders(folders);
     this.#foundBySearch = [];
     if (!this.#log.files.values().some(needsSearch)) return;
     // A file that was rotated during this scan must be shipped before its successor. If the scan has missed it, the path is postponed.
@@ -142,7 +141,7 @@ export class NameEvidence {
   /** Call this after the task's last scan. No later task knows of the files that are left. */
   afterStop(): void {
     for (const path of this.#containers.take({ mayWait: false })) this.#recordLoss(path);
-    for (const path of this.newFolders.takeMissed([])) this.#report(path);
+    this.#reportMissedFolders([]);
     this.#reportMissed(
       ({ state, path, logPath }) => state !== "unsure" || path !== logPath || !mayExist(path),
     );
@@ -212,7 +211,7 @@ export class NameEvidence {
     const head = context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined));
     const fingerprint = head ?? NO_BYTES;
     // Only a hash links a file to its archive once `shred` has overwritten it.
-    const needsHash = stats.birthtimeNs === 0n || file.archive !== undefined;
+    const needsHash = stats.birthtimeNs === 0n || file.hasArchive;
     if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
     const newOwner = this.#newOwnerOf(logPath);
     // That entry's scan finds a file that is still at its path.
@@ -275,6 +274,16 @@ export class NameEvidence {
     }
   }
 
+  #reportMissedFolders(entered: readonly string[]): void {
+    const context = this.#context;
+    for (const pattern of this.newFolders.takeMissed(entered)) {
+      // Other entries, `excludePaths` and the selection of pods decide by a log's path, so this stands for one.
+      const example = pattern.replace(/\*+/g, "0");
+      if (!context.isForeign(example) && context.metadata?.lookUp(example, true) !== "excluded")
+        this.#report(pattern);
+    }
+  }
+
   #report(path: string): void {
     const { entry, deps } = this.#context;
     const topic = topicOfFile(entry, path);
@@ -287,10 +296,10 @@ export class NameEvidence {
   }
 
   /** Whether the search has accounted for a deleted file's own archive. That may be under another log, as for logrotate's copy. */
-  #isInKnownArchive({ state, path, archive }: TrackedFile): boolean {
-    if (state !== "archived" || archive === undefined || uncompressedPath(archive) !== path) return false;
-    const stats = this.#statOf(archive);
-    return stats !== undefined && hasStream({ path: archive, stats }, this.#context);
+  #isInKnownArchive({ state, ownArchive: path }: TrackedFile): boolean {
+    if (state !== "archived" || path === undefined) return false;
+    const stats = this.#statOf(path);
+    return stats !== undefined && hasStream({ path, stats }, this.#context);
   }
 
   /** A loss record needs a stream, so the file gets one that ends at once. */

@@ -201,7 +201,9 @@ export class Streams {
 
   /** A file of this path is gone unread. Any later stream that has not started may follow it, or one that is yet to come. */
   noteMissedFile(name: string, firstEvent: number): void {
-    const isOlder = (one: Checkpoint) => (this.#firstEvents.get(one) ?? firstEvent) < firstEvent;
+    // An empty file never starts, so it could not pass the loss on to the next.
+    const isOlder = (one: Checkpoint) =>
+      one.seen > 0 && (this.#firstEvents.get(one) ?? firstEvent) < firstEvent;
     const known = [...this.context.deps.checkpoints.ofPath(name)];
     const unsent = known.filter((one) => this.sentTo(one) === 0 && !isOlder(one));
     for (const checkpoint of unsent) this.dispatch(checkpoint, { kind: "predecessorLost" });
