@@ -61,6 +61,7 @@ async function start(host: Host, log: Logger): Promise<void> {
     machine,
     supervisor,
     checkpoints: NO_CHECKPOINTS,
+    linesOfEndedTasks: () => 0,
     buildStatus: () => buildStatus(view),
     disk,
     clock,

@@ -19,6 +19,8 @@ export interface SessionDeps extends ControlDeps, SessionHandlers {
 /** The parts of the agent that a session calls. Each valid config goes to `supervisor`. */
 export interface SessionHandlers extends SinkControls {
   readonly buildStatus: () => AgentStatus;
+  /** The acknowledged lines that the status leaves out. After a drain, that is all of them. */
+  readonly linesOfEndedTasks: () => number;
   /** Creates the query handler for an identity. If absent, queries are ignored. */
   readonly queryHandlerFor?: (ip: string) => QueryHandler;
   /** Creates what runs an identity's replays, until the signal is aborted. If absent, they are ignored. */

@@ -1,6 +1,7 @@
 import { sleepUnlessAborted } from "../../base/async/clock.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { Entry } from "../../conf/collect/entry.ts";
+import type { AgentStatus } from "../../conf/diagnostics/agent-status.ts";
 import { type Condition, problem } from "../../conf/diagnostics/problems.ts";
 import { replayRequestsPrefix } from "../../conf/fleet/keys.ts";
 import { untilAlignedMs } from "../../store/client/align.ts";
@@ -71,7 +72,7 @@ export class Session {
       key: statusKey,
       build: () => {
         const status = deps.buildStatus();
-        hooks.restores?.observe(status, this.#closing.signal);
+        hooks.restores?.observe(this.#progressOf(status), this.#closing.signal);
         return status;
       },
       clock,
@@ -144,7 +145,7 @@ export class Session {
     const signal = AbortSignal.any([limit.signal, force]);
     await Promise.all([
       hasDrained && this.#isConnected
-        ? restores?.flush(this.#deps.buildStatus(), signal, expiry)
+        ? restores?.flush(this.#progressOf(this.#deps.buildStatus()), signal, expiry)
         : restores?.settled(),
       this.#lease.close({ signal }),
     ]);
@@ -164,6 +165,11 @@ export class Session {
       await sleepUnlessAborted(clock, waitMs, { signal });
       if (!this.config.isCurrent || turn % DIRECT_RESYNC_EVERY === 0) this.#resync();
     }
+  }
+
+  /** Changes whenever a `pos` may have been used. A line can reach the sink without an acknowledgment. */
+  #progressOf({ totals }: AgentStatus): number {
+    return totals.bytesRead + totals.linesAcked + this.#deps.linesOfEndedTasks();
   }
 
   #resync(): void {

@@ -8,7 +8,6 @@ import { z } from "zod";
 import { CodedError, errorMessage } from "../../../base/errors.ts";
 import { InvariantError } from "../../../base/invariant.ts";
 import { tryParseJson } from "../../../base/text/json.ts";
-import type { AgentStatus } from "../../../conf/diagnostics/agent-status.ts";
 import { OUTDATED_ROLE } from "../../../conf/diagnostics/problems.ts";
 import { isDenied } from "../../../store/client/client-error.ts";
 import type { KeyValue } from "../../../store/client/types.ts";
@@ -76,34 +75,34 @@ export class RestoreDetector {
   }
 
   /** Advances the epoch in the background, if the agent has made progress and an epoch is due. */
-  observe(status: AgentStatus, signal: AbortSignal): void {
+  observe(progress: number, signal: AbortSignal): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (progressOf(status) === this.#covered || nowMs < this.#dueAtMs) return;
+    if (progress === this.#covered || nowMs < this.#dueAtMs) return;
     this.#dueAtMs = nowMs + EPOCH_MS;
-    this.#advancing ??= this.#advance(status, signal).finally(() => {
+    this.#advancing ??= this.#advance(progress, signal).finally(() => {
       this.#advancing = undefined;
     });
   }
 
   /** Advances the epoch now, if the agent has made progress. With a `lease`, the key expires. */
-  async flush(status: AgentStatus, signal: AbortSignal, lease = 0n): Promise<void> {
+  async flush(progress: number, signal: AbortSignal, lease = 0n): Promise<void> {
     await this.settled();
     this.#lease = lease;
-    if (lease !== 0n || progressOf(status) !== this.#covered) await this.#advance(status, signal);
+    if (lease !== 0n || progress !== this.#covered) await this.#advance(progress, signal);
   }
 
   async settled(): Promise<void> {
     await this.#advancing;
   }
 
-  async #advance(status: AgentStatus, signal: AbortSignal): Promise<void> {
+  async #advance(progress: number, signal: AbortSignal): Promise<void> {
     try {
       await this.#publishNextEpoch(signal);
-      this.#covered = progressOf(status);
+      this.#covered = progress;
       this.#isFailing = false;
     } catch (error) {
       if (error instanceof InvariantError) throw error;
-      if (isDenied(error)) this.#covered = progressOf(status);
+      if (isDenied(error)) this.#covered = progress;
       if (!signal.aborted) this.#warn(error);
     }
   }
@@ -155,11 +154,6 @@ export class RestoreDetector {
       );
     this.#isFailing = true;
   }
-}
-
-/** Changes whenever a `pos` may have been used. A line can reach the sink without an acknowledgment. */
-function progressOf({ totals }: AgentStatus): number {
-  return totals.bytesRead + totals.linesAcked;
 }
 
 /** The parent counts as used, because one snapshot may be restored any number of times. */

@@ -56,7 +56,7 @@ export class SimAgent {
 
   static async start(server: Server, fleet: Environment): Promise<SimAgent> {
     const { random } = fleet;
-    const process = { isDead: false, linesAcked: 0 };
+    const process = { isDead: false, linesAcked: 0, hasDrained: false };
     // A dead process never wakes up.
     const unlessDead = () => (process.isDead ? new Promise<void>(() => undefined) : undefined);
     const clock: Clock = {
@@ -110,13 +110,14 @@ export class SimAgent {
     const handlers = {
       supervisor,
       checkpoints,
+      linesOfEndedTasks: () => (process.hasDrained ? process.linesAcked : 0),
       buildStatus: () =>
         buildStatus(
           agentView({
             ip: watcher.session?.ip ?? "",
             address: watcher.otherAddress,
             instance,
-            tasks: () => [taskStatus({ linesAcked: process.linesAcked })],
+            tasks: () => (process.hasDrained ? [] : [taskStatus({ linesAcked: process.linesAcked })]),
             nowMs: clock.wallMs,
             config: () => watcher.state,
             hasIdentityConflict: () => watcher.session?.hasConflict === true,
@@ -179,6 +180,7 @@ export class SimAgent {
     this.#stop.abort(new Error("stopped"));
     await this.#parts.supervisor.close({ signal });
     await this.#running;
+    this.#parts.process.hasDrained = true;
     await this.watcher.close(signal);
     await this.#parts.checkpoints.close();
   }
@@ -198,7 +200,7 @@ interface Parts {
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;
   readonly tasks: ReadonlySet<Task>;
-  readonly process: { isDead: boolean; linesAcked: number };
+  readonly process: { isDead: boolean; linesAcked: number; hasDrained: boolean };
 }
 
 function newSupervisor(

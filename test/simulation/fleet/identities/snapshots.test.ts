@@ -118,6 +118,16 @@ suite("a host with snapshots", () => {
     assert.deepEqual([host.fleet.linesShipped, host.renewals], [3, 1]);
   });
 
+  test("detects a restore after a run that no status has shown to ship", async (t) => {
+    t.mock.method(RestoreDetector.prototype, "observe", () => undefined);
+    const host = await Host.start();
+    const snapshot = await host.server.snapshot();
+    await host.ship(1);
+    await host.stop();
+    await host.restore(snapshot);
+    assert.equal(host.renewals, 1);
+  });
+
   test("an idle host writes no epoch, to the store or to its disk", async (t) => {
     const host = await Host.start();
     const before = host.fleet.store.get(KEY);

@@ -146,6 +146,7 @@ export class Host implements HostSpec {
       machine: MACHINE,
       supervisor,
       checkpoints: { renewIds: () => undefined, persisted: async () => undefined, failure: undefined },
+      linesOfEndedTasks: () => 0,
       buildStatus: () => (this.isLegacy ? toReleasedFormat(buildStatus(view)) : buildStatus(view)),
       disk: this.#disk,
       clock,
