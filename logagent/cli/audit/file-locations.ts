@@ -50,22 +50,23 @@ export function withBuffered(
 }
 
 /**
- * Adds the copies and archives that a rotation has made since the agent's last checkpoint, for the streams whose own file is gone
- * or truncated.
+ * The copies and archives that a rotation has made since the agent's last checkpoint, for those streams of one entry whose own file
+ * is gone or truncated.
  */
-export async function withCopies(
+export async function locateCopies(
+  checkpoints: readonly Checkpoint[],
   locations: ReadonlyMap<Checkpoint, FileLocation>,
   context: SourceContext,
   options: Abortable,
 ): Promise<ReadonlyMap<Checkpoint, FileLocation>> {
-  const lacksBytes = ({ offset, seen }: Checkpoint, location: FileLocation) =>
-    location.kind === "file" ? location.size < offset : location.kind === "gone" && seen > offset;
-  const wanted = [...locations].flatMap(([one, location]) =>
-    one.entry === context.entry.path && one.fingerprint.length > 0 && lacksBytes(one, location) ? one : [],
+  const lacksBytes = ({ offset, seen }: Checkpoint, location: FileLocation | undefined) =>
+    location?.kind === "file" ? location.size < offset : location?.kind === "gone" && seen > offset;
+  const wanted = checkpoints.filter(
+    (one) => one.fingerprint.length > 0 && lacksBytes(one, locations.get(one)),
   );
-  if (wanted.length === 0) return locations;
+  const found = new Map<Checkpoint, FileLocation>();
+  if (wanted.length === 0) return found;
   const byPath = Map.groupBy(wanted, ({ path }) => path);
-  const found = new Map(locations);
   for (const copy of await listCandidates(context, (path) => byPath.has(path), options)) {
     const { path, stats } = copy;
     // An older file of the log may have the same lines.

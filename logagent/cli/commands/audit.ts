@@ -18,7 +18,7 @@ import { dataPath } from "../../state/data-files.ts";
 import { type Audit, audit } from "../audit/audit.ts";
 import { type AuditedLedger, ledgerText, readLedger } from "../audit/audit-ledger.ts";
 import { auditText, lossesText } from "../audit/audit-text.ts";
-import { type FileLocation, locateFiles, withBuffered, withCopies } from "../audit/file-locations.ts";
+import { type FileLocation, locateCopies, locateFiles, withBuffered } from "../audit/file-locations.ts";
 import { readAccounts, type StoredAccounts } from "../audit/read-accounts.ts";
 import { configOption, loadConfig, MISSING_CONFIG, sinkOption } from "./config-option.ts";
 import { type AgentOnDisk, readAgent } from "./dry-run.ts";
@@ -99,20 +99,23 @@ async function searchLogFolders(config: AgentConfig, sink: string, checkpoints: 
     const rotatedFoldersOf = async (one: Checkpoint) => (await match(globs.get(one.entry), one.path)).folders;
     return locateFiles(checkpoints, new DirectoryCache(mounts), rotatedFoldersOf);
   };
-  let located: ReadonlyMap<Checkpoint, FileLocation> | undefined;
+  let located: Map<Checkpoint, FileLocation> | undefined;
   const unshipped: string[] = [];
   try {
     await using agent = await readAgent(config, sink);
     if (agent === undefined) return { located: await locate([]), unshipped };
     const entries = agent.entries.filter(isFileEntry);
-    located = await locate(entries);
+    located = new Map(await locate(entries));
     const byEntry = Map.groupBy(checkpoints, ({ entry }) => entry);
     for (const entry of entries.filter(readsHostFiles)) {
-      located = await withCopies(located, new SourceContext(entry, agent.deps), { signal: NEVER });
+      const own = byEntry.get(entry.path) ?? [];
+      const context = new SourceContext(entry, agent.deps);
+      for (const [one, copy] of await locateCopies(own, located, context, { signal: NEVER }))
+        located.set(one, copy);
       const { steps, unclear, missed } = await inspect(entry, agent.deps);
       warnOfBlockedLogs(steps, agent.deps);
       unshipped.push(...messagesOf(unclear.map(ambiguousProblem)));
-      const forbidden = await outsideAllow(entry, byEntry.get(entry.path) ?? [], agent.deps);
+      const forbidden = await outsideAllow(entry, own, agent.deps);
       for (const path of forbidden)
         unshipped.push(
           `Not shipped: ${path} is a rotated file of ${entry.path} that is outside allow; to ship it, add its path to allow in the agent config`,
