@@ -146,6 +146,9 @@ export class FileOperations {
         this.#delete(path, op);
         if (op.withFolder === true) world.removeFolder(dirname(path));
         break;
+      case "delete symlink":
+        if (isSymlink(path)) world.removeLink(path);
+        break;
       case "link":
       case "rename": {
         const to = world.path(op.to ?? "moved");

@@ -147,6 +147,8 @@ export type FileOperation =
   | Op<"truncate", AtLog & { keep: number; refill: number; repeat: boolean }>
   /** `withFolder` also removes its directory, which must have no other file. No seed sets it. */
   | Op<"delete", AtLog & { staysOpen: boolean; withFolder: boolean }>
+  /** Removes the symlink, but not its target. The next write creates both anew, as pino-roll does. No seed has it. */
+  | Op<"delete symlink", AtLog>
   | Op<"delete rotated", AtRotated>
   | Op<"delete archives">
   /** A provider puts `NAME.gz` into the directory, with an old mtime. With `isPartial`, its second half follows at `write back`. */
@@ -175,6 +177,7 @@ const FILE_OPERATIONS: Record<FileOperation["op"], true> = {
   copytruncate: true,
   truncate: true,
   delete: true,
+  "delete symlink": true,
   "delete rotated": true,
   "delete archives": true,
   "deliver archive": true,

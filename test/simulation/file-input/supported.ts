@@ -57,6 +57,7 @@ const STEPS: Readonly<Record<Operation["op"], boolean>> = {
   // A network file system, or a failing disk.
   "append out of order": false,
   "write back": false,
+  "delete symlink": false,
   "fail reads": false,
   "heal reads": false,
   // A clock that is not sane.

@@ -414,3 +414,13 @@ test("a copy that the glob matches is no loss if it is compressed at once", () =
     },
     { isLossless: true },
   ));
+
+test("a symlink's next target is no missed file if the link returns during the search", async () => {
+  const log = "current";
+  const next = [{ op: "create", log, targetFolder: "." } as const, { ...append, log }];
+  for (let afterCalls = 0; afterCalls < 12; afterCalls += 1) {
+    const roll = [{ op: "delete symlink", log } as const, { op: "poll", afterCalls, during: next } as const];
+    const ops = [...next, poll, ackAll, poll, ...roll];
+    await assertHolds({ glob: log, inotify: {}, ops }, { isLossless: true });
+  }
+});

@@ -297,6 +297,13 @@ export class World {
     this.#namesChanged(path);
   }
 
+  removeLink(path: string): void {
+    real.unlinkSync(path);
+    this.#notify({ from: path });
+    this.links.delete(path);
+    this.#namesChanged(path);
+  }
+
   /** Sets the number of zeros after the file's text. */
   preallocate(inode: Inode, bytes: number): void {
     this.append(inode, Buffer.alloc(0));

@@ -129,6 +129,12 @@ export class MissedFiles {
       .filter(needsReport);
     const newSuspects = suspects.filter(isUnreported);
     const files = [...doubtful, ...newSuspects];
+    const wasOverrun = await this.#wasOverrun(checkpoints, candidates);
+    // An event starts the search in the middle of a rotation. A suspect may be the path's new file, as a symlink's next target is.
+    if ((wasOverrun || files.length > 0) && this.#search.wasRotatedDuringScan(facts)) {
+      findings.racedPaths.add(path);
+      return;
+    }
     for (const file of files)
       findings.candidates.push({
         ...file,
@@ -146,7 +152,7 @@ export class MissedFiles {
       doubtful.length > 0 ||
       (overwritten !== undefined && needsReport(overwritten)) ||
       !this.#explainByMoves(newSuspects, history) ||
-      (await this.#wasOverrun(checkpoints, candidates));
+      wasOverrun;
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
@@ -437,7 +443,9 @@ function isUntraceable({ path, stats, classification }: Candidate): boolean {
 /** A log that was truncated after this copy, and then got its old lines again, looks like one with a backup. */
 function mayBeRepeated({ origin, path, stats }: Candidate, { active, path: logPath }: PathFacts): boolean {
   if (origin.kind !== "duplicate" || origin.isOfActive !== true || active === undefined) return false;
-  return active.place.stats.mtimeNs >= lastWriteNs(stats) && hasOwnDigits(path, logPath);
+  // The truncation follows a plain copy's last write. An archive may be written after the truncation.
+  const copiedNs = isCompressedName(path) ? lastWriteNs(stats) : stats.mtimeNs;
+  return active.place.stats.mtimeNs >= copiedNs && hasOwnDigits(path, logPath);
 }
 
 /** The rotated file of a stream. The path of a deleted one is empty. */
