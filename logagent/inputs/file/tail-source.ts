@@ -118,8 +118,7 @@ export class TailSource {
   hint(hint: Hint): boolean {
     const { deps, pacing } = this.#context;
     const nowMs = deps.clock.monotonicMs();
-    this.streams.names.add(hint);
-    this.#scanner.evidence.newFolders.add(hint);
+    this.#scanner.evidence.add(hint);
     switch (hint.kind) {
       case "content": {
         const files = this.streams.filesAt(hint.path).filter((file) => pacing.written(file, nowMs));

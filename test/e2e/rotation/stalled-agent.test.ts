@@ -247,6 +247,12 @@ suite("a directory that comes and goes unseen", () => {
     assert.deepEqual(agent.lostPaths(), [`${shop}/*/*.log`]);
   });
 
+  test("is a possible loss if only some of its logs are excluded", async (t) => {
+    const agent = await start(t, { entries: [{ path: "*/*.log", excludePaths: ["/**/[0-9]*.log"] }] });
+    await agent.run(`${job("j")}; rm -r j`);
+    assert.deepEqual(agent.lostPaths(), ["j/*.log"]);
+  });
+
   for (const [name, path, commands] of [
     ["only ** matches it", "**/*.log", ["mkdir j; rmdir j"]],
     ["the glob doesn't match it", "job-*/*.log", ["mkdir j; rmdir j"]],

@@ -424,3 +424,17 @@ test("a symlink's next target is no missed file if the link returns during the s
     await assertHolds({ glob: log, inotify: {}, ops }, { isLossless: true });
   }
 });
+
+test("a new, empty log is not lost at a stop because an archive has just appeared beside it", () =>
+  assertHolds(
+    {
+      inotify: {},
+      barriers: "periodic",
+      ops: [
+        ...[...shipped, { ...rotate, noCreate: true }, poll],
+        ...[{ op: "create" } as const, { op: "deliver archive", name: "a.log.2" } as const],
+        ...[stop, { op: "start" } as const, append, poll],
+      ],
+    },
+    { isLossless: true },
+  ));

@@ -6,8 +6,7 @@ import type { Hint } from "./watcher.ts";
 /** Finds the directories of a glob that came and went between two scans, by their parents' inotify events. */
 export class NewFolders {
   readonly #logsIn: (folder: string) => string | undefined;
-  #scans = 0;
-  /** The directories that no scan has entered, with the number of scans that began before their last event. */
+  /** The directories that no scan has entered, with the number of their last event. */
   readonly #present = new Map<string, number>();
   readonly #gone = new Map<string, number>();
   /** The first half of the last rename of a directory of the glob. */
@@ -20,30 +19,29 @@ export class NewFolders {
     this.#logsIn = logsIn;
   }
 
-  add(hint: Hint): void {
+  /** `event` is the hint's number in the name log. */
+  add(hint: Hint, event: number): void {
     if (hint.kind !== "name" || hint.isFolder !== true || this.#logsIn(hint.path) === undefined) return;
     const { path, change, cookie } = hint;
     if (change === "deleted" || change === "moved-from") {
       const isNew = this.#present.delete(path) && !this.#gone.has(path);
-      if (isNew) this.#gone.set(path, this.#scans);
+      if (isNew) this.#gone.set(path, event);
       if (change === "moved-from") this.#rename = { cookie, from: path, isNew };
       return;
     }
     const rename = change === "moved-to" && this.#rename?.cookie === cookie ? this.#rename : undefined;
     if (rename?.isNew === false) return;
     if (rename !== undefined) this.#gone.delete(rename.from);
-    if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, this.#scans);
+    if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, event);
   }
 
-  beforeScan(): void {
-    this.#scans += 1;
-  }
-
-  /** Returns the pattern of each missed directory's logs, once. `entered` are the directories of the scan. */
-  takeMissed(entered: readonly string[]): readonly string[] {
-    for (const [path, scans] of this.#present)
-      if (scans < this.#scans || entered.includes(path)) this.#present.delete(path);
-    const missed = [...this.#gone].filter(([path, scans]) => scans < this.#scans || !entered.includes(path));
+  /** Returns the pattern of each missed directory's logs, once. The scan began after `scannedEvents`, and has `entered` these directories. */
+  takeMissed(entered: readonly string[], scannedEvents: number): readonly string[] {
+    for (const [path, event] of this.#present)
+      if (event <= scannedEvents || entered.includes(path)) this.#present.delete(path);
+    const missed = [...this.#gone].filter(
+      ([path, event]) => event <= scannedEvents || !entered.includes(path),
+    );
     this.#gone.clear();
     return missed.flatMap(([path]) => this.#logsIn(path) ?? []);
   }

@@ -31,6 +31,7 @@ import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/ch
 import type { NameLog, TrackedFile } from "../discovery/name-log.ts";
 import { NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
+import type { Hint } from "../discovery/watcher.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
@@ -47,7 +48,7 @@ const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctim
 type FoundFile = Pick<Candidate, "path" | "logPath" | "stats">;
 
 export class NameEvidence {
-  readonly newFolders: NewFolders;
+  readonly #newFolders: NewFolders;
   readonly #streams: Streams;
   readonly #context: SourceContext;
   readonly #log: NameLog;
@@ -61,7 +62,7 @@ export class NameEvidence {
   #nextLossMs = Number.NEGATIVE_INFINITY;
 
   constructor(streams: Streams, pattern: GlobMatcher) {
-    this.newFolders = new NewFolders((folder) => pattern.logsIn(folder));
+    this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder));
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
@@ -75,10 +76,14 @@ export class NameEvidence {
     return oldest !== undefined && oldest.firstEvent <= this.#scannedEvents;
   }
 
+  add(hint: Hint): void {
+    this.#log.add(hint);
+    this.#newFolders.add(hint, this.#log.events);
+  }
+
   beforeScan(): void {
     this.#drain();
     this.#scannedEvents = this.#log.events;
-    this.newFolders.beforeScan();
     for (const file of [...this.#log.files]) {
       if (!needsSearch(file)) continue;
       this.#context.timing.nextSearchMs = 0;
@@ -210,8 +215,9 @@ export class NameEvidence {
     const renamed = { path, stats, logPath };
     const head = context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined));
     const fingerprint = head ?? NO_BYTES;
-    // Only a hash links a file to its archive once `shred` has overwritten it.
-    const needsHash = stats.birthtimeNs === 0n || file.hasArchive;
+    // Only a hash links a file to its archive once `shred` has overwritten it. An archive beside a new, empty log is its predecessor's.
+    const isNewLog = path === logPath && stats.size === 0n;
+    const needsHash = stats.birthtimeNs === 0n || (file.hasArchive && !isNewLog);
     if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
     const newOwner = this.#newOwnerOf(logPath);
     // That entry's scan finds a file that is still at its path.
@@ -276,11 +282,10 @@ export class NameEvidence {
 
   #reportMissedFolders(entered: readonly string[]): void {
     const context = this.#context;
-    for (const pattern of this.newFolders.takeMissed(entered)) {
-      // Other entries, `excludePaths` and the selection of pods decide by a log's path, so this stands for one.
-      const example = pattern.replace(/\*+/g, "0");
-      if (!context.isForeign(example) && context.metadata?.lookUp(example, true) !== "excluded")
-        this.#report(pattern);
+    for (const pattern of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
+      // Only a wildcard of another entry or of `excludePaths` matches a literal `*`. The selection of pods needs a log's name.
+      const isDeselected = () => context.metadata?.lookUp(pattern.replace(/\*+/g, "0"), true) === "excluded";
+      if (!context.isForeign(pattern) && !isDeselected()) this.#report(pattern);
     }
   }
 
