@@ -73,7 +73,7 @@ export async function runAgent(
     checkpoints,
     ...requestHandlers(agent, signals.stop),
     buildStatus: () => buildStatus(monitor.view),
-    linesOfEndedTasks: () => monitor.view.countsWithoutTask().linesAcked,
+    countsWithoutTask: () => monitor.view.countsWithoutTask(),
     onHostKeys: (host, keys) => collector.watermarkWriter.observe(host, keys),
   };
   const running = collector.run([

@@ -13,6 +13,7 @@ import { buildStatus } from "../../logagent/control/status/build-status.ts";
 import { openStoreClient } from "../../logagent/control/store-client.ts";
 import { UNKNOWN_BACKLOG } from "../../logagent/inputs/stop-goal.ts";
 import type { InputTask } from "../../logagent/inputs/task.ts";
+import { NO_COUNTS } from "../../logagent/inputs/task.ts";
 import { Supervisor } from "../../logagent/runtime/supervisor.ts";
 import { agentConfigOf, type Host, hostsOf } from "../../scripts/demo/fleet/hosts.ts";
 import { agentView, taskStatus } from "../../test/unit/logagent/control/status/task-status.ts";
@@ -61,7 +62,7 @@ async function start(host: Host, log: Logger): Promise<void> {
     machine,
     supervisor,
     checkpoints: NO_CHECKPOINTS,
-    linesOfEndedTasks: () => 0,
+    countsWithoutTask: () => NO_COUNTS,
     buildStatus: () => buildStatus(view),
     disk,
     clock,

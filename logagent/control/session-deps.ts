@@ -1,7 +1,7 @@
 import type { AgentStatus } from "../../conf/diagnostics/agent-status.ts";
 import type { HostKeys } from "../../conf/fleet/keys.ts";
 import type { KeyValue } from "../../store/client/types.ts";
-import type { Sender } from "../inputs/task.ts";
+import type { Sender, TaskCounts } from "../inputs/task.ts";
 import type { SinkControls } from "../runtime/sink-runtimes.ts";
 import { dataPath } from "../state/data-files.ts";
 import { readLists } from "./config/entry-checks.ts";
@@ -19,8 +19,8 @@ export interface SessionDeps extends ControlDeps, SessionHandlers {
 /** The parts of the agent that a session calls. Each valid config goes to `supervisor`. */
 export interface SessionHandlers extends SinkControls {
   readonly buildStatus: () => AgentStatus;
-  /** The acknowledged lines that the status leaves out. After a drain, that is all of them. */
-  readonly linesOfEndedTasks: () => number;
+  /** The counts that the status leaves out. After a drain, that is all of them. */
+  readonly countsWithoutTask: () => TaskCounts;
   /** Creates the query handler for an identity. If absent, queries are ignored. */
   readonly queryHandlerFor?: (ip: string) => QueryHandler;
   /** Creates what runs an identity's replays, until the signal is aborted. If absent, they are ignored. */

@@ -169,7 +169,8 @@ export class Session {
 
   /** Changes whenever a `pos` may have been used. A line can reach the sink without an acknowledgment. */
   #progressOf({ totals }: AgentStatus): number {
-    return totals.bytesRead + totals.linesAcked + this.#deps.linesOfEndedTasks();
+    const ended = this.#deps.countsWithoutTask();
+    return totals.bytesRead + totals.linesAcked + ended.bytesRead + ended.linesAcked;
   }
 
   #resync(): void {

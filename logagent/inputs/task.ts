@@ -172,10 +172,17 @@ export interface Metric {
 /** The task counters that are also summed for the whole agent. */
 export type TaskCounts = Pick<
   TaskStatus,
-  "bytesAcked" | "linesAcked" | "bytesLost" | "lossesUnknown" | "copyTruncations" | "linesRejected"
+  | "bytesRead"
+  | "bytesAcked"
+  | "linesAcked"
+  | "bytesLost"
+  | "lossesUnknown"
+  | "copyTruncations"
+  | "linesRejected"
 >;
 
 export const NO_COUNTS: TaskCounts = {
+  bytesRead: 0,
   bytesAcked: 0,
   linesAcked: 0,
   bytesLost: 0,
@@ -186,6 +193,7 @@ export const NO_COUNTS: TaskCounts = {
 
 export function addCounts(sum: TaskCounts, more: TaskCounts): TaskCounts {
   return {
+    bytesRead: sum.bytesRead + more.bytesRead,
     bytesAcked: sum.bytesAcked + more.bytesAcked,
     linesAcked: sum.linesAcked + more.linesAcked,
     bytesLost: sum.bytesLost + more.bytesLost,

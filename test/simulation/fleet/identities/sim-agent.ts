@@ -8,7 +8,7 @@ import type { SessionHandlers } from "../../../../logagent/control/session-deps.
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import type { ConnectionEvents } from "../../../../logagent/control/store-client.ts";
 import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
-import type { Sender } from "../../../../logagent/inputs/task.ts";
+import { NO_COUNTS, type Sender } from "../../../../logagent/inputs/task.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { NO_BYTES } from "../../../../logagent/state/checkpoints/checkpoint.ts";
 import { CheckpointStore } from "../../../../logagent/state/checkpoints/checkpoint-store.ts";
@@ -56,7 +56,7 @@ export class SimAgent {
 
   static async start(server: Server, fleet: Environment): Promise<SimAgent> {
     const { random } = fleet;
-    const process = { isDead: false, linesAcked: 0, hasDrained: false };
+    const process = { isDead: false, bytesRead: 0, hasDrained: false };
     // A dead process never wakes up.
     const unlessDead = () => (process.isDead ? new Promise<void>(() => undefined) : undefined);
     const clock: Clock = {
@@ -110,14 +110,14 @@ export class SimAgent {
     const handlers = {
       supervisor,
       checkpoints,
-      linesOfEndedTasks: () => (process.hasDrained ? process.linesAcked : 0),
+      countsWithoutTask: () => ({ ...NO_COUNTS, bytesRead: process.hasDrained ? process.bytesRead : 0 }),
       buildStatus: () =>
         buildStatus(
           agentView({
             ip: watcher.session?.ip ?? "",
             address: watcher.otherAddress,
             instance,
-            tasks: () => (process.hasDrained ? [] : [taskStatus({ linesAcked: process.linesAcked })]),
+            tasks: () => (process.hasDrained ? [] : [taskStatus({ bytesRead: process.bytesRead })]),
             nowMs: clock.wallMs,
             config: () => watcher.state,
             hasIdentityConflict: () => watcher.session?.hasConflict === true,
@@ -164,7 +164,8 @@ export class SimAgent {
         server,
         sender: task.sender,
       });
-      process.linesAcked += 1;
+      // A line uses its `pos` even if it is never acknowledged.
+      process.bytesRead += 1;
       const offset = record.offset + 1;
       checkpoints.update(record, { ...record, offset, seen: offset });
     }
@@ -200,7 +201,7 @@ interface Parts {
   readonly supervisor: Supervisor;
   readonly checkpoints: CheckpointStore;
   readonly tasks: ReadonlySet<Task>;
-  readonly process: { isDead: boolean; linesAcked: number; hasDrained: boolean };
+  readonly process: { isDead: boolean; bytesRead: number; hasDrained: boolean };
 }
 
 function newSupervisor(

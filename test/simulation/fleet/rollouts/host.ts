@@ -8,6 +8,7 @@ import type { SessionDeps } from "../../../../logagent/control/session-deps.ts";
 import { buildStatus } from "../../../../logagent/control/status/build-status.ts";
 import { UNKNOWN_BACKLOG } from "../../../../logagent/inputs/stop-goal.ts";
 import type { InputTask } from "../../../../logagent/inputs/task.ts";
+import { NO_COUNTS } from "../../../../logagent/inputs/task.ts";
 import { Supervisor } from "../../../../logagent/runtime/supervisor.ts";
 import { MemoryDisk } from "../../../support/fakes/memory-disk.ts";
 import { agentView, taskStatus } from "../../../unit/logagent/control/status/task-status.ts";
@@ -146,7 +147,7 @@ export class Host implements HostSpec {
       machine: MACHINE,
       supervisor,
       checkpoints: { renewIds: () => undefined, persisted: async () => undefined, failure: undefined },
-      linesOfEndedTasks: () => 0,
+      countsWithoutTask: () => NO_COUNTS,
       buildStatus: () => (this.isLegacy ? toReleasedFormat(buildStatus(view)) : buildStatus(view)),
       disk: this.#disk,
       clock,

@@ -28,6 +28,7 @@ suite("hostMetricsText()", () => {
       lossesUnknown: 5,
       copyTruncations: 3,
       linesRejected: 1,
+      bytesRead: 1000,
     };
     const tasks = () =>
       [500, 2500].map((oldestUnackedAgeMs) => taskStatus({ ...counts, bytesBehind: 4, oldestUnackedAgeMs }));
