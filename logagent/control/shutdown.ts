@@ -36,6 +36,8 @@ export class Shutdown {
   #goal: StopGoal | undefined;
   /** When `shutdown.drainMs` ends, in monotonic milliseconds. */
   #deadlineMs: number | undefined;
+  /** All that was on disk when the last goal was set is acknowledged. */
+  #hasCaughtUp = false;
 
   constructor(deps: ShutdownDeps) {
     this.#deps = deps;
@@ -95,11 +97,12 @@ export class Shutdown {
       await timer;
     }
     const behind = backlogs.filter(({ bytes }) => bytes !== 0);
-    if (behind[0] !== undefined)
-      log.warn(
-        { bytes: bytesOf(behind), entries: behind.length, first: behind[0].path },
-        "stopped before everything on disk was shipped",
-      );
+    if (behind[0] !== undefined) {
+      const fields = { bytes: bytesOf(behind), entries: behind.length, first: behind[0].path };
+      if (this.#hasCaughtUp && this.#goal?.kind === "restart")
+        log.info(fields, "the lines that were written during the stop are left to the next run");
+      else log.warn(fields, "stopped before everything on disk was shipped");
+    }
     const facts = { goal: this.#goal, config: view.config(), checkpointFailure: view.checkpointFailure() };
     return outcomeOf({ ...facts, tasks, backlogs, counts: this.#counts, ledger: this.#deps.ledger() });
   }
@@ -134,6 +137,7 @@ export class Shutdown {
       const beganAtMs = clock.monotonicMs();
       const backlogs = sinks.catchUp();
       const isPending = awaitsConfig(view.config(), goal) || backlogs.some((one) => one.isPending);
+      this.#hasCaughtUp = !isPending && backlogs.every(({ bytes }) => bytes === 0);
       if (!isPending || beganAtMs >= goal.untilMs || givesUp?.(backlogs)) return;
       const nowMs = clock.monotonicMs();
       const pauseMs = Math.max(CHECK.everyMs, (nowMs - beganAtMs) * CHECK.pauseFactor);

@@ -30,6 +30,7 @@ function fixture(
     return [{ path, bytes, isPending: bytes > 0, errors: [] }];
   };
   const goals: StopGoal[] = [];
+  const levels: number[] = [];
   const shutdown = new Shutdown({
     options: { drainMs: 10_000, final },
     sinks: { pursue: (goal) => goals.push(goal), catchUp, drain: async () => catchUp() },
@@ -44,10 +45,24 @@ function fixture(
     },
     ledger: () => NO_GAPS,
     clock,
-    log: pino({ level: "silent" }),
+    log: pino({}, { write: (line) => levels.push(JSON.parse(line).level) }),
   });
-  return { shutdown, clock, goals };
+  return { shutdown, clock, goals, levels };
 }
+
+for (const [final, bytesAtSignal, level] of [
+  [false, 0, "info"],
+  [false, 5, "warn"],
+  [true, 0, "warn"],
+] as const)
+  test(`a ${final ? "final stop" : "restart"} that leaves ${bytesAtSignal} old bytes and some new ones logs them as ${level}`, async () => {
+    let bytesBehind: number = bytesAtSignal;
+    const { shutdown, levels } = fixture(() => ({ bytesBehind }), { final });
+    await shutdown.catchUpForStop(NEVER);
+    bytesBehind += 100;
+    await shutdown.drain(NEVER);
+    assert.equal(levels.at(-1), pino.levels.values[level]);
+  });
 
 test("a stop keeps time for acknowledgments, and then for the disk buffer", async () => {
   const { shutdown, clock } = fixture(() => ({ bytesBehind: 5 }));
