@@ -30,7 +30,7 @@ const TEMPORARY_NAMES = [
 type Whereabouts =
   /** It is at `path`. */
   | "named"
-  /** It was at `path`, and later events may be missing. */
+  /** It was at `path`, and later events may be missing, or it may have been archived and emptied there. */
   | "unsure"
   /** It has left `path` for an unknown place, where a search may find it. */
   | "moved"
@@ -131,6 +131,11 @@ export class NameLog {
   loseTrack(file: TrackedFile): void {
     this.#byPath.delete(file.path);
     file.state = "moved";
+  }
+
+  /** Call this when the file is still at its log's path, and only a scan with a search can account for it. */
+  leaveToScan(file: TrackedFile): void {
+    file.state = "unsure";
   }
 
   /** Forgets the renames and the archives of removed files. */

@@ -5,8 +5,8 @@ import type { Hint } from "./watcher.ts";
 
 /** Finds the directories of a glob that came and went between two scans, by their parents' inotify events. */
 export class NewFolders {
-  readonly #logsIn: (folder: string) => string | undefined;
-  /** The directories that no scan has entered, with the number of their last event. */
+  readonly #mayHaveLogs: (folder: string) => boolean;
+  /** The directories that no scan has entered, with the sequence number of their last event. */
   readonly #present = new Map<string, number>();
   readonly #gone = new Map<string, number>();
   /** The first half of the last rename of a directory of the glob. */
@@ -14,14 +14,13 @@ export class NewFolders {
     | { readonly cookie: number | undefined; readonly from: string; readonly isNew: boolean }
     | undefined;
 
-  /** `logsIn` returns the pattern of a directory's logs, or undefined if it is not meant to have any. */
-  constructor(logsIn: (folder: string) => string | undefined) {
-    this.#logsIn = logsIn;
+  constructor(mayHaveLogs: (folder: string) => boolean) {
+    this.#mayHaveLogs = mayHaveLogs;
   }
 
-  /** `event` is the hint's number in the name log. */
+  /** `event` is the hint's sequence number in the name log. */
   add(hint: Hint, event: number): void {
-    if (hint.kind !== "name" || hint.isFolder !== true || this.#logsIn(hint.path) === undefined) return;
+    if (hint.kind !== "name" || hint.isFolder !== true || !this.#mayHaveLogs(hint.path)) return;
     const { path, change, cookie } = hint;
     if (change === "deleted" || change === "moved-from") {
       const isNew = this.#present.delete(path) && !this.#gone.has(path);
@@ -35,7 +34,7 @@ export class NewFolders {
     if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, event);
   }
 
-  /** Returns the pattern of each missed directory's logs, once. The scan began after `scannedEvents`, and has `entered` these directories. */
+  /** Returns each missed directory once. `entered` are the scan's directories, and `scannedEvents` is the last event before it began. */
   takeMissed(entered: readonly string[], scannedEvents: number): readonly string[] {
     for (const [path, event] of this.#present)
       if (event <= scannedEvents || entered.includes(path)) this.#present.delete(path);
@@ -43,6 +42,6 @@ export class NewFolders {
       ([path, event]) => event <= scannedEvents || !entered.includes(path),
     );
     this.#gone.clear();
-    return missed.flatMap(([path]) => this.#logsIn(path) ?? []);
+    return missed.map(([path]) => path);
   }
 }

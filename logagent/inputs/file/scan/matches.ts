@@ -69,10 +69,10 @@ export class GlobMatcher {
     return this.#hasWildFolders || this.matches(path);
   }
 
-  /** The pattern of a directory's logs. Undefined if it has a temporary name, or if only `**` matches it. */
-  logsIn(folder: string): string | undefined {
-    if (isTemporaryName(folder) || this.#excluded?.hasAllIn(folder) === true) return undefined;
-    return this.#globs.flatMap((glob) => patternIn(glob, folder) ?? [])[0];
+  /** The patterns of a directory's logs. There are none if it has a temporary name, or if only `**` matches it. */
+  logsIn(folder: string): readonly string[] {
+    if (isTemporaryName(folder) || this.#excluded?.hasAllIn(folder) === true) return [];
+    return this.#globs.flatMap((glob) => patternIn(glob, folder) ?? []);
   }
 
   matches(path: string): boolean {

@@ -49,6 +49,7 @@ type FoundFile = Pick<Candidate, "path" | "logPath" | "stats">;
 
 export class NameEvidence {
   readonly #newFolders: NewFolders;
+  readonly #pattern: GlobMatcher;
   readonly #streams: Streams;
   readonly #context: SourceContext;
   readonly #log: NameLog;
@@ -62,7 +63,8 @@ export class NameEvidence {
   #nextLossMs = Number.NEGATIVE_INFINITY;
 
   constructor(streams: Streams, pattern: GlobMatcher) {
-    this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder));
+    this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder).length > 0);
+    this.#pattern = pattern;
     this.#streams = streams;
     this.#context = streams.context;
     this.#log = streams.names;
@@ -167,6 +169,7 @@ export class NameEvidence {
       (stats !== undefined && (!stats.isFile() || this.#adopt(file, { path, stats })));
     if (stats !== undefined) this.#noteOrder(file, stats);
     if (isAccountedFor) this.#log.remove(file);
+    else if (stats !== undefined && path === file.logPath) this.#log.leaveToScan(file);
     else this.#log.loseTrack(file);
     if (stats !== undefined) this.#checkAllowed({ path, stats });
   }
@@ -215,9 +218,8 @@ export class NameEvidence {
     const renamed = { path, stats, logPath };
     const head = context.peek(renamed, ({ fd }) => (isText(fd) ? hashHead(fd) : undefined));
     const fingerprint = head ?? NO_BYTES;
-    // Only a hash links a file to its archive once `shred` has overwritten it. An archive beside a new, empty log is its predecessor's.
-    const isNewLog = path === logPath && stats.size === 0n;
-    const needsHash = stats.birthtimeNs === 0n || (file.hasArchive && !isNewLog);
+    // Only a hash links a file to its archive once `shred` has overwritten it.
+    const needsHash = stats.birthtimeNs === 0n || file.hasArchive;
     if (isCompressedName(path) || (needsHash && fingerprint.length === 0)) return false;
     const newOwner = this.#newOwnerOf(logPath);
     // That entry's scan finds a file that is still at its path.
@@ -281,12 +283,18 @@ export class NameEvidence {
   }
 
   #reportMissedFolders(entered: readonly string[]): void {
-    const context = this.#context;
-    for (const pattern of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
-      // Only a wildcard of another entry or of `excludePaths` matches a literal `*`. The selection of pods needs a log's name.
-      const isDeselected = () => context.metadata?.lookUp(pattern.replace(/\*+/g, "0"), true) === "excluded";
-      if (!context.isForeign(pattern) && !isDeselected()) this.#report(pattern);
+    for (const folder of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
+      const pattern = this.#pattern.logsIn(folder).find((one) => this.#maySelectSome(one));
+      if (pattern !== undefined) this.#report(pattern);
     }
+  }
+
+  /** Other entries, `excludePaths` and the selection of pods decide by a log's path, so two unlike examples stand for all. */
+  #maySelectSome(pattern: string): boolean {
+    const context = this.#context;
+    const examples = ["00", "aa"].map((text) => pattern.replace(/\*+/g, text));
+    if (examples.some((path) => context.metadata?.lookUp(path, true) === "excluded")) return false;
+    return examples.some((path) => !this.#pattern.matches(path) || !context.isForeign(path));
   }
 
   #report(path: string): void {
