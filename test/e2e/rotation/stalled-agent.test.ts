@@ -247,11 +247,18 @@ suite("a directory that comes and goes unseen", () => {
     assert.deepEqual(agent.lostPaths(), [`${shop}/*/*.log`]);
   });
 
-  test("is a possible loss if only some of its logs are excluded", async (t) => {
-    const agent = await start(t, { entries: [{ path: "*/*.log", excludePaths: ["/**/[0-9]*.log"] }] });
-    await agent.run(`${job("j")}; rm -r j`);
-    assert.deepEqual(agent.lostPaths(), ["j/*.log"]);
-  });
+  for (const [path, excluded, lost] of [
+    ["*/*.log", "[0-9]*.log", "j/*.log"],
+    ["*/*.log", "[!0-9]*.log", "j/*.log"],
+    ["*/*.log", "?.log", "j/*.log"],
+    ["*/{a,b}.log", "a.log", "j/b.log"],
+    ["*/[a-z]*.log", "[!a-y]*.log", "j/[a-z]*.log"],
+  ] as const)
+    test(`is a possible loss of ${path} if only ${excluded} is excluded`, async (t) => {
+      const agent = await start(t, { entries: [{ path, excludePaths: [`/**/${excluded}`] }] });
+      await agent.run("mkdir j; rmdir j");
+      assert.deepEqual(agent.lostPaths(), [lost]);
+    });
 
   for (const [name, path, commands] of [
     ["only ** matches it", "**/*.log", ["mkdir j; rmdir j"]],
@@ -514,4 +521,37 @@ test("a state file that another program saves by a rename during a rotation is n
   await agent.run("sleep 0.05", { polls: 24 });
   await agent.run("mv a.log a.log.1; echo s > .t; sleep 0.05; mv .t state.json; sleep 0.05; echo 2 > a.log");
   assert.deepEqual([agent.lines(), agent.losses()], [["1", "2"], []]);
+});
+
+test("a stop ships an unopened log from its archive, which may be gone before the next run", async (t) => {
+  const agent = await start(t);
+  agent.exec("sleep 0.03; echo 1 > a.log; sleep 0.03; gzip -c a.log > a.log.1.gz; sleep 0.03; : > a.log");
+  await agent.runWhileStopped("rm a.log.1.gz");
+  assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+});
+
+test("a refused symlink at the path does not postpone the report of a missed file", async (t) => {
+  const entries = [{ path: "a.log", followSymlinks: false }];
+  const agent = await start(t, { entries, before: "mkdir x; echo z > x/t; echo 0 > a.log" });
+  const steps = [":", "mv a.log done-kqzx", "echo 1 > a.log", "mv a.log done-bmwe", "ln -s x/t a.log"];
+  await agent.runWhileStopped(steps.join("; sleep 0.03; "));
+  assert.deepEqual(agent.losses(), ["a.log unknown: another file may have been at the path"]);
+});
+
+suite("a deployment that switches a directory symlink while no agent runs", () => {
+  const before = "mkdir -p r0/log r1/log; ln -s r0 current; echo 0 > current/log/app.log";
+  const deploy = ["ln -sfn r1 current", "echo 2 > current/log/app.log", "echo 3 > current/log/error.log"];
+  const rotate = "mv current/log/app.log current/log/app.log.1";
+  for (const [name, isLoss, ...steps] of [
+    ["a new log", true, "echo 1 > current/log/error.log"],
+    ["a rotation and a line", true, rotate, "echo 1 > current/log/app.log"],
+    ["a rotation alone", false, rotate, ": > current/log/app.log"],
+    ["a file that the entry doesn't match", false, "echo 1 > current/log/state.json"],
+    ["another line", false, "echo 1 >> current/log/app.log"],
+  ] as const)
+    test(`is ${isLoss ? "a possible" : "no"} loss after ${name}`, async (t) => {
+      const agent = await start(t, { entries: [{ path: "current/log/*.log" }], before });
+      await agent.runWhileStopped([":", ...steps, ...deploy].join("; sleep 0.03; "));
+      assert.deepEqual(agent.lostPaths(), isLoss ? ["current/log/app.log"] : []);
+    });
 });

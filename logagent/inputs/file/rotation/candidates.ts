@@ -353,7 +353,7 @@ export class CandidateSearch {
     const logs = [...(active?.checkpoint === undefined ? [] : [active.place]), ...this.renamedFiles(facts)];
     if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
-    if (isCompressed) return mustRead && this.wasRotatedDuringScan(facts) ? CHANGING : origin;
+    if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
     const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
@@ -450,14 +450,13 @@ export class CandidateSearch {
   #checkRace(facts: PathFacts, unknown: readonly Unknown[]): void {
     const { racedPaths } = this.findings;
     const isAffected = unknown.length + this.origins.orphansAt(facts.path).length > 0;
-    if (isAffected && this.wasRotatedDuringScan(facts)) racedPaths.add(facts.path);
+    if (isAffected && this.#wasRotatedDuringScan(facts)) racedPaths.add(facts.path);
     // The glob may have matched the original of an archive as a log of its own.
     if (racedPaths.has(facts.path))
       for (const { path } of unknown) racedPaths.add(path).add(uncompressedPath(path));
   }
 
-  /** Whether the path has another file than the scan has matched. */
-  wasRotatedDuringScan({ path, active }: PathFacts): boolean {
+  #wasRotatedDuringScan({ path, active }: PathFacts): boolean {
     const now = statOf(path);
     if (now?.isFile() !== true) return active !== undefined;
     return active === undefined

@@ -13,7 +13,7 @@ import {
 import { toListedFile } from "../../../files/directory-cache.ts";
 import { wasDeletedAt } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import { statOf } from "../../../files/stat.ts";
+import { realPathOf, statOf } from "../../../files/stat.ts";
 import {
   createdNs,
   fileKeyOf,
@@ -113,11 +113,11 @@ export class MissedFiles {
     if (last === undefined || findings.racedPaths.has(path)) return;
     const candidates = this.#candidates.get(path) ?? [];
     const history = this.#historyOf(facts, last, candidates);
-    const suspects = (await this.#unknownFiles(history)).filter(
+    const suspects = (await this.#suspects(history)).filter(
       (file) =>
         isInWindow(file) &&
-        (this.#mayBeCopy(file, history) || this.#mayHaveBeenAtPath(file, history)) &&
-        context.deps.own?.whatIs(file.path, file.stats) === undefined,
+        context.deps.own?.whatIs(file.path, file.stats) === undefined &&
+        !isNowAt(path, file),
     );
     const isUnreported = (file: NamedFile) =>
       !checkpoints.some(({ unclear }) => unclear?.includes(file.path));
@@ -129,12 +129,6 @@ export class MissedFiles {
       .filter(needsReport);
     const newSuspects = suspects.filter(isUnreported);
     const files = [...doubtful, ...newSuspects];
-    const wasOverrun = await this.#wasOverrun(checkpoints, candidates);
-    // An event starts the search in the middle of a rotation. A suspect may be the path's new file, as a symlink's next target is.
-    if ((wasOverrun || files.length > 0) && this.#search.wasRotatedDuringScan(facts)) {
-      findings.racedPaths.add(path);
-      return;
-    }
     for (const file of files)
       findings.candidates.push({
         ...file,
@@ -152,7 +146,7 @@ export class MissedFiles {
       doubtful.length > 0 ||
       (overwritten !== undefined && needsReport(overwritten)) ||
       !this.#explainByMoves(newSuspects, history) ||
-      wasOverrun;
+      (await this.#wasOverrun(checkpoints, candidates));
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
@@ -161,6 +155,25 @@ export class MissedFiles {
     const isCovered = getsLossRecord && isMissing && !hasSuccessor;
     const paths = files.map((file) => file.path);
     if (mayHaveMissed && !isCovered) findings.missed.set(last, paths);
+  }
+
+  /** The new files that may have lines of the path, or of another log behind the same directory symlink. */
+  async #suspects(history: History): Promise<readonly NamedFile[]> {
+    const { context, places } = this.#search;
+    const { path, last } = history;
+    const former = formerTarget(history);
+    const wasMatched = (file: NamedFile) =>
+      file.stats.size > 0n && context.matches(join(dirname(path), basename(file.path)));
+    const behindLink = former === undefined ? [] : (await this.#newFilesIn(former)).filter(wasMatched);
+    // If the last file has kept its name there, no other file has had that name.
+    const isUnrotated =
+      former !== undefined && pathOfPlace(places.get(last)) === join(former, basename(path));
+    const mayHaveBeenAtPath = (file: NamedFile) =>
+      !(isUnrotated && dirname(file.path) === former) && this.#mayHaveBeenAtPath(file, history);
+    const others = (await this.#unknownFiles(history)).filter(
+      (file) => this.#mayBeCopy(file, history) || mayHaveBeenAtPath(file),
+    );
+    return [...new Set([...behindLink, ...others])];
   }
 
   /**
@@ -414,6 +427,20 @@ function searchedUntilMs({ active }: PathFacts, searchedAtMs: number): number {
   const checkpoint = active?.checkpoint;
   const hasWindow = checkpoint?.leftAtMs !== undefined && wasAtPath(checkpoint);
   return hasWindow ? Math.min(searchedAtMs, lastAtPathMs(checkpoint)) : searchedAtMs;
+}
+
+/** The directory that a symlink such as `current` led to before a deployment, if the path is behind one. */
+function formerTarget({ path, last: { folder } }: History): string | undefined {
+  const target = folder === undefined ? undefined : realPathOf(dirname(path));
+  if (target === undefined || target === dirname(path)) return undefined;
+  // A subdirectory is where the last file was rotated to.
+  return `${folder}/`.startsWith(`${target}/`) ? undefined : folder;
+}
+
+/** A link may have put a file at the path since the scan, because an event starts the scan in the middle of a rotation. */
+function isNowAt(path: string, { stats }: NamedFile): boolean {
+  const now = statOf(path);
+  return now !== undefined && fileKeyOf(now) === fileKeyOf(stats);
 }
 
 /** The stream that a missed file would follow. One that was seen at the path is the best evidence, but any rotated file will do. */
