@@ -99,7 +99,8 @@ export class Shutdown {
     const behind = backlogs.filter(({ bytes }) => bytes !== 0);
     if (behind[0] !== undefined) {
       const fields = { bytes: bytesOf(behind), entries: behind.length, first: behind[0].path };
-      if (this.#hasCaughtUp && this.#goal?.kind === "restart")
+      const areHealthy = behind.every(({ bytes, errors }) => bytes !== undefined && errors.length === 0);
+      if (areHealthy && this.#hasCaughtUp && this.#goal?.kind === "restart")
         log.info(fields, "the lines that were written during the stop are left to the next run");
       else log.warn(fields, "stopped before everything on disk was shipped");
     }

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
+import { problem } from "../../../../conf/diagnostics/problems.ts";
 import { outcomeOf } from "../../../../logagent/control/run-outcome.ts";
 import { Shutdown, STALL } from "../../../../logagent/control/shutdown.ts";
 import { NO_CONFIG } from "../../../../logagent/control/status/config-state.ts";
-import type { StopGoal } from "../../../../logagent/inputs/stop-goal.ts";
+import type { EntryBacklog, StopGoal } from "../../../../logagent/inputs/stop-goal.ts";
 import { NO_COUNTS, type TaskStatus } from "../../../../logagent/inputs/task.ts";
 import { taskStatus } from "./status/task-status.ts";
 
@@ -14,7 +15,7 @@ const NO_GAPS = { items: [], startedAtMs: 0, failedSinceMs: undefined };
 /** One task, whose state is a function of the time. Each sleep advances the clock. */
 function fixture(
   stateAt: (nowMs: number) => Partial<TaskStatus>,
-  { final = false, isFromDisk = false } = {},
+  { final = false, isFromDisk = false, drained = [] as readonly EntryBacklog[] } = {},
 ) {
   let nowMs = 0;
   const clock = {
@@ -33,7 +34,7 @@ function fixture(
   const levels: number[] = [];
   const shutdown = new Shutdown({
     options: { drainMs: 10_000, final },
-    sinks: { pursue: (goal) => goals.push(goal), catchUp, drain: async () => catchUp() },
+    sinks: { pursue: (goal) => goals.push(goal), catchUp, drain: async () => [...catchUp(), ...drained] },
     view: {
       config: () => ({
         ...NO_CONFIG,
@@ -149,4 +150,14 @@ test("--once has not finished the host if a file has grown meanwhile", () => {
     outcomeOf({ ...end, goal: { kind: "once", untilMs: 0 }, tasks: [taskStatus({ bytesBehind })] })
       .isFinished;
   assert.deepEqual([0, 5].map(isFinished), [true, false]);
+});
+
+test("a restart warns of a backlog that only the drain finds, and that the next run will not ship", async () => {
+  const errors = [problem("internal-error", { path: "/a.log", reason: "no entry" })];
+  const { shutdown, levels } = fixture(() => ({}), {
+    drained: [{ path: "/a.log", bytes: 5, isPending: false, errors }],
+  });
+  await shutdown.catchUpForStop(NEVER);
+  await shutdown.drain(NEVER);
+  assert.equal(levels.at(-1), pino.levels.values.warn);
 });
