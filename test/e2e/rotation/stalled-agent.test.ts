@@ -251,6 +251,7 @@ suite("a directory that comes and goes unseen", () => {
     ["*/*.log", "[0-9]*.log", "j/*.log"],
     ["*/*.log", "[!0-9]*.log", "j/*.log"],
     ["*/*.log", "?.log", "j/*.log"],
+    ["*/*.log", "[0-9a-f]*.log", "j/*.log"],
     ["*/{a,b}.log", "a.log", "j/b.log"],
     ["*/[a-z]*.log", "[!a-y]*.log", "j/[a-z]*.log"],
   ] as const)
@@ -264,6 +265,7 @@ suite("a directory that comes and goes unseen", () => {
     ["only ** matches it", "**/*.log", ["mkdir j; rmdir j"]],
     ["the glob doesn't match it", "job-*/*.log", ["mkdir j; rmdir j"]],
     ["it or its logs are excluded", "*/*.log", ["mkdir cache spool; rmdir cache spool"]],
+    ["its numbered logs are excluded", "*/w[0-9].log", ["mkdir spool; rmdir spool"]],
     ["it has a temporary name", "*/*.log", ["mkdir j.lock; rmdir j.lock; rmdir $(mktemp -d -p .)"]],
     ["it is renamed", "*/*.log", [`${job("j")}; mv j k`]],
     ["a scan has entered it", "*/*.log", [job("j"), "rm -r j"]],
@@ -553,5 +555,36 @@ suite("a deployment that switches a directory symlink while no agent runs", () =
       const agent = await start(t, { entries: [{ path: "current/log/*.log" }], before });
       await agent.runWhileStopped([":", ...steps, ...deploy].join("; sleep 0.03; "));
       assert.deepEqual(agent.lostPaths(), isLoss ? ["current/log/app.log"] : []);
+    });
+
+  test("gives one loss record for one missed log", async (t) => {
+    const entries = [{ path: "current/log/*.log" }];
+    const agent = await start(t, { entries, before: `${before}; echo 0 > r0/log/b.log` });
+    await agent.runWhileStopped([":", "echo 1 > current/log/e.log", ...deploy].join("; sleep 0.03; "));
+    assert.equal(agent.losses().length, 1);
+  });
+
+  test("is no loss of a file that the old release gets afterwards", async (t) => {
+    const agent = await start(t, { entries: [{ path: "current/log/*.log" }], before });
+    await agent.runWhileStopped([":", ...deploy, "echo 4 > r0/log/late.log"].join("; sleep 0.03; "));
+    assert.deepEqual(agent.losses(), []);
+  });
+});
+
+suite("behind a directory symlink that is not switched, another program's new log is no loss", () => {
+  for (const [name, before, ...steps] of [
+    [
+      "beside a link's target",
+      "echo 0 > other/a.log; ln -s ../../other/a.log app/",
+      "cp other/a.log other/a.log.1",
+      "echo 1 > other/a.log",
+    ],
+    ["in a shared olddir", "echo 0 > app/a.log", "mv app/a.log other/a-20270101.log", "echo 1 > app/a.log"],
+  ])
+    test(name, async (t) => {
+      const setup = `mkdir -p data/logs other; ln -s data/logs app; sleep 0.1; ${before}`;
+      const agent = await start(t, { entries: [{ path: "app/*.log" }], before: setup });
+      await agent.run([":", ...steps, "echo x > other/gc.log"].join("; sleep 0.03; "));
+      assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
     });
 });

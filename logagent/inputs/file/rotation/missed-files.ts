@@ -13,7 +13,7 @@ import {
 import { toListedFile } from "../../../files/directory-cache.ts";
 import { wasDeletedAt } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import { realPathOf, statOf } from "../../../files/stat.ts";
+import { statOf } from "../../../files/stat.ts";
 import {
   createdNs,
   fileKeyOf,
@@ -43,6 +43,7 @@ import { type PlaceOrFd, pathOfPlace } from "./match-copy.ts";
 import { NEW } from "./origins.ts";
 import { findOverwrittenCopy } from "./overwritten-copy.ts";
 import { copiedAtMs } from "./quick-search.ts";
+import { type LinkSwitch, linkSwitchAfter } from "./switched-link.ts";
 
 /** A search evaluates at most this many new files per directory. */
 const NEW_FILES_MAX = 1_000;
@@ -59,7 +60,7 @@ const COUNTER = /\.\d\d?$/;
 
 const MAY_HAVE_BEEN_AT_PATH: Classification = {
   kind: "ambiguous",
-  why: "its name is not recognized, but its timestamps fit a rotation that the agent did not see",
+  why: "the agent did not see it at the log's path, but its timestamps fit an unseen rotation or symlink switch",
 };
 
 const OVER_OLDER_COPY: Pick<Candidate, "origin" | "classification"> = {
@@ -96,6 +97,7 @@ export class MissedFiles {
   readonly #candidates: ReadonlyMap<string, readonly Candidate[]>;
   readonly #newFilesIn = memoize((folder: string) => this.#listNewFiles(folder));
   readonly #names: () => NameLog;
+  readonly #behindLinks = new Set<NamedFile>();
   /** The paths of the suspects that are taken for other logs' files. */
   #explained: ReadonlySet<string> = new Set();
 
@@ -159,21 +161,36 @@ export class MissedFiles {
 
   /** The new files that may have lines of the path, or of another log behind the same directory symlink. */
   async #suspects(history: History): Promise<readonly NamedFile[]> {
-    const { context, places } = this.#search;
-    const { path, last } = history;
-    const former = formerTarget(history);
-    const wasMatched = (file: NamedFile) =>
-      file.stats.size > 0n && context.matches(join(dirname(path), basename(file.path)));
-    const behindLink = former === undefined ? [] : (await this.#newFilesIn(former)).filter(wasMatched);
-    // If the last file has kept its name there, no other file has had that name.
-    const isUnrotated =
-      former !== undefined && pathOfPlace(places.get(last)) === join(former, basename(path));
-    const mayHaveBeenAtPath = (file: NamedFile) =>
-      !(isUnrotated && dirname(file.path) === former) && this.#mayHaveBeenAtPath(file, history);
-    const others = (await this.#unknownFiles(history)).filter(
-      (file) => this.#mayBeCopy(file, history) || mayHaveBeenAtPath(file),
+    const { path, last, target } = history;
+    const switched = target === undefined ? linkSwitchAfter(last, path) : undefined;
+    const lastPath = pathOfPlace(this.#search.places.get(last));
+    // If the last file has kept its name in the link's former target, no other file has had that name.
+    const isRuledOut = (file: NamedFile) =>
+      dirname(file.path) === switched?.former && lastPath === join(switched.former, basename(path));
+    const ofPath = (await this.#unknownFiles(history)).filter(
+      (file) =>
+        this.#mayBeCopy(file, history) || (!isRuledOut(file) && this.#mayHaveBeenAtPath(file, history)),
     );
-    return [...new Set([...behindLink, ...others])];
+    return switched === undefined
+      ? ofPath
+      : [...new Set([...ofPath, ...(await this.#leftBehind(switched, path))])];
+  }
+
+  /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events have shown. */
+  async #leftBehind({ former, atMs }: LinkSwitch, path: string): Promise<readonly NamedFile[]> {
+    const files = (await this.#newFilesIn(former)).filter((file) => {
+      const log = join(dirname(path), basename(file.path));
+      if (file.stats.size === 0n || msOf(file.stats.birthtimeNs) > atMs || this.#behindLinks.has(file))
+        return false;
+      return (
+        this.#search.context.matches(log) &&
+        !this.#names()
+          .files.values()
+          .some(({ logPath }) => logPath === log)
+      );
+    });
+    for (const file of files) this.#behindLinks.add(file);
+    return files;
   }
 
   /**
@@ -429,15 +446,7 @@ function searchedUntilMs({ active }: PathFacts, searchedAtMs: number): number {
   return hasWindow ? Math.min(searchedAtMs, lastAtPathMs(checkpoint)) : searchedAtMs;
 }
 
-/** The directory that a symlink such as `current` led to before a deployment, if the path is behind one. */
-function formerTarget({ path, last: { folder } }: History): string | undefined {
-  const target = folder === undefined ? undefined : realPathOf(dirname(path));
-  if (target === undefined || target === dirname(path)) return undefined;
-  // A subdirectory is where the last file was rotated to.
-  return `${folder}/`.startsWith(`${target}/`) ? undefined : folder;
-}
-
-/** A link may have put a file at the path since the scan, because an event starts the scan in the middle of a rotation. */
+/** Whether the file is at the path now. An event starts a scan in the middle of a rotation, so a link may have led to it since. */
 function isNowAt(path: string, { stats }: NamedFile): boolean {
   const now = statOf(path);
   return now !== undefined && fileKeyOf(now) === fileKeyOf(stats);

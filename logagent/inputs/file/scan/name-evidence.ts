@@ -292,7 +292,7 @@ export class NameEvidence {
   /** Other entries, `excludePaths` and the selection of pods decide by a log's path, so two unlike examples stand for all. */
   #maySelectSome(pattern: string): boolean {
     const context = this.#context;
-    const examples = ["00", "aa"].map((text) => pattern.replace(/\*+/g, text));
+    const examples = ["0", "z"].map((letter) => exampleOf(pattern, letter));
     if (examples.some((path) => context.metadata?.lookUp(path, true) === "excluded")) return false;
     return examples.some((path) => !this.#pattern.matches(path) || !context.isForeign(path));
   }
@@ -368,6 +368,13 @@ export function isOwedByEarlierEntry(
   return (
     owners.ownerOf(checkpoint.path) === checkpoint.entry &&
     matchesAny(owners.globsOf(patterns.path), checkpoint.path)
+  );
+}
+
+/** Fills a pattern's wildcards with a letter, and its character classes with their first member. It may not match a negated class. */
+function exampleOf(pattern: string, letter: string): string {
+  return pattern.replace(/\[([^\]])[^\]]*\]|\?|\*+/g, (wild, first = letter) =>
+    wild.startsWith("*") ? letter + letter : first,
   );
 }
 
