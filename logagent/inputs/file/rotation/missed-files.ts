@@ -178,17 +178,12 @@ export class MissedFiles {
 
   /** The new logs that were beside the path until a link was switched. Returns each only once, and none that events have shown. */
   async #leftBehind({ former, atMs }: LinkSwitch, path: string): Promise<readonly NamedFile[]> {
-    const files = (await this.#newFilesIn(former)).filter((file) => {
-      const log = join(dirname(path), basename(file.path));
-      if (file.stats.size === 0n || msOf(file.stats.birthtimeNs) > atMs || this.#behindLinks.has(file))
-        return false;
-      return (
-        this.#search.context.matches(log) &&
-        !this.#names()
-          .files.values()
-          .some(({ logPath }) => logPath === log)
-      );
-    });
+    const created = (await this.#newFilesIn(former)).filter(
+      (file) => file.stats.size > 0n && msOf(file.stats.birthtimeNs) <= atMs && !this.#behindLinks.has(file),
+    );
+    const tracked = new Set([...this.#names().files].map(({ logPath }) => logPath));
+    const isMissed = (log: string) => this.#search.context.matches(log) && !tracked.has(log);
+    const files = created.filter((file) => isMissed(join(dirname(path), basename(file.path))));
     for (const file of files) this.#behindLinks.add(file);
     return files;
   }
