@@ -2,7 +2,7 @@ import { type BigIntStats, realpathSync } from "node:fs";
 import { unlessSystemError } from "../../base/errors.ts";
 import { statFile } from "../../base/fs/file-stats.ts";
 import type { FileIdentity } from "../state/checkpoints/checkpoint.ts";
-import type { FileStamp } from "./times.ts";
+import { type FileStamp, fileKeyOf } from "./times.ts";
 
 /** Some file systems have a timestamp resolution of two seconds. A more recent timestamp may hide the next change. */
 export const FOLDER_SETTLED_MS = 2_500;
@@ -21,6 +21,12 @@ export function statOf(path: string): BigIntStats | undefined {
 export function isAtItsPath(file: FileIdentity & { readonly path: string }): boolean {
   const stats = statOf(file.path);
   return stats?.ino === file.ino && stats.birthtimeNs === file.birthtimeNs;
+}
+
+/** Whether the path leads to this file now. */
+export function hasFile(path: string, file: FileIdentity): boolean {
+  const now = statOf(path);
+  return now !== undefined && fileKeyOf(now) === fileKeyOf(file);
 }
 
 /** The path with its links resolved. Undefined: nothing is there, or it can't be reached. */

@@ -13,7 +13,7 @@ import {
 import { toListedFile } from "../../../files/directory-cache.ts";
 import { wasDeletedAt } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
-import { statOf } from "../../../files/stat.ts";
+import { hasFile, statOf } from "../../../files/stat.ts";
 import {
   createdNs,
   fileKeyOf,
@@ -119,7 +119,8 @@ export class MissedFiles {
       (file) =>
         isInWindow(file) &&
         context.deps.own?.whatIs(file.path, file.stats) === undefined &&
-        !isNowAt(path, file),
+        // An event starts a scan in the middle of a rotation, so a link may have led to the file since.
+        !hasFile(path, file.stats),
     );
     const isUnreported = (file: NamedFile) =>
       !checkpoints.some(({ unclear }) => unclear?.includes(file.path));
@@ -439,12 +440,6 @@ function searchedUntilMs({ active }: PathFacts, searchedAtMs: number): number {
   const checkpoint = active?.checkpoint;
   const hasWindow = checkpoint?.leftAtMs !== undefined && wasAtPath(checkpoint);
   return hasWindow ? Math.min(searchedAtMs, lastAtPathMs(checkpoint)) : searchedAtMs;
-}
-
-/** Whether the file is at the path now. An event starts a scan in the middle of a rotation, so a link may have led to it since. */
-function isNowAt(path: string, { stats }: NamedFile): boolean {
-  const now = statOf(path);
-  return now !== undefined && fileKeyOf(now) === fileKeyOf(stats);
 }
 
 /** The stream that a missed file would follow. One that was seen at the path is the best evidence, but any rotated file will do. */

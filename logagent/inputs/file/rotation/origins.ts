@@ -20,10 +20,9 @@ import { mayRenumber } from "../../../files/mounts.ts";
 import { currentPath, type OpenedFile, openAgain } from "../../../files/open.ts";
 import { bytesAt } from "../../../files/probe.ts";
 import { fileErrorProblem } from "../../../files/problems.ts";
-import { statOf } from "../../../files/stat.ts";
+import { hasFile, statOf } from "../../../files/stat.ts";
 import {
   type FileStamp,
-  fileKeyOf,
   hasMtimeOf,
   keepsMtime,
   lastWriteNs,
@@ -354,7 +353,7 @@ export class Origins {
       const isCopy =
         !isOtherRotation(place, copy.path) &&
         matchesStream(copy, { checkpoint: this.#comparable(checkpoint), place }, this.#context);
-      if (!isCopy && place.kind === "moved" && !isStillThere(place)) return CHANGING;
+      if (!isCopy && place.kind === "moved" && !hasFile(place.path, place.stats)) return CHANGING;
       if (!isCopy) continue;
       if (copy.mayBeUnrelated && place.kind === "gone" && mayShareOnlyHeader(copy, checkpoint)) continue;
       // The open file was rewritten before it was compressed. Its next poll creates a checkpoint for the new stream.
@@ -441,11 +440,6 @@ function precedesDeletion(copy: FileStamp, deleted: FileStamp): boolean {
   const mayBeWhole = copy.size === deleted.size || (copy.size > 0n && deleted.mtimeNs >= copy.birthtimeNs);
   const isInTime = copy.birthtimeNs >= deleted.birthtimeNs && copy.ctimeNs <= deleted.ctimeNs;
   return copy.birthtimeNs !== 0n && isInTime && hasFirstName && mayBeWhole;
-}
-
-function isStillThere({ path, stats }: NamedFile): boolean {
-  const now = statOf(path);
-  return now !== undefined && fileKeyOf(now) === fileKeyOf(stats);
 }
 
 /** `app.log.1.gz` was not made from a file that still exists as `app.log.2`. */
