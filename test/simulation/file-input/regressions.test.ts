@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { suite, test } from "node:test";
 import type { Operation, Settings } from "./scenario.ts";
 import {
@@ -16,6 +17,8 @@ import {
   stop,
   truncate,
 } from "./scenario-test.ts";
+import { report } from "./shrink.ts";
+import { simulate } from "./simulation.ts";
 
 const remove = { op: "delete" } as const;
 
@@ -1297,4 +1300,23 @@ suite("a renamed file is no possible loss of a log that was never seen at its pa
         rotate,
       ],
     }));
+});
+
+suite("rotation has deleted a file that no poll saw", () => {
+  const deleteRotated = { op: "delete rotated" } as const;
+  const overrun = [...shipped, rotate, deleteRotated, append, rotate, deleteRotated, append];
+  const compress = { op: "compress" } as const;
+  const races = {
+    "is rotated again": { before: [rotate, compress, append], during: [rotate, append] },
+    "gets its next file": { before: [{ ...rotate, noCreate: true }, compress], during: [append] },
+  } as const;
+
+  for (const [name, { before, during }] of Object.entries(races))
+    test(`that is a possible loss, even if the log ${name} during the search`, async () => {
+      for (let afterCalls = 0; afterCalls < 50; afterCalls += 4) {
+        const outcome = await simulate({ ops: [...overrun, ...before, { op: "poll", afterCalls, during }] });
+        assert.equal(outcome.violation, undefined, report(outcome));
+        assert.notEqual(outcome.losses, 0, outcome.transcript.join("\n"));
+      }
+    });
 });

@@ -70,8 +70,10 @@ export interface SearchOptions {
   readonly searchedAtMs: number;
   /** The last search was by an earlier task, so nothing has watched the paths since. */
   readonly isFirst: boolean;
-  /** The paths that changed during the last search. */
+  /** The paths that changed during the last search, or during the rest of its scan. */
   readonly postponedPaths: ReadonlySet<string>;
+  /** The paths that changed during the last search itself, which therefore did not check them for missed files. */
+  readonly uncheckedPaths: ReadonlySet<string>;
   /** The directories in which the glob could match more names. */
   readonly patternFolders: Iterable<string>;
   /** The paths of a glob without wildcards, whether or not they have a file. */

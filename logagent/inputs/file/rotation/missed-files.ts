@@ -149,7 +149,7 @@ export class MissedFiles {
       doubtful.length > 0 ||
       (overwritten !== undefined && needsReport(overwritten)) ||
       !this.#explainByMoves(newSuspects, history) ||
-      (await this.#wasOverrun(checkpoints, candidates));
+      (await this.#wasOverrun(facts, candidates));
     // The loss record of a missing file already covers what came after it, up to the next file that the agent saw.
     const isMissing =
       origins.orphansAt(path).includes(last) && context.deps.registry.buffer.copies.endOf(last) === 0;
@@ -242,14 +242,23 @@ export class MissedFiles {
   }
 
   /** Whether rotation has replaced all known rotated files with new ones. It may then have deleted new ones too. */
-  async #wasOverrun(checkpoints: readonly Checkpoint[], candidates: readonly Candidate[]): Promise<boolean> {
-    const { places, origins, view } = this.#search;
+  async #wasOverrun({ path, checkpoints }: PathFacts, candidates: readonly Candidate[]): Promise<boolean> {
+    const { places, origins, view, options } = this.#search;
     const newer = candidates.flatMap((file) =>
       file.origin.kind === "new" && isRotated(file) ? file.origin : [],
     );
+    // A search that raced with a rotation has given the new archives their checkpoints, and has not checked this.
+    const newArchives = options.uncheckedPaths.has(path)
+      ? checkpoints.filter(
+          ({ isCompressed, foundAtMs = 0 }) => isCompressed && foundAtMs >= options.searchedAtMs,
+        )
+      : [];
     // A file that was empty can't be matched to its archive, so it is evidence for neither.
     const known = checkpoints.filter(
-      (one) => places.get(one)?.kind !== "live" && !newer.some(({ emptyOrphan }) => emptyOrphan === one),
+      (one) =>
+        places.get(one)?.kind !== "live" &&
+        !newArchives.includes(one) &&
+        !newer.some(({ emptyOrphan }) => emptyOrphan === one),
     );
     // An archive that is too old to hold a new stream is neither read nor classified, so only its mtime can tell.
     const unread = candidates.filter(
@@ -261,7 +270,8 @@ export class MissedFiles {
       const hasCopy = origins.hasCopy(one) || unread.some(({ stats }) => hasMtimeOf(stats, one));
       return (place?.kind === "gone" || isUnlinked) && !hasCopy;
     };
-    if (newer.length === 0 || known.length === 0 || !known.every(isDeleted)) return false;
+    if (newer.length + newArchives.length === 0 || known.length === 0 || !known.every(isDeleted))
+      return false;
     // After `link` and `unlink`, the kernel shows an open file as deleted although it has another name.
     for (const one of known.filter((one) => places.get(one)?.kind === "open")) {
       const found = await view.locate(one);

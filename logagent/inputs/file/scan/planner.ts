@@ -69,6 +69,7 @@ export class ScanPlanner {
   #isFirstSearch = true;
   /** Those of the last search. The scanner adds the paths that change while it opens their files. */
   #racedPaths: ReadonlySet<string> = new Set();
+  #uncheckedPaths: ReadonlySet<string> = new Set();
   #matchedPaths: readonly string[] = [];
   /** Watches report every change of the names in `folders`, and the files have no other names. See ADR 16. */
   isWatched = false;
@@ -264,7 +265,9 @@ export class ScanPlanner {
 
   async #search(
     findings: Findings,
-    options: Omit<SearchOptions, "searchedAtMs" | "isFirst" | "postponedPaths"> & { readonly atMs: number },
+    options: Omit<SearchOptions, "searchedAtMs" | "isFirst" | "postponedPaths" | "uncheckedPaths"> & {
+      readonly atMs: number;
+    },
   ): Promise<void> {
     const { timing, deps, entry } = this.#context;
     const { version } = deps.owners;
@@ -281,10 +284,12 @@ export class ScanPlanner {
     await search(findings, this.#streams, {
       ...options,
       postponedPaths: this.#racedPaths,
+      uncheckedPaths: this.#uncheckedPaths,
       isFirst: this.#isFirstSearch,
       searchedAtMs: this.#searchedAtMs - KERNEL_TICK_MS,
     });
     options.signal.throwIfAborted();
+    this.#uncheckedPaths = new Set(findings.racedPaths);
     const { archives } = this;
     if (archives !== undefined)
       findings.candidates = findings.candidates.filter((one) => archives.leavesToSearch(one));
