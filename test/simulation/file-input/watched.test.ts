@@ -438,3 +438,21 @@ test("a new, empty log is not lost at a stop because an archive has just appeare
     },
     { isLossless: true },
   ));
+
+for (const naming of ["numbered", "subfolder"] as const)
+  test(`a ${naming} copy of the next file does not stand for a log that has left the watched directories`, () =>
+    assertHolds({
+      naming,
+      barriers: "urgent",
+      inotify: { wakes: "after the poll", isFlat: true },
+      ops: [
+        ...[{ op: "create" } as const, poll, rotate, { op: "rename", to: "old/moved-72x" } as const],
+        ...[append, { op: "append to rotated" } as const, copytruncate],
+      ],
+    }));
+
+test("a new rotated file is no possible loss if an overflow hides that it took the name of the last one", () =>
+  assertHolds(
+    { inotify: { queueMax: 4 }, ops: [append, poll, rotate, { ...rotate, noCreate: true }] },
+    { isLossless: true },
+  ));

@@ -115,7 +115,7 @@ export class NameEvidence {
         : [],
     );
     const found = [...candidates.filter(isNewRotated), ...matched];
-    this.#foundBySearch = found.filter(({ path }) => this.#log.at(path) === undefined);
+    this.#foundBySearch = found.filter(({ path }) => !mayBeNewFile(this.#log.at(path)));
   }
 
   afterScan({ racedPaths }: Findings, { hasSearched }: { readonly hasSearched: boolean }): void {
@@ -256,7 +256,11 @@ export class NameEvidence {
       (file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath),
     );
     const archived = ofLog.findLast(({ state }) => state === "archived" && isCompressedName(path));
-    const file = archived ?? ofLog.findLast(({ state }) => state === "moved" || state === "unsure");
+    // A file that is newer than the active one is its copy, and was never at the path.
+    const activeNs = this.#statOf(logPath)?.birthtimeNs ?? stats.birthtimeNs;
+    const isCopy = !isCompressedName(path) && stats.birthtimeNs > activeNs;
+    const file =
+      archived ?? ofLog.findLast(({ state }) => state === "unsure" || (state === "moved" && !isCopy));
     if (file === undefined) return;
     this.#log.remove(file);
     this.#noteOrder(file, stats);
@@ -386,6 +390,11 @@ function mayExist(path: string): boolean {
 
 function needsSearch({ state, path, logPath }: TrackedFile): boolean {
   return (state !== "named" && state !== "deleted") || path !== logPath;
+}
+
+/** After an overflow, a known file may have left its last name to a new one. */
+function mayBeNewFile(file: TrackedFile | undefined): boolean {
+  return file !== undefined && (file.state !== "unsure" || file.arrival !== "earlier");
 }
 
 function isNewRotated({ origin, classification }: Candidate): boolean {
