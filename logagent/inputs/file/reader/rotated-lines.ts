@@ -199,8 +199,9 @@ export class RotatedLines {
     const older = [...checkpoints.ofPath(stream.logPath)]
       .filter((one) => mayBeBetween(one, previous, checkpoint))
       .concat(previous ?? []);
-    const isEmptyAfterLoss = (one: Checkpoint) => one.followsLoss === true && one.seen === 0;
-    if (older.some((one) => hasLoss(one) || isEmptyAfterLoss(one))) return "lost";
+    const isEmptyBesideLoss = ({ seen, followsLoss, precedesLoss }: Checkpoint) =>
+      seen === 0 && (followsLoss === true || precedesLoss === true);
+    if (older.some((one) => hasLoss(one) || isEmptyBesideLoss(one))) return "lost";
     const isMissing = (one: Checkpoint) => this.#streams.of(one)?.location === "missing" && !isDone(one);
     return older.some(isMissing) ? "undecided" : "intact";
   }

@@ -199,18 +199,23 @@ export class Streams {
       this.#firstEvents.set(checkpoint, firstEvent);
   }
 
-  /** A file of this path is gone unread. Any later stream that has not started may follow it, or one that is yet to come. */
-  noteMissedFile(name: string, firstEvent: number): void {
-    // An empty file never starts, so it could not pass the loss on to the next.
-    const isOlder = (one: Checkpoint) =>
-      one.seen > 0 && (this.#firstEvents.get(one) ?? firstEvent) < firstEvent;
+  /** A file of this path is gone unread. A later stream that has not started may follow it, or one that is yet to come. */
+  noteMissedFile(name: string, missedEvent: number): void {
+    const eventOf = (one: Checkpoint) => this.#firstEvents.get(one) ?? missedEvent;
     const known = [...this.context.deps.checkpoints.ofPath(name)];
-    const unsent = known.filter((one) => this.sentTo(one) === 0 && !isOlder(one));
-    for (const checkpoint of unsent) this.dispatch(checkpoint, { kind: "predecessorLost" });
+    const unsent = known.filter((one) => this.sentTo(one) === 0);
+    const later = unsent.filter((one) => eventOf(one) >= missedEvent);
+    // The first of them with a line passes on what is still in doubt at its end.
+    const isShielded = (one: Checkpoint) =>
+      later.some((other) => other.seen > 0 && missedEvent < eventOf(other) && eventOf(other) < eventOf(one));
+    for (const one of later) if (!isShielded(one)) this.dispatch(one, { kind: "predecessorLost" });
+    // An empty file has no place in the order, so any of them may be the last before the missed one.
+    for (const one of unsent)
+      if (one.seen === 0 && eventOf(one) < missedEvent) this.dispatch(one, { kind: "successorMissed" });
     const [last] = known.sort(
       (a, b) => (b.startedAtMs ?? b.foundAtMs ?? 0) - (a.startedAtMs ?? a.foundAtMs ?? 0),
     );
-    if (last !== undefined && !unsent.some(isAtItsPath)) this.dispatch(last, { kind: "successorMissed" });
+    if (last !== undefined && !later.some(isAtItsPath)) this.dispatch(last, { kind: "successorMissed" });
   }
 
   /** The next stream of its path, and the stream that has replaced it in its file. */

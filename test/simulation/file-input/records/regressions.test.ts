@@ -389,3 +389,21 @@ test("a missed file does not mask the first line of the file before it", () =>
       { op: "poll", during: [{ op: "delete", log: "a.log", staysOpen: false }] },
     ],
   }));
+
+suite("a missed file masks only the line that follows it", () => {
+  const container = { format: "text", isContainer: true, rules: { redact: true } } as const;
+  const missed = [append, { op: "delete" }] as const;
+
+  test("and not the first line of the file after the next", () =>
+    assertHolds({ ...container, inotify: {}, ops: [poll, ...missed, append, rotate, append] }));
+
+  test("and not a late line of an empty file before it", () =>
+    assertHolds({
+      ...container,
+      inotify: { wakes: "after the poll" },
+      ops: [
+        ...[{ op: "create" } as const, poll, rotate, ...missed, append],
+        { op: "poll", afterCalls: 18, during: [{ op: "append to rotated", file: 2, ifOpen: true }] },
+      ],
+    }));
+});
