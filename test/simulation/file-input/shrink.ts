@@ -27,7 +27,9 @@ export async function shrink(failure: Outcome): Promise<Outcome> {
   for (const [key, value] of Object.entries(DEFAULTS)) {
     const isDefault = best.scenario[key as keyof Scenario] === value;
     if (isDefault) best = { ...best, scenario: without(best.scenario, key) };
-    else await attempt(without(best.scenario, key));
+    // Rules need a format: the oracle knows no events in plain lines.
+    else if (key !== "format" || Object.keys(best.scenario.rules ?? {}).length === 0)
+      await attempt(without(best.scenario, key));
   }
   for (const key of Object.keys(best.scenario.rules ?? {}))
     await attempt({ ...best.scenario, rules: without(best.scenario.rules ?? {}, key) });
