@@ -167,3 +167,16 @@ suite("not yet true after the data directory is lost during an outage", () => {
     },
   );
 });
+
+suite("not yet true: a rejected line has a gap", () => {
+  knownFault(
+    "if the data disk has room for its dead letter but not for the watermarks, and the agent crashes after the commit",
+    "the lines of a complete time have arrived",
+    "The position passes the line. The commit could wait until the gap is saved, as a checkpoint does.",
+    {
+      delivery,
+      barriers: "urgent",
+      ops: [append, { op: "fill data disk" }, poll, { op: "reject" }, ackAll, { op: "crash" }],
+    },
+  );
+});
