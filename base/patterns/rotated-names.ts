@@ -58,6 +58,11 @@ export function isCompressedName(path: string): boolean {
   return COMPRESSED.test(path);
 }
 
+/** svlogd and s6-log give a rotated file the same name whether or not their processor has compressed it. */
+export function mayHideCompression(path: string): boolean {
+  return TAI_NAME.test(nameOf(path));
+}
+
 /** The path without its compression extension. */
 export function uncompressedPath(path: string): string {
   return path.replace(COMPRESSED, "");

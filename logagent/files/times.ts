@@ -1,3 +1,4 @@
+import { isCompressedName } from "../../base/patterns/rotated-names.ts";
 import type { Checkpoint, FileIdentity } from "../state/checkpoints/checkpoint.ts";
 
 /**
@@ -33,6 +34,12 @@ export type FileTimes = Pick<FileStamp, "birthtimeNs" | "mtimeNs">;
 export interface NamedFile {
   readonly path: string;
   readonly stats: FileIdentity & FileStamp;
+  /** Set if its content is compressed, although its name doesn't show that. */
+  readonly hidesCompression?: true;
+}
+
+export function isArchive({ path, hidesCompression }: Omit<NamedFile, "stats">): boolean {
+  return hidesCompression ?? isCompressedName(path);
 }
 
 /** Distinguishes a file from all others, including an earlier one with the same inode number. */

@@ -588,3 +588,25 @@ suite("behind a directory symlink that is not switched, another program's new lo
       assert.deepEqual([agent.lines(), agent.losses()], [["0", "1"], []]);
     });
 });
+
+suite("svlogd's processor compresses a rotated file without giving it an extension", () => {
+  const setup = { entries: [{ path: "current" }], before: "echo 1 > current" };
+  // The steps of svlogd, and then a line in the next file.
+  const rotate = (stamp: number, line: number) => {
+    const name = `@400000006b39d17e03a44a9${stamp}`;
+    const processor = `gzip < ${name}.u > ${name}.t; mv ${name}.t ${name}.s; rm ${name}.u`;
+    return `sleep 0.03; mv current ${name}.u; : > current; ${processor}; sleep 0.03; echo ${line} >> current`;
+  };
+
+  test("its archive is no possible loss", async (t) => {
+    const agent = await start(t, setup);
+    await agent.run(`echo 2 >> current; ${rotate(1, 3)}`, { polls: 20 });
+    assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2", "3"], [], []]);
+  });
+
+  test("lines that are only in such archives are shipped in order", async (t) => {
+    const agent = await start(t, setup);
+    await agent.runWhileStopped(`echo 2 >> current; ${rotate(1, 3)}; ${rotate(2, 4)}`);
+    assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3", "4"], []]);
+  });
+});

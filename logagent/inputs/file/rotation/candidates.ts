@@ -4,15 +4,25 @@ import {
   changingPartOf,
   isCompressedName,
   isNamedAfter,
+  mayHideCompression,
   parseRotatedName,
   unambiguousActivePaths,
   uncompressedPath,
 } from "../../../../base/patterns/rotated-names.ts";
+import { isCompressed } from "../../../files/decompress.ts";
 import type { ListedFile } from "../../../files/directory-cache.ts";
 import { beginsWithHash, contentOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
 import { isSystemBinary } from "../../../files/system-binaries.ts";
-import { createdNs, fileKeyOf, hasMtimeOf, keepsMtime, msOf, type NamedFile } from "../../../files/times.ts";
+import {
+  createdNs,
+  fileKeyOf,
+  hasMtimeOf,
+  isArchive,
+  keepsMtime,
+  msOf,
+  type NamedFile,
+} from "../../../files/times.ts";
 import {
   type BytesHash,
   type Checkpoint,
@@ -130,9 +140,8 @@ export class CandidateSearch {
     const { truncated, unreadable = [] } = compareKnown();
     const beside = [...known, ...unknown].filter(({ path }) => dirname(path) === dirname(logPath));
     const hasNewArchive =
-      unknown.some(
-        (file) => isCompressedName(file.path) && (isInWindow(file) || this.#mayHaveLateWrites(file, facts)),
-      ) || facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
+      unknown.some((file) => isArchive(file) && (isInWindow(file) || this.#mayHaveLateWrites(file, facts))) ||
+      facts.checkpoints.some((one) => needsArchive(this.places.get(one)));
     const emptyOrphans = this.origins.orphansAt(logPath).filter(({ seen }) => seen === 0);
     const fresh: Traced[] = [];
     for (const file of unknown) {
@@ -225,6 +234,8 @@ export class CandidateSearch {
       if (name.suffix === "" && this.isRotatedName(path)) continue;
       const file = view.stat(match);
       if (file === undefined) findings.racedPaths.add(path);
+      else if (mayHideCompression(file.path) && context.peek(file, ({ fd }) => isCompressed(fd)) === true)
+        unknown.push({ ...file, name, hidesCompression: true });
       else unknown.push({ ...file, name });
     }
     return { known, unknown: unknown.sort(byAge) };
@@ -298,7 +309,7 @@ export class CandidateSearch {
       hasMtimeOf(file.stats, orphan);
     return (
       isInWindow(file) ||
-      (isCompressedName(file.path) && emptyOrphans.some(mayBeOf)) ||
+      (isArchive(file) && emptyOrphans.some(mayBeOf)) ||
       context.deps.registry
         .checkpointsOf(file.stats)
         .some((one) => isUnreadCompressed(one) && !isSelectedArchive(one))
@@ -321,8 +332,7 @@ export class CandidateSearch {
     const { path: logPath, active } = facts;
     const { mayBeNew, hasNewArchive, older, known, unknown } = clues;
     const orphans = origins.orphansAt(logPath);
-    const isCompressed = isCompressedName(file.path);
-    const mustRead = isCompressed
+    const mustRead = isArchive(file)
       ? mayBeNew || hasNewArchive || orphans.length > 0
       : orphans.some((checkpoint) => origins.mayHavePlainCopy(checkpoint));
     const place = (named: Named) => this.#placedName(named, logPath);
@@ -334,26 +344,30 @@ export class CandidateSearch {
           hasNewArchive,
           rivals: unknown,
           active: active?.checkpoint && active.place,
-          mayBeUnrelated: mayBeUnrelated({ name: place(file), isCompressed }, known.map(place)),
+          mayBeUnrelated: mayBeUnrelated(
+            { name: place(file), isCompressed: isArchive(file) },
+            known.map(place),
+          ),
           createdAfterNs: older.findLast((other) => wasRotatedBefore(other, file))?.stats.birthtimeNs ?? 0n,
         })
       : NEW;
     // Once it is readable, it may turn out to be the copy of a truncated stream.
-    if (origin.kind === "unreadable" && !isCompressed) {
+    if (origin.kind === "unreadable" && !isArchive(file)) {
       if (orphans.some((checkpoint) => origins.expectsPlainCopy(checkpoint)))
         return { ...origin, mayBeCopy: true };
       if (!mayBeNew) return NEW;
     }
-    const ofDeleted = origin.kind === "new" && !isCompressed ? this.#asCopyOfDeleted(file, facts) : undefined;
+    const ofDeleted =
+      origin.kind === "new" && !isArchive(file) ? this.#asCopyOfDeleted(file, facts) : undefined;
     if (ofDeleted !== undefined) return ofDeleted;
-    const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isCompressed;
+    const mayBeDuplicate = origin.kind === "new" && mayBeNew && !isArchive(file);
     if (mayBeDuplicate && facts.checkpoints.some((one) => origins.isCopyOfRotated(file, one, active?.place)))
       return DUPLICATE;
     if (origin.kind !== "new") return origin;
     const logs = [...(active?.checkpoint === undefined ? [] : [active.place]), ...this.renamedFiles(facts)];
     if (logs.length === 0) return origin;
     // The file may be the archive of the file that was active when the scan began.
-    if (isCompressed) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
+    if (isArchive(file)) return mustRead && this.#wasRotatedDuringScan(facts) ? CHANGING : origin;
     const isMatched = findings.scanResults.has(fileKeyOf(file.stats));
     const mayWaitFor = (log: NamedFile) =>
       isMatched ? context.deps.clock.wallMs() < truncationDeadlineMs(file, log) : mayBeNew;
@@ -409,7 +423,7 @@ export class CandidateSearch {
       stats: file.stats,
       name: this.#placedName(file, logPath),
       isMatched: this.findings.scanResults.get(fileKeyOf(file.stats))?.isMatched === true,
-      isCompressed: isCompressedName(file.path),
+      isCompressed: isArchive(file),
       startsAlike: file.origin.kind === "new" && file.origin.startsAlike === true,
       isUnrelatedToActive: this.#isUnrelatedToActive(file, facts),
     }));
@@ -440,9 +454,9 @@ export class CandidateSearch {
 
   /** Undefined if the file is unreadable or has a known stream, or the fingerprint is empty. */
   #startsWith(file: NamedFile & Pick<Traced, "origin">, fingerprint: BytesHash): boolean | undefined {
-    const { origin, path } = file;
+    const { origin } = file;
     if (origin.kind !== "new" || fingerprint.length === 0) return undefined;
-    if (!isCompressedName(path)) return this.context.startsWith(file, fingerprint);
+    if (!isArchive(file)) return this.context.startsWith(file, fingerprint);
     return origin.head.length === 0 ? undefined : beginsWithHash(origin.head, fingerprint);
   }
 

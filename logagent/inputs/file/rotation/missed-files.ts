@@ -18,6 +18,7 @@ import {
   createdNs,
   fileKeyOf,
   hasMtimeOf,
+  isArchive,
   KERNEL_TICK_MS,
   lastWriteNs,
   msOf,
@@ -261,9 +262,7 @@ export class MissedFiles {
         !newer.some(({ emptyOrphan }) => emptyOrphan === one),
     );
     // An archive that is too old to hold a new stream is neither read nor classified, so only its mtime can tell.
-    const unread = candidates.filter(
-      (file) => file.classification === undefined && isCompressedName(file.path),
-    );
+    const unread = candidates.filter((file) => file.classification === undefined && isArchive(file));
     const isDeleted = (one: Checkpoint) => {
       const place = places.get(one);
       const isUnlinked = place?.kind === "open" && place.isDeleted && one.archiveKey === undefined;
@@ -358,7 +357,7 @@ export class MissedFiles {
     ];
     // A copy was never at the path.
     for (const file of unseen)
-      if (wasRenamed(file.stats) || isCompressedName(file.path)) intervals.push(intervalOfFile(file));
+      if (wasRenamed(file.stats) || isArchive(file)) intervals.push(intervalOfFile(file));
     if (active !== undefined)
       intervals.push({ fromMs: msOf(active.place.stats.birthtimeNs), toMs: Number.POSITIVE_INFINITY });
     return intervals;
@@ -477,10 +476,11 @@ function isUntraceable({ path, stats, classification }: Candidate): boolean {
 }
 
 /** A log that was truncated after this copy, and then got its old lines again, looks like one with a backup. */
-function mayBeRepeated({ origin, path, stats }: Candidate, { active, path: logPath }: PathFacts): boolean {
+function mayBeRepeated(copy: Candidate, { active, path: logPath }: PathFacts): boolean {
+  const { origin, path, stats } = copy;
   if (origin.kind !== "duplicate" || origin.isOfActive !== true || active === undefined) return false;
   // The truncation follows a plain copy's last write. An archive may be written after the truncation.
-  const copiedNs = isCompressedName(path) ? lastWriteNs(stats) : stats.mtimeNs;
+  const copiedNs = isArchive(copy) ? lastWriteNs(stats) : stats.mtimeNs;
   return active.place.stats.mtimeNs >= copiedNs && hasOwnDigits(path, logPath);
 }
 
@@ -491,9 +491,10 @@ function fileOfPlace(place: PlaceOrFd | undefined): NamedFile | undefined {
   return stats && { path: uncompressedPath(pathOfPlace(place) ?? ""), stats };
 }
 
-function intervalOfFile({ path, stats }: NamedFile): Interval {
+function intervalOfFile(file: NamedFile): Interval {
+  const { path, stats } = file;
   // An archive is created after the rotation, and usually keeps the mtime of the original.
-  if (isCompressedName(path)) return between(lastWriteNs(stats), lastWriteNs(stats));
+  if (isArchive(file)) return between(lastWriteNs(stats), lastWriteNs(stats));
   // A late write overwrites the time of the rotation. So does a deletion, or a rename from `.1` to `.2`.
   if (!wasRenamed(stats)) return between(stats.birthtimeNs, stats.birthtimeNs);
   return between(stats.birthtimeNs, path === "" || SHIFTED.test(path) ? stats.mtimeNs : stats.ctimeNs);

@@ -1,11 +1,7 @@
 import { closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
-import {
-  isCompressedName,
-  parseRotatedName,
-  uncompressedPath,
-} from "../../../../base/patterns/rotated-names.ts";
+import { parseRotatedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { whyUnreadable } from "../../../files/decompress.ts";
 import {
@@ -24,6 +20,7 @@ import { hasFile, statOf } from "../../../files/stat.ts";
 import {
   type FileStamp,
   hasMtimeOf,
+  isArchive,
   keepsMtime,
   lastWriteNs,
   mayBeGrowing,
@@ -230,7 +227,7 @@ export class Origins {
     if (opened.kind === "gone") return CHANGING;
     if (opened.kind === "refused") return { kind: "unreadable", problem: opened.problem };
     try {
-      const origin = isCompressedName(question.path)
+      const origin = isArchive(question)
         ? await this.#ofArchive(opened, question)
         : this.#ofPlain(opened, question);
       const { copies } = this.#index;

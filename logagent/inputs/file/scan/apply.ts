@@ -2,14 +2,20 @@
 
 import { TimeSlice } from "../../../../base/async/slice.ts";
 import { invariant } from "../../../../base/invariant.ts";
-import { isCompressedName } from "../../../../base/patterns/rotated-names.ts";
 import { isInPersistentVolume } from "../../../../conf/collect/pod-volumes.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { isInEmptyContainerFolder } from "../../../files/container-folder.ts";
 import type { Digest } from "../../../files/digest.ts";
 import { hashOf } from "../../../files/hash.ts";
 import { statOf } from "../../../files/stat.ts";
-import { fileKeyOf, KERNEL_TICK_MS, keepsMtime, msOf, type NamedFile } from "../../../files/times.ts";
+import {
+  fileKeyOf,
+  isArchive,
+  KERNEL_TICK_MS,
+  keepsMtime,
+  msOf,
+  type NamedFile,
+} from "../../../files/times.ts";
 import {
   type Checkpoint,
   identityOf,
@@ -57,7 +63,7 @@ export function applyCandidates(findings: Findings, streams: Streams): void {
     const { origin, classification, path, stats } = candidate;
     if (origin.kind === "copy") applyCopy(candidate, origin, findings, streams);
     else if (origin.kind === "duplicate") {
-      const match = isCompressedName(path) ? undefined : findings.scanResults.get(fileKeyOf(stats));
+      const match = isArchive(candidate) ? undefined : findings.scanResults.get(fileKeyOf(stats));
       const place = { kind: "copying", path, stats, mayBeOwnLog: origin.mayBeOwnLog === true } as const;
       if (match !== undefined) findings.scanResults.set(match.key, { ...match, place });
     } else if (origin.kind === "unreadable" && origin.mayBeCopy === true) {
@@ -81,7 +87,6 @@ function applyCopy(
   const { context } = streams;
   const { deps, totals, logger } = context;
   const { path, stats } = copy;
-  const isArchive = isCompressedName(path);
   endEarlierStreams(copy, findings, streams);
   // No tool can see the lines between a copy and the truncation. Usually there are none, so there is no loss record.
   if (checkpoint.truncatedBy !== undefined && checkpoint.writes === "expected") {
@@ -105,7 +110,7 @@ function applyCopy(
       reason: isGone ? "another file may have been at the path" : truncatedBy,
     });
   const sentTo = streams.sentTo(checkpoint);
-  if (isArchive) {
+  if (isArchive(copy)) {
     logger.info({ path, file: checkpoint.id }, "compressed file is a copy of a known file");
     streams.dispatch(checkpoint, {
       kind: "archiveFound",
@@ -128,10 +133,10 @@ function applyCopy(
 }
 
 /** Ends the streams that a file had before a copy was written over it. */
-function endEarlierStreams({ path, stats }: NamedFile, findings: Findings, streams: Streams): void {
-  for (const earlier of streams.context.deps.registry.checkpointsOf(stats)) {
+function endEarlierStreams(copy: NamedFile, findings: Findings, streams: Streams): void {
+  for (const earlier of streams.context.deps.registry.checkpointsOf(copy.stats)) {
     if (earlier.isCompressed === true) streams.dispatch(earlier, { kind: "forgotten" });
-    else if (isCompressedName(path)) continue;
+    else if (isArchive(copy)) continue;
     else {
       const ending = { isComplete: isDone(earlier), mayBeCopied: false, successor: undefined };
       truncate(earlier, { reason: "gone while nobody held it", ...ending }, streams);
@@ -181,7 +186,7 @@ function applyUnseen(candidate: Candidate, findings: Findings, streams: Streams)
   const { context } = streams;
   const { path, stats, origin } = candidate;
   if (origin.kind === "new" && origin.isOverOlder === true) endEarlierStreams(candidate, findings, streams);
-  if (!isCompressedName(path)) {
+  if (!isArchive(candidate)) {
     addFileResult(candidate, undefined, findings);
     return;
   }

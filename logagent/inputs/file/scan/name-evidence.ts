@@ -24,7 +24,7 @@ import { isText } from "../../../files/formats.ts";
 import { hashHead } from "../../../files/hash.ts";
 import { openProblem } from "../../../files/open.ts";
 import { realPathOf, statOf } from "../../../files/stat.ts";
-import { fileKeyOf, msOf, type NamedFile } from "../../../files/times.ts";
+import { fileKeyOf, isArchive, msOf, type NamedFile } from "../../../files/times.ts";
 import { isIgnoredByAge } from "../../../pipeline/rules/ignore-older.ts";
 import { topicOfFile } from "../../../pipeline/rules/path-variables.ts";
 import { type Checkpoint, isDone, NO_BYTES } from "../../../state/checkpoints/checkpoint.ts";
@@ -45,7 +45,7 @@ const LOSS_EVERY_MS = 60_000;
 const REASON = "gone before it was opened";
 const NO_FILE = { dev: 0n, ino: 0n, birthtimeNs: 0n, size: 0n, mtimeNs: 0n, ctimeNs: 0n } as const;
 
-type FoundFile = Pick<Candidate, "path" | "logPath" | "stats">;
+type FoundFile = NamedFile & Pick<Candidate, "logPath">;
 
 export class NameEvidence {
   readonly #newFolders: NewFolders;
@@ -250,15 +250,16 @@ export class NameEvidence {
   }
 
   /** Each new rotated file stands for one file that the events have lost track of. */
-  #accountFor({ path, logPath, stats }: FoundFile): void {
+  #accountFor(found: FoundFile): void {
+    const { logPath, stats } = found;
     if (this.#log.files.size === 0 || this.#context.deps.registry.checkpointsOf(stats).length === 0) return;
     const ofLog = [...this.#log.files].filter(
       (file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath),
     );
-    const archived = ofLog.findLast(({ state }) => state === "archived" && isCompressedName(path));
+    const archived = ofLog.findLast(({ state }) => state === "archived" && isArchive(found));
     // A file that is newer than the active one is its copy, and was never at the path.
     const activeNs = this.#statOf(logPath)?.birthtimeNs ?? stats.birthtimeNs;
-    const isCopy = !isCompressedName(path) && stats.birthtimeNs > activeNs;
+    const isCopy = !isArchive(found) && stats.birthtimeNs > activeNs;
     const file =
       archived ?? ofLog.findLast(({ state }) => state === "unsure" || (state === "moved" && !isCopy));
     if (file === undefined) return;

@@ -1,11 +1,10 @@
 import {
   compareSuffixes,
-  isCompressedName,
   isDate,
   mayBePort,
   parseRotatedName,
 } from "../../../../base/patterns/rotated-names.ts";
-import { lastWriteNs, msOf, type NamedFile } from "../../../files/times.ts";
+import { isArchive, lastWriteNs, msOf, type NamedFile } from "../../../files/times.ts";
 import type { Checkpoint } from "../../../state/checkpoints/checkpoint.ts";
 import { wasAtPath } from "./blind-window.ts";
 
@@ -95,7 +94,7 @@ export function compareAges(a: Age, b: Age): number {
 export function byAge(a: NamedFile, b: NamedFile): number {
   const age = (file: NamedFile) =>
     ageOf({
-      place: { ...file, kind: isCompressedName(file.path) ? "compressed" : "moved" },
+      place: { ...file, kind: isArchive(file) ? "compressed" : "moved" },
       checkpoint: undefined,
     });
   return compareAges(age(a), age(b));
@@ -104,7 +103,7 @@ export function byAge(a: NamedFile, b: NamedFile): number {
 /** Whether the suffixes, mtimes and ctimes all show that a plain file is older than another file. */
 export function wasRotatedBefore(plain: NamedFile, { path, stats }: NamedFile): boolean {
   return (
-    !isCompressedName(plain.path) &&
+    !isArchive(plain) &&
     plain.stats.size > 0n &&
     !mayBePort(suffixOf(plain.path)) &&
     parseRotatedName(plain.path).at(-1)?.template === parseRotatedName(path).at(-1)?.template &&
