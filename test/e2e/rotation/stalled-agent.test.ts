@@ -610,3 +610,11 @@ suite("svlogd's processor compresses a rotated file without giving it an extensi
     assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3", "4"], []]);
   });
 });
+
+test("a job's directory may move to another entry, and its log may be compressed there", async (t) => {
+  const entries = [{ path: "running/*/*.log" }, { path: "done/*/*.log" }];
+  const agent = await start(t, { entries, before: "mkdir -p running/job done; echo 1 > running/job/a.log" });
+  await agent.run("echo 2 >> running/job/a.log; mv running/job done/");
+  await agent.run("gzip -r done", { polls: 20 });
+  assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2"], [], []]);
+});

@@ -377,7 +377,10 @@ export class MissedFiles {
     for (const folder of folders) files.push(...(await this.#newFilesIn(folder)));
     return files.filter(
       (file) =>
-        !this.#isOfOtherLog(file, history) && mayBeOfLog(file) && !this.#listsRotatedFiles(file, path),
+        !this.#isOfOtherLog(file, history) &&
+        !checkpoints.some((one) => isArchiveOfMoved(file, one)) &&
+        mayBeOfLog(file) &&
+        !this.#listsRotatedFiles(file, path),
     );
   }
 
@@ -482,6 +485,13 @@ function mayBeRepeated(copy: Candidate, { active, path: logPath }: PathFacts): b
   // The truncation follows a plain copy's last write. An archive may be written after the truncation.
   const copiedNs = isArchive(copy) ? lastWriteNs(stats) : stats.mtimeNs;
   return active.place.stats.mtimeNs >= copiedNs && hasOwnDigits(path, logPath);
+}
+
+/** Whether a log that was moved under its own name has been compressed there. The search skips the names of another entry. */
+function isArchiveOfMoved({ path, stats }: NamedFile, checkpoint: Checkpoint): boolean {
+  const { folder, path: log } = checkpoint;
+  if (folder === undefined || !isCompressedName(path)) return false;
+  return uncompressedPath(path) === join(folder, basename(log)) && hasMtimeOf(stats, checkpoint);
 }
 
 /** The rotated file of a stream. The path of a deleted one is empty. */

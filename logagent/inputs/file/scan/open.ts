@@ -12,6 +12,7 @@ import { hasUnstableInodes } from "../../../files/mounts.ts";
 import { type OpenedFile, openAgain } from "../../../files/open.ts";
 import { bytesAt, type FileBytes, isNoise, lastLineStart, Probe } from "../../../files/probe.ts";
 import { fileErrorProblem } from "../../../files/problems.ts";
+import { hasFile } from "../../../files/stat.ts";
 import {
   fileKeyOf,
   lastWriteNs,
@@ -273,8 +274,9 @@ function isOpenElsewhere({ file: { path, stats }, stream }: Opening, context: So
   const isOpen =
     registry.isOpenElsewhere(stats, context) ||
     registry.checkpointsOf(stats).some((checkpoint) => registry.isBusyElsewhere(checkpoint, context));
-  const isHandedOver = stream.checkpoint?.entry === context.entry.path && stream.checkpoint.path !== path;
-  if (isOpen && stream.isMatched && !isHandedOver) {
+  // After a rename, the other entry only finishes the file.
+  const hasOtherName = ({ path: other }: Checkpoint) => other === path || hasFile(other, stats);
+  if (isOpen && stream.isMatched && registry.checkpointsOf(stats).some(hasOtherName)) {
     const reason = "another entry ships the same file under another name";
     context.problems.set(path, problem("entries-overlap", { path, more: 0, reason }));
   }
