@@ -618,3 +618,21 @@ test("a job's directory may move to another entry, and its log may be compressed
   await agent.run("gzip -r done", { polls: 20 });
   assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2"], [], []]);
 });
+
+suite("logs are moved to another disk while the agent runs", () => {
+  const setup = { entries: [{ path: "app/*.log" }], before: "mkdir app disk; seq 2 > app/a.log; sleep 0.03" };
+  const link = "rm -r app; ln -s disk/app app";
+
+  test("a copy with their timestamps is not shipped again", async (t) => {
+    const agent = await start(t, setup);
+    await agent.run(`cp -a app disk/; ${link}`);
+    await agent.run("echo 3 >> app/a.log", { polls: 80 });
+    assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
+  });
+
+  test("a file with the same lines and a later mtime is", async (t) => {
+    const agent = await start(t, setup);
+    await agent.run(`mkdir new; seq 2 > new/a.log; sleep 0.03; cp -a new disk/app; ${link}`);
+    assert.deepEqual(agent.lines(), ["1", "2", "1", "2"]);
+  });
+});

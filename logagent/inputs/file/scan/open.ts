@@ -15,6 +15,8 @@ import { fileErrorProblem } from "../../../files/problems.ts";
 import { hasFile } from "../../../files/stat.ts";
 import {
   fileKeyOf,
+  hasMtimeOf,
+  keepsMtime,
   lastWriteNs,
   mayBeGrowing,
   msOf,
@@ -39,7 +41,7 @@ import { headBeforeWindow } from "../rotation/findings.ts";
 import { isCopiedSince, mayBeMatchedCopy, mayHaveCopy, startsLikeLog } from "../rotation/quick-search.ts";
 import { ageOf } from "../stream/age.ts";
 import { neverAtPathMs, wasAtPath } from "../stream/blind-window.ts";
-import { acknowledgedPart, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
+import { acknowledgedPart, compare, continues, knownAtOpen, REPEAT_BYTES_MAX } from "../stream/compare.ts";
 import type { ReadState, Stream } from "../stream/stream.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createCheckpoint, createSuccessor, createUnseen, firstSample } from "../task/new-checkpoints.ts";
@@ -512,10 +514,24 @@ function byContent(
   if (found !== undefined || !mayBeLines || logPath === undefined) return found;
   if (plain[0] !== undefined && stats.birthtimeNs !== 0n)
     return createSuccessor(plain[0], { fd: probe.fd, identity: stats }, context);
-  const skipped = skippedBytes(file.skipTo, probe.size);
+  const skipped = Math.max(
+    skippedBytes(file.skipTo, probe.size),
+    shippedFromOriginal(file, logPath, context),
+  );
   const offset = skipped === 0 ? 0 : lastLineStart(probe, Math.min(skipped, writtenSize(probe, probe.size)));
   const nowMs = context.deps.clock.wallMs();
   return createCheckpoint(firstSample({ path: logPath, probe, identity: stats }, { offset, nowMs }), context);
+}
+
+/**
+ * How much of a file was shipped from the log that it has replaced, if it is that log's exact copy, as after a move to another
+ * disk. A job that prints the same lines again leaves a later mtime.
+ */
+function shippedFromOriginal({ probe, stats }: ProbedFile, logPath: string, { deps }: SourceContext): number {
+  if (!keepsMtime(stats)) return 0;
+  const isOriginal = (one: Checkpoint) =>
+    hasMtimeOf(stats, one) && compare(one, contentOf(probe, probe.size)) === "same";
+  return [...deps.checkpoints.ofPath(logPath)].find(isOriginal)?.offset ?? 0;
 }
 
 function byIdentity(
