@@ -15,7 +15,7 @@ import { withoutOldFiles } from "../../files/old-files.ts";
 import { openLogFile } from "../../files/open.ts";
 import { binaryFileNotes, isSystemBinary } from "../../files/system-binaries.ts";
 import { fileKeyOf } from "../../files/times.ts";
-import { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX, whyPolled } from "../../inputs/file/public.ts";
+import { COPY_FOLDERS_MAX, watchedFoldersMax, whyPolled } from "../../inputs/file/public.ts";
 import { textsOfFile } from "../../pipeline/rules/path-variables.ts";
 import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import type { Denial, FileFacts } from "../checks/files.ts";
@@ -91,7 +91,7 @@ export async function collectFileFacts(
   }
   // Any log may grow, and then gets a watch for its directory.
   const watchedFolders = new Set([
-    ...found.folders.slice(0, WATCHED_FOLDERS_MAX),
+    ...found.folders.slice(0, watchedFoldersMax()),
     ...found.paths.map(dirname),
   ]);
   const name = basename(entry.path);
@@ -109,7 +109,7 @@ export async function collectFileFacts(
     ],
     problems,
     notes: binaryFileNotes(binaries),
-    folders: [...watchedFolders].slice(0, WATCHED_FOLDERS_MAX + COPY_FOLDERS_MAX),
+    folders: [...watchedFolders].slice(0, watchedFoldersMax() + COPY_FOLDERS_MAX),
     topics: [...topics],
     whyPolled: whyPolled({ ...found, hasNoLinks }, (folder) => limits.mounts.whyUnwatchable(folder)),
   };

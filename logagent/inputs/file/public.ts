@@ -1,11 +1,10 @@
 // What the layers above may use of the file input, besides generations.ts and commands/: the state that the tasks of a sink
 // share, the state machine for changing checkpoints without a task, and some limits. The import rules hide the rest.
 
-export { watchedFilesMax } from "./discovery/file-watches.ts";
 export { EXCLUDED, PathOwners } from "./discovery/owners.ts";
 export { ScanQueue } from "./discovery/scan-schedule.ts";
+export { COPY_FOLDERS_MAX, watchedFilesMax, watchedFoldersMax } from "./discovery/watch-limits.ts";
 export { whyPolled } from "./discovery/watch-mode.ts";
-export { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "./discovery/watcher.ts";
 export { followPaths } from "./follow-paths.ts";
 export { deliveryOf } from "./reader/ship.ts";
 export { BufferFolder } from "./registry/buffer-folder.ts";

@@ -7,6 +7,7 @@ import { suite, type TestContext, test } from "node:test";
 import type { FileEntry } from "../../../conf/collect/entry.ts";
 import { compileAllowList } from "../../../logagent/files/open.ts";
 import { NameLog, TRACKED_FILES_MAX } from "../../../logagent/inputs/file/discovery/name-log.ts";
+import { watchedFoldersMax } from "../../../logagent/inputs/file/discovery/watch-limits.ts";
 import { Watcher } from "../../../logagent/inputs/file/discovery/watcher.ts";
 import { TailTask } from "../../../logagent/inputs/file/input.ts";
 import { openMetadataSource } from "../../../logagent/inputs/file/metadata/sources.ts";
@@ -635,4 +636,13 @@ suite("logs are moved to another disk while the agent runs", () => {
     await agent.run(`mkdir new; seq 2 > new/a.log; sleep 0.03; cp -a new disk/app; ${link}`);
     assert.deepEqual(agent.lines(), ["1", "2", "1", "2"]);
   });
+});
+
+test("a tree of over 1,024 directories is watched if the user has enough watches", async (t) => {
+  const before = "seq -f 'old/%g' 1100 | xargs mkdir -p";
+  const agent = await start(t, { entries: [{ path: "**/*.log" }], before });
+  const hasWatches = watchedFoldersMax() > 1_102;
+  assert.equal(agent.tasks[0]!.source.isWatched, hasWatches);
+  await agent.run("echo 1 > old/999/a.log; mv old/999/a.log old/999/done");
+  assert.deepEqual(agent.lines(), hasWatches ? ["1"] : []);
 });

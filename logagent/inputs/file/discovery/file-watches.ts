@@ -1,11 +1,6 @@
-import { readFileSync } from "node:fs";
 import type { Clock } from "../../../../base/async/clock.ts";
-import { unlessSystemError } from "../../../../base/errors.ts";
+import { watchedFilesMax } from "./watch-limits.ts";
 
-/** All programs of a user share `fs.inotify.max_user_watches`. File watches take at most this share of it. */
-const LIMIT_SHARE = 1 / 4;
-/** Its default before Linux 5.11. */
-const USER_WATCHES_DEFAULT = 8_192;
 /** A ranking leaves this share of the watches free, so that a file that was just written gets one at once. */
 const SPARE_SHARE = 1 / 8;
 /** Files are ranked at most this often, because that sorts all of them. */
@@ -30,11 +25,6 @@ export interface FileWatch {
   readonly onEnd: (cause: "changed" | "revoked") => void;
   priority: number;
   watcher?: { close(): void } | undefined;
-}
-
-export function watchedFilesMax(): number {
-  const limit = unlessSystemError(() => readFileSync("/proc/sys/fs/inotify/max_user_watches", "utf8"));
-  return Math.floor(Number(limit ?? USER_WATCHES_DEFAULT) * LIMIT_SHARE);
 }
 
 /** Shares an agent's file watches among its tasks. The files with the highest priority get them. Times are monotonic. */

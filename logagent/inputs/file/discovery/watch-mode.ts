@@ -1,4 +1,4 @@
-import { WATCHED_FOLDERS_MAX } from "./watcher.ts";
+import { watchedFoldersMax } from "./watch-limits.ts";
 
 /**
  * Why an entry is polled, as a clause. Undefined if it is watched. See ADR 16.
@@ -9,7 +9,7 @@ export function whyPolled(
   whyUnwatched: (folder: string) => string | undefined,
 ): string | undefined {
   if (!hasNoLinks) return "a file has a symlink or a second hard link";
-  if (folders.length > WATCHED_FOLDERS_MAX) return `it has more than ${WATCHED_FOLDERS_MAX} directories`;
+  if (folders.length > watchedFoldersMax()) return `it has more than ${watchedFoldersMax()} directories`;
   for (const folder of folders) {
     const why = whyUnwatched(folder);
     if (why !== undefined) return `${folder} ${why}`;

@@ -6,11 +6,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, type NameChange, openInotify } from "../../../files/inotify.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
-
-/** One task watches at most this many directories for new files. With more, it is polled. */
-export const WATCHED_FOLDERS_MAX = 1_024;
-/** It watches at most this many more, in which logs are written or to which they may be copied. */
-export const COPY_FOLDERS_MAX = 128;
+import { watchedFoldersMax } from "./watch-limits.ts";
 
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
 const FLOOD = { wakeups: 50, pauseMs: 20 } as const;
@@ -127,7 +123,7 @@ export class Watcher {
   /** Call this before a scan looks into a directory. That also moves the watch, if another directory has taken the path. */
   enter(target: HintTarget, path: string): void {
     const paths = this.#ofTarget.get(target);
-    if (paths !== undefined && (paths.size < WATCHED_FOLDERS_MAX || paths.has(path)))
+    if (paths !== undefined && (paths.size < watchedFoldersMax() || paths.has(path)))
       this.#start(this.#join(target, path));
   }
 

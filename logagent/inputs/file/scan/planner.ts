@@ -98,6 +98,7 @@ export class ScanPlanner {
     const { timing } = this.#context;
     const { clock } = this.#context.deps;
     const atMs = clock.wallMs();
+    const startedAtMs = clock.monotonicMs();
     const findings = noFindings();
     const nothingNew = { findings, steps: [], hasSearched: false, atMs };
     const stamp = this.trustsFolders ? this.#sameNames.stampOf(this.folders) : undefined;
@@ -116,7 +117,8 @@ export class ScanPlanner {
       findings.scanResults.set(key, scanResultOf(key, file, streams));
       if (slice.isOver) await slice.yieldTurn(options);
     }
-    const beganAtMs = clock.monotonicMs();
+    // A watched entry matches its whole glob only for the search.
+    const beganAtMs = this.isWatched ? startedAtMs : clock.monotonicMs();
     const isPeriodic = this.#isSearchDue && timing.nextSearchMs > 0;
     const hasSearched = this.#isSearchDue || (await needsSearch(findings, [...streams.all], streams));
     if (hasSearched) {

@@ -8,7 +8,7 @@ import type { MountTable } from "../../../files/mounts.ts";
 import { FOLDER_SETTLED_MS, statOf } from "../../../files/stat.ts";
 import type { FileWatch, FileWatches } from "../discovery/file-watches.ts";
 import { SEARCH_MS } from "../discovery/scan-schedule.ts";
-import { COPY_FOLDERS_MAX, WATCHED_FOLDERS_MAX } from "../discovery/watcher.ts";
+import { COPY_FOLDERS_MAX, watchedFoldersMax } from "../discovery/watch-limits.ts";
 import type { OpenFile } from "../registry/open-file.ts";
 import type { SourceContext } from "./context.ts";
 
@@ -65,13 +65,13 @@ export class WatchList {
     if (this.#merged?.ofPattern === ofPattern) return this.#merged.all;
     const copyFolders = this.#written.values().flatMap((written) => written.copyFolders);
     const all = new Set([
-      ...ofPattern.slice(0, WATCHED_FOLDERS_MAX),
+      ...ofPattern.slice(0, watchedFoldersMax()),
       ...this.#written.keys(),
       ...copyFolders,
     ]);
     this.#merged = {
       ofPattern,
-      all: [...all].slice(0, Math.min(ofPattern.length, WATCHED_FOLDERS_MAX) + COPY_FOLDERS_MAX),
+      all: [...all].slice(0, Math.min(ofPattern.length, watchedFoldersMax()) + COPY_FOLDERS_MAX),
     };
     return this.#merged.all;
   }
