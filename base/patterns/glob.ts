@@ -61,17 +61,20 @@ export function mayMatchBelow({ segments }: Glob, path: string): boolean {
   return true;
 }
 
-/** The glob with `folder` in place of its first components. Undefined unless these match it without `**`, and more follow. */
-export function patternIn({ segments }: Glob, folder: string): string | undefined {
+/** The glob with `folder` in place of its first components. Undefined unless these match it, and more follow. `**` counts only with `anyDepth`. */
+export function patternIn({ segments }: Glob, folder: string, { anyDepth = false } = {}): string | undefined {
   const names = folder.split("/").slice(1);
-  const isNamed = (name: string, at: number) => {
+  const anyDepthAt = anyDepth ? segments.findIndex(({ kind }) => kind === "any-depth") : -1;
+  const named = anyDepthAt === -1 ? names.length : Math.min(anyDepthAt, names.length);
+  const isMatched = (name: string, at: number) => {
+    if (at >= named) return !name.startsWith(".");
     const segment = segments[at];
     return segment !== undefined && segment.kind !== "any-depth" && matchName(segment, name);
   };
-  if (names.length >= segments.length || !names.every(isNamed)) return undefined;
+  if (named >= segments.length || !names.every(isMatched)) return undefined;
   const textOf = (one: Segment) =>
     one.kind === "literal" ? one.name : one.kind === "wild" ? one.text : "**";
-  return [folder, ...segments.slice(names.length).map(textOf)].join("/");
+  return [folder, ...segments.slice(named).map(textOf)].join("/");
 }
 
 export class GlobError extends CodedError<"EGLOB"> {

@@ -71,6 +71,12 @@ async function start(
     run,
     exec,
     tasks,
+    /** Lets time pass in which the agent reads events, but is too busy to scan. */
+    runWhileBusy(command: string, ms: number) {
+      exec(command);
+      watcher.drain();
+      fixture.clock.advance(ms);
+    },
     async runWhileStopped(command: string) {
       for (const task of tasks.splice(0)) await task.stop({ drain: false, signal: t.signal });
       exec(command);
@@ -645,4 +651,18 @@ test("a tree of over 1,024 directories is watched if the user has enough watches
   assert.equal(agent.tasks[0]!.source.isWatched, hasWatches);
   await agent.run("echo 1 > old/999/a.log; mv old/999/a.log old/999/done");
   assert.deepEqual(agent.lines(), hasWatches ? ["1"] : []);
+});
+
+suite("a directory that only ** matches comes and goes while the agent is busy", () => {
+  for (const [name, ms, lost] of [
+    ["job", 1_000, ["job/**/*.log"]],
+    ["job", 100, []],
+    [".git", 1_000, []],
+  ] as const)
+    test(`${name} for ${ms} ms is ${lost.length > 0 ? "a" : "no"} possible loss`, async (t) => {
+      const agent = await start(t, { entries: [{ path: "**/*.log" }] });
+      agent.runWhileBusy(`mkdir -p ${name}/step; echo 1 > ${name}/step/a.log`, ms);
+      await agent.run(`rm -r ${name}`, { everyMs: 100 });
+      assert.deepEqual(agent.lostPaths(), lost);
+    });
 });

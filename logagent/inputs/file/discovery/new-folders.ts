@@ -3,12 +3,21 @@
 import { TRACKED_FILES_MAX } from "./name-log.ts";
 import type { Hint } from "./watcher.ts";
 
+/** A scan normally enters a new directory much sooner. */
+const ENTERED_WITHIN_MS = 500;
+
+export interface MissedFolder {
+  readonly path: string;
+  /** The agent was busy, or it would have entered the directory in time. */
+  readonly wasOverdue: boolean;
+}
+
 /** Finds the directories of a glob that came and went between two scans, by their parents' inotify events. */
 export class NewFolders {
   readonly #mayHaveLogs: (folder: string) => boolean;
-  /** The directories that no scan has entered, with the sequence number of their last event. */
-  readonly #present = new Map<string, number>();
-  readonly #gone = new Map<string, number>();
+  /** The directories that no scan has entered. `event` is the sequence number of the last event, and `atMs` when it was read. */
+  readonly #present = new Map<string, { readonly event: number; readonly atMs: number }>();
+  readonly #gone = new Map<string, MissedFolder & { readonly event: number }>();
   /** The first half of the last rename of a directory of the glob. */
   #rename:
     | { readonly cookie: number | undefined; readonly from: string; readonly isNew: boolean }
@@ -18,30 +27,31 @@ export class NewFolders {
     this.#mayHaveLogs = mayHaveLogs;
   }
 
-  /** `event` is the hint's sequence number in the name log. */
-  add(hint: Hint, event: number): void {
+  /** `event` is the hint's sequence number in the name log. `atMs` is monotonic. */
+  add(hint: Hint, { event, atMs }: { readonly event: number; readonly atMs: number }): void {
     if (hint.kind !== "name" || hint.isFolder !== true || !this.#mayHaveLogs(hint.path)) return;
     const { path, change, cookie } = hint;
     if (change === "deleted" || change === "moved-from") {
+      const wasOverdue = atMs - (this.#present.get(path)?.atMs ?? atMs) >= ENTERED_WITHIN_MS;
       const isNew = this.#present.delete(path) && !this.#gone.has(path);
-      if (isNew) this.#gone.set(path, event);
+      if (isNew) this.#gone.set(path, { path, wasOverdue, event });
       if (change === "moved-from") this.#rename = { cookie, from: path, isNew };
       return;
     }
     const rename = change === "moved-to" && this.#rename?.cookie === cookie ? this.#rename : undefined;
     if (rename?.isNew === false) return;
     if (rename !== undefined) this.#gone.delete(rename.from);
-    if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, event);
+    if (this.#present.size + this.#gone.size < TRACKED_FILES_MAX) this.#present.set(path, { event, atMs });
   }
 
   /** Returns each missed directory once. `entered` are the scan's directories, and `scannedEvents` is the last event before it began. */
-  takeMissed(entered: readonly string[], scannedEvents: number): readonly string[] {
-    for (const [path, event] of this.#present)
+  takeMissed(entered: readonly string[], scannedEvents: number): readonly MissedFolder[] {
+    for (const [path, { event }] of this.#present)
       if (event <= scannedEvents || entered.includes(path)) this.#present.delete(path);
-    const missed = [...this.#gone].filter(
-      ([path, event]) => event <= scannedEvents || !entered.includes(path),
+    const missed = [...this.#gone.values()].filter(
+      ({ path, event }) => event <= scannedEvents || !entered.includes(path),
     );
     this.#gone.clear();
-    return missed.map(([path]) => path);
+    return missed;
   }
 }

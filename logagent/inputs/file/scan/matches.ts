@@ -69,10 +69,10 @@ export class GlobMatcher {
     return this.#hasWildFolders || this.matches(path);
   }
 
-  /** The patterns of a directory's logs. There are none if it has a temporary name, or if only `**` matches it. */
-  logsIn(folder: string): readonly string[] {
+  /** The patterns of a directory's logs. There are none if it has a temporary name, or without `anyDepth` if only `**` matches it. */
+  logsIn(folder: string, options: { readonly anyDepth: boolean }): readonly string[] {
     if (isTemporaryName(folder) || this.#excluded?.hasAllIn(folder) === true) return [];
-    return this.#globs.flatMap((glob) => patternIn(glob, folder) ?? []);
+    return this.#globs.flatMap((glob) => patternIn(glob, folder, options) ?? []);
   }
 
   matches(path: string): boolean {

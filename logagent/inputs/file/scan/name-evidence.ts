@@ -63,7 +63,7 @@ export class NameEvidence {
   #nextLossMs = Number.NEGATIVE_INFINITY;
 
   constructor(streams: Streams, pattern: GlobMatcher) {
-    this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder).length > 0);
+    this.#newFolders = new NewFolders((folder) => pattern.logsIn(folder, { anyDepth: true }).length > 0);
     this.#pattern = pattern;
     this.#streams = streams;
     this.#context = streams.context;
@@ -80,7 +80,7 @@ export class NameEvidence {
 
   add(hint: Hint): void {
     this.#log.add(hint);
-    this.#newFolders.add(hint, this.#log.events);
+    this.#newFolders.add(hint, { event: this.#log.events, atMs: this.#context.deps.clock.monotonicMs() });
   }
 
   beforeScan(): void {
@@ -288,8 +288,11 @@ export class NameEvidence {
   }
 
   #reportMissedFolders(entered: readonly string[]): void {
-    for (const folder of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
-      const pattern = this.#pattern.logsIn(folder).find((one) => this.#maySelectSome(one));
+    for (const { path, wasOverdue } of this.#newFolders.takeMissed(entered, this.#scannedEvents)) {
+      // `**` matches every lock and scratch directory too, and most of those are gone in a moment.
+      const pattern = this.#pattern
+        .logsIn(path, { anyDepth: wasOverdue })
+        .find((one) => this.#maySelectSome(one));
       if (pattern !== undefined) this.#report(pattern);
     }
   }
