@@ -456,3 +456,10 @@ test("a new rotated file is no possible loss if an overflow hides that it took t
     { inotify: { queueMax: 4 }, ops: [append, poll, rotate, { ...rotate, noCreate: true }] },
     { isLossless: true },
   ));
+
+test("an earlier copy of a log does not stand for the log when that leaves the watched directories", () =>
+  assertHolds({
+    barriers: "periodic",
+    inotify: { wakes: "after the poll" },
+    ops: [poll, append, copytruncate, append, { op: "rename", to: "old/moved-90x" }],
+  }));

@@ -90,6 +90,11 @@ export class NameLog {
     return this.#byPath.get(path);
   }
 
+  /** Whether the file's last event is a rename from this directory to one that is not watched. */
+  hasLeft(file: TrackedFile, folder: string): boolean {
+    return this.#renames.values().some(({ from, files }) => files.includes(file) && dirname(from) === folder);
+  }
+
   /** Sets the directories whose watches report every change of a name. */
   setCompleteFolders(folders: readonly string[], nowMs: number): void {
     this.#completeSinceMs = new Map(folders.map((one) => [one, this.#completeSinceMs.get(one) ?? nowMs]));
@@ -109,8 +114,10 @@ export class NameLog {
       this.#change(hint);
       return;
     }
-    if (hint.kind === "overflow") this.#completeSinceMs.clear();
-    else this.#completeSinceMs.delete(hint.path);
+    if (hint.kind === "overflow") {
+      this.#completeSinceMs.clear();
+      this.#renames.clear();
+    } else this.#completeSinceMs.delete(hint.path);
     for (const file of this.#byPath.values())
       if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
   }

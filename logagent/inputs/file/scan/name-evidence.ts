@@ -257,11 +257,13 @@ export class NameEvidence {
       (file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath),
     );
     const archived = ofLog.findLast(({ state }) => state === "archived" && isArchive(found));
-    // A file that is newer than the active one is its copy, and was never at the path.
+    // A copy of the log was never at its path. Only a copy is newer than the active file.
     const activeNs = this.#statOf(logPath)?.birthtimeNs ?? stats.birthtimeNs;
     const isCopy = !isArchive(found) && stats.birthtimeNs > activeNs;
-    const file =
-      archived ?? ofLog.findLast(({ state }) => state === "unsure" || (state === "moved" && !isCopy));
+    const mayBeFound = (one: TrackedFile) =>
+      one.state === "unsure" ||
+      (one.state === "moved" && !isCopy && !this.#log.hasLeft(one, dirname(found.path)));
+    const file = archived ?? ofLog.findLast(mayBeFound);
     if (file === undefined) return;
     this.#log.remove(file);
     this.#noteOrder(file, stats);
