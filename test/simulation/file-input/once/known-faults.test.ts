@@ -180,3 +180,24 @@ suite("not yet true: a rejected line has a gap", () => {
     },
   );
 });
+
+suite("not yet true: shredded bytes are not shipped", () => {
+  knownFault(
+    "if the file is rotated and shredded before the agent has reached Kafka after its start",
+    "only the entry's lines are shipped",
+    "The merge takes the skipped bytes for those that `from: end` has skipped, and ships them.",
+    {
+      delivery,
+      ops: [
+        ...[
+          poll,
+          ackAll,
+          { op: "brokers down" } as const,
+          { op: "crash" } as const,
+          { op: "start" } as const,
+        ],
+        ...[poll, append, rotate, poll, { op: "shred" } as const],
+      ],
+    },
+  );
+});
