@@ -18,8 +18,10 @@ import type { Subtrees } from "./subtrees.ts";
 const FILES_PER_ENTRY_MAX = 100_000;
 const FOLDERS_PER_SCAN_MAX = 20_000;
 const DEPTH_MAX = 64;
-/** The walk yields to the event loop after this many names. */
+/** The walk yields to the event loop after this many names, in one directory or in many. */
 const NAMES_PER_TURN = 2_000;
+/** Entering a directory takes about as long as this many names. */
+const NAMES_PER_FOLDER = 10;
 
 /** Wildcard characters. Real file names may contain them too. */
 const WILD = /[[\]{}?*]/;
@@ -174,6 +176,7 @@ class Walk {
   /** Several `**` in one pattern reach a directory in many ways. Each `**` enters it once. */
   readonly #entered = new Set<string>();
   #isFull = false;
+  #namesInTurn = 0;
 
   constructor({
     signal,
@@ -209,6 +212,7 @@ class Walk {
   }
 
   #enter(folder: string): void {
+    this.#namesInTurn += NAMES_PER_FOLDER;
     if (!this.folders.has(folder)) this.#onFolder?.(folder);
     this.folders.add(folder);
   }
@@ -238,8 +242,8 @@ class Walk {
       await this.#descend(folder, glob, at + 1);
     }
     const isLast = at === glob.segments.length - 1;
-    for (const [index, entry] of (await this.#read(folder, { segment, isLast })).entries()) {
-      if (index % NAMES_PER_TURN === NAMES_PER_TURN - 1) await this.#yieldTurn();
+    for (const entry of await this.#read(folder, { segment, isLast })) {
+      if (++this.#namesInTurn >= NAMES_PER_TURN) await this.#yieldTurn();
       const path = child(folder, entry.name);
       if (isInvalidUtf8(entry, path)) {
         const isFolder = entry.isDirectory();
@@ -263,6 +267,7 @@ class Walk {
   }
 
   async #yieldTurn(): Promise<void> {
+    this.#namesInTurn = 0;
     await nextTurn();
     this.#signal.throwIfAborted();
   }

@@ -11,6 +11,7 @@ import type { Checkpoint } from "../../state/checkpoints/checkpoint.ts";
 import { type Barrier, NO_WATERMARK, type TaskWatermark } from "../barrier.ts";
 import { linesOf } from "../missing-lines.ts";
 import { type Backlog, UNKNOWN_BACKLOG } from "../stop-goal.ts";
+import { LARGE_TASK_MIN } from "./discovery/scan-schedule.ts";
 import type { Hint } from "./discovery/watcher.ts";
 import { CatchUp } from "./reader/catch-up.ts";
 import { closeFile } from "./reader/close.ts";
@@ -401,9 +402,10 @@ export class TailSource {
         this.#context.timing.scanned({ beganAtMs, endedAtMs, cpuMs, isStale: this.#scanner.isStale });
       }
     };
+    const isLarge = this.#scanner.planner.folders.length + this.openFiles >= LARGE_TASK_MIN;
     this.#tailer.scanStarted();
     try {
-      await scans.run(scan, { signal });
+      await scans.run(scan, { signal, isLarge });
       this.#context.problems.clear("scan");
     } catch (error) {
       if (signal.aborted) return;

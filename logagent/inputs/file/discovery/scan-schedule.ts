@@ -26,6 +26,8 @@ export const SEARCH_MS = 10_000;
 
 /** The limit on concurrent scans for all tasks of an agent. One turn of the event loop starts at most this many. */
 export const SCANS_AT_ONCE_MAX = 4;
+/** A task with this many directories and open files is large: its scan can take seconds. */
+export const LARGE_TASK_MIN = 1_000;
 
 interface FinishedScan {
   readonly beganAtMs: number;
@@ -149,6 +151,8 @@ export class ScanQueue {
   /** Tells which mounts scans must not touch. */
   readonly mounts: MountTable;
   readonly #queue = new PQueue({ concurrency: SCANS_AT_ONCE_MAX });
+  /** Large tasks leave a place to the others, whose short-lived files can't wait. */
+  readonly #largeTasks = new PQueue({ concurrency: SCANS_AT_ONCE_MAX - 1 });
   /** The number of running `runFirst` calls. New scans wait for them. */
   #pauses = 0;
 
@@ -158,7 +162,7 @@ export class ScanQueue {
   }
 
   get waiting(): number {
-    return this.#queue.size;
+    return this.#queue.size + this.#largeTasks.size;
   }
 
   /** Runs `work`. No new scan starts until it has ended. */
@@ -177,8 +181,11 @@ export class ScanQueue {
    * Resolves when `scan` has ended. Rejects with the signal's reason if the signal aborts before the scan starts.
    * A running scan is awaited, and must check the signal itself.
    */
-  async run<Result>(scan: () => Promise<Result>, options: Abortable): Promise<Result> {
-    const { signal } = options;
+  async run<Result>(
+    scan: () => Promise<Result>,
+    options: Abortable & { readonly isLarge?: boolean },
+  ): Promise<Result> {
+    const { signal, isLarge = false } = options;
     signal.throwIfAborted();
     const waiting = new AbortController();
     const leave = () => waiting.abort(signal.reason);
@@ -190,8 +197,9 @@ export class ScanQueue {
       signal.throwIfAborted();
       return await scan();
     };
+    const enqueue = () => this.#queue.add(begin, { signal: waiting.signal });
     try {
-      return await this.#queue.add(begin, { signal: waiting.signal });
+      return await (isLarge ? this.#largeTasks.add(enqueue, { signal: waiting.signal }) : enqueue());
     } finally {
       signal.removeEventListener("abort", leave);
     }

@@ -75,6 +75,13 @@ suite("a directory with very many names", () => {
       assert.ok(turns >= NAMES / 2_000, `${turns} turns`);
     });
 
+    for (const pattern of ["**/*.log", "*/*/out.log"])
+      test(`yields to the event loop in a tree of small directories: ${pattern} [slow]`, async () => {
+        for (let i = 0; i < 1_000; i += 1) mkdirSync(join(folder, `${i % 30}/${i}`), { recursive: true });
+        const turns = await turnsWhile(() => find(pattern));
+        assert.ok(turns >= 5, `${turns} turns`);
+      });
+
     test("finds the changed names without listing the others [slow]", async () => {
       makeNames(NAMES);
       mkdirSync(join(folder, "pod/app"), { recursive: true });

@@ -34,6 +34,23 @@ suite("ScanQueue", () => {
     assert.equal(scans.waiting, 0);
   });
 
+  test("run() starts the scan of a small task while any number of large tasks scan or wait", async () => {
+    const scans = new ScanQueue();
+    const held = Promise.withResolvers<void>();
+    const stopping = new AbortController();
+    const large = Array.from({ length: 10 }, () => scans.run(() => held.promise, { signal, isLarge: true }));
+    const stopped = scans.run(() => assert.fail("it has started"), {
+      signal: stopping.signal,
+      isLarge: true,
+    });
+    assert.equal(await scans.run(async () => "small", { signal }), "small");
+    stopping.abort(new Error("the task stops"));
+    await assert.rejects(stopped, /the task stops/);
+    held.resolve();
+    await Promise.all(large);
+    assert.equal(scans.waiting, 0);
+  });
+
   test("runFirst() lets no scan start until its work has ended", async () => {
     const scans = new ScanQueue();
     const [one, two] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
