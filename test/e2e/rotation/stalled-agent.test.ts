@@ -461,6 +461,42 @@ for (const bytes of [0, 30])
     assert.deepEqual(agent.lines(), ["first", "***", "last"]);
   });
 
+suite("the rest of a line whose start is lost is masked", () => {
+  const redact = [{ pattern: "token=\\w+", replacement: "***" }];
+  const entries = [{ path: "*.log", container: "cri" as const, redact }];
+  const row = (text: string) => `echo 2027-01-01T00:00:00Z stdout ${text} >> 0.log`;
+  const rotate = (number: number) => `mv 0.log 0.log.20270101-00000${number}`;
+  const archive = (number: number) => [rotate(number), `gzip *${number}`];
+  const missed = [row("P token=abc"), "rm 0.log"];
+  const tornRow = "printf 2027 >> 0.log";
+  const rest = [row("F SECRET"), row("F kept")];
+  const cases = {
+    "in the first of two archives after a missed file": [
+      ...missed,
+      ...rest,
+      ...archive(2),
+      row("F b"),
+      ...archive(3),
+    ],
+    "between archives on both sides of a missed file": [
+      row("F a"),
+      ...archive(2),
+      ...missed,
+      ...rest,
+      ...archive(3),
+    ],
+    "after a missed file and a torn row": [...missed, tornRow, rotate(2), ...rest],
+    "after a torn row": [tornRow, rotate(2), ...rest],
+  };
+  for (const [name, steps] of Object.entries(cases))
+    test(name, async (t) => {
+      const agent = await start(t, { entries, before: row("F first") });
+      await agent.run([rotate(1), ...steps, row("F c")].join("; sleep 0.03; "), { polls: 30 });
+      const lines = agent.lines();
+      assert.equal(lines[lines.indexOf("kept") - 1], "***", lines.join());
+    });
+});
+
 test("a new log that waits because it looks like a copy is no loss", async (t) => {
   const agent = await start(t, { before: "echo header > a.log; echo 1 >> a.log" });
   await agent.run("sleep 0.02; echo header > a2.log");

@@ -191,7 +191,10 @@ export class RotatedLines {
               noticedAtMs < (checkpoint.foundAtMs ?? 0),
           )
         : previous.precedesLoss === true;
-    if (checkpoint.followsLoss === true || followsMissedFile) return "lost";
+    const end = previous && (this.#streams.of(previous)?.cursor ?? previous).position;
+    // A runtime rotates only between rows, so it has lost the rest of this one, as on a full disk.
+    const followsTornRow = end?.log?.row !== undefined;
+    if (checkpoint.followsLoss === true || followsMissedFile || followsTornRow) return "lost";
     // An archive that seems to be growing may turn out to be damaged.
     const { unsureSinceMs } = stream.path;
     if (unsureSinceMs !== undefined)

@@ -167,7 +167,7 @@ export class NameEvidence {
       known !== undefined ||
       this.#isLeftToOtherEntry(file) ||
       (stats !== undefined && (!stats.isFile() || this.#adopt(file, { path, stats })));
-    if (stats !== undefined) this.#noteOrder(file, stats);
+    this.#streams.noteArrival(stats && registry.checkpointsOf(stats).at(-1), file.firstEvent);
     if (isAccountedFor) this.#log.remove(file);
     else if (stats !== undefined && path === file.logPath) this.#log.leaveToScan(file);
     else this.#log.loseTrack(file);
@@ -252,25 +252,26 @@ export class NameEvidence {
   /** Each new rotated file stands for one file that the events have lost track of. */
   #accountFor(found: FoundFile): void {
     const { logPath, stats } = found;
-    if (this.#log.files.size === 0 || this.#context.deps.registry.checkpointsOf(stats).length === 0) return;
+    const checkpoint = this.#context.deps.registry.checkpointsOf(stats).at(-1);
+    if (this.#log.files.size === 0 || checkpoint === undefined) return;
     const ofLog = [...this.#log.files].filter(
       (file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath),
     );
-    const archived = ofLog.findLast(({ state }) => state === "archived" && isArchive(found));
-    // A copy of the log was never at its path. Only a copy is newer than the active file.
+    const archived = ofLog.filter(({ state }) => state === "archived" && isArchive(found));
+    // A plain file that was created after the active file is a copy of it, and so was never at the log's path.
     const activeNs = this.#statOf(logPath)?.birthtimeNs ?? stats.birthtimeNs;
     const isCopy = !isArchive(found) && stats.birthtimeNs > activeNs;
-    const mayBeFound = (one: TrackedFile) =>
-      one.state === "unsure" ||
-      (one.state === "moved" && !isCopy && !this.#log.hasLeft(one, dirname(found.path)));
-    const file = archived ?? ofLog.findLast(mayBeFound);
+    const elsewhere = ofLog.filter(
+      (one) =>
+        one.state === "unsure" ||
+        (one.state === "moved" && !isCopy && !this.#log.hasLeft(one, dirname(found.path))),
+    );
+    const [file, rival] = [...elsewhere, ...archived].reverse();
     if (file === undefined) return;
     this.#log.remove(file);
-    this.#noteOrder(file, stats);
-  }
-
-  #noteOrder({ firstEvent }: TrackedFile, stats: NamedFile["stats"]): void {
-    this.#streams.noteArrival(this.#context.deps.registry.checkpointsOf(stats).at(-1), firstEvent);
+    // The order decides which line is masked after a missed file, so it must not rest on a guess.
+    const isOnlyFound = this.#foundBySearch.every((one) => one === found || one.logPath !== logPath);
+    if (rival === undefined && isOnlyFound) this.#streams.noteArrival(checkpoint, file.firstEvent);
   }
 
   #reportMissed(isMissed: (file: TrackedFile) => boolean): void {

@@ -205,7 +205,7 @@ export class Streams {
     const known = [...this.context.deps.checkpoints.ofPath(name)];
     const unsent = known.filter((one) => this.sentTo(one) === 0);
     const later = unsent.filter((one) => eventOf(one) >= missedEvent);
-    // The first of them with a line passes on what is still in doubt at its end.
+    // If a file with lines lies in between, its last position says whether the next file's first line must be masked.
     const isShielded = (one: Checkpoint) =>
       later.some((other) => other.seen > 0 && missedEvent < eventOf(other) && eventOf(other) < eventOf(one));
     for (const one of later) if (!isShielded(one)) this.dispatch(one, { kind: "predecessorLost" });
