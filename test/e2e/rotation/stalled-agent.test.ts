@@ -702,3 +702,19 @@ suite("a directory that only ** matches comes and goes while the agent is busy",
       assert.deepEqual(agent.lostPaths(), lost);
     });
 });
+
+suite("an unopened log that leaves the watched directories and comes back is no loss", () => {
+  const cases = {
+    "as an archive": "gzip work/a.log; mv work/a.log.gz app/",
+    "compressed into a rotated name": "gzip < work/a.log > app/a.log.1.gz; rm work/a.log",
+    "under a rotated name": "mv work/a.log app/a.log.1",
+  };
+  for (const [name, comeBack] of Object.entries(cases))
+    test(name, async (t) => {
+      const agent = await start(t, { entries: [{ path: "app/*.log" }], before: "mkdir app work" });
+      await agent.run(`sleep 0.03; echo 1 > app/a.log; mv app/a.log work/; sleep 0.03; ${comeBack}`, {
+        polls: 30,
+      });
+      assert.deepEqual([agent.lines(), agent.losses()], [["1"], []]);
+    });
+});

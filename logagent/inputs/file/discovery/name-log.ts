@@ -2,6 +2,7 @@
 // It is pure: scan/name-evidence.ts compares it with the disk.
 
 import { basename, dirname, join } from "node:path";
+import { getOrCompute } from "../../../../base/memoize.ts";
 import {
   isCompressedName,
   isNamedAfter,
@@ -65,6 +66,8 @@ export class NameLog {
   readonly #byOwnArchive = new Map<string, TrackedFile>();
   /** By cookie: the renames whose second half has not come. */
   readonly #renames = new Map<number, { readonly from: string; readonly files: readonly TrackedFile[] }>();
+  /** By log path: the files that were renamed out of the watched directories. A new rotated name of the log may be their return. */
+  readonly #departed = new Map<string, Set<TrackedFile>>();
   /** The cookie of the last rename of a temporary file. */
   #atomicWrite: number | undefined;
   /** By directory: since when no event is missing, in milliseconds since the Unix epoch. */
@@ -90,9 +93,9 @@ export class NameLog {
     return this.#byPath.get(path);
   }
 
-  /** Whether the file's last event is a rename from this directory to one that is not watched. */
+  /** Whether the file was renamed from this directory to one that is not watched, and can't have come back. */
   hasLeft(file: TrackedFile, folder: string): boolean {
-    return this.#renames.values().some(({ from, files }) => files.includes(file) && dirname(from) === folder);
+    return dirname(file.path) === folder && this.#departed.get(file.logPath)?.has(file) === true;
   }
 
   /** Sets the directories whose watches report every change of a name. */
@@ -116,7 +119,7 @@ export class NameLog {
     }
     if (hint.kind === "overflow") {
       this.#completeSinceMs.clear();
-      this.#renames.clear();
+      this.#departed.clear();
     } else this.#completeSinceMs.delete(hint.path);
     for (const file of this.#byPath.values())
       if (hint.kind === "overflow" || dirname(file.path) === hint.path) file.state = "unsure";
@@ -131,6 +134,7 @@ export class NameLog {
   /** Call this when the file is accounted for. */
   remove(file: TrackedFile): void {
     this.#files.delete(file);
+    this.#forgetDeparture(file);
     if (this.#byPath.get(file.path) === file) this.#byPath.delete(file.path);
   }
 
@@ -191,6 +195,7 @@ export class NameLog {
     }
     const followed = files.filter(({ state }) => state === "named");
     if (followed.length > 0) this.#renames.set(cookie, { from, files: followed });
+    for (const file of followed) getOrCompute(this.#departed, file.logPath, () => new Set()).add(file);
     for (const file of files) {
       this.loseTrack(file);
       file.lastEvent = this.events;
@@ -211,7 +216,13 @@ export class NameLog {
     for (const file of followed) this.#place(file, to + file.path.slice(from.length));
   }
 
+  #forgetDeparture(file: TrackedFile): void {
+    const ofLog = this.#departed.get(file.logPath);
+    if (ofLog?.delete(file) === true && ofLog.size === 0) this.#departed.delete(file.logPath);
+  }
+
   #place(file: TrackedFile, path: string): void {
+    this.#forgetDeparture(file);
     this.#delete(path);
     Object.assign(file, { path, state: "named", lastEvent: this.events });
     this.#byPath.set(path, file);
@@ -221,6 +232,9 @@ export class NameLog {
   }
 
   #track(path: string, arrival: TrackedFile["arrival"]): TrackedFile | undefined {
+    if (this.#departed.size > 0 && arrival !== "earlier")
+      for (const log of [uncompressedPath(path), ...unambiguousActivePaths(path)])
+        if (log !== path) this.#departed.delete(log);
     if (isCompressedName(path)) {
       this.#noteArchive(path, arrival);
       return undefined;
