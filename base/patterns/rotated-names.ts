@@ -63,6 +63,11 @@ export function mayHideCompression(path: string): boolean {
   return TAI_NAME.test(nameOf(path));
 }
 
+/** The file that an archive is made from. svlogd's processor reads `@….u`, and writes `@….t`, which becomes `@….s`. */
+export function sourceOfArchive(path: string): string {
+  return mayHideCompression(path) ? path.replace(/\.[st]$/, ".u") : uncompressedPath(path);
+}
+
 /** The path without its compression extension. */
 export function uncompressedPath(path: string): string {
   return path.replace(COMPRESSED, "");

@@ -647,6 +647,18 @@ suite("svlogd's processor compresses a rotated file without giving it an extensi
     assert.deepEqual([agent.lines(), agent.losses(), agent.warnings()], [["1", "2", "3"], [], []]);
   });
 
+  for (const extension of ["t", "s"])
+    test(`an unseen file is shipped once while its archive .${extension} is beside it`, async (t) => {
+      const name = "@400000006b39d17e03a44a92";
+      const agent = await start(t, setup);
+      const compress = `sleep 0.03; gzip < ${name}.u > ${name}.${extension}`;
+      await agent.runWhileStopped(
+        `${rotate(1, 2)}; sleep 0.03; mv current ${name}.u; echo 3 > current; ${compress}`,
+      );
+      await agent.run(`[ -e ${name}.s ] || mv ${name}.t ${name}.s; rm ${name}.u`, { polls: 80 });
+      assert.deepEqual([agent.lines(), agent.losses()], [["1", "2", "3"], []]);
+    });
+
   test("lines that are only in such archives are shipped in order", async (t) => {
     const agent = await start(t, setup);
     await agent.runWhileStopped(`echo 2 >> current; ${rotate(1, 3)}; ${rotate(2, 4)}`);

@@ -1,7 +1,11 @@
 import { closeSync, fstatSync } from "node:fs";
 import type { Abortable } from "../../../../base/async/abort.ts";
 import { errorCode } from "../../../../base/errors.ts";
-import { parseRotatedName, uncompressedPath } from "../../../../base/patterns/rotated-names.ts";
+import {
+  parseRotatedName,
+  sourceOfArchive,
+  uncompressedPath,
+} from "../../../../base/patterns/rotated-names.ts";
 import type { Problem } from "../../../../conf/diagnostics/problems.ts";
 import { whyUnreadable } from "../../../files/decompress.ts";
 import {
@@ -292,10 +296,7 @@ export class Origins {
     const { path, logPath, mayBeNew, isBesideSource } = archive;
     const alike = isIntact ? index.startingLike(head, logPath) : index.at(logPath);
     // This search has just found a plain copy, which was compressed and deleted since.
-    if (
-      !isBesideSource &&
-      alike.some((checkpoint) => index.copies.get(checkpoint) === uncompressedPath(path))
-    )
+    if (!isBesideSource && alike.some((checkpoint) => index.copies.get(checkpoint) === sourceOfArchive(path)))
       return CHANGING;
     const free = alike.filter((checkpoint) => index.isFreeFor(checkpoint, archive));
     const isWanted = (checkpoint: Checkpoint) =>
@@ -384,9 +385,9 @@ export class Origins {
     return withComparableTimes(checkpoint, this.#context.deps.clock.wallMs());
   }
 
-  /** Tests the file that has the archive's name without the compression extension. */
+  /** Tests the file that the archive is made from, if that still exists. */
   #testSource({ path }: Query, test: (fd: number) => boolean): boolean {
-    return this.#context.peek(uncompressedPath(path), ({ fd }) => test(fd)) === true;
+    return this.#context.peek(sourceOfArchive(path), ({ fd }) => test(fd)) === true;
   }
 
   /** Tests the active file, if the archive may be a backup of its current stream. */
