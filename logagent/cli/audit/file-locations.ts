@@ -1,6 +1,6 @@
 import { closeSync, statSync } from "node:fs";
 import type { Abortable } from "../../../base/async/abort.ts";
-import { isCompressedName } from "../../../base/patterns/rotated-names.ts";
+import { isCompressed } from "../../files/decompress.ts";
 import { digestOfArchive, digestOfFile } from "../../files/digest.ts";
 import type { Folders } from "../../files/directory-cache.ts";
 import { type StreamLocation, streamLocator } from "../../files/locate.ts";
@@ -68,15 +68,13 @@ export async function locateCopies(
   if (wanted.length === 0) return found;
   const byPath = Map.groupBy(wanted, ({ path }) => path);
   for (const copy of await listCandidates(context, (path) => byPath.has(path), options)) {
-    const { path, stats } = copy;
+    const { stats } = copy;
     // An older file of the log may have the same lines.
     const earlier = (byPath.get(copy.logPath) ?? []).filter(
       (one) => msOf(stats.mtimeNs) >= (one.writtenAtMs ?? 0) || hasMtimeOf(stats, one),
     );
     if (copy.role === "live" || earlier.length === 0) continue;
-    const size = Number(stats.size);
-    for (const one of await streamsIn(copy, earlier, options))
-      found.set(one, isCompressedName(path) ? { kind: "archive" } : { kind: "file", path, size });
+    for (const [one, location] of await streamsIn(copy, earlier, options)) found.set(one, location);
   }
   return found;
 }
@@ -86,17 +84,18 @@ async function streamsIn(
   file: Candidate,
   checkpoints: readonly Checkpoint[],
   options: Abortable,
-): Promise<readonly Checkpoint[]> {
+): Promise<readonly (readonly [Checkpoint, FileLocation])[]> {
   const opened = openAgain(file, file.context.openLimits);
   if (opened.kind !== "open") return [];
   const { fd, stats } = opened;
   try {
-    const digest = isCompressedName(file.path)
-      ? await digestOfArchive(fd, checkpoints, options)
-      : digestOfFile(fd, Number(stats.size));
-    return digest === undefined
-      ? []
-      : checkpoints.filter((one) => digest.size >= one.seen && continues(one, digest));
+    const isArchive = isCompressed(fd);
+    const size = Number(stats.size);
+    const digest = isArchive ? await digestOfArchive(fd, checkpoints, options) : digestOfFile(fd, size);
+    if (digest === undefined) return [];
+    return checkpoints
+      .filter((one) => digest.size >= one.seen && continues(one, digest))
+      .map((one) => [one, isArchive ? { kind: "archive" } : { kind: "file", path: file.path, size }]);
   } finally {
     closeSync(fd);
   }

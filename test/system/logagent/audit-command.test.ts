@@ -176,6 +176,9 @@ suite("logagent audit", () => {
       const rotate = state === "shipped" ? "cp a.log a.log.1; : > a.log" : "mv a.log a.log.1; : > a.log";
       assert.equal(await codeAfter(rotate), 0);
       assert.equal(await codeAfter("gzip a.log.1"), 0);
+      // svlogd's archives have no extension either.
+      assert.equal(await codeAfter("mv a.log.1.gz a.log.1"), 0);
+      run("rm a.log.1");
       for (const archive of [
         "seq 999 | gzip",
         "(seq 900; seq 5000 6000) | gzip",
