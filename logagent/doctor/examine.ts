@@ -7,7 +7,7 @@ import { isStandalone, OPEN_FILES_DEFAULT_MAX } from "../../conf/agent/config.ts
 import { configOfSink, sinkNames } from "../../conf/agent/sinks.ts";
 import { isExactlyOnce } from "../../conf/collect/inputs/file.ts";
 import { DEFAULT_SINK, shipsTo } from "../../conf/collect/sink-names.ts";
-import { watchedFilesMax } from "../inputs/file/public.ts";
+import { OWN_FOLDERS_MAX, watchedFilesMax, watchedFoldersMax } from "../inputs/file/public.ts";
 import { transactionOptionsOf } from "../outputs/transactions/names.ts";
 import { openFilesLimit } from "../runtime/open-files-limit.ts";
 import { checkBrokers } from "./checks/brokers.ts";
@@ -173,7 +173,11 @@ function examineLimits(
     ...(inotify === undefined
       ? [skipped("cannot read the kernel's inotify limits")]
       : checkInotify(inotify, folders + Math.min(files, heldMax, watchedFilesMax()), target)),
-    ...checkModes(sources.modes, inotify?.failure),
+    ...checkModes(sources.modes, {
+      failure: inotify?.failure,
+      foldersMax: watchedFoldersMax(),
+      ownFoldersMax: OWN_FOLDERS_MAX,
+    }),
   ]);
 }
 

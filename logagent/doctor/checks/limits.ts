@@ -58,10 +58,22 @@ export function checkDescriptors({ files, heldMax, wantedMax }: DescriptorFacts,
 export interface EntryMode {
   readonly pattern: string;
   readonly whyPolled?: string | undefined;
+  readonly folders: readonly string[];
 }
 
-/** Says which file entries are watched, and why the others are polled. `failure` is why inotify can't be used at all. */
-export function checkModes(modes: readonly EntryMode[], failure: string | undefined): readonly Finding[] {
+interface WatchLimits {
+  /** Why inotify can't be used at all. */
+  readonly failure: string | undefined;
+  /** Entries with more than `ownFoldersMax` directories share this limit. */
+  readonly foldersMax: number;
+  readonly ownFoldersMax: number;
+}
+
+/** Says which file entries are watched, and why the others are polled. */
+export function checkModes(
+  modes: readonly EntryMode[],
+  { failure, foldersMax, ownFoldersMax }: WatchLimits,
+): readonly Finding[] {
   if (modes.length === 0) return [];
   if (failure !== undefined)
     return [
@@ -70,11 +82,17 @@ export function checkModes(modes: readonly EntryMode[], failure: string | undefi
       }),
     ];
   const polled = modes.filter(({ whyPolled }) => whyPolled !== undefined);
+  const folders = new Set(modes.flatMap((mode) => mode.folders)).size;
+  const large = modes.filter((mode) => mode.whyPolled === undefined && mode.folders.length > ownFoldersMax);
+  const competing = folders > foldersMax ? large : [];
   return [
     ok(
-      `${modes.length - polled.length} of ${counted(modes.length, "file entry", "file entries")} can be watched`,
+      `${modes.length - polled.length - competing.length} of ${counted(modes.length, "file entry", "file entries")} can be watched`,
     ),
     ...polled.map(({ pattern, whyPolled }) => ok(`${pattern} is polled, because ${whyPolled}`)),
+    ...competing.map(({ pattern }) =>
+      ok(`${pattern} may be polled, because all entries have more than ${foldersMax} directories`),
+    ),
   ];
 }
 

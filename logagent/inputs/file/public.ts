@@ -3,7 +3,12 @@
 
 export { EXCLUDED, PathOwners } from "./discovery/owners.ts";
 export { ScanQueue } from "./discovery/scan-schedule.ts";
-export { COPY_FOLDERS_MAX, watchedFilesMax, watchedFoldersMax } from "./discovery/watch-limits.ts";
+export {
+  COPY_FOLDERS_MAX,
+  OWN_FOLDERS_MAX,
+  watchedFilesMax,
+  watchedFoldersMax,
+} from "./discovery/watch-limits.ts";
 export { whyPolled } from "./discovery/watch-mode.ts";
 export { followPaths } from "./follow-paths.ts";
 export { deliveryOf } from "./reader/ship.ts";

@@ -4,9 +4,11 @@ import { unlessSystemError } from "../../../../base/errors.ts";
 
 /** Its default before Linux 5.11. */
 const USER_WATCHES_DEFAULT = 8_192;
-const FILES_SHARE = 1 / 4;
-/** A directory's watch takes about 1 KiB in the kernel, and as much in the agent. */
-const FOLDERS = { share: 1 / 8, min: 1_024, max: 20_000 } as const;
+/** Files and directories each get this share. */
+const SHARE = 1 / 4;
+
+/** A task may watch this many directories, however many the others watch. */
+export const OWN_FOLDERS_MAX = 1_024;
 
 /** A task watches this many more directories, in which logs are written or to which they may be copied. */
 export const COPY_FOLDERS_MAX = 128;
@@ -15,12 +17,12 @@ let userWatches: number | undefined;
 
 /** For all tasks of a sink. */
 export function watchedFilesMax(): number {
-  return Math.floor(userWatchesMax() * FILES_SHARE);
+  return Math.floor(userWatchesMax() * SHARE);
 }
 
-/** One task watches at most this many directories for new files. With more, it is polled. */
+/** For all tasks of a sink. A task that needs more is polled. */
 export function watchedFoldersMax(): number {
-  return Math.min(Math.max(Math.floor(userWatchesMax() * FOLDERS.share), FOLDERS.min), FOLDERS.max);
+  return Math.max(Math.floor(userWatchesMax() * SHARE), OWN_FOLDERS_MAX);
 }
 
 function userWatchesMax(): number {

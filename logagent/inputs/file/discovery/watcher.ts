@@ -6,7 +6,7 @@ import { getOrCompute } from "../../../../base/memoize.ts";
 import { type Inotify, type InotifyEvent, type NameChange, openInotify } from "../../../files/inotify.ts";
 import type { MountTable } from "../../../files/mounts.ts";
 import { FileWatches, type Started } from "./file-watches.ts";
-import { watchedFoldersMax } from "./watch-limits.ts";
+import { COPY_FOLDERS_MAX, OWN_FOLDERS_MAX, watchedFoldersMax } from "./watch-limits.ts";
 
 /** After this many wakeups in one second, events wait in the kernel for a pause, and are handled together. */
 const FLOOD = { wakeups: 50, pauseMs: 20 } as const;
@@ -57,8 +57,9 @@ interface Folder {
 export interface WatcherOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Replaces the limit on file watches in tests. */
+  /** These replace the limits in tests. */
   readonly watchedFilesMax?: number;
+  readonly watchedFoldersMax?: number;
   /** Replaces the kernel in tests. */
   readonly openInotify?: () => Promise<Inotify>;
 }
@@ -123,22 +124,24 @@ export class Watcher {
   /** Call this before a scan looks into a directory. That also moves the watch, if another directory has taken the path. */
   enter(target: HintTarget, path: string): void {
     const paths = this.#ofTarget.get(target);
-    if (paths !== undefined && (paths.size < watchedFoldersMax() || paths.has(path)))
+    if (paths !== undefined && (paths.has(path) || this.#hasRoom(paths.size, path)))
       this.#start(this.#join(target, path));
   }
 
   /** Sets the directories that `target` gets hints for. Retries those that could not be watched before. */
   watch(target: HintTarget, wanted: readonly string[]): void {
     const paths = getOrCompute(this.#ofTarget, target, () => new Set());
+    let joined = 0;
     for (const path of wanted) {
       const isNew = !paths.has(path);
+      if (isNew && !this.#hasRoom(paths.size, path, { reserve: COPY_FOLDERS_MAX })) continue;
+      joined += 1;
       if (!isNew && this.#folders.get(path)?.watch !== undefined) continue;
       const folder = this.#join(target, path);
       if (isNew && folder.watch !== undefined) target.hint({ kind: "names", path });
       else if (this.#start(folder)) target.hint({ kind: "names", path });
     }
-    if (paths.size > wanted.length)
-      for (const path of paths.difference(new Set(wanted))) this.#leave(target, path);
+    if (paths.size > joined) for (const path of paths.difference(new Set(wanted))) this.#leave(target, path);
   }
 
   /** Stops the hints about directories to `target`. */
@@ -160,6 +163,12 @@ export class Watcher {
         };
       return folder.coverage.isComplete;
     });
+  }
+
+  /** Whether a target that has `count` directories may add this one. */
+  #hasRoom(count: number, path: string, { reserve = 0 } = {}): boolean {
+    if (count < OWN_FOLDERS_MAX + reserve || this.#folders.has(path)) return true;
+    return this.#folders.size < (this.#options.watchedFoldersMax ?? watchedFoldersMax()) + reserve;
   }
 
   #join(target: HintTarget, path: string): Folder {

@@ -227,3 +227,24 @@ test("no reference is kept to a forgotten target whose last file watch had ended
     assert.equal(forgotten.deref(), undefined);
   });
 });
+
+test("large targets share one limit on directories, which leaves a small target its own", async (context) => {
+  const { root, watcher } = await watched(context, { watchedFoldersMax: 1_500 });
+  const [first, second, small] = [1_300, 1_300, 1_000].map((count, at) => {
+    const folders = Array.from({ length: count }, (_, i) => join(root, `${at}/${i}`));
+    for (const folder of folders) mkdirSync(folder, { recursive: true });
+    const target = { hint: () => undefined };
+    return () => {
+      watcher.watch(target, folders);
+      return { target, isCovered: watcher.covers(target, folders, mounted("ext4")) };
+    };
+  });
+  const all = [first!(), second!(), small!()];
+  assert.deepEqual(
+    all.map(({ isCovered }) => isCovered),
+    [true, false, true],
+  );
+  watcher.forget(all[0]!.target);
+  watcher.forget(all[2]!.target);
+  assert.ok(second!().isCovered);
+});
