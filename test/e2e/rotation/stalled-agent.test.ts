@@ -713,6 +713,13 @@ suite("a directory that only ** matches comes and goes while the agent is busy",
       await agent.run(`rm -r ${name}`, { everyMs: 100 });
       assert.deepEqual(agent.lostPaths(), lost);
     });
+
+  test("it is a possible loss even if a short-lived one had its name before", async (t) => {
+    const agent = await start(t, { entries: [{ path: "**/*.log" }] });
+    agent.runWhileBusy("mkdir job; rmdir job; mkdir job; echo 1 > job/a.log", 5_000);
+    await agent.run("rm -r job");
+    assert.deepEqual(agent.lostPaths(), ["job/**/*.log"]);
+  });
 });
 
 suite("an unopened log that leaves the watched directories and comes back is no loss", () => {

@@ -33,8 +33,9 @@ export class NewFolders {
     const { path, change, cookie } = hint;
     if (change === "deleted" || change === "moved-from") {
       const wasOverdue = atMs - (this.#present.get(path)?.atMs ?? atMs) >= ENTERED_WITHIN_MS;
-      const isNew = this.#present.delete(path) && !this.#gone.has(path);
-      if (isNew) this.#gone.set(path, { path, wasOverdue, event });
+      const earlier = this.#gone.get(path);
+      const isNew = this.#present.delete(path) && earlier === undefined;
+      if (isNew || wasOverdue) this.#gone.set(path, { path, event, ...earlier, wasOverdue });
       if (change === "moved-from") this.#rename = { cookie, from: path, isNew };
       return;
     }
@@ -46,10 +47,12 @@ export class NewFolders {
 
   /** Returns each missed directory once. `entered` are the scan's directories, and `scannedEvents` is the last event before it began. */
   takeMissed(entered: readonly string[], scannedEvents: number): readonly MissedFolder[] {
+    if (this.#present.size + this.#gone.size === 0) return [];
+    const inScan = new Set(entered);
     for (const [path, { event }] of this.#present)
-      if (event <= scannedEvents || entered.includes(path)) this.#present.delete(path);
+      if (event <= scannedEvents || inScan.has(path)) this.#present.delete(path);
     const missed = [...this.#gone.values()].filter(
-      ({ path, event }) => event <= scannedEvents || !entered.includes(path),
+      ({ path, event }) => event <= scannedEvents || !inScan.has(path),
     );
     this.#gone.clear();
     return missed;
