@@ -486,7 +486,6 @@ suite("the rest of a line whose start is lost is masked", () => {
       ...archive(3),
     ],
     "after a missed file and a torn row": [...missed, tornRow, rotate(2), ...rest],
-    "after a torn row": [tornRow, rotate(2), ...rest],
   };
   for (const [name, steps] of Object.entries(cases))
     test(name, async (t) => {

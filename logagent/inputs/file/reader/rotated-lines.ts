@@ -192,8 +192,9 @@ export class RotatedLines {
           )
         : previous.precedesLoss === true;
     const end = previous && (this.#streams.of(previous)?.cursor ?? previous).position;
-    // A runtime rotates only between rows, so it has lost the rest of this one, as on a full disk.
-    const followsTornRow = end?.log?.row !== undefined;
+    // A file that ends within a row leaves no start position, which would pass its mask on.
+    const followsTornRow =
+      end?.log?.row !== undefined && previous?.startPosition?.log?.afterLoss !== undefined;
     if (checkpoint.followsLoss === true || followsMissedFile || followsTornRow) return "lost";
     // An archive that seems to be growing may turn out to be damaged.
     const { unsureSinceMs } = stream.path;

@@ -33,6 +33,7 @@ import { NewFolders } from "../discovery/new-folders.ts";
 import { EXCLUDED } from "../discovery/owners.ts";
 import type { Hint } from "../discovery/watcher.ts";
 import type { Candidate, Findings } from "../rotation/findings.ts";
+import { byAge } from "../stream/age.ts";
 import type { SourceContext } from "../task/context.ts";
 import { createUnseen } from "../task/new-checkpoints.ts";
 import type { Streams } from "../task/streams.ts";
@@ -124,7 +125,8 @@ export class NameEvidence {
       lastEvent <= this.#scannedEvents && !racedPaths.has(logPath) && !racedPaths.has(path);
     for (const file of [...log.files])
       if (isCovered(file) && log.at(file.path) === file) this.#checkUnopened(file);
-    for (const found of this.#foundBySearch) this.#accountFor(found);
+    for (const [logPath, found] of Map.groupBy(this.#foundBySearch, (one) => one.logPath))
+      this.#accountFor(logPath, found);
     this.#foundBySearch = [];
     // A covered file that is still "named" waits as a possible copy.
     const isNotFound = (file: TrackedFile) => hasSearched && isCovered(file) && file.state !== "named";
@@ -249,29 +251,32 @@ export class NameEvidence {
     return state === "named" && this.#streams.path(path)?.streams.some((one) => one.waitsAsCopy) === true;
   }
 
-  /** Each new rotated file stands for one file that the events have lost track of. */
-  #accountFor(found: FoundFile): void {
-    const { logPath, stats } = found;
-    const checkpoint = this.#context.deps.registry.checkpointsOf(stats).at(-1);
-    if (this.#log.files.size === 0 || checkpoint === undefined) return;
-    const ofLog = [...this.#log.files].filter(
-      (file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath),
-    );
-    const archived = ofLog.filter(({ state }) => state === "archived" && isArchive(found));
-    // A plain file that was created after the active file is a copy of it, and so was never at the log's path.
-    const activeNs = this.#statOf(logPath)?.birthtimeNs ?? stats.birthtimeNs;
-    const isCopy = !isArchive(found) && stats.birthtimeNs > activeNs;
-    const elsewhere = ofLog.filter(
-      (one) =>
-        one.state === "unsure" ||
-        (one.state === "moved" && !isCopy && !this.#log.hasLeft(one, dirname(found.path))),
-    );
-    const [file, rival] = [...elsewhere, ...archived].reverse();
-    if (file === undefined) return;
-    this.#log.remove(file);
+  /** Each new rotated file of a log stands for one file that the events have lost track of. */
+  #accountFor(logPath: string, ofLog: readonly FoundFile[]): void {
+    const checkpointOf = ({ stats }: FoundFile) => this.#context.deps.registry.checkpointsOf(stats).at(-1);
+    const found = ofLog.filter(checkpointOf).sort(byAge);
+    const lost = [...this.#log.files]
+      .filter((file) => file.arrival !== "earlier" && (file.logPath === logPath || file.path === logPath))
+      .filter(({ state }) => state !== "named" && state !== "deleted");
     // The order decides which line is masked after a missed file, so it must not rest on a guess.
-    const isOnlyFound = this.#foundBySearch.every((one) => one === found || one.logPath !== logPath);
-    if (rival === undefined && isOnlyFound) this.#streams.noteArrival(checkpoint, file.firstEvent);
+    const isOneToOne = found.length === lost.length && found.every((one, at) => this.#mayBe(one, lost[at]!));
+    for (const one of found) {
+      const fitting = lost.filter((file) => this.#log.files.has(file) && this.#mayBe(one, file));
+      const file = isOneToOne
+        ? fitting[0]
+        : (fitting.findLast(({ state }) => state === "archived") ?? fitting.at(-1));
+      if (file === undefined) continue;
+      this.#log.remove(file);
+      if (isOneToOne) this.#streams.noteArrival(checkpointOf(one), file.firstEvent);
+    }
+  }
+
+  #mayBe(found: FoundFile, file: TrackedFile): boolean {
+    if (file.state !== "moved") return file.state === "unsure" || isArchive(found);
+    if (this.#log.hasLeft(file, dirname(found.path))) return false;
+    // A plain file that was created after the active file is a copy of it, and so was never at the log's path.
+    const { birthtimeNs } = found.stats;
+    return isArchive(found) || birthtimeNs <= (this.#statOf(found.logPath)?.birthtimeNs ?? birthtimeNs);
   }
 
   #reportMissed(isMissed: (file: TrackedFile) => boolean): void {

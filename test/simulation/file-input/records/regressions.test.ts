@@ -407,3 +407,15 @@ suite("a missed file masks only the line that follows it", () => {
       ],
     }));
 });
+
+suite("a missed file masks only the line after it, among files that were compressed unseen", () => {
+  const container = { format: "text", isContainer: true, rules: { redact: true }, inotify: {} } as const;
+  const missed = [{ op: "begin line" }, { op: "delete" }, { op: "end line" }] as const;
+  const archived = [append, rotate, { op: "compress" }] as const;
+
+  test("if two follow it", () =>
+    assertHolds({ ...container, ops: [append, poll, rotate, ...missed, ...archived, ...archived, append] }));
+
+  test("if one is on each side", () =>
+    assertHolds({ ...container, ops: [append, poll, rotate, ...archived, ...missed, ...archived, append] }));
+});
