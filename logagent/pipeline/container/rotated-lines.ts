@@ -83,10 +83,11 @@ export function startAfter(
   end: LinePosition | undefined,
   { skipsJoined }: { readonly skipsJoined: boolean },
 ): LinePosition | undefined {
-  // A runtime rotates only between rows.
-  if (end?.log === undefined || end.log.row !== undefined) return undefined;
+  if (end?.log === undefined) return undefined;
+  // A runtime rotates only between rows. After a torn row, only the streams that have had no row since a loss continue.
+  const names = end.log.row === undefined ? RUNTIME_STREAMS : (end.log.afterLoss ?? []);
   const streams: StreamPositions = {};
-  for (const name of RUNTIME_STREAMS) {
+  for (const name of names) {
     const from = end.log.joined?.ends[name];
     const { part, within } = end.log.streams?.[name] ?? LINE_START;
     if (from !== undefined) streams[name] = skipsJoined ? { ...LINE_START, from } : SECOND_PART;

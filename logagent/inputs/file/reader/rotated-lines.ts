@@ -191,11 +191,7 @@ export class RotatedLines {
               noticedAtMs < (checkpoint.foundAtMs ?? 0),
           )
         : previous.precedesLoss === true;
-    const end = previous && (this.#streams.of(previous)?.cursor ?? previous).position;
-    // A file that ends within a row leaves no start position, which would pass its mask on.
-    const followsTornRow =
-      end?.log?.row !== undefined && previous?.startPosition?.log?.afterLoss !== undefined;
-    if (checkpoint.followsLoss === true || followsMissedFile || followsTornRow) return "lost";
+    if (checkpoint.followsLoss === true || followsMissedFile) return "lost";
     // An archive that seems to be growing may turn out to be damaged.
     const { unsureSinceMs } = stream.path;
     if (unsureSinceMs !== undefined)
